@@ -127,6 +127,7 @@ room(core/raft       DEPS base wire          TEST_DEPS test_support)
 room(core/kv         DEPS base wire wire/rdb)
 room(core/session    DEPS base wire core/kv)
 room(core/catalogue  DEPS base wire core/kv)
+room(core/placement  DEPS base)
 room(proto/resp      DEPS base wire)
 room(runtime/sim     DEPS base port)
 room(journal         DEPS base wire port     TEST_DEPS runtime/sim)
@@ -155,7 +156,7 @@ room(service/router  DEPS base core/kv core/catalogue core/raft port service/exe
                      TEST_DEPS runtime/sim)
 room(service/pubsub  DEPS base wire port service/rpc TEST_DEPS runtime/sim)
 room(service/node    DEPS base wire core/kv core/catalogue core/raft port journal service/execute
-                     service/rpc service/pubsub service/replica service/router
+                     service/rpc service/pubsub service/replica service/router core/placement
                      TEST_DEPS runtime/sim engine/mem)
 room(edge/resp       DEPS base wire/rdb core/kv port proto/resp service/execute service/pubsub
                      TEST_DEPS runtime/sim)
@@ -199,7 +200,8 @@ add_custom_command(OUTPUT ${CMAKE_BINARY_DIR}/house_scenarios.cc
                    DEPENDS ${scenarios} cmake/embed_scenarios.cmake VERBATIM)
 target_sources(asterias_sim PRIVATE ${CMAKE_BINARY_DIR}/house_scenarios.cc)
 room(app/config      DEPS base core/kv port proto/resp service/execute service/router service/rpc
-                     service/replica service/node edge/resp edge/http runtime/epoll)
+                     service/replica service/node edge/resp edge/http runtime/epoll
+                     core/catalogue)
 room(app/tls         DEPS base               HEAVY OpenSSL::SSL)
 room(app/load        DEPS base proto/resp app/tls)
 room(app             DEPS base core/kv port proto/resp runtime/epoll engine/rocks service/execute

@@ -76,6 +76,7 @@ node::Options RaftProcess::options() const {
     o.log_retained_bytes_max = sizes.log_retained_bytes;
     o.snapshot_pace = sizes.snapshot_pace;
     o.change_timeout = sizes.change_timeout;
+    o.balance.mode = "off";
     return o;
 }
 
@@ -181,7 +182,7 @@ std::string RaftProcess::describe() const {
         for (const auto& [group, leader] : status.leaders)
             out += " " + to_string(group) + ":" + to_string(leader);
         out += "; connected to";
-        for (const auto& other : node_->identity().founding.members)
+        for (const auto& other : member.known_catalogue()->nodes)
             for (const auto lane : {rpc::Lane::Heartbeat, rpc::Lane::Normal})
                 if (member.endpoint().connected(other.node, lane))
                     out += " " + to_string(other.node) + (lane == rpc::Lane::Normal ? "n" : "h");

@@ -106,8 +106,8 @@ struct KeyspaceOptions {
     std::string op;  // list | describe | create | drop | set
     std::string address;
     std::string name;
-    uint32_t copies = 0;
-    std::string on;  // "1,2,3"
+    std::string copies;  // a number, or "auto"
+    std::string on;      // "1,2,3"
     bool move = false;
     bool force = false;
     std::string bytes_max;      // set; empty: as it is

@@ -11,8 +11,10 @@
 #include <iterator>
 #include <unistd.h>
 
+#include "app/config/cluster.h"
 #include "app/text.h"
 #include "service/node/findings.h"
+#include "service/node/keyspaces.h"
 
 namespace asterias::app {
 namespace {
@@ -125,6 +127,12 @@ std::string read_all(const ConfigOptions& options, config::Said& said) {
 
 }  // namespace
 
+Result<node::Identity> identity_in(const std::string& directory) {
+    std::ifstream in(directory + "/" + std::string(node::kIdentityFile), std::ios::binary);
+    const std::string content{std::istreambuf_iterator<char>(in), {}};
+    return node::decode_identity(Bytes::copy(content));
+}
+
 config::Loaded configure(const ConfigOptions& options) {
     config::Said said;
     if (std::string trouble = read_all(options, said); !trouble.empty()) {
@@ -132,7 +140,13 @@ config::Loaded configure(const ConfigOptions& options) {
         none.problems.push_back(std::move(trouble));
         return none;
     }
-    return config::load(said);
+    config::Loaded loaded = config::load(said);
+    // If the directory cannot be read, the node reports that when it starts.
+    const auto identity = identity_in(loaded.settings.data);
+    if (!loaded.problems.empty() || !identity || identity->catalogue.empty()) return loaded;
+    const auto known = node::catalogue_in(*identity);
+    if (!known) return loaded;
+    return config::with_cluster(std::move(loaded), known->settings, config::Moment::Start);
 }
 
 config::Reloaded configure_again(const ConfigOptions& options, const config::Loaded& running) {

@@ -7,6 +7,8 @@
 
 namespace asterias::app {
 
+Result<node::Identity> identity_in(const std::string& directory);
+// With the settings of the cluster, as far as the data directory has them.
 config::Loaded configure(const ConfigOptions& options);
 // At SIGHUP.
 config::Reloaded configure_again(const ConfigOptions& options, const config::Loaded& running);

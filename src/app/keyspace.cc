@@ -83,8 +83,9 @@ public:
 
     // The exit code.
     int run() {
-        if (options_.op == "set" && options_.bytes_max.empty() && !options_.evict)
-            return caller_.fail(kUsage, "give --bytes-max, --evict or --no-evict");
+        if (options_.op == "set" && options_.bytes_max.empty() && !options_.evict &&
+            options_.copies.empty())
+            return caller_.fail(kUsage, "give --copies, --bytes-max, --evict or --no-evict");
         if (!options_.bytes_max.empty()) {
             bytes_max_ = config::bytes_of(options_.bytes_max);
             if (!bytes_max_)
@@ -107,7 +108,7 @@ private:
     std::string query() const {
         std::string text =
             "/v1/keyspace?op=" + options_.op + "&name=" + percent_encoded(options_.name);
-        if (options_.copies) text += "&copies=" + std::to_string(options_.copies);
+        if (!options_.copies.empty()) text += "&copies=" + percent_encoded(options_.copies);
         if (!options_.on.empty()) text += "&on=" + percent_encoded(options_.on);
         if (options_.move) text += "&move=1";
         if (options_.force) text += "&force=1";
@@ -154,6 +155,9 @@ private:
         if (options_.op == "create")
             caller_.tell("from now on, a command on keys of " + options_.name +
                          " and of other keyspaces is refused (CROSSKEYSPACE)");
+        if (options_.op == "set" && !options_.copies.empty())
+            caller_.tell(
+                "the balancer adds or removes copies now, and asterias node list shows the progress");
         return say("done");
     }
     static std::string look() { return ". To see the progress, run asterias keyspace list"; }

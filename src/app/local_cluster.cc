@@ -23,6 +23,7 @@
 #include "app/client.h"
 #include "app/commands.h"
 #include "app/config/ports.h"
+#include "app/configure.h"
 #include "app/memory.h"
 #include "runtime/epoll/disk.h"
 #include "service/node/identity.h"
@@ -212,14 +213,6 @@ Result<void> LocalCluster::start(Duration timeout) {
         std::filesystem::remove_all(options_.data, ec);
     return started;
 }
-
-namespace {
-Result<node::Identity> identity_in(const std::string& directory) {
-    std::ifstream in(directory + "/" + std::string(node::kIdentityFile), std::ios::binary);
-    const std::string content{std::istreambuf_iterator<char>(in), {}};
-    return node::decode_identity(Bytes::copy(content));
-}
-}  // namespace
 
 uint64_t LocalCluster::number(size_t node) const {
     const auto identity = identity_in(directory(node));

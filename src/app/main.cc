@@ -6,6 +6,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "app/cluster_commands.h"
 #include "app/command_line.h"
 #include "app/commands.h"
 #include "app/config/settings.h"
@@ -177,7 +178,7 @@ CLI::App* add_why(CLI::App& app, WhyOptions& why) {
         app.add_subcommand("why", "Ask all nodes what is wrong, and show why and what to do next");
     declare_http_door(*command, why.address);
     command->add_option("--keyspace", why.keyspace,
-                        "Check only this keyspace, and the nodes as a whole");
+                        "Check only this keyspace and the nodes, and explain where it is placed");
     command->add_flag("--json", why.json, "Print JSON");
     command->footer(
         "Exit code 0 if all is well, even if there is advice. Exit code 4 if something is wrong.\n"
@@ -226,7 +227,10 @@ void add_keyspace(CLI::App& app, KeyspaceOptions& keyspace) {
              true, true);
     op->add_flag("--force", keyspace.force, "Drop it even if it holds keys; this deletes them");
     op->footer("Example: asterias keyspace drop cart");
-    op = add("set", "Limit the size of a keyspace, for example to use it as a cache", true, true);
+    op = add("set", "Change the number of copies of a keyspace, or limit its size", true, true);
+    op->add_option("--copies", keyspace.copies,
+                   "Number of nodes that hold it, or auto for 3 as soon as there are three nodes")
+        ->transform(CLI::IsMember({"auto", "1", "2", "3", "4", "5", "6", "7"}, CLI::ignore_case));
     op->add_option("--bytes-max", keyspace.bytes_max,
                    "Maximum size of its keys and values, such as 2GiB, or 0 for no limit; beyond "
                    "it, writes are refused");
@@ -238,6 +242,58 @@ void add_keyspace(CLI::App& app, KeyspaceOptions& keyspace) {
           "Beyond the maximum, refuse writes again")
         ->excludes(evict);
     op->footer("Example: asterias keyspace set cart --bytes-max 2GiB --evict");
+}
+
+void add_node(CLI::App& app, NodeOptions& node) {
+    auto* command =
+        app.add_subcommand("node", "List, drain, remove and move nodes while the cluster serves");
+    command->require_subcommand(1);
+    command->footer("To add a node, start it on an empty directory: asterias serve --join HOST");
+    const auto add = [&](const std::string& name, const char* what, const char* example) {
+        auto* op = command->add_subcommand(name, what);
+        if (name != "list")
+            op->add_option("number", node.node, "Number of the node")
+                ->required()
+                ->check(node_number());
+        declare_http_door(*op, node.address);
+        op->add_flag("--json", node.json, "Print JSON");
+        op->callback([&node, name] { node.op = name; });
+        op->footer("Example: asterias node " + name + example);
+        return op;
+    };
+    add("list", "List the nodes, what they hold, and what the balancer is moving", "");
+    for (auto* op : {add("drain", "Move all copies off a node; it stays in the cluster", " 3"),
+                     add("remove", "Drain a node, up or dead, and remove it for good", " 3")}) {
+        op->add_flag(
+            "--force", node.force,
+            "Do it even if keyspaces are left with fewer copies, or have to wait for a node");
+        op->add_flag("--no-wait", node.no_wait, "Do not wait until the node is empty");
+        op->add_option("--timeout", node.timeout_s,
+                       "Seconds to wait, or 0 for no limit; the order continues after that")
+            ->capture_default_str();
+    }
+    add("cancel", "Stop draining or removing a node, so that it takes copies again", " 3");
+    auto* op =
+        add("move", "Give a stopped node a new address, at which it then starts with its data",
+            " 3 10.0.0.13");
+    op->add_option("address", node.to, "HOST, or HOST:PEER_PORT if the port changes")->required();
+    op->add_flag("--force", node.force, "Do it although the node is still up at its old address");
+}
+
+void add_cluster_config(CLI::App& command, ClusterConfigOptions& config) {
+    const auto add = [&](const std::string& name, const char* what, const char* example) {
+        auto* op = command.add_subcommand(name, what);
+        if (name != "list") op->add_option("name", config.name, "Name of the setting")->required();
+        if (name == "set") op->add_option("value", config.value, "Its value")->required();
+        declare_http_door(*op, config.address);
+        op->add_flag("--json", config.json, "Print JSON");
+        op->callback([&config, name] { config.op = name; });
+        op->footer("Example: asterias config " + name + example);
+    };
+    add("set", "Store a setting for all nodes; a flag, variable or file of a node still wins",
+        " replace-after 30min");
+    add("unset", "Take a setting for all nodes back", " replace-after");
+    add("list", "List the settings for all nodes, and the nodes that do not use them", "");
 }
 
 void add_upgrade(CLI::App& app, UpgradeOptions& upgrade) {
@@ -432,6 +488,8 @@ int run(int argc, char** argv) {
     ConfigOptions serve, config;
     auto* serve_command = add_serve(app, serve);
     auto* config_command = add_config(app, config);
+    ClusterConfigOptions cluster_config;
+    add_cluster_config(*config_command, cluster_config);
     CheckOptions check;
     auto* check_config_command = add_check_config(app, check);
     UserOptions user;
@@ -443,6 +501,8 @@ int run(int argc, char** argv) {
     auto* status_command = add_status(app, status);
     WhyOptions why;
     auto* why_command = add_why(app, why);
+    NodeOptions node;
+    add_node(app, node);
     ReplicaOptions replica;
     add_replica(app, replica);
     KeyspaceOptions keyspace;
@@ -475,6 +535,8 @@ int run(int argc, char** argv) {
     }
     if (init_command->parsed()) return run_init(init);
     if (serve_command->parsed()) return run_serve(serve);
+    if (!node.op.empty()) return run_node(node);
+    if (!cluster_config.op.empty()) return run_cluster_config(cluster_config);
     if (config_command->parsed()) return run_config(config);
     if (check_config_command->parsed()) return run_check_config(check.file, check.json);
     if (user_command->parsed()) return run_user_hash(user);

@@ -6,6 +6,7 @@
 
 #include "app/client.h"
 #include "app/commands.h"
+#include "app/fields.h"
 #include "app/local_cluster.h"
 #include "app/text.h"
 #include "app/view.h"
@@ -185,6 +186,8 @@ int run_why(const WhyOptions& options) {
                     keyspace.c_str(), json_field(answer, "what", at).c_str(),
                     json_field(answer, "next", at).c_str());
     }
+    for (const json::Value& sentence : items_in(parsed(answer), "placement"))
+        std::puts(sentence.text.str().c_str());
     return well ? kDone : kCheckFailed;
 }
 

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "app/commands.h"
+#include "app/config/cluster.h"
 #include "app/configure.h"
 #include "app/disk_size.h"
 #include "app/guard.h"
@@ -33,6 +34,8 @@ namespace {
 
 // How long a node that is told to end waits for the answers that it owes.
 constexpr Duration kDrainMost = seconds(1);
+// A node has joined, and begins again with the settings of its cluster. No exit code.
+constexpr int kAgain = -1;
 constexpr size_t kCursorsSoughtMax = 64;  // cursors-sought-max: each takes a connection
 
 LogLevel parse_level(const std::string& text) {
@@ -155,7 +158,8 @@ public:
         node_options.peer_address = {options.host, options.peer_port};
         node_options.door_address = {options.host, options.resp_port};
         node_options.http_address = {options.host, options.http_port};
-        if (!options.join.empty()) node_options.join = *port::Address::parse(options.join);
+        if (!options.join.empty())
+            node_options.join = *node::peer_address_of(options.join, config::kUsualPeerPort);
         node_options.replace = NodeId(options.replace);
         if (const auto capacity = disk_capacity(options.data))
             fit_to_disk(node_options, *capacity, options.shards);
@@ -177,7 +181,12 @@ public:
         node_->on_cursor([this](uint64_t cursor, node::Node::CursorFound found) {
             place_of(cursor, std::move(found));
         });
-        node_->on_end([this](const Error& why) { refuse(why); });
+        node_->on_end([this](const Error& why) {
+            if (why.code != Errc::Closed) return refuse(why);
+            log_.warn(why.context);
+            if (!stopping_) on_signal(SIGTERM);
+        });
+        node_->on_settings([this](const auto& settings) { take_from_cluster(settings); });
         doors_.resize(runtime.shard_count());
     }
 
@@ -213,9 +222,22 @@ private:
         running_ = std::move(said.loaded);
         users_.replace(running_.settings.users);
         parameters_.replace(running_.settings);
+        if (node_->started()) node_->tune(running_.settings.node.balance);
         log_.info("SIGHUP: " + std::to_string(running_.settings.users.size()) + " users" +
                   (tls_ ? ", certificate and key" : ""));
         certificate_loaded();
+    }
+
+    void take_from_cluster(const catalogue::ClusterSettings& settings) {
+        if (settings == running_.cluster) return;
+        running_ = config::with_cluster(running_, settings, config::Moment::Running);
+        parameters_.replace(running_.settings);
+        node_->tune(running_.settings.node.balance);
+        tell_unused();
+    }
+    void tell_unused() {
+        for (const auto& [name, why] : running_.unused)
+            log_.warn("the setting " + name + " of the cluster is not used here: " + why);
     }
 
     // On shard 0.
@@ -230,7 +252,16 @@ private:
     }
 
     port::Task<> start_task(port::Shard& shard) {
-        auto started = co_await node_->start();
+        const auto settings = co_await node_->enter();
+        if (settings && *settings != running_.cluster) {
+            result_ = kAgain;
+            closed_ = true;
+            co_return runtime_.stop();
+        }
+        tell_unused();
+        Result<void> started;
+        if (!settings) started = std::unexpected(settings.error());
+        if (started) started = co_await node_->start();
         if (!started) {
             if (is_hopeless(started.error())) co_return refuse(started.error());
             co_return fail(started.error(), "--peer-port");
@@ -578,7 +609,7 @@ int run_init(const InitOptions& options) {
     return kDone;
 }
 
-int run_serve(const ConfigOptions& given) {
+static int serve_once(const ConfigOptions& given) {
     // Before the first thread is made: one that does not block them would take these signals, which
     // the runtime reads, as an order to die.
     sigset_t stops;
@@ -635,7 +666,8 @@ int run_serve(const ConfigOptions& given) {
     const int result = server->result();
     if (server->closed()) {
         server.reset();
-        log.info("stopped");
+        log.info(result == kAgain ? "joined, and starting with the settings of the cluster"
+                                  : "stopped");
         return result;
     }
     // It was told to end at once, or could not start. Everything durable is on disk; what is left
@@ -643,6 +675,12 @@ int run_serve(const ConfigOptions& given) {
     // object, so the process ends here.
     std::fflush(nullptr);
     _exit(result);
+}
+
+int run_serve(const ConfigOptions& given) {
+    int result = serve_once(given);
+    if (result == kAgain) result = serve_once(given);
+    return result == kAgain ? kFailed : result;
 }
 
 }  // namespace asterias::app

@@ -7,6 +7,7 @@
 #include "app/config/ports.h"
 #include "base/check.h"
 #include "runtime/epoll/host.h"
+#include "service/node/join.h"
 
 namespace asterias::config {
 namespace {
@@ -43,6 +44,7 @@ private:
     std::string said(const char* name) const {
         const auto& from = origin(name);
         if (from.source == Source::File) return std::string(name) + " (" + from.where + ")";
+        if (from.source == Source::Cluster) return name;
         return from.source == Source::Environment ? from.where : "--" + std::string(name);
     }
     std::string with_value(const char* name) const {
@@ -76,8 +78,10 @@ private:
                                " is not an address at which other nodes can reach this one. Give "
                                "the address that they will use.");
         if (!s.join.empty())
-            if (auto address = port::Address::parse(s.join); !address)
+            if (auto address = node::peer_address_of(s.join, kUsualPeerPort); !address)
                 find({"join"}, said("join") + ": " + address.error().context);
+        if (const auto fine = catalogue::check_zone(s.node.zone); !fine)
+            find({"zone"}, said("zone") + ": " + fine.error().context);
         if (s.replace && s.join.empty())
             find({"replace", "join"},
                  said("replace") +

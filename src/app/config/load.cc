@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "app/config/cluster.h"
 #include "app/config/contradictions.h"
 #include "app/config/nearest.h"
 #include "base/check.h"
@@ -263,7 +264,7 @@ Loaded load(const Said& said) {
 }
 
 Reloaded reload(const Said& said, const Loaded& running) {
-    Loaded fresh = Loader(said).read();
+    Loaded fresh = with_cluster(Loader(said).read(), running.cluster, Moment::Start);
     Reloaded result{running, {}};
     Loaded& mixed = result.loaded;
     mixed.problems = std::move(fresh.problems);
@@ -284,6 +285,7 @@ Reloaded reload(const Said& said, const Loaded& running) {
         }
     }
     mixed.settings.users = std::move(fresh.settings.users);
+    mixed.unused = with_cluster(mixed, running.cluster, Moment::Running).unused;
     mixed.problems = contradictions(mixed);
     for (std::string& problem : lost_protection(running.settings, mixed.settings))
         mixed.problems.push_back(std::move(problem));
@@ -319,6 +321,10 @@ std::string document() {
         "`--resp-port`) and an environment variable (`ASTERIAS_RESP_PORT`). A flag overrides the\n"
         "environment, the environment overrides the file, and the file overrides the default.\n"
         "\n"
+        "- `asterias config set NAME VALUE` stores a value in the cluster, in the place of the\n"
+        "  default of all nodes. Those marked *SIGHUP* hold at once, the others after a restart.\n"
+        "  Texts and the settings under Node, except `cache` and `memtable-mib`, belong to one\n"
+        "  machine, and are refused.\n"
         "- `asterias check-config FILE` lists what is wrong with a file. `asterias config` shows\n"
         "  the value of each setting, and where it comes from.\n"
         "- Sizes are written like `64KiB`, `16MiB` or `1GiB`, or as a number of bytes. Times are\n"
@@ -326,8 +332,8 @@ std::string document() {
         "- A node reads the settings marked *SIGHUP* again when it receives that signal. Only a\n"
         "  restart can turn TLS on or off, remove `tls-client-ca`, or remove the last user.\n"
         "- `CONFIG GET` shows all settings. `CONFIG SET` changes those that are marked with it,\n"
-        "  and only on the node that receives the command. The next restart or SIGHUP restores\n"
-        "  the configured values.\n";
+        "  and only on the node that receives the command. The next restart, SIGHUP or\n"
+        "  `asterias config set` restores the configured values.\n";
     const char* group = "";
     for (const Row& row : rows()) {
         if (std::string_view(group) != row.group) {

@@ -28,7 +28,7 @@ struct Said {
     std::map<std::string, std::string> flags;  // by the name of their row
 };
 
-enum class Source : unsigned char { Default, File, Environment, Flag };
+enum class Source : unsigned char { Default, Cluster, File, Environment, Flag };
 
 struct Loaded {
     Settings settings;
@@ -42,6 +42,9 @@ struct Loaded {
     // Names that a problem is about: what they should be is not known, so nothing is said of what
     // their defaults contradict. "users": the table [users].
     std::set<std::string, std::less<>> doubted;
+    // What is stored in the cluster (cluster.h), and why this node does not use some of it.
+    catalogue::ClusterSettings cluster;
+    std::map<std::string, std::string> unused;
 };
 
 // Every problem is found that can be found at once: lines that do not parse, keys that nobody

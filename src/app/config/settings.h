@@ -21,6 +21,7 @@
 
 namespace asterias::config {
 
+inline constexpr uint16_t kUsualPeerPort = 7400;
 inline constexpr uint64_t kCacheBytesLeast = 32 * 1024 * 1024;
 
 // One node, as it will be. Addresses are made of `host` and the ports.
@@ -29,7 +30,7 @@ struct Settings {
     std::string host = "127.0.0.1";
     uint16_t resp_port = 6379;
     uint16_t http_port = 8080;
-    uint16_t peer_port = 7400;
+    uint16_t peer_port = kUsualPeerPort;
     std::string join;      // HOST:PORT of a node's peer port
     uint16_t replace = 0;  // joining in the place of this node
     uint32_t shards = 1;

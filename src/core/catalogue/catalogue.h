@@ -1,4 +1,5 @@
-// core/catalogue/catalogue.h: which keyspaces there are, as one record of the system group: what a
+// core/catalogue/catalogue.h: which nodes and keyspaces there are, as one record of the system
+// group (nodes.h has the changes of nodes). It has what a
 // node needs to find a key's group and to found a new one, and how far each keyspace is on its way
 // in or out (docs/internals/adr/0017-keyspaces-made-while-running.md; bytes in
 // docs/internals/formats/catalogue.md).
@@ -16,6 +17,7 @@
 // Threading: values.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -66,6 +68,8 @@ struct Keyspace {
     std::vector<Birth> members;  // ascending by node
     bool served = false;         // and is opened again: `default` has nothing of it any more
     Settings settings{};
+    bool copies_chosen = false;  // by an operator; else their number follows the number of nodes
+    bool pinned = false;         // an operator chose its nodes
     GroupId group() const { return GroupId(id.value + 1); }
     bool operator==(const Keyspace&) const = default;
 };
@@ -77,14 +81,51 @@ struct Refusal {
     bool operator==(const Refusal&) const = default;
 };
 
+struct Address {
+    std::string host;
+    uint16_t port = 0;
+    std::string describe() const;
+    bool is_loopback() const;
+    bool operator==(const Address&) const = default;
+};
+
+enum class NodeState : uint8_t {
+    Active = 1,
+    Draining = 2,  // its copies move to other nodes, and it gets no new ones
+    Leaving = 3,   // the same, and it is removed when it has none
+};
+
+// An entry of the address book.
+struct Member {
+    NodeId node;
+    uint64_t nonce = 0;  // drawn by its directory, so that asking twice to join is the same as once
+    Address peer{}, door{};  // for other nodes, and for clients
+    std::string zone{};
+    NodeState state = NodeState::Active;
+    uint64_t life = 0;  // how often an empty directory took its place
+    bool active() const { return state == NodeState::Active; }
+    bool operator==(const Member&) const = default;
+};
+
+// Values by name, for all nodes. Only the program above the node knows what they mean.
+using ClusterSettings = std::map<std::string, std::string>;
+
 struct Catalogue {
     uint64_t generation = 1;
     KeyspaceId next;                       // the number of the next keyspace
     std::vector<Keyspace> keyspaces;       // the first one is `default`; ascending by number
     std::vector<Refusal> refusals;         // the last kRefusalsKept
     kv::Level level = kv::Level::Strings;  // what leaders may write
+    // Ascending. Empty if it was decoded from an earlier format: then the founders are the nodes.
+    std::vector<Member> nodes{};
+    NodeId next_node{};
+    uint32_t system_copies = 0;
+    bool system_pinned = false;
+    ClusterSettings settings{};
     bool operator==(const Catalogue&) const = default;
 
+    const Member* find(NodeId node) const;
+    bool has_removed(NodeId node) const { return node && node < next_node && !find(node); }
     const Keyspace* find(std::string_view name) const;
     const Keyspace* find(KeyspaceId id) const;
     const Keyspace* of(GroupId group) const;
@@ -121,6 +162,7 @@ struct Wish {
     uint32_t copies = 3;
     bool move = false;
     std::vector<Birth> members;  // as many as copies
+    bool copies_chosen = false, pinned = false;
 };
 // Changes that somebody orders. Errors: InvalidArgument, NotFound, Conflict (there is one already,
 // or it is on its way), Limit (kKeyspacesMax), each with the way out.
@@ -141,8 +183,8 @@ Catalogue advanced(const Catalogue& catalogue, KeyspaceId id);  // Founding .. S
 Catalogue refused(const Catalogue& catalogue, KeyspaceId id, std::string why);
 Catalogue gone(const Catalogue& catalogue, KeyspaceId id);  // Lifting
 
-// The nodes for a new group: those with the fewest replicas, then the lowest numbers. `nodes` that
-// may be taken, with their lives. Fewer than `copies` when there are no more.
+// The nodes for a new group, of those in `nodes`: in as many zones as possible, and then those on
+// which the fewest groups were founded. Fewer than `copies` if there are no more.
 std::vector<Birth> choose(const Catalogue& catalogue, std::vector<Birth> nodes, uint32_t copies);
 
 std::string_view word_of(State state);

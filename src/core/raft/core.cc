@@ -423,6 +423,11 @@ ChangeOutcome Core::transfer(Instant now, NodeId to) {
     impl_->advance_clock(now);
     return impl_->transfer(to);
 }
+void Core::open_first_election(Instant now) {
+    if (term()) return;
+    impl_->election_deadline = impl_->clock;
+    step({now, Tick{}});
+}
 bool Core::begin_install(Instant now, const SnapshotMeta& meta) {
     impl_->advance_clock(now);
     return impl_->begin_install(meta);

@@ -269,6 +269,9 @@ public:
     // NotLeader from now on until it has happened or an election timeout has passed (rule 21).
     // Refused: no such voter, a witness, this one itself, or one that was not heard lately.
     ChangeOutcome transfer(Instant now, NodeId to);
+    // Asks for the first election of a new group now, as the end of the election timeout would.
+    // Does nothing once the group has a term.
+    void open_first_election(Instant now);
     // A whole, verified snapshot lies aside. True: install it, and then feed Installed with the
     // same meta; until then nothing is given as committed, and this replica does not campaign.
     // False: it is not ahead of what is applied or committed here (rule 27), an install is under

@@ -16,5 +16,6 @@ inline constexpr std::string_view kSlice = "slice";
 inline constexpr std::string_view kCatalogue = "catalogue";
 inline constexpr std::string_view kClock = "clock";
 inline constexpr std::string_view kLevel = "level";
+inline constexpr std::string_view kReport = "report";
 
 }  // namespace asterias::node

@@ -41,8 +41,8 @@ port::Task<> Node::work_on(std::shared_ptr<Work> work, GroupId group, Order orde
     if (order.what == Order::What::Transfer)
         result = co_await shard.transfer(group, order.node);
     else
-        result = co_await shard.change(group, change_of(order), order.force);
-    if (work->late && !result)
+        result = co_await shard.change(group, change_of(order), order.force, order.planned_for);
+    if (work->late && !result && !order.planned_for)
         log_.warn("keyspace " + order.keyspace + ": the order to " + describe(order) +
                   " failed: " + result.error().describe());
     work->result = std::move(result);
@@ -52,18 +52,16 @@ port::Task<> Node::work_on(std::shared_ptr<Work> work, GroupId group, Order orde
 port::Task<Result<std::string>> Node::order_here(Order order) {
     const auto group = group_named(order.keyspace);
     if (!group) co_return std::unexpected(group.error());
-    std::optional<replica::Status> here;
     const auto shards = co_await status();
-    for (const auto& shard : shards)
-        for (const auto& g : shard.groups)
-            if (g.group == *group) here = g;
+    const replica::Status* here = status_of(shards, *group);
     if (!here || here->stopped || here->raft.role != raft::Role::Leader)
         co_return fail(Errc::Unavailable, "node " + to_string(identity_.node) +
                                               " does not lead keyspace " + order.keyspace);
     if (order.what == Order::What::List)
-        co_return members_json(*here, order.keyspace, identity_.node,
-                               copies_of(here->raft.membership,
-                                         wanted_copies(identity_.founding, keyspaces(), *group)));
+        co_return members_json(
+            *here, order.keyspace, identity_.node,
+            copies_of(here->raft.membership, wanted_copies(keyspaces(), *group)));
+    if (order.what == Order::What::Transfer && !order.planned_for) surveyor_->note_transfer();
     if (order.what == Order::What::Transfer && order.node == identity_.node)
         co_return std::string("{\"done\":true}");
 
@@ -71,9 +69,8 @@ port::Task<Result<std::string>> Node::order_here(Order order) {
     std::string left;
     if (order.what == Order::What::Remove) {
         const raft::Change change = change_of(order);
-        left = left_behind({change, here->raft, identity_.founding,
-                            wanted_copies(identity_.founding, keyspaces(), *group), order.keyspace,
-                            connected_nodes(shards, identity_.node)});
+        left = left_behind({change, here->raft, keyspaces(), wanted_copies(keyspaces(), *group),
+                            order.keyspace, connected_nodes(shards, identity_.node)});
     }
     const auto work = std::make_shared<Work>(*shards_[0]);
     scopes_[0]->spawn("node.work_on", work_on(work, *group, order));
@@ -105,8 +102,8 @@ port::Task<Result<std::string>> Node::carry(Order order) {
         // Who is thought to lead, then everybody in turn.
         const NodeId leader = members_[0]->router().leader_of(*group);
         const NodeId to = turn == 0 ? leader : NodeId();
-        const auto& members = identity_.founding.members;
-        const FoundingMember* member = &members[turn % members.size()];
+        const auto members = keyspaces().nodes;
+        const catalogue::Member* member = &members[turn % members.size()];
         for (const auto& m : members)
             if (m.node == to) member = &m;
         const Contact contact = contact_with(co_await status(), member->node);
@@ -122,9 +119,8 @@ port::Task<Result<std::string>> Node::carry(Order order) {
             answer =
                 fail(Errc::Unavailable, "node " + to_string(member->node) + " is not connected");
         } else {
-            auto reply = co_await rpc::call_once(*shards_[0], member->peer_address,
-                                                 {std::string(kReplica), encode(order)},
-                                                 look ? kCallTimeToLook : kCallTime);
+            auto reply = co_await access_.call(*member, kReplica, encode(order),
+                                               look ? kCallTimeToLook : kCallTime);
             if (reply)
                 answer = reply->str();
             else
@@ -132,7 +128,7 @@ port::Task<Result<std::string>> Node::carry(Order order) {
         }
         if (answer || (!look && !ask_elsewhere(answer.error()))) co_return answer;
         told = answer.error().context;
-        if (closing_ || shards_[0]->clock().now() >= deadline)
+        if (access_.closing() || shards_[0]->clock().now() >= deadline)
             co_return fail(Errc::Unavailable,
                            "no leader of keyspace " + order.keyspace + " was found" +
                                (look ? "" : ", so nothing was done") +
@@ -141,9 +137,32 @@ port::Task<Result<std::string>> Node::carry(Order order) {
     }
 }
 
+// The keyspace is pinned first, so that the balancer does not undo the change. If the system group
+// has no leader, no balancer works either, and the order goes ahead.
+port::Task<Result<std::string>> Node::carry_by_hand(Order order) {
+    const auto group = group_named(order.keyspace);
+    if (!group) co_return std::unexpected(group.error());
+    const auto pin = [&](bool pinned) {
+        return access_.change_catalogue(
+            [&order, pinned](const catalogue::Catalogue& now) {
+                return with_pin(now, order.keyspace, pinned);
+            },
+            ClusterAccess::kAsk);
+    };
+    bool pinned = false;
+    if (check_changeable(keyspaces()) && !is_pinned(keyspaces(), *group))
+        pinned = (co_await pin(true)).has_value();
+    const auto answer = co_await carry(order);
+    const bool may_go_on =
+        answer || answer.error().code == Errc::Timeout || answer.error().code == Errc::Closed;
+    if (pinned && !may_go_on) (void)co_await pin(false);
+    co_return answer;
+}
+
 port::Task<Result<std::string>> Node::order(Order order) {
-    if (auto fine = check(order, identity_.founding); !fine)
-        co_return std::unexpected(fine.error());
+    if (auto fine = check(order, keyspaces()); !fine) co_return std::unexpected(fine.error());
+    if (order.what != Order::What::List && order.what != Order::What::Transfer)
+        co_return co_await carry_by_hand(order);
     if (order.what != Order::What::List || !order.keyspace.empty()) co_return co_await carry(order);
     co_return co_await list_all();
 }

@@ -108,7 +108,7 @@ port::Task<> Node::ask_leader(Question* asked, size_t* left, port::Signal* chang
     question.op = kv::Op::Exists;
     question.keys.push_back(Bytes());
     const auto outcome =
-        co_await ask(asked->group, std::move(question), kLeaderTime, kChecksStream);
+        co_await access_.ask(asked->group, std::move(question), kLeaderTime, kChecksStream);
     if (outcome && outcome->evidence.leader)
         asked->answered = Answered::Leader;  // a majority agreed to that
     else if (outcome && outcome->reply.text.view().starts_with("TRYAGAIN"))
@@ -131,8 +131,12 @@ port::Task<std::vector<Check>> Node::ready() {
     while (left > 0)
         co_await changed.wait();
     const auto shards = co_await status();
-    checks.push_back({"running", closing_ ? "this node is being stopped" : ""});
-    if (closing_) co_return checks;  // and asks nobody any more
+    const catalogue::Member* own = keyspaces().find(identity_.node);
+    checks.push_back({"running", access_.closing() ? "this node is being stopped"
+                                 : own && own->active()
+                                     ? ""
+                                     : "this node is drained, or being drained"});
+    if (access_.closing()) co_return checks;  // and asks nobody any more
     checks.push_back(disk_check(shards));
     checks.push_back(copies_check(shards, keyspaces()));
     checks.push_back(

@@ -35,12 +35,11 @@ Clocks judge_clocks(const std::map<NodeId, Duration>& ahead) {
 
 // ------------------------------------------------------------------------------- the node
 
-port::Task<std::optional<Duration>> Node::ask_clock(FoundingMember member) {
+port::Task<std::optional<Duration>> Node::ask_clock(catalogue::Member member) {
     const auto& clock = shards_[0]->clock();
     const Instant asked = clock.now();
     const WallTime before = clock.wall();
-    const auto answer = co_await rpc::call_once(*shards_[0], member.peer_address,
-                                                {std::string(kClock), {}}, kAnswerTime);
+    const auto answer = co_await access_.call(member, kClock, {}, kAnswerTime);
     const Duration took = clock.now() - asked;
     if (!answer || took > kRoundMost) co_return std::nullopt;
     wire::Reader in(*answer);
@@ -51,24 +50,21 @@ port::Task<std::optional<Duration>> Node::ask_clock(FoundingMember member) {
 
 port::Task<> Node::mind_clocks() {
     Instant next = shards_[0]->clock().now();
-    while (!closing_) {
-        co_await port::sleep(*shards_[0], kAskSoon);
-        if (closing_ || shards_[0]->clock().now() < next) continue;
-        const auto shards = co_await status();
+    while (!access_.closing()) {
+        co_await access_.pause(kAskSoon);
+        if (access_.closing() || shards_[0]->clock().now() < next) continue;
+        const auto members = co_await access_.reachable();
         std::map<NodeId, Duration> ahead;
         bool all = true;
-        // By number: others may join meanwhile.
-        for (size_t i = 0; i < identity_.founding.members.size(); ++i) {
-            if (closing_) co_return;
-            const FoundingMember member = identity_.founding.members[i];
-            if (member.node == identity_.node || !contact_with(shards, member.node).connected)
-                continue;
+        for (const catalogue::Member& member : members) {
+            if (access_.closing()) co_return;
+            if (member.node == identity_.node) continue;
             if (const auto found = co_await ask_clock(member))
                 ahead[member.node] = *found;
             else
                 all = false;
         }
-        if (closing_) co_return;
+        if (access_.closing()) co_return;
         if (all && !ahead.empty()) next = shards_[0]->clock().now() + kAskEvery;
         heed_clocks(judge_clocks(ahead));
     }

@@ -5,7 +5,9 @@
 
 #include "core/raft/types.h"
 #include "service/node/join.h"
+#include "service/node/keyspaces.h"
 #include "service/node/orders.h"
+#include "service/node/report.h"
 #include "service/replica/state.h"
 
 using namespace asterias;
@@ -52,19 +54,23 @@ void order(const Bytes& data) {
     founding.expected = 2;
     for (uint64_t n : {1, 2})
         founding.members.push_back({NodeId(n), n, {"h", 1}, {"h", 2}});
-    if (!check(*o, founding)) return;
+    if (!check(*o, catalogue_at_birth(founding))) return;
     if (o->what != Order::What::List && o->what != Order::What::Transfer) (void)change_of(*o);
 }
 
+void report(const Bytes& data) {
+    if (const auto r = decode_report(data)) require(*decode_report(encode(*r)) == *r);
+}
+
 void address(const Bytes& data) {
-    const auto a = port::Address::parse(data.view());
+    const auto a = peer_address_of(data.view(), 7);
     if (a) require(!a->host.empty());
 }
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
     if (size == 0) return 0;
-    constexpr void (*kParts[])(const Bytes&) = {membership, applied, join, order, address};
+    constexpr void (*kParts[])(const Bytes&) = {membership, applied, join, order, address, report};
     const Bytes data = Bytes::copy({reinterpret_cast<const char*>(bytes) + 1, size - 1});
     kParts[bytes[0] % std::size(kParts)](data);
     return 0;

@@ -17,12 +17,6 @@ NodeId goes(const Intent& i) {
     return votes ? remove->node : NodeId();
 }
 
-NodeId comes(const Intent& i) {
-    if (const auto* add = std::get_if<raft::AddReplica>(&i.change)) return add->node;
-    if (const auto* replace = std::get_if<raft::ReplaceReplica>(&i.change)) return replace->to;
-    return {};
-}
-
 raft::Membership without(raft::Membership m, NodeId node) {
     std::erase_if(m.voters, [&](const raft::Member& v) { return v.node == node; });
     return m;
@@ -35,6 +29,12 @@ bool is_silent(const raft::Status& status, NodeId node) {
 }
 
 }  // namespace
+
+NodeId comes(const raft::Change& change) {
+    if (const auto* add = std::get_if<raft::AddReplica>(&change)) return add->node;
+    if (const auto* replace = std::get_if<raft::ReplaceReplica>(&change)) return replace->to;
+    return {};
+}
 
 Copies copies_of(const raft::Membership& membership, size_t wanted) {
     const auto data = std::count_if(membership.voters.begin(), membership.voters.end(),
@@ -98,16 +98,18 @@ std::string way_to_more(const std::string& keyspace, const std::vector<NodeId>& 
     if (!could.empty())
         return "asterias replica add --keyspace " + keyspace + " --node " +
                to_string(could.front());
-    return "Start a node that has no copy, or an empty directory in the place of a lost one "
-           "(asterias serve --replace). Then run asterias replica add --keyspace " +
+    return "Start a node that has no copy, a new one (asterias serve --join), or an empty directory "
+           "in the place of a lost one (asterias serve --replace). If the balancer then adds no "
+           "copy, run asterias replica add --keyspace " +
            keyspace + " --node N";
 }
 
-std::vector<NodeId> could_hold_one(const raft::Membership& membership, const Founding& founding,
+std::vector<NodeId> could_hold_one(const raft::Membership& membership,
+                                   const catalogue::Catalogue& catalogue,
                                    const std::vector<NodeId>& reached) {
     std::vector<NodeId> nodes;
-    for (const auto& member : founding.members)
-        if (std::binary_search(reached.begin(), reached.end(), member.node) &&
+    for (const auto& member : catalogue.nodes)
+        if (std::binary_search(reached.begin(), reached.end(), member.node) && member.active() &&
             !membership.on(member.node))
             nodes.push_back(member.node);
     return nodes;
@@ -117,7 +119,7 @@ Result<void> unforced(const Intent& i) {
     const raft::Membership& m = i.status.membership;
     // The core says what is under way.
     if (!i.status.membership_committed || m.joint() || m.promote) return {};
-    const NodeId comer = comes(i);
+    const NodeId comer = comes(i.change);
     if (comer && !std::binary_search(i.reached.begin(), i.reached.end(), comer) && !m.on(comer))
         return fail(Errc::Conflict,
                     name_of(comer) +
@@ -129,7 +131,7 @@ Result<void> unforced(const Intent& i) {
     if (!goer || !within_reach || is_silent(i.status, goer)) return {};
     const Copies after = copies_of(without(m, goer), i.wanted);
     if (!after.below() || after.voters == 0) return {};
-    const auto could = could_hold_one(m, i.founding, i.reached);
+    const auto could = could_hold_one(m, i.catalogue, i.reached);
     std::string out = could.empty()
                           ? "Every other node that is up already has a copy, so this needs --force."
                           : "First add a copy: " + way_to_more(i.keyspace, could) +
@@ -144,7 +146,7 @@ std::string left_behind(const Intent& i) {
     if (!goer) return {};
     const Copies after = copies_of(without(i.status.membership, goer), i.wanted);
     if (!after.below()) return {};
-    auto could = could_hold_one(i.status.membership, i.founding, i.reached);
+    auto could = could_hold_one(i.status.membership, i.catalogue, i.reached);
     return "keyspace " + i.keyspace + " is left with " + describe(after) +
            ". Next: " + way_to_more(i.keyspace, could);
 }

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "core/catalogue/nodes.h"
 #include "core/raft/core.h"
-#include "service/node/identity.h"
 
 namespace asterias::node {
 
@@ -34,13 +34,16 @@ std::string way_to_more(const std::string& keyspace, const std::vector<NodeId>& 
 struct Intent {
     const raft::Change& change;
     const raft::Status& status;  // the leader's
-    const Founding& founding;
+    const catalogue::Catalogue& catalogue;
     size_t wanted;  // copies
     std::string keyspace;
     std::vector<NodeId> reached;  // connected to the leader's node, and it itself; ascending
 };
-// Nodes of the cluster without a member of the group, and within reach.
-std::vector<NodeId> could_hold_one(const raft::Membership& membership, const Founding& founding,
+// The node that gets a copy, or 0.
+NodeId comes(const raft::Change& change);
+// Active nodes without a member of the group, and within reach.
+std::vector<NodeId> could_hold_one(const raft::Membership& membership,
+                                   const catalogue::Catalogue& catalogue,
                                    const std::vector<NodeId>& reached);
 // Error: Conflict, with what would be risked and the ways out. Refused is what takes away a copy
 // that is up and leaves fewer than wanted (one whose node is not heard counts for nothing: the

@@ -16,6 +16,7 @@ struct Bench {
         founding.expected = static_cast<uint32_t>(nodes);
         for (uint64_t n = 1; n <= nodes; ++n) {
             founding.members.push_back({NodeId(n), n, {}, {}});
+            known = catalogue_at_birth(founding);
             reached.push_back(NodeId(n));
         }
         status.role = raft::Role::Leader;
@@ -31,7 +32,7 @@ struct Bench {
         std::erase(reached, NodeId(node));
     }
     Intent intent(const raft::Change& change) const {
-        return {change, status, founding, members_of(founding, kGroup).size(), "orders", reached};
+        return {change, status, known, members_of(founding, kGroup).size(), "orders", reached};
     }
     // Why it is refused; empty: it is not.
     std::string why(const raft::Change& change) const {
@@ -44,6 +45,7 @@ struct Bench {
         return describe(copies_of(status.membership, members_of(founding, kGroup).size()));
     }
     Founding founding;
+    catalogue::Catalogue known;
     raft::Status status{};
     std::vector<NodeId> reached;
 };
@@ -82,9 +84,9 @@ TEST(Copies, EveryNodeHoldsTheSystemGroup) {
     const Bench b(4);
     const auto catalogue = catalogue_at_birth(b.founding);
     const auto below = [&](GroupId group) {
-        return copies_of(b.status.membership, wanted_copies(b.founding, catalogue, group)).below();
+        return copies_of(b.status.membership, wanted_copies(catalogue, group)).below();
     };
-    EXPECT_EQ(wanted_copies(b.founding, catalogue, kSystemGroup), 5u);
+    EXPECT_EQ(wanted_copies(catalogue, kSystemGroup), 5u);
     EXPECT_TRUE(below(kSystemGroup));
     EXPECT_FALSE(below(kGroup));
 }

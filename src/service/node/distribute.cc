@@ -16,22 +16,23 @@ namespace {
 constexpr Duration kFlushInterval = milliseconds(200);
 constexpr port::ScanLimit kSlice{.entries = 256, .bytes = 256 * 1024};
 
-// This node's own record: it outlives its replica of the system group.
+// This node's own record, while the first release may be started again. Later it is in the identity
+// file, which is quicker to write, and can be read before the engine is open.
 Bytes own_record_key() { return kv::meta_key(GroupId(0), "catalogue"); }
 
 // That of the system group.
-Result<catalogue::Catalogue> read_record(const Bytes& record) {
+Result<catalogue::Catalogue> read_record(const Founding& founding, const Bytes& record) {
     const auto stored = TRY(kv::decode_record(record));
-    return catalogue::decode_catalogue(stored.value);
+    return read_catalogue(founding, stored.value);
 }
 
 }  // namespace
 
-port::Task<Result<void>> NodeShard::read_catalogue() {
+port::Task<Result<void>> NodeShard::load_catalogue() {
     const auto own = co_await engine_.get(shard_, own_record_key());
     if (!own) co_return std::unexpected(own.error());
     if (*own) {
-        auto catalogue = catalogue::decode_catalogue(**own);
+        auto catalogue = read_catalogue(identity_.founding, **own);
         if (!catalogue) co_return std::unexpected(catalogue.error());
         take(std::make_shared<catalogue::Catalogue>(std::move(*catalogue)), true);
     }
@@ -39,7 +40,7 @@ port::Task<Result<void>> NodeShard::read_catalogue() {
     const auto applied = co_await engine_.get(shard_, catalogue::record_key());
     if (!applied) co_return std::unexpected(applied.error());
     if (!*applied) co_return Result<void>{};
-    auto catalogue = read_record(**applied);
+    auto catalogue = read_record(identity_.founding, **applied);
     if (!catalogue) co_return std::unexpected(catalogue.error());
     const auto newer = std::make_shared<catalogue::Catalogue>(std::move(*catalogue));
     if (home_of(kSystemGroup) == shard_.id() && newer->generation > durable_->generation)
@@ -56,8 +57,8 @@ port::Task<Result<void>> NodeShard::bury(journal::Recovered& left) {
         if (catalogue::keyspace_of(group) >= durable_->next)
             co_return fail(Errc::Corrupt,
                            options_.directory + ": the journal contains group " + to_string(group) +
-                               ", but the engine has no record of it. The engine is older than the "
-                               "journal, or belongs to another directory.");
+                               ", but the node has no record of it. The engine or the identity "
+                               "file is older than the journal, or belongs to another directory.");
         highest_[group] = self;
         const auto removed = co_await replica::load_removed(engine_, shard_, group);
         if (removed && *removed >= self) {
@@ -72,7 +73,7 @@ port::Task<Result<void>> NodeShard::bury(journal::Recovered& left) {
 
 void NodeShard::on_watched(GroupId, const Bytes& record, LogIndex) {
     if (record.empty()) return;
-    auto catalogue = read_record(record);
+    auto catalogue = read_record(identity_.founding, record);
     if (!catalogue)
         return log_.error("the catalogue of keyspaces cannot be read: " +
                           catalogue.error().describe());
@@ -88,7 +89,7 @@ void NodeShard::tell_catalogue(catalogue::Catalogue catalogue) {
 
 // On the system group's shard.
 void NodeShard::hear(catalogue::Catalogue catalogue) {
-    const auto newest = heard_ ? heard_ : durable_;
+    const auto newest = heard_ ? heard_ : known_;
     const bool older = catalogue.generation <= newest->generation;
     if (closing_ || (older && !MUTANT(node_older_catalogue_heard))) return;
     heard_ = std::make_shared<catalogue::Catalogue>(std::move(catalogue));
@@ -117,13 +118,34 @@ void NodeShard::take(const CataloguePtr& catalogue, bool durable) {
         for (const auto& [group, replica] : replicas_)
             if (const NodeId leader = replica->status().raft.leader)
                 router_->on_leader(group, leader);
+        if (started_) follow_nodes();
+        if (started_ && shard_.id() == ShardId(0)) calls_.on_catalogue();
     }
+    if (started_) mind_catalogue();
 }
 
-// At every tick: what was heard last becomes durable, and what follows from it.
+// At every tick and change: what was heard last becomes durable, and what follows from it.
 void NodeShard::mind_catalogue() {
     found_and_bury();
-    if (!heard_) return;
+    if (!heard_ || keeping_) return;
+    if (heard_->level == kv::Level::Strings) return keep_in_engine();
+    if (shard_.clock().now() < next_flush_) return;
+    keeping_ = true;
+    const auto kept = [this, catalogue = heard_](bool stored) {
+        keeping_ = false;
+        if (closing_) return;
+        if (!stored) next_flush_ = shard_.clock().now() + seconds(1);
+        if (stored && heard_ == catalogue) heard_ = nullptr;
+        if (stored) spread(catalogue, true);
+    };
+    shard_.submit(ShardId(0), [this, kept, bytes = catalogue::encode(*heard_)] {
+        calls_.keep_catalogue(bytes, [this, kept](const Result<void>& stored) {
+            sibling(ShardId(0)).shard_.submit(shard_.id(), [kept, ok = bool(stored)] { kept(ok); });
+        });
+    });
+}
+
+void NodeShard::keep_in_engine() {
     if (!heard_in_) {
         port::EngineBatch batch;
         batch.put(own_record_key(), catalogue::encode(*heard_));
@@ -197,6 +219,8 @@ port::Task<Result<NodeShard::Slice>> NodeShard::slice_here(SliceOf what) {
                                                  " has no state of group " + to_string(what.group) +
                                                  " as of entry " + to_string(what.index)};
     if (it == replicas_.end()) co_return std::unexpected(elsewhere);
+    if (it->second->in_engine() < what.index && !closing_ && !changing_.contains(what.group))
+        it->second->write_to_engine();
     const auto status = it->second->status();
     const raft::Member* self = status.raft.membership.find(status.self);
     if (status.stopped || !self || self->witness || status.in_engine < what.index)

@@ -12,7 +12,6 @@
 namespace asterias::node {
 namespace {
 
-constexpr Duration kSlowSync = milliseconds(500);
 constexpr double kHitRateLow = 0.8;
 constexpr microseconds kCertificateSoon = std::chrono::days(14);
 constexpr std::string_view kStartThem = "Start the missing nodes. Their logs say why they ended.";
@@ -226,12 +225,11 @@ private:
     }
 
     void below_wanted(const replica::Status& g) {
-        const auto& founding = scene_.identity.founding;
         const raft::Membership& m = g.raft.membership;
-        const Copies copies = copies_of(m, wanted_copies(founding, scene_.catalogue, g.group));
+        const Copies copies = copies_of(m, wanted_copies(scene_.catalogue, g.group));
         if (!copies.below()) return;
-        const auto could =
-            could_hold_one(m, founding, connected_nodes(scene_.shards, scene_.identity.node));
+        const auto could = could_hold_one(m, scene_.catalogue,
+                                          connected_nodes(scene_.shards, scene_.identity.node));
         say(g.group, copies.loses_data() ? Severity::Critical : Severity::Warning, describe(copies),
             m.promote ? "Nothing to do: one more copy is being made."
                       : way_to_more(keyspace_name(scene_.catalogue, g.group), could));
@@ -324,8 +322,8 @@ std::optional<Finding> finding_of_certificate(const Certificate& certificate, Wa
     return f;
 }
 
-Finding finding_of_silent(const FoundingMember& member, const Error& error, const Contact& contact,
-                          const std::string& refused, WallTime now) {
+Finding finding_of_silent(const catalogue::Member& member, const Error& error,
+                          const Contact& contact, const std::string& refused, WallTime now) {
     Finding f{member.node, {}, "", "", "", Severity::Warning};
     if (!refused.empty()) {
         f.what = "the node is refused: " + refused;
@@ -335,7 +333,7 @@ Finding finding_of_silent(const FoundingMember& member, const Error& error, cons
             "the refused node lists the steps to replace it.";
         return f;
     }
-    f.what = "the node does not answer at " + member.peer_address.describe() + ": " + error.context;
+    f.what = "the node does not answer at " + member.peer.describe() + ": " + error.context;
     if (!contact.connected)
         f.what += (contact.ever ? "; not connected since "
                                 : "; not seen since the node that you asked started, ") +
@@ -349,9 +347,10 @@ Finding finding_of_silent(const FoundingMember& member, const Error& error, cons
     f.next =
         "Start the node as before: asterias serve --data ITS_DIRECTORY, with its ports "
         "(--peer-port " +
-        std::to_string(member.peer_address.port) +
+        std::to_string(member.peer.port) +
         "). If it ends with exit code 5, the last lines of its log say why its directory cannot "
-        "take part. If its directory is lost, see docs/operations.md, A directory is lost.";
+        "take part. If its directory is lost, see docs/operations.md, A directory is lost. If the machine is gone for good, run asterias node remove " +
+        to_string(member.node) + ".";
     return f;
 }
 

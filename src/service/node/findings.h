@@ -12,6 +12,8 @@
 
 namespace asterias::node {
 
+inline constexpr Duration kSlowSync = milliseconds(500);
+
 enum class Severity : uint8_t {
     Advice,    // all is well, and could be better
     Note,      // it passes by itself
@@ -52,8 +54,8 @@ std::vector<Finding> findings_of(const Scene& scene);
 std::optional<Finding> finding_of_certificate(const Certificate& certificate, WallTime now);
 // A node that did not answer `why`: `error` is what became of the question, `contact` what this
 // node knows of it, `refused` why it refuses that node, or empty.
-Finding finding_of_silent(const FoundingMember& member, const Error& error, const Contact& contact,
-                          const std::string& refused, WallTime now);
+Finding finding_of_silent(const catalogue::Member& member, const Error& error,
+                          const Contact& contact, const std::string& refused, WallTime now);
 
 // What the shards know of it together: connected if it is with one of them.
 Contact contact_with(const std::vector<ShardStatus>& shards, NodeId node);

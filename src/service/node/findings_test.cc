@@ -251,7 +251,7 @@ TEST(Findings, ADiskThatIsSlowOrNearlyFullIsNamed) {
 TEST(Findings, ASilentNodeIsNamedWithItsAddressAndSinceWhen) {
     Bench b;
     const WallTime then{1'700'000'000'000'000}, now{1'700'000'305'000'000};
-    const auto& member = b.identity.founding.members[2];
+    const auto member = catalogue_at_birth(b.identity.founding).nodes[2];
     const Error error{Errc::Timeout, "no answer"};
     const auto json = [&](const Contact& contact, const std::string& refused) {
         return to_json(finding_of_silent(member, error, contact, refused, now));

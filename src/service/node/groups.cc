@@ -8,6 +8,17 @@
 #include "service/node/node_shard.h"
 
 namespace asterias::node {
+namespace {
+
+constexpr Duration kSoon = milliseconds(2);
+constexpr int kFirstElections = 20;  // with pauses that grow by kSoon
+
+// The low bits of a high replica number are a life, so high node numbers stand above them.
+ReplicaId first_replica(NodeId node) {
+    return ReplicaId(node.value >> raft::kLifeBits ? node.value << raft::kLifeBits : node.value);
+}
+
+}  // namespace
 
 // At birth a replica is numbered like its node; later ones get fresh numbers. 0: none here. Who
 // took the place of another has none of its replicas: it is in a later life.
@@ -15,7 +26,7 @@ ReplicaId NodeShard::founding_replica(GroupId group) const {
     const uint64_t life = life_of(identity_.incarnation);
     for (const auto& birth : births_of(identity_.founding, *durable_, group))
         if (birth.node == identity_.node && birth.life == life)
-            return ReplicaId(identity_.node.value);
+            return first_replica(identity_.node);
     return {};
 }
 
@@ -29,7 +40,7 @@ raft::Config NodeShard::config_of(GroupId group, ReplicaId self) const {
     // Who came later hears of the membership with the log or a snapshot.
     if (self != founding_replica(group)) return config;
     for (const auto& birth : births_of(identity_.founding, *durable_, group))
-        config.membership.voters.push_back({ReplicaId(birth.node.value), birth.node});
+        config.membership.voters.push_back({first_replica(birth.node), birth.node});
     config.membership.last_replica = config.membership.voters.back().replica;
     return config;
 }
@@ -116,9 +127,9 @@ port::Task<Result<void>> NodeShard::birth(GroupId group, ReplicaId self) {
     }
     auto recovered = replica::Replica::born(*journal_, group, self);
     const journal::BatchId batch = journal_->current_batch();
-    while (persisted_ < batch) {
+    for (Duration pause = kSoon; persisted_ < batch; pause = std::min(2 * pause, options_.tick)) {
         if (closing_) co_return fail(Errc::Closed, "the node is stopping");
-        co_await port::sleep(shard_, options_.tick);
+        co_await port::sleep(shard_, pause);
     }
     if (auto noted = co_await note_held(group, self); !noted) {
         co_await port::sleep(shard_, options_.election_timeout_max);  // the leader asks again
@@ -139,6 +150,20 @@ port::Task<> NodeShard::give_birth(GroupId group, ReplicaId self) {
         log_.error("group " + to_string(group) + ": " + done.error().describe());
     if (!woken_.empty()) shard_.post([] {});
     changing_.erase(group);
+    if (done && self == founding_replica(group)) co_await open_first_election(group);
+}
+
+// One founder does not wait for its election timeout. It asks until the others are there.
+port::Task<> NodeShard::open_first_election(GroupId group) {
+    const auto births = births_of(identity_.founding, *durable_, group);
+    if (births[group.value % births.size()].node != identity_.node) co_return;
+    for (int attempt = 1; attempt <= kFirstElections && !closing_; ++attempt) {
+        const auto it = replicas_.find(group);
+        if (it == replicas_.end() || changing_.contains(group) || it->second->status().raft.term)
+            co_return;
+        it->second->open_first_election();
+        co_await port::sleep(shard_, kSoon * attempt);
+    }
 }
 
 port::Task<Result<void>> NodeShard::note_held(GroupId group, ReplicaId self) {
@@ -191,13 +216,6 @@ port::Task<Result<void>> NodeShard::erase(GroupId group, ReplicaId self) {
         shard_.fatal("the engine failed to delete the state of a removed replica");
     }
     co_return erased;
-}
-
-void NodeShard::add_node(NodeId node, port::Address peer_address) {
-    if (node == identity_.node) return;
-    nodes_.insert(node);
-    endpoint_->add_peer(node, std::move(peer_address));
-    router_->add_node(node);
 }
 
 }  // namespace asterias::node

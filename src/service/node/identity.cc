@@ -11,7 +11,8 @@ namespace {
 // Of a founding record. Clusters of the first release have format 1, without a level, and keep it:
 // that release may be started again.
 constexpr uint8_t kFirstFormat = 1, kFormat = 2;
-constexpr uint8_t kIdentityFormat = 4;
+// The first release reads format 4, which is written for as long as it can hold the identity.
+constexpr uint8_t kFirstIdentityFormat = 4, kIdentityFormat = 5;
 constexpr uint64_t kFirstKeyspaceGroup = 2;  // 1 is the system group
 constexpr size_t kReplicas = 3;
 
@@ -88,8 +89,11 @@ Bytes encode(const Identity& identity) {
     body.varint(identity.held.size());
     for (const auto& [group, replica] : identity.held)
         body.u64(group.value).u64(replica.value);
+    const bool first = identity.catalogue.empty() && identity.journal_set == 0;
+    if (!first) body.bytes(identity.catalogue).u32(identity.journal_set);
     wire::Writer out(body.size() + 16);
-    out.raw("ASTERIAS").u8(kIdentityFormat).u32(crc32c(body.view())).raw(body.view());
+    out.raw("ASTERIAS").u8(first ? kFirstIdentityFormat : kIdentityFormat);
+    out.u32(crc32c(body.view())).raw(body.view());
     return out.take();
 }
 
@@ -98,7 +102,7 @@ Result<Identity> decode_identity(const Bytes& bytes) {
     if (in.raw(8).view() != "ASTERIAS")
         return fail(Errc::Corrupt, "the beginning is not that of an identity file");
     const uint8_t format = in.u8();
-    if (format != kIdentityFormat)
+    if (format != kIdentityFormat && format != kFirstIdentityFormat)
         return fail(Errc::Unsupported, "written by another version of asterias (format " +
                                            std::to_string(format) + ", this version reads format " +
                                            std::to_string(kIdentityFormat) +
@@ -123,6 +127,10 @@ Result<Identity> decode_identity(const Bytes& bytes) {
     for (uint64_t n = in.varint(); n > 0 && in.ok(); --n) {
         const GroupId group(in.u64());
         if (!id.held.emplace(group, ReplicaId(in.u64())).second) in.set_failed();
+    }
+    if (format == kIdentityFormat) {
+        id.catalogue = in.bytes();
+        id.journal_set = in.u32();
     }
     if (!in.ok() || !in.at_end()) return fail(Errc::Corrupt, "the content is invalid");
     return id;

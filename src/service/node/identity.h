@@ -56,6 +56,10 @@ struct Identity {
     // The highest replica of each group that came here after the founding: durable before it says
     // anything. What it voted lies in a journal; a journal that does not know of it is a lost one.
     std::map<GroupId, ReplicaId> held;
+    // The newest catalogue that this node knows, encoded. Empty if that is the one of the founding,
+    // and before `asterias upgrade finalize`.
+    Bytes catalogue{};
+    uint32_t journal_set = 0;  // how often the number of shards was changed (reshard.h)
     bool operator==(const Identity&) const = default;
 };
 

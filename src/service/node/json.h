@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace asterias::node {
 
@@ -20,5 +21,13 @@ inline std::string quoted(std::string_view text) {
     return out + "\"";
 }
 inline std::string number(uint64_t n) { return std::to_string(n); }
+inline std::string boolean(bool b) { return b ? "true" : "false"; }
+// The items are JSON texts.
+inline std::string array(const std::vector<std::string>& items) {
+    std::string out;
+    for (const auto& item : items)
+        out += (out.empty() ? "" : ",") + item;
+    return "[" + out + "]";
+}
 
 }  // namespace asterias::node

@@ -14,17 +14,7 @@ namespace {
 using catalogue::Catalogue;
 using catalogue::State;
 
-constexpr uint32_t kUsualCopies = 3;
-constexpr Duration kTakeTime = seconds(12);   // until the catalogue has it
 constexpr Duration kAnswerSoon = seconds(3);  // behind that the answer is that it goes on
-constexpr Duration kPause = milliseconds(50);
-
-std::string list(const std::vector<std::string>& items) {
-    std::string out;
-    for (const auto& item : items)
-        out += (out.empty() ? "" : ",") + item;
-    return "[" + out + "]";
-}
 
 std::optional<uint64_t> whole_number(const std::string& text) {
     uint64_t number = 0;
@@ -42,21 +32,21 @@ std::string keyspaces_json(const Catalogue& c, const std::string& name, const st
         std::vector<std::string> members;
         for (const auto& m : k.members)
             members.push_back(number(m.node.value));
-        keyspaces.push_back("{\"name\":" + quoted(k.name) + ",\"id\":" + number(k.id.value) +
-                            ",\"group\":" + number(k.group().value) +
-                            ",\"state\":" + quoted(word_of(k.state)) +
-                            ",\"settled\":" + (k.state == State::Serving ? "true" : "false") +
-                            ",\"copies\":" + number(k.copies) + ",\"founded_on\":" + list(members) +
-                            ",\"bytes_max\":" + number(k.settings.bytes_max) +
-                            ",\"evict\":" + (k.settings.evict ? "true" : "false") +
-                            (name.empty() ? "" : ",\"now\":" + now) + "}");
+        keyspaces.push_back(
+            "{\"name\":" + quoted(k.name) + ",\"id\":" + number(k.id.value) +
+            ",\"group\":" + number(k.group().value) + ",\"state\":" + quoted(word_of(k.state)) +
+            ",\"settled\":" + (k.state == State::Serving ? "true" : "false") +
+            ",\"copies\":" + number(k.copies) + ",\"founded_on\":" + array(members) +
+            ",\"bytes_max\":" + number(k.settings.bytes_max) + ",\"evict\":" +
+            boolean(k.settings.evict) + ",\"copies_chosen\":" + boolean(k.copies_chosen) +
+            ",\"pinned\":" + boolean(k.pinned) + (name.empty() ? "" : ",\"now\":" + now) + "}");
     }
     for (const auto& r : c.refusals)
         if (name.empty() || r.name == name)
             refusals.push_back("{\"id\":" + number(r.id.value) + ",\"name\":" + quoted(r.name) +
                                ",\"why\":" + quoted(r.why) + "}");
-    return "{\"generation\":" + number(c.generation) + ",\"keyspaces\":" + list(keyspaces) +
-           ",\"refusals\":" + list(refusals) + "}";
+    return "{\"generation\":" + number(c.generation) + ",\"keyspaces\":" + array(keyspaces) +
+           ",\"refusals\":" + array(refusals) + "}";
 }
 
 Result<KeyspaceOrder> keyspace_order_of(std::map<std::string, std::string> query, bool change) {
@@ -87,8 +77,9 @@ Result<KeyspaceOrder> keyspace_order_of(std::map<std::string, std::string> query
         if (text != "0" && text != "1") return refuse("evict: must be 0 or 1, not '" + text + "'");
         order.evict = text == "1";
     }
-    if (order.what == KeyspaceOrder::What::Set && !order.bytes_max && !order.evict)
-        return refuse("there is nothing to set: bytes_max and evict are missing");
+    if (order.what == KeyspaceOrder::What::Set && !order.bytes_max && !order.evict &&
+        query["copies"].empty())
+        return refuse("there is nothing to set: copies, bytes_max and evict are missing");
     const std::string numbers = query["on"];
     for (size_t at = 0; at < numbers.size();) {
         const size_t comma = std::min(numbers.find(',', at), numbers.size());
@@ -98,7 +89,8 @@ Result<KeyspaceOrder> keyspace_order_of(std::map<std::string, std::string> query
         order.on.emplace_back(*node);
         at = comma + 1;
     }
-    if (const std::string& text = query["copies"]; !text.empty()) {
+    order.auto_copies = query["copies"] == "auto";
+    if (const std::string& text = query["copies"]; !text.empty() && !order.auto_copies) {
         const auto copies = whole_number(text);
         if (!copies || *copies < 1 || *copies > catalogue::kCopiesMax)
             return refuse("copies: '" + text + "' is not a number from 1 to " +
@@ -120,25 +112,29 @@ static Result<Catalogue> settings_of(const KeyspaceOrder& order, const Catalogue
         return fail(Errc::InvalidArgument,
                     "without a limit no keys are evicted. Set one with --bytes-max, for example "
                     "--bytes-max 2GiB");
-    return catalogue::with(now, order.name, settings);
+    const Catalogue next = TRY(catalogue::with(now, order.name, settings));
+    if (!order.copies && !order.auto_copies) return next;
+    return with_copies(next, order.name, order.copies);
 }
 
 // The catalogue that the order asks for.
-port::Task<Result<Catalogue>> Node::wished(KeyspaceOrder order, Catalogue now) {
+Result<Catalogue> Node::wished(const KeyspaceOrder& order, const Catalogue& now,
+                               const std::vector<NodeId>& reached) const {
     if (order.what == KeyspaceOrder::What::Drop)
-        co_return catalogue::without(now, order.name, order.force);
-    if (order.what == KeyspaceOrder::What::Set) co_return settings_of(order, now);
-    const auto reached = connected_nodes(co_await status(), identity_.node);
+        return catalogue::without(now, order.name, order.force);
+    if (order.what == KeyspaceOrder::What::Set) return settings_of(order, now);
     std::vector<catalogue::Birth> nodes;
-    for (const auto& member : identity_.founding.members) {
+    for (const auto& member : now.nodes) {
         const NodeId node = member.node;
         const bool named = std::ranges::find(order.on, node) != order.on.end();
-        if (!order.on.empty() && !named) continue;
+        if (named && !member.active())
+            return fail(Errc::Conflict,
+                        "node " + to_string(node) + " is being drained. Choose another one");
+        if (!member.active() || (!order.on.empty() && !named)) continue;
         if (!std::ranges::binary_search(reached, node)) {
             if (!named) continue;
-            co_return fail(
-                Errc::Conflict,
-                "node " + to_string(node) + " is not connected. Start it, or choose another one");
+            return fail(Errc::Conflict, "node " + to_string(node) +
+                                            " is not connected. Start it, or choose another one");
         }
         const auto seen = identity_.seen.find(node);
         const Incarnation start = node == identity_.node         ? identity_.incarnation
@@ -147,63 +143,36 @@ port::Task<Result<Catalogue>> Node::wished(KeyspaceOrder order, Catalogue now) {
         nodes.push_back({node, static_cast<uint32_t>(life_of(start))});
     }
     if (!order.on.empty() && nodes.size() != order.on.size())
-        co_return fail(Errc::InvalidArgument,
-                       "--on takes nodes of this cluster, each only once. Their numbers are 1 to " +
-                           std::to_string(identity_.founding.members.size()));
+        return fail(Errc::InvalidArgument,
+                    "--on takes nodes of this cluster, each only once. Their numbers are " +
+                        numbers_of(now));
+    const uint32_t all = active_nodes(now);
     catalogue::Wish wish;
     wish.name = order.name;
     wish.move = order.move;
     wish.copies = order.copies        ? order.copies
                   : !order.on.empty() ? static_cast<uint32_t>(order.on.size())
-                                      : static_cast<uint32_t>(std::min<size_t>(
-                                            kUsualCopies, identity_.founding.members.size()));
+                                      : std::min(catalogue::kUsualCopies, all);
+    wish.pinned = !order.on.empty();
+    wish.copies_chosen = order.copies || wish.pinned;
     if (!order.on.empty() && wish.copies != order.on.size())
-        co_return fail(Errc::InvalidArgument, "--on lists " + std::to_string(order.on.size()) +
-                                                  " nodes, but --copies asks for " +
-                                                  std::to_string(wish.copies) +
-                                                  ". List one node for each copy");
-    const size_t all = identity_.founding.members.size();
+        return fail(Errc::InvalidArgument, "--on lists " + std::to_string(order.on.size()) +
+                                               " nodes, but --copies asks for " +
+                                               std::to_string(wish.copies) +
+                                               ". List one node for each copy");
     if (nodes.size() < wish.copies && wish.copies <= all)
-        co_return fail(
-            Errc::Unavailable,
-            std::to_string(wish.copies) + " copies need as many nodes, but only " +
-                std::to_string(nodes.size()) + " of " + std::to_string(all) +
-                " are connected. Start the others, or ask for fewer copies with --copies");
+        return fail(Errc::Unavailable,
+                    std::to_string(wish.copies) + " copies need as many nodes, but only " +
+                        std::to_string(nodes.size()) + " of " + std::to_string(all) +
+                        " are connected. Start the others, or ask for fewer copies with --copies");
     wish.members = catalogue::choose(now, std::move(nodes), wish.copies);
-    co_return catalogue::with(now, wish);
-}
-
-port::Task<Result<Catalogue>> Node::change_catalogue(CatalogueChange change) {
-    const Instant deadline = shards_[0]->clock().now() + kTakeTime;
-    std::string told;
-    while (!closing_ && shards_[0]->clock().now() < deadline) {
-        const auto recorded = co_await read_record();
-        if (!recorded) {
-            told = recorded.error().context;
-            co_await port::sleep(*shards_[0], kPause);
-            continue;
-        }
-        const auto next = co_await change(recorded->catalogue);
-        if (!next) co_return std::unexpected(next.error());
-        const auto stored = co_await store_record(recorded->version, *next);
-        if (!stored)
-            co_return fail(Errc::Unavailable,
-                           "it is unknown whether the order was accepted. Run asterias keyspace "
-                           "list to find out. Last error: " +
-                               stored.error().context);
-        if (*stored) co_return *next;
-        // Another order was faster.
-    }
-    if (closing_) co_return fail(Errc::Closed, "this node is stopping");
-    co_return fail(Errc::Unavailable,
-                   "no leader of keyspace system could be reached, so nothing was done. "
-                   "Last error: " +
-                       told);
+    return catalogue::with(now, wish);
 }
 
 port::Task<Result<std::string>> Node::change_keyspaces(KeyspaceOrder order) {
-    const auto next = co_await change_catalogue(
-        [this, order](Catalogue now) { return wished(order, std::move(now)); });
+    const auto next = co_await access_.change_catalogue([&](const Catalogue& now) {
+        return wished(order, now, connected_nodes({members_[0]->status()}, identity_.node));
+    });
     if (!next) co_return std::unexpected(next.error());
     const auto* made = next->find(order.name);
     CHECK(made, "an order leaves its keyspace in the catalogue");
@@ -216,10 +185,11 @@ port::Task<Result<std::string>> Node::await_keyspace(KeyspaceOrder order, Keyspa
                                                      uint64_t generation) {
     const Instant deadline = shards_[0]->clock().now() + kAnswerSoon;
     const bool drop = order.what == KeyspaceOrder::What::Drop;
-    while (!closing_ && shards_[0]->clock().now() < deadline) {
-        co_await port::sleep(*shards_[0], kPause);
+    for (uint64_t seen = generation - 1; !access_.closing() && access_.now() < deadline;) {
+        co_await access_.pause(deadline - access_.now(), seen);
         const Catalogue& now = keyspaces();
         if (now.generation < generation) continue;
+        seen = now.generation;
         const auto* k = now.find(id);
         const bool settled = !k || k->state == State::Serving;
         if (!settled) continue;
@@ -236,11 +206,11 @@ port::Task<Result<std::string>> Node::await_keyspace(KeyspaceOrder order, Keyspa
 
 port::Task<Result<std::string>> Node::order_keyspace(KeyspaceOrder order) {
     using What = KeyspaceOrder::What;
-    if (!started_ || closing_)
+    if (!started_ || access_.closing())
         co_return fail(Errc::Unavailable, "the node is starting or stopping");
     if (order.what != What::List && order.what != What::Describe)
         co_return co_await change_keyspaces(std::move(order));
-    const auto recorded = co_await read_record();
+    const auto recorded = co_await access_.read_record();
     if (!recorded) co_return std::unexpected(recorded.error());
     if (!order.name.empty() && !recorded->catalogue.find(order.name)) {
         std::string names;

@@ -14,13 +14,14 @@ struct KeyspaceOrder {
     enum class What : uint8_t { List, Describe, Create, Drop, Set };
     What what = What::List;
     std::string name;
-    uint32_t copies = 0;     // Create; 0: three, or as many as there are nodes
+    uint32_t copies = 0;     // Create and Set, or 0 if none is chosen
     std::vector<NodeId> on;  // Create: these nodes; empty: those with the fewest replicas
     bool move = false;       // Create: with the keys that `default` holds of it
     bool force = false;      // Drop: although it holds keys
     // Set; those that are absent stay as they are.
     std::optional<uint64_t> bytes_max{};
     std::optional<bool> evict{};
+    bool auto_copies = false;  // their number follows the number of nodes again
     bool operator==(const KeyspaceOrder&) const = default;
 };
 

@@ -1,8 +1,40 @@
 #include "service/node/keyspaces.h"
 
+#include <algorithm>
+
 namespace asterias::node {
 
 using catalogue::State;
+
+namespace {
+
+// `earlier`: a version that did not record what an operator chose has run the cluster. A keyspace
+// that is not on all nodes may then have been placed by hand, and stays where it is.
+void add_founders(catalogue::Catalogue& c, const Founding& founding, bool earlier) {
+    for (const FoundingMember& m : founding.members)
+        c.nodes.push_back(
+            {m.node, m.nonce, address_of(m.peer_address), address_of(m.door_address)});
+    const auto founders = static_cast<uint32_t>(c.nodes.size());
+    c.next_node = NodeId(founders + 1);
+    c.system_copies = std::min(founders, catalogue::kSystemCopiesMax);
+    for (catalogue::Keyspace& k : c.keyspaces) {
+        k.copies_chosen = k.copies != std::min(founders, catalogue::kUsualCopies);
+        k.pinned = earlier && k.copies < founders;
+    }
+}
+
+}  // namespace
+
+Result<catalogue::Catalogue> read_catalogue(const Founding& founding, const Bytes& bytes) {
+    catalogue::Catalogue c = TRY(catalogue::decode_catalogue(bytes));
+    if (c.nodes.empty()) add_founders(c, founding, true);
+    return c;
+}
+
+Result<catalogue::Catalogue> catalogue_in(const Identity& identity) {
+    if (identity.catalogue.empty()) return catalogue_at_birth(identity.founding);
+    return read_catalogue(identity.founding, identity.catalogue);
+}
 
 catalogue::Catalogue catalogue_at_birth(const Founding& founding) {
     catalogue::Catalogue c;
@@ -17,6 +49,7 @@ catalogue::Catalogue catalogue_at_birth(const Founding& founding) {
         c.keyspaces.push_back(std::move(made));
         c.next = KeyspaceId(k.id.value + 1);
     }
+    add_founders(c, founding, founding.level == kv::Level::Strings);
     return c;
 }
 
@@ -70,12 +103,6 @@ std::map<GroupId, std::vector<NodeId>> members_of(const Founding& founding,
         for (const auto& birth : births_of(founding, catalogue, group))
             all[group].push_back(birth.node);
     return all;
-}
-
-size_t wanted_copies(const Founding& founding, const catalogue::Catalogue& catalogue,
-                     GroupId group) {
-    if (const auto* k = catalogue.of(group)) return k->copies;
-    return members_of(founding, group).size();
 }
 
 }  // namespace asterias::node

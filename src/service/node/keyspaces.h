@@ -7,13 +7,17 @@
 #include <string>
 #include <vector>
 
-#include "core/catalogue/catalogue.h"
+#include "core/catalogue/nodes.h"
 #include "service/node/identity.h"
 
 namespace asterias::node {
 
 // `founding` is complete.
 catalogue::Catalogue catalogue_at_birth(const Founding& founding);
+// Decodes a catalogue, and adds what an earlier format lacks. Errors: Corrupt, Unsupported.
+Result<catalogue::Catalogue> read_catalogue(const Founding& founding, const Bytes& bytes);
+// The one in the identity file, or that of the founding.
+Result<catalogue::Catalogue> catalogue_in(const Identity& identity);
 // What routers need of it; a keyspace that is on its way in or out has no group there.
 router::Catalogue routes_of(const catalogue::Catalogue& catalogue);
 // The system group first, then those of the keyspaces, ascending.
@@ -26,7 +30,8 @@ std::vector<catalogue::Birth> births_of(const Founding& founding,
                                         const catalogue::Catalogue& catalogue, GroupId group);
 std::map<GroupId, std::vector<NodeId>> members_of(const Founding& founding,
                                                   const catalogue::Catalogue& catalogue);
-size_t wanted_copies(const Founding& founding, const catalogue::Catalogue& catalogue,
-                     GroupId group);
+
+inline port::Address address_of(const catalogue::Address& a) { return {a.host, a.port}; }
+inline catalogue::Address address_of(const port::Address& a) { return {a.host, a.port}; }
 
 }  // namespace asterias::node

@@ -4,7 +4,7 @@
 
 #include "port/engine_owner.h"
 #include "service/node/calls.h"
-#include "service/node/join.h"
+#include "service/node/reshard.h"
 
 namespace asterias::node {
 namespace {
@@ -12,7 +12,14 @@ namespace {
 constexpr size_t kCallsMax = 64;  // that this node works on; anybody may ask
 constexpr Duration kJoinInterval = milliseconds(100);
 constexpr Duration kJoinTimeout = seconds(2);
-constexpr Duration kReplaceTimeout = seconds(15);  // the leaders of all groups are asked
+constexpr Duration kJoinTimeoutMax = seconds(15);  // a leader is looked for, or all are asked
+
+std::vector<std::unique_ptr<port::Scope>> scopes_of(const std::vector<port::Shard*>& shards) {
+    std::vector<std::unique_ptr<port::Scope>> scopes;
+    for (auto* shard : shards)
+        scopes.push_back(std::make_unique<port::Scope>(*shard));
+    return scopes;
+}
 
 uint64_t draw(port::Shard& shard) {
     uint64_t v = 0;
@@ -34,8 +41,13 @@ port::Task<Result<void>> expect_empty(port::Disk& disk, std::string directory) {
     co_return Result<void>{};
 }
 
-bool is_loopback(const port::Address& a) {
-    return a.host == "localhost" || a.host == "::1" || a.host.starts_with("127.");
+bool is_loopback(const port::Address& a) { return address_of(a).is_loopback(); }
+
+bool has_place(const Identity& identity, NodeId replace) {
+    if (!identity.founding.complete() || !identity.founding.cluster) return false;
+    const auto known = catalogue_in(identity);
+    const catalogue::Member* member = known ? known->find(identity.node) : nullptr;
+    return member && (replace ? member->node == replace : member->nonce == identity.nonce);
 }
 
 // Could the other members reach one more of them there?
@@ -126,11 +138,14 @@ Node::Node(std::vector<port::Shard*> shards, Options options, EngineFactory engi
       make_engine_(std::move(engine)),
       registry_(registry),
       log_(log.named("node")),
+      scopes_(scopes_of(shards_)),
       founding_changed_(std::make_unique<port::Signal>(*shards_[0])),
-      steps_changed_(std::make_unique<port::Signal>(*shards_[0])) {
+      steps_changed_(std::make_unique<port::Signal>(*shards_[0])),
+      balance_(options_.balance),
+      access_(*shards_[0], *scopes_[0], identity_, members_, *this),
+      mover_(access_, log_),
+      gossip_(access_) {
     members_.resize(shards_.size());
-    for (auto* shard : shards_)
-        scopes_.push_back(std::make_unique<port::Scope>(*shard));
 }
 
 Node::~Node() {
@@ -139,9 +154,10 @@ Node::~Node() {
     members_.clear();
 }
 
-port::Task<Result<void>> Node::start() {
+port::Task<Result<catalogue::ClusterSettings>> Node::enter() {
     port::Disk& disk = shards_[0]->disk();
-    if (auto made = co_await disk.create_directories(options_.directory); !made) co_return made;
+    if (auto made = co_await disk.create_directories(options_.directory); !made)
+        co_return std::unexpected(made.error());
     auto lock = disk.lock(options_.directory + "/lock");
     const bool taken = !lock && lock.error().code == Errc::Conflict;  // which may pass
     if (!lock)
@@ -152,14 +168,19 @@ port::Task<Result<void>> Node::start() {
     // Before this start takes a place in a cluster, or counts as one: it could never be reached.
     if (auto probe = shards_[0]->net().listen(options_.peer_address, [](const auto&) {}); !probe)
         co_return std::unexpected(probe.error());
-    if (auto known = co_await become_someone(); !known) co_return known;
+    if (auto known = co_await become_someone(); !known) co_return std::unexpected(known.error());
+    const auto known = catalogue_in(identity_);
+    if (!known) co_return std::unexpected(known.error());
+    co_return known->settings;
+}
 
-    // Nobody else knows a node that was founded alone, so it may move.
-    if (auto& all = identity_.founding.members; all.size() == 1) {
-        all[0].peer_address = options_.peer_address;
-        all[0].door_address = options_.door_address;
-    }
-    if (auto fits = check_fit(); !fits) co_return fits;
+port::Task<Result<void>> Node::start() {
+    port::Disk& disk = shards_[0]->disk();
+    if (!lock_)
+        if (auto entered = co_await enter(); !entered) co_return std::unexpected(entered.error());
+    const auto known = co_await check_address();
+    if (!known) co_return std::unexpected(known.error());
+    if (auto fitted = co_await fit_journals((*known)->level); !fitted) co_return fitted;
     if (count_of(identity_.incarnation) == kStartsMax)
         co_return fail(Errc::Limit, "the node in " + options_.directory +
                                         " has been started too often, and cannot start again");
@@ -180,8 +201,8 @@ port::Task<Result<void>> Node::start() {
                        options_.directory + "/engine: " + owned.error().context);
     if (auto indexed = co_await check_indexes(); !indexed) co_return indexed;
     for (size_t i = 0; i < shards_.size(); ++i)
-        members_[i] = std::make_unique<NodeShard>(*shards_[i], identity_, options_, *engine_,
-                                                  members_, *this, registry_, log_);
+        members_[i] = std::make_unique<NodeShard>(*shards_[i], identity_, *known, options_,
+                                                  *engine_, members_, *this, registry_, log_);
     if (auto opened = co_await on_every_shard(Step::Open); !opened) co_return opened;
     // Here, and not before: a start that fails is seen by nobody, and many of them must not push
     // those that were seen out of `earlier`, or an old copy could pass for one that was long away.
@@ -190,50 +211,118 @@ port::Task<Result<void>> Node::start() {
         co_return stored;
     if (auto started = co_await on_every_shard(Step::Start); !started) co_return started;
     started_ = true;
-    scopes_[0]->spawn("node.mind_keyspaces", mind_keyspaces());
-    scopes_[0]->spawn("node.mind_clocks", mind_clocks());
+    start_parts();
     log_.info("node " + to_string(identity_.node) + " of cluster " +
               to_string(identity_.founding.cluster) + " started, incarnation " +
               std::to_string(count_of(identity_.incarnation)));
     co_return Result<void>{};
 }
 
+void Node::start_parts() {
+    surveyor_ =
+        std::make_unique<Surveyor>(access_, *engine_, options_.directory, balance_, clocks_);
+    balancer_ = std::make_unique<Balancer>(access_, *surveyor_, balance_, registry_, log_);
+    roster_ = std::make_unique<Roster>(access_, *surveyor_, balance_, log_);
+    on_catalogue();
+    port::Scope& scope = *scopes_[0];
+    scope.spawn("node.mover", mover_.run());
+    scope.spawn("node.gossip", gossip_.run());
+    scope.spawn("node.surveyor", surveyor_->run());
+    scope.spawn("node.balancer", balancer_->run());
+    scope.spawn("node.mind_clocks", mind_clocks());
+    scope.spawn("node.own_entry",
+                roster_->keep_own_entry({.node = identity_.node,
+                                         .peer = address_of(options_.peer_address),
+                                         .door = address_of(options_.door_address),
+                                         .zone = options_.zone,
+                                         .life = life_of(identity_.incarnation)}));
+}
+
+void Node::tune(BalanceOptions balance) {
+    balance_ = std::move(balance);
+    for (const auto& member : members_)
+        shards_[0]->submit(member->shard().id(),
+                           [m = member.get(), rate = balance_.rate] { m->set_copy_rate(rate); });
+}
+
+void Node::on_catalogue() {
+    if (!started_ || access_.closing()) return;
+    access_.on_catalogue();
+    if (keyspaces().has_removed(identity_.node))
+        return on_disowned({}, was_removed(identity_.node));
+    if (take_settings_) take_settings_(keyspaces().settings);
+}
+
+void Node::keep_catalogue(Bytes catalogue, std::function<void(Result<void>)> noted) {
+    if (access_.closing()) return;
+    identity_.catalogue = std::move(catalogue);
+    identity_changed(std::move(noted));
+}
+
 std::string Node::fenced_text() const {
+    if (identity_.fenced == was_removed(identity_.node))
+        return identity_.fenced +
+               ", and its data is on other nodes. This directory can be deleted. To use the machine "
+               "again, start it on an empty directory with --join HOST.";
     const std::string node = to_string(identity_.node);
     return identity_.fenced +
            "\nThis directory must not take part again, and restarting it does not help. If node " +
            node +
            " has another directory that it used last, start the node on that one. Otherwise, end "
-           "every process that uses a copy of this directory. Then remove the copies of node " +
-           node +
-           " from every keyspace, including system (asterias replica remove --keyspace NAME "
-           "--node " +
-           node + "), start the node on an empty directory with --join HOST:PORT --replace " +
-           node + ", and add its copies again (asterias replica add).";
+           "every process that uses a copy of this directory. Then start the node on an empty directory with --join HOST:PORT --replace " +
+           node + ".";
 }
 
-Result<void> Node::check_fit() const {
-    if (!identity_.fenced.empty()) return fail(Errc::Conflict, fenced_text());
-    if (identity_.shards != shards_.size())
-        return fail(Errc::Conflict,
-                    options_.directory + " was created with --shards " +
-                        std::to_string(identity_.shards) +
-                        ". Start the node with that number: it cannot be changed yet.");
-    for (const auto& m : identity_.founding.members)
-        if (m.node == identity_.node && m.peer_address != options_.peer_address)
-            return fail(Errc::Conflict,
-                        "the address of this node in its cluster is " + m.peer_address.describe() +
-                            ", not " + options_.peer_address.describe() +
-                            ". The other nodes would not find it there, and a node cannot be moved "
-                            "yet. Start it at " +
-                            m.peer_address.describe() + " (--host, --peer-port).");
-    return {};
+// Returns the catalogue that the node starts with.
+port::Task<Result<CataloguePtr>> Node::check_address() {
+    if (auto& all = identity_.founding.members; all.size() == 1 && identity_.catalogue.empty()) {
+        all[0].peer_address = options_.peer_address;
+        all[0].door_address = options_.door_address;
+    }
+    const auto own = std::make_shared<catalogue::Catalogue>(catalogue_in(identity_).value());
+    if (own->has_removed(identity_.node)) identity_.fenced = was_removed(identity_.node);
+    if (!identity_.fenced.empty()) co_return fail(Errc::Conflict, fenced_text());
+    const auto is_here = [this](const catalogue::Catalogue& c) {
+        const catalogue::Member* member = c.find(identity_.node);
+        return member && address_of(member->peer) == options_.peer_address;
+    };
+    // No other node knows the only one, so that one may move.
+    if (own->nodes.size() == 1 || is_here(*own)) co_return own;
+    // The order to move it came while it was down. Gossip brings that catalogue again.
+    for (const catalogue::Member& other : own->nodes) {
+        if (other.node == identity_.node) continue;
+        const auto newer = co_await exchange_catalogue(*shards_[0], identity_.founding, own,
+                                                       address_of(other.peer));
+        if (newer && is_here(*newer)) co_return own;
+    }
+    const auto entry = member_named(*own, identity_.node);
+    if (!entry) co_return std::unexpected(entry.error());
+    const std::string there = entry->peer.describe(), here = options_.peer_address.describe();
+    co_return fail(
+        Errc::Conflict,
+        "the address of this node in its cluster is " + there + ", not " + here +
+            ". The other nodes would not find it there. Start it at " + there +
+            " (--host, --peer-port), or, while the others are up, first run asterias node move " +
+            to_string(identity_.node) + " " + here);
 }
 
-void Node::give_up_orders() {
-    closing_ = true;
-    end_questions();
+port::Task<Result<void>> Node::fit_journals(kv::Level level) {
+    const auto dropped =
+        co_await drop_other_journals(shards_[0]->disk(), options_.directory, identity_.journal_set);
+    if (!dropped || identity_.shards == shards_.size()) co_return dropped;
+    if (level == kv::Level::Strings)
+        co_return fail(
+            Errc::Conflict,
+            options_.directory + " was created with --shards " + std::to_string(identity_.shards) +
+                ". Start the node with that number. It can be changed after asterias upgrade finalize.");
+    auto changed = co_await reshard(*shards_[0], options_, identity_,
+                                    static_cast<uint32_t>(shards_.size()), log_);
+    if (!changed) co_return std::unexpected(changed.error());
+    identity_ = std::move(*changed);
+    co_return Result<void>{};
 }
+
+void Node::give_up_orders() { access_.close(); }
 
 port::Task<> Node::close() {
     give_up_orders();
@@ -291,7 +380,7 @@ void Node::step_done(size_t, Result<void> result) {
 // ------------------------------------------------------------------------------- other starts
 
 void Node::on_peer_start(NodeId node, Incarnation start) {
-    if (closing_) return;
+    if (access_.closing()) return;
     for (const auto& member : members_)
         shards_[0]->submit(member->shard().id(),
                            [m = member.get(), node, start] { m->note_start(node, start); });
@@ -302,9 +391,10 @@ void Node::on_peer_start(NodeId node, Incarnation start) {
 }
 
 void Node::on_disowned(NodeId by, std::string why) {
-    if (closing_ || !identity_.fenced.empty()) return;
-    identity_.fenced = "node " + to_string(by) + " refused this node: " + why;
-    log_.error(identity_.fenced);
+    if (access_.closing() || !identity_.fenced.empty()) return;
+    const bool removed = why == was_removed(identity_.node);
+    identity_.fenced = removed ? why : "node " + to_string(by) + " refused this node: " + why;
+    if (!removed) log_.error(identity_.fenced);
     identity_changed();
 }
 
@@ -335,7 +425,8 @@ port::Task<> Node::keep_identity() {
     }
     identity_kept_ = true;
     if (identity_.fenced.empty() || std::exchange(ended_, true)) co_return;
-    const Error why{Errc::Conflict, fenced_text()};
+    const bool removed = identity_.fenced == was_removed(identity_.node);
+    const Error why{removed ? Errc::Closed : Errc::Conflict, fenced_text()};
     if (end_)
         end_(why);
     else
@@ -371,15 +462,17 @@ port::Task<Result<void>> Node::become_someone() {
 // Whoever was told to join and serves a cluster of its own would have two where one was wanted.
 // Of a whole cluster of several the address may be another name of a node of it.
 Result<void> Node::check_join() {
-    const auto& members = identity_.founding.members;
+    catalogue::Catalogue known;
+    if (identity_.founding.complete()) known = TRY(catalogue_in(identity_));
     const port::Address& to = options_.join;
     const auto is_there = [&to](const port::Address& a) {
         return a == to || (a.port == to.port && is_loopback(a) && is_loopback(to));
     };
     if (to.host.empty() || is_there(options_.peer_address) ||
-        std::ranges::any_of(members, is_there, &FoundingMember::peer_address))
+        std::ranges::any_of(known.nodes,
+                            [&](const auto& m) { return is_there(address_of(m.peer)); }))
         return {};
-    if (!identity_.founding.complete() || members.size() == 1)
+    if (known.next_node <= NodeId(2))
         return fail(Errc::Conflict,
                     options_.directory +
                         " holds the first node of a cluster of its own, "
@@ -391,7 +484,7 @@ Result<void> Node::check_join() {
                         options_.peer_address.describe() + ").");
     log_.warn("--join " + to.describe() + " has no effect: " + options_.directory +
               " already holds node " + to_string(identity_.node) +
-              " of a cluster, and no node of that cluster was founded with this address");
+              " of a cluster, and no node of that cluster has this address");
     return {};
 }
 
@@ -425,30 +518,25 @@ port::Task<Result<void>> Node::join() {
                        "the node in " + options_.directory +
                            " has not joined its cluster yet. Start it with --join HOST:PORT");
     log_.info("joining the cluster of " + options_.join.describe());
-    const Bytes request = encode(JoinRequest{identity_.nonce, options_.peer_address,
-                                             options_.door_address, options_.replace});
+    const Bytes request =
+        encode(JoinRequest{identity_.nonce, options_.peer_address, options_.door_address,
+                           options_.replace, options_.zone});
+    Duration timeout = options_.replace ? kJoinTimeoutMax : kJoinTimeout;
     for (std::string told;;) {
-        auto answer =
-            co_await rpc::call_once(*shards_[0], options_.join, {std::string(kJoin), request},
-                                    options_.replace ? kReplaceTimeout : kJoinTimeout);
+        auto answer = co_await rpc::call_once(*shards_[0], options_.join,
+                                              {std::string(kJoin), request}, timeout);
         if (answer) {
             auto joined = decode_joined(*answer);
             if (!joined) co_return std::unexpected(joined.error());
-            Founding& founding = joined->founding;
-            const bool named = std::any_of(
-                founding.members.begin(), founding.members.end(), [this, &joined](const auto& m) {
-                    return m.node == joined->node &&
-                           (options_.replace ? m.node == options_.replace
-                                             : m.nonce == identity_.nonce);
-                });
-            if (!founding.complete() || !founding.cluster || !named)
+            identity_.node = joined->node;
+            identity_.incarnation = joined->before;
+            identity_.founding = std::move(joined->founding);
+            identity_.catalogue = std::move(joined->catalogue);
+            if (!has_place(identity_, options_.replace))
                 co_return fail(Errc::Corrupt,
                                "the answer of " + options_.join.describe() +
                                    " to the join request describes an incomplete cluster, or one "
                                    "without this node");
-            identity_.node = joined->node;
-            identity_.incarnation = joined->before;
-            identity_.founding = std::move(founding);
             founding_stored_ = true;
             co_return co_await store_identity(shards_[0]->disk(), options_.directory, identity_);
         }
@@ -458,6 +546,7 @@ port::Task<Result<void>> Node::join() {
         if (code == Errc::Corrupt || code == Errc::Unsupported || code == Errc::Timeout ||
             code == Errc::Closed)
             why += "; check that " + options_.join.describe() + " is the --peer-port of a node";
+        if (code == Errc::Timeout) timeout = std::min(2 * timeout, kJoinTimeoutMax);
         // Once, not at every attempt.
         if (std::exchange(told, why) != why) log_.warn("not joined yet, still trying: " + why);
         co_await port::sleep(*shards_[0], kJoinInterval);
@@ -465,10 +554,14 @@ port::Task<Result<void>> Node::join() {
 }
 
 void Node::on_call(rpc::CallBody call, std::function<void(Result<Bytes>)> answer) {
-    const auto request = decode_join(call.payload);
-    const bool takes_place = call.name == kJoin && request && request->replace;
-    if (call.name == kJoin && !takes_place) return answer(on_join(call.payload));
-    if (!started_ || closing_)
+    if (call.name == kJoin) {
+        const auto request = decode_join(call.payload);
+        if (!request ||
+            (!request->replace && std::ranges::count(identity_.founding.members, request->nonce,
+                                                     &FoundingMember::nonce)))
+            return answer(on_join(call.payload));
+    }
+    if (!started_ || access_.closing())
         return answer(fail(Errc::Unavailable, "the node is starting or stopping"));
     if (calls_ >= kCallsMax)
         return answer(fail(Errc::Unavailable, "the node is working on too many requests"));
@@ -483,7 +576,9 @@ void Node::on_call(rpc::CallBody call, std::function<void(Result<Bytes>)> answer
 
 port::Task<> Node::answer_call(rpc::CallBody call, std::function<void(Result<Bytes>)> answer) {
     if (call.name == kJoin) {
-        auto joined = co_await give_place(decode_join(call.payload).value());
+        const JoinRequest request = decode_join(call.payload).value();
+        auto asked = request.replace ? give_place(request) : roster_->admit(request);
+        const auto joined = co_await std::move(asked);
         answer(joined ? Result<Bytes>(encode(*joined)) : std::unexpected(joined.error()));
     } else if (call.name == kSeen) {
         answer(co_await on_seen(call.payload));
@@ -497,11 +592,11 @@ port::Task<> Node::answer_call(rpc::CallBody call, std::function<void(Result<Byt
         const auto done = co_await order_here(*order);
         answer(done ? Result<Bytes>(Bytes::copy(*done)) : std::unexpected(done.error()));
     } else if (call.name == kSlice) {
-        answer(co_await answer_slice(call.payload));
+        answer(co_await mover_.answer_slice(call.payload));
     } else if (call.name == kCatalogue) {
-        wire::Reader in(call.payload);
-        const bool newer = keyspaces().generation > in.u64();
-        answer(newer ? catalogue::encode(keyspaces()) : Bytes());
+        answer(gossip_.answer(call.payload));
+    } else if (call.name == kReport) {
+        answer(encode(co_await surveyor_->report()));
     } else if (call.name == kCursor) {
         wire::Reader in(call.payload);
         const uint64_t cursor = in.u64();
@@ -536,12 +631,7 @@ Result<Bytes> Node::on_join(const Bytes& payload) {
         if (founding.complete() && founding_stored_) return encode(Joined{m.node, {}, founding});
         return fail(Errc::Unavailable, "waiting for the other founding members");
     }
-    if (founding.complete())
-        return fail(Errc::Conflict,
-                    "the cluster already has its " + std::to_string(founding.expected) +
-                        " founding members, and more nodes cannot be added yet. If one of them "
-                        "lost its disk, an empty directory can take its place: start it with "
-                        "--replace NODE");
+    if (founding.complete()) return fail(Errc::Unavailable, "this cluster is still being founded");
     // What is written into the founding record stays.
     if (auto fine = reachable_at(request->peer_address, founding); !fine)
         return std::unexpected(fine.error());

@@ -9,13 +9,15 @@
 #include <string>
 #include <vector>
 
-#include "core/catalogue/boundary.h"
+#include "service/node/balancer.h"
 #include "service/node/checks.h"
-#include "service/node/join.h"
+#include "service/node/gossip.h"
 #include "service/node/keyspace_orders.h"
 #include "service/node/keyspaces.h"
+#include "service/node/mover.h"
 #include "service/node/node_shard.h"
 #include "service/node/orders.h"
+#include "service/node/roster.h"
 
 namespace asterias::node {
 
@@ -42,6 +44,9 @@ public:
     // Conflict, Unsupported, Io (this directory cannot take part as it is: starting it again does
     // not help), or what listening says.
     port::Task<Result<void>> start();
+    // The first part of start(), for a caller that needs the settings of the cluster before the
+    // rest: loads or makes the identity. The node may be destroyed after it. Errors: as start().
+    port::Task<Result<catalogue::ClusterSettings>> enter();
     // On shard 0. Orders that still look for a leader end soon, as Unavailable; none is carried any
     // more. Whoever waits for them before close() says this first.
     void give_up_orders();
@@ -56,8 +61,18 @@ public:
     bool started() const { return started_; }
 
     // On shard 0, before start(). `end` is called once, on shard 0, when this node must not go on,
-    // with the reason for the operator; without it the reason goes to Shard::fatal.
+    // with the reason for the operator; without it the reason goes to Shard::fatal. Errc::Closed
+    // means that the node was removed from its cluster.
     void on_end(std::function<void(const Error&)> end) { end_ = std::move(end); }
+
+    // On shard 0, before start(). Called on shard 0 with each catalogue, from the start on.
+    void on_settings(std::function<void(const catalogue::ClusterSettings&)> take) {
+        take_settings_ = std::move(take);
+    }
+    // These three on shard 0, after a successful start().
+    void tune(BalanceOptions balance);
+    ClusterAccess& access() { return access_; }
+    Roster& roster() { return *roster_; }
 
     // On shard 0, before start(): who answers for the cursors that doors of this node gave.
     // NotFound: it is lost. What a cursor stands for is the doors' business.
@@ -72,7 +87,7 @@ public:
     port::Task<Result<Bytes>> fetch_cursor(uint64_t node, int bits, uint64_t cursor);
 
     // On shard 0; asks every shard.
-    port::Task<std::vector<ShardStatus>> status();
+    port::Task<std::vector<ShardStatus>> status() { return access_.status(); }
     // For GET /livez: have all event loops taken a turn, asked now? And for GET /readyz: that, and
     // would this node serve a client now: every keyspace is asked for, by one small read of its
     // leader. On shard 0, after a successful start().
@@ -115,9 +130,10 @@ private:
     void on_disowned(NodeId by, std::string why) override;
     void on_held(GroupId group, ReplicaId replica,
                  std::function<void(Result<void>)> noted) override;
+    void keep_catalogue(Bytes catalogue, std::function<void(Result<void>)> noted) override;
+    void on_catalogue() override;
     Result<Bytes> on_join(const Bytes& payload);
     // replace.cc
-    port::Task<Result<void>> expect_no_replicas(NodeId node);
     port::Task<Result<void>> expect_gone(NodeId node);
     port::Task<Result<Bytes>> on_seen(Bytes payload);
     port::Task<Result<Bytes>> on_place(Bytes payload);
@@ -137,56 +153,21 @@ private:
     port::Task<> work_on(std::shared_ptr<Work> work, GroupId group, Order order);
     port::Task<Result<std::string>> order_here(Order order);
     port::Task<Result<std::string>> carry(Order order);
+    port::Task<Result<std::string>> carry_by_hand(Order order);
     port::Task<std::string> list_all();
     port::Task<> list_one(Order order, Result<std::string>* out, size_t* left,
                           port::Signal* changed);
-    port::Task<> ask_http(FoundingMember member, std::string* out, size_t* left,
-                          port::Signal* changed);
     Result<GroupId> group_named(const std::string& keyspace) const;
     const catalogue::Catalogue& keyspaces() const { return *members_[0]->known_catalogue(); }
-    // mover.cc
-    static constexpr Duration kAsk = seconds(2);  // a group, or a node about one
-    struct Asked;
-    struct Recorded {
-        int64_t version = 0;
-        catalogue::Catalogue catalogue;
-    };
-    port::Task<std::optional<execute::Outcome>> ask(GroupId group, kv::Command command,
-                                                    Duration within = kAsk,
-                                                    execute::StreamId stream = {});
-    port::Task<std::optional<LogIndex>> tell(GroupId group, catalogue::Order order);
-    void end_questions();
-    port::Task<Result<Recorded>> read_record();
-    port::Task<Result<bool>> store_record(int64_t version, catalogue::Catalogue next);
-    port::Task<Result<Bytes>> answer_slice(Bytes payload);
-    port::Task<std::optional<NodeShard::Slice>> read_slice(NodeShard::SliceOf what);
-    port::Task<std::optional<uint64_t>> count_keys(GroupId group, std::string name, LogIndex index);
-    port::Task<bool> copy_all(catalogue::Keyspace keyspace, uint64_t generation, LogIndex index);
-    port::Task<bool> copy_slices(catalogue::Keyspace keyspace, uint64_t generation,
-                                 NodeShard::SliceOf what);
-    port::Task<bool> clear_all(catalogue::Keyspace keyspace, uint64_t generation, LogIndex index);
-    port::Task<std::optional<catalogue::Catalogue>> step(catalogue::Catalogue now,
-                                                         catalogue::Keyspace keyspace);
-    port::Task<> carry_keyspaces_on();
-    port::Task<Result<bool>> store_step(Recorded recorded, catalogue::Keyspace k,
-                                        catalogue::Catalogue next);
-    port::Task<> ask_for_catalogue();
-    port::Task<> mind_keyspaces();
     // upgrade.cc
     port::Task<Result<void>> check_indexes();
-    port::Task<Result<kv::Level>> ask_level(FoundingMember member);
-    static port::Task<Result<catalogue::Catalogue>> release(catalogue::Catalogue now);
     // clocks.cc
-    port::Task<std::optional<Duration>> ask_clock(FoundingMember member);
+    port::Task<std::optional<Duration>> ask_clock(catalogue::Member member);
     port::Task<> mind_clocks();
     void heed_clocks(Clocks clocks);
     // keyspace_orders.cc
-    port::Task<Result<catalogue::Catalogue>> wished(KeyspaceOrder order, catalogue::Catalogue now);
-    // Stores what `change` makes of the catalogue, which it may be asked for again. Errors: its
-    // own; Unavailable (nothing was done, or it is not known), Closed.
-    using CatalogueChange =
-        std::function<port::Task<Result<catalogue::Catalogue>>(catalogue::Catalogue now)>;
-    port::Task<Result<catalogue::Catalogue>> change_catalogue(CatalogueChange change);
+    Result<catalogue::Catalogue> wished(const KeyspaceOrder& order, const catalogue::Catalogue& now,
+                                        const std::vector<NodeId>& reached) const;
     port::Task<Result<std::string>> change_keyspaces(KeyspaceOrder order);
     port::Task<Result<std::string>> await_keyspace(KeyspaceOrder order, KeyspaceId id,
                                                    uint64_t generation);
@@ -194,9 +175,9 @@ private:
     port::Task<> ask_leader(Question* asked, size_t* left, port::Signal* changed);
     // A finding each, without the brackets of a list.
     port::Task<std::string> findings_json(std::string keyspace);
-    port::Task<> ask_why(FoundingMember member, std::string keyspace, std::string* out,
-                         size_t* left, port::Signal* changed);
-    Result<void> check_fit() const;
+    port::Task<Result<CataloguePtr>> check_address();
+    port::Task<Result<void>> fit_journals(kv::Level level);
+    void start_parts();
     // Writes it, as it is now or later; `noted` hears of that.
     void identity_changed(std::function<void(Result<void>)> noted = {});
     port::Task<> keep_identity();
@@ -229,16 +210,21 @@ private:
     std::function<void(const Error&)> end_;
     std::vector<std::function<void(Result<void>)>> noted_;  // wait for the next write
     size_t calls_ = 0;                                      // under way
-    std::map<uint64_t, std::shared_ptr<Asked>> asking_;
-    uint64_t next_question_ = 0;
-    size_t next_peer_ = 0;  // to be asked for the catalogue
+    BalanceOptions balance_;  // as tune() left them; other shards read options_
+    ClusterAccess access_;
+    KeyspaceMover mover_;
+    CatalogueGossip gossip_;
+    std::unique_ptr<Surveyor> surveyor_;
+    std::unique_ptr<Balancer> balancer_;
+    std::unique_ptr<Roster> roster_;
+    std::function<void(const catalogue::ClusterSettings&)> take_settings_;
     Clocks clocks_;
     Certificate certificate_;
     std::function<void(uint64_t, CursorFound)> cursors_;
     bool founding_stored_ = false;
     std::map<NodeId, Offer> offers_;  // the last one of each place, that this start knows of
     bool identity_changed_ = false, identity_kept_ = true;  // since it was written; no task writes
-    bool started_ = false, ended_ = false, closing_ = false;
+    bool started_ = false, ended_ = false;
 };
 
 }  // namespace asterias::node

@@ -3,12 +3,25 @@
 #include <algorithm>
 
 #include "service/node/keyspaces.h"
+#include "service/node/reshard.h"
 
 namespace asterias::node {
 
-NodeShard::NodeShard(port::Shard& shard, const Identity& identity, const Options& options,
-                     port::Engine& engine, const std::vector<std::unique_ptr<NodeShard>>& siblings,
-                     CallHandler& calls, Registry& registry, Log log)
+const replica::Status* status_of(const std::vector<ShardStatus>& shards, GroupId group) {
+    for (const ShardStatus& shard : shards)
+        for (const replica::Status& status : shard.groups)
+            if (status.group == group) return &status;
+    return nullptr;
+}
+
+std::string was_removed(NodeId node) {
+    return "node " + to_string(node) + " was removed from its cluster";
+}
+
+NodeShard::NodeShard(port::Shard& shard, const Identity& identity, CataloguePtr catalogue,
+                     const Options& options, port::Engine& engine,
+                     const std::vector<std::unique_ptr<NodeShard>>& siblings, CallHandler& calls,
+                     Registry& registry, Log log)
     : shard_(shard),
       identity_(identity),
       options_(options),
@@ -23,21 +36,17 @@ NodeShard::NodeShard(port::Shard& shard, const Identity& identity, const Options
       known_starts_(identity.seen),
       persisted_changed_(shard),
       flush_pace_(options.journal_flush_bytes, options.compact_entries),
-      known_(std::make_shared<catalogue::Catalogue>(catalogue_at_birth(identity.founding))),
+      known_(std::move(catalogue)),
       durable_(known_),
+      copy_rate_(options.balance.rate),
       bad_bodies_(registry.counter("asterias_rpc_bad_bodies_total",
                                    "Frames dropped because their content could not be decoded.")),
       relayed_commands_(registry.counter("asterias_router_relayed_total",
                                          "Commands sent to a leader through another node.")),
       scope_(shard) {
-    for (const auto& member : identity.founding.members)
-        nodes_.insert(member.node);
     router_ = std::make_unique<router::Router>(shard, identity.node, routes_of(*known_),
                                                members_of(identity.founding, *known_), *this,
                                                options.router, registry, log);
-    // Any node may hold any group by now; those that founded it are asked first.
-    for (NodeId node : nodes_)
-        router_->add_node(node);
     rpc::Options rpc = options.rpc;
     endpoint_ = std::make_unique<rpc::Endpoint>(
         shard,
@@ -55,15 +64,9 @@ NodeShard::~NodeShard() {
 }
 
 port::Task<Result<void>> NodeShard::open() {
-    const std::string directory =
-        options_.directory + "/journal-" + std::to_string(shard_.id().value);
-    if (auto made = co_await shard_.disk().create_directories(directory); !made) co_return made;
-    journal::Options options;
-    options.directory = directory;
-    options.cluster = identity_.founding.cluster;
-    options.node = identity_.node;
-    options.segment_bytes = options_.journal_segment_bytes;
-    options.slice_bytes_max = options_.journal_slice_bytes;
+    const journal::Options options = journal_options(options_, identity_, shard_.id().value);
+    if (auto made = co_await shard_.disk().create_directories(options.directory); !made)
+        co_return made;
     auto opened = co_await journal::open(shard_, options, registry_, log_);
     if (!opened) co_return std::unexpected(opened.error());
     journal_ = std::move(opened->journal);
@@ -71,7 +74,7 @@ port::Task<Result<void>> NodeShard::open() {
     // The hook is added before the first replica can ask for a turn end.
     shard_.add_turn_hook(port::TurnPhase::Work, *this);
     hooked_ = true;
-    if (auto read = co_await read_catalogue(); !read) co_return read;
+    if (auto read = co_await load_catalogue(); !read) co_return read;
     std::map<GroupId, ReplicaId> found;
     for (const auto& [group, recovered] : opened->recovered.groups)
         found[group] = recovered.vote.self;
@@ -101,7 +104,7 @@ port::Task<Result<void>> NodeShard::open_groups(std::map<GroupId, ReplicaId> fou
         if (identity_.born || behind)
             co_return fail(
                 Errc::Corrupt,
-                options_.directory + "/journal-" + to_string(shard_.id()) +
+                journal_options(options_, identity_, shard_.id().value).directory +
                     ": the votes and log entries of group " + to_string(group) +
                     " are missing, because the journal was emptied or lost files. The node must "
                     "not take part without them. Put the files back, or replace the directory "
@@ -116,11 +119,8 @@ port::Task<Result<void>> NodeShard::open_groups(std::map<GroupId, ReplicaId> fou
 
 Result<void> NodeShard::start() {
     if (auto listening = endpoint_->listen(options_.peer_address); !listening) return listening;
-    for (const auto& member : identity_.founding.members)
-        if (member.node != identity_.node) {
-            contacts_[member.node].since = shard_.clock().wall();
-            endpoint_->add_peer(member.node, member.peer_address);
-        }
+    started_ = true;
+    follow_nodes();
     tick();
     return {};
 }
@@ -197,17 +197,39 @@ void NodeShard::on_persisted(journal::BatchId through) {
 
 // ------------------------------------------------------------------------------- other nodes
 
+void NodeShard::follow_nodes() {
+    std::vector<NodeId> nodes;
+    for (const catalogue::Member& member : known_->nodes) {
+        nodes.push_back(member.node);
+        if (member.node == identity_.node) continue;
+        contacts_.try_emplace(member.node, Contact{.since = shard_.clock().wall()});
+        endpoint_->add_peer(member.node, address_of(member.peer));
+    }
+    router_->set_nodes(std::move(nodes));
+    std::erase_if(contacts_, [this](const auto& entry) {
+        if (known_->find(entry.first)) return false;
+        endpoint_->remove_peer(entry.first);
+        return true;
+    });
+}
+
 Result<void> NodeShard::admit(const rpc::Peer& peer) {
     if (peer.node == identity_.node)
         return fail(Errc::Conflict,
                     "node " + to_string(peer.node) +
                         " is already running. A copy of its directory must not run beside it");
-    if (nodes_.contains(peer.node)) return {};
+    // recognise() refuses a removed node for good.
+    if (peer.node < known_->next_node) return {};
     return fail(Errc::Conflict, "node " + to_string(peer.node) + " is not a member of cluster " +
                                     to_string(identity_.founding.cluster));
 }
 
 Result<void> NodeShard::recognise(const rpc::Peer& peer, const std::vector<Incarnation>& earlier) {
+    if (known_->has_removed(peer.node)) return fail(Errc::Conflict, was_removed(peer.node));
+    // This node may have joined, or been away, when an empty directory took that place.
+    if (const auto* member = known_->find(peer.node);
+        member && member->life > life_of(peer.incarnation))
+        known_starts_.note(peer.node, before_life(member->life));
     switch (known_starts_.judge(peer.node, peer.incarnation, earlier)) {
         case KnownStarts::Verdict::Known:
             return {};
@@ -249,6 +271,8 @@ void NodeShard::on_peer_up(const rpc::Peer& peer, bool outgoing) {
     if (!outgoing || peer.lane != rpc::Lane::Normal) return;
     contacts_[peer.node] = {true, true, shard_.clock().wall()};
     messages_->node_up(peer.node);
+    for (const auto& [group, replica] : replicas_)
+        announce_lead(*replica, peer.node);
     log_.info("node " + to_string(peer.node) + " is connected");
 }
 
@@ -259,7 +283,7 @@ void NodeShard::on_peer_down(const rpc::Peer& peer, bool outgoing) {
         return;
     }
     if (outgoing && peer.lane == rpc::Lane::Normal) {
-        contacts_[peer.node] = {false, true, shard_.clock().wall()};
+        if (known_->find(peer.node)) contacts_[peer.node] = {false, true, shard_.clock().wall()};
         messages_->node_down(peer.node);
         router_->on_peer_down(peer.node);
     }
@@ -278,6 +302,12 @@ void NodeShard::on_peer_down(const rpc::Peer& peer, bool outgoing) {
 }
 
 void NodeShard::on_leader(GroupId group, NodeId leader, Term) {
+    if (const auto it = replicas_.find(group); leader == identity_.node && it != replicas_.end())
+        announce_lead(*it->second, {});
+    tell_routers(group, leader);
+}
+
+void NodeShard::tell_routers(GroupId group, NodeId leader) {
     for (const auto& member : siblings_) {
         if (&*member == this)
             router_->on_leader(group, leader);

@@ -10,7 +10,7 @@
 #include <set>
 #include <vector>
 
-#include "core/catalogue/catalogue.h"
+#include "core/catalogue/nodes.h"
 #include "journal/journal.h"
 #include "port/engine.h"
 #include "port/scope.h"
@@ -28,6 +28,18 @@
 
 namespace asterias::node {
 
+using CataloguePtr = std::shared_ptr<const catalogue::Catalogue>;
+
+// These may change while the node runs (Node::tune).
+struct BalanceOptions {
+    std::string mode = "on";                    // or "repair" for necessary moves only, or "off"
+    Duration after = seconds(30);               // all nodes are up for so long before others begin
+    Duration replace_after = seconds(15 * 60);  // or 0 for never
+    uint64_t rate = 32 * 1024 * 1024;  // bytes per second into a new copy, or 0 for no limit
+    bool repairs() const { return mode != "off"; }
+    bool spreads() const { return mode == "on"; }
+};
+
 struct Options {
     std::string directory;
     port::Address peer_address;  // where other nodes reach this one
@@ -35,6 +47,8 @@ struct Options {
     port::Address http_address;  // where its operator does; empty host: nowhere
     port::Address join;          // a node of the cluster to join; empty host: none
     NodeId replace;  // joining: in the place of this one, whose directory is lost; 0: no
+    std::string zone;
+    BalanceOptions balance;
     Duration tick = milliseconds(20);
     Duration election_timeout_min = milliseconds(600);
     Duration election_timeout_max = milliseconds(900);
@@ -70,6 +84,10 @@ public:
     // the identity (Identity::held), or with the disk's error: then it is not known whether it is.
     virtual void on_held(GroupId group, ReplicaId replica,
                          std::function<void(Result<void>)> noted) = 0;
+    // The same for Identity::catalogue.
+    virtual void keep_catalogue(Bytes catalogue, std::function<void(Result<void>)> noted) = 0;
+    // Shard 0 knows a newer catalogue.
+    virtual void on_catalogue() = 0;
 };
 
 // What a shard knows of the connection to another node.
@@ -89,6 +107,11 @@ struct ShardStatus {
     std::map<NodeId, std::string> refused;  // old copies that came lately, and why
 };
 
+// The replica of that group on this node, or nullptr.
+const replica::Status* status_of(const std::vector<ShardStatus>& shards, GroupId group);
+// The reason for which a removed node is refused.
+std::string was_removed(NodeId node);
+
 class NodeShard : public rpc::Receiver,
                   public replica::Surroundings,
                   public router::Outlet,
@@ -98,9 +121,10 @@ class NodeShard : public rpc::Receiver,
 public:
     // `siblings`: all shards of the node, this one included, filled before the first message; it
     // and the other references outlive this.
-    NodeShard(port::Shard& shard, const Identity& identity, const Options& options,
-              port::Engine& engine, const std::vector<std::unique_ptr<NodeShard>>& siblings,
-              CallHandler& calls, Registry& registry, Log log);
+    NodeShard(port::Shard& shard, const Identity& identity, CataloguePtr catalogue,
+              const Options& options, port::Engine& engine,
+              const std::vector<std::unique_ptr<NodeShard>>& siblings, CallHandler& calls,
+              Registry& registry, Log log);
     ~NodeShard() override;
 
     // Replays the journal and opens the replicas of this shard.
@@ -147,15 +171,16 @@ public:
     // or it is gone within rpc-silence-max.
     void probe(NodeId node);
 
-    // Another node of the cluster, besides those of the founding record: it may connect from now
-    // on, is connected to, and may hold any group.
-    void add_node(NodeId node, port::Address peer_address);
+    void set_copy_rate(uint64_t rate) { copy_rate_ = rate; }
+
     // On any shard. Completes when the change is done: committed, not joint, nothing of it pending.
     // Errors: Conflict (another node leads: "node N leads group G"), Unavailable (nobody is known
     // to lead; or the change was lost with its leader: certainly not done), InvalidArgument
     // (refused: the core's reason, or without `force` that of unforced() in copies.h), Limit (one
     // change at a time: later it may be taken), Timeout, Closed (it may go on).
-    port::Task<Result<void>> change(GroupId group, raft::Change change, bool force);
+    // `planned_for`: as in Order.
+    port::Task<Result<void>> change(GroupId group, raft::Change change, bool force,
+                                    std::optional<LogIndex> planned_for = {});
     // Gives the lead of the group to `to` (0: the best one). Completes when another node leads.
     // Errors: as change(); Timeout: it was given up, and this node leads on.
     port::Task<Result<void>> transfer(GroupId group, NodeId to);
@@ -179,6 +204,7 @@ private:
     void send_snapshot_reply(NodeId to, const replica::SnapshotReply& reply) override;
     void on_removed(GroupId group) override;
     NodeId self() const override { return identity_.node; }
+    uint64_t copy_rate() const override { return copy_rate_; }
     kv::Level level() const override { return known_->level; }
     catalogue::Settings settings(GroupId group) const override {
         return group == kSystemGroup ? catalogue::Settings{}
@@ -208,13 +234,15 @@ private:
     replica::Parts parts(GroupId group);
     bool may_be_born(GroupId group, ReplicaId replica) const;
     port::Task<> give_birth(GroupId group, ReplicaId self);
+    port::Task<> open_first_election(GroupId group);
     port::Task<Result<void>> birth(GroupId group, ReplicaId self);
     port::Task<Result<void>> note_held(GroupId group, ReplicaId self);
     port::Task<> destroy(GroupId group);
     port::Task<Result<void>> erase(GroupId group, ReplicaId self);
     // distribute.cc
-    using CataloguePtr = std::shared_ptr<const catalogue::Catalogue>;
-    port::Task<Result<void>> read_catalogue();
+    port::Task<Result<void>> load_catalogue();
+    void keep_in_engine();
+    void follow_nodes();
     port::Task<Result<void>> bury(journal::Recovered& left);
     void hear(catalogue::Catalogue catalogue);
     void mind_catalogue();
@@ -225,7 +253,8 @@ private:
     port::Task<Result<Slice>> slice_here(SliceOf what);
     port::Task<> answer_slice(SliceOf what, ShardId asker, port::OneShot<Result<Slice>>* answer);
     // operate.cc
-    port::Task<Result<void>> change_here(GroupId group, raft::Change change, bool force);
+    port::Task<Result<void>> change_here(GroupId group, raft::Change change, bool force,
+                                         std::optional<LogIndex> planned_for);
     port::Task<Result<void>> transfer_here(GroupId group, NodeId to);
     port::Task<Result<void>> ask_home(
         GroupId group, std::move_only_function<port::Task<Result<void>>(NodeShard&)> what);
@@ -246,6 +275,8 @@ private:
     void submit_here(GroupId group, std::vector<replica::Incoming> requests);
     void deliver(GroupId group, std::vector<replica::Incoming> requests);
     void answer_here(GroupId group, const replica::Origin& origin, replica::Answer answer);
+    void announce_lead(const replica::Replica& replica, NodeId only);
+    void tell_routers(GroupId group, NodeId leader);
     void flush_raft();
     void flush_answers();
     void tick();
@@ -268,7 +299,6 @@ private:
     std::map<GroupId, ReplicaId> highest_;     // replica that was ever here
     std::map<GroupId, std::string> unopened_;  // and why
     std::set<GroupId> changing_;               // their replica is being made or destroyed
-    std::set<NodeId> nodes_;                   // of the cluster, as far as it is known here
     std::vector<replica::Replica*> woken_;
     std::unique_ptr<router::Router> router_;
     std::unique_ptr<rpc::Endpoint> endpoint_;
@@ -283,12 +313,15 @@ private:
     FlushPace flush_pace_;
     Clocks clocks_;
     CataloguePtr known_;    // routes follow it
-    CataloguePtr durable_;  // this node's engine has it durably: births and deaths follow it
+    CataloguePtr durable_;  // this node has it durably: births and deaths follow it
     // On the system group's shard: the last that was heard, if it is not durable yet, and where in
     // the engine it is.
     CataloguePtr heard_;
     std::optional<port::EngineSeq> heard_in_;
     Instant next_flush_;
+    bool keeping_ = false;  // a catalogue is being written into the identity file
+    uint64_t copy_rate_;
+    bool started_ = false;
     bool router_awake_ = false;
     bool hooked_ = false;
     bool closing_ = false;

@@ -133,15 +133,6 @@ TEST(Node, AClusterIsBornOnceAllItsMembersAreThere) {
     EXPECT_EQ(c.execute(0, command(kv::Op::IncrBy, {"q:n"})), kv::Reply::number(1));
 }
 
-TEST(Node, WhoComesToACompleteClusterIsToldSo) {
-    Cluster c(1);
-    c.boot(0);
-    ASSERT_TRUE(c.started());
-    c.boot(1);
-    ASSERT_TRUE(c.world.run_until([&] { return c.processes[1]->started.has_value(); }, seconds(5)));
-    EXPECT_EQ(c.processes[1]->started->error().code, Errc::Conflict);
-}
-
 // A founding record is for ever: who could not be reached at what it says has no way back in.
 TEST(Node, AFounderTakesNobodyWhomTheOthersCouldNotReach) {
     Cluster c(3);
@@ -667,7 +658,7 @@ TEST(Node, NoCommandIsAcceptedWhoseAnswerMayFindNoRoom) {
     wire::field(hello.body(), 1, absent.value);
     wire::field(hello.body(), 2, last_start.value);
     wire::field(hello.body(), 4, static_cast<uint64_t>(rpc::Lane::Normal));
-    wire::field(hello.body(), 10, uint64_t{2});
+    wire::field(hello.body(), 10, uint64_t{3});
     say(hello.finish(header));
     slow.connection->pause_reading(true);
     constexpr uint64_t kCommands = 40;

@@ -70,9 +70,9 @@ struct Process {
 
 class Cluster {
 public:
-    explicit Cluster(uint32_t nodes, uint64_t seed = 1, size_t shards = 1)
+    explicit Cluster(uint32_t nodes, uint64_t seed = 1, size_t shards = 1, uint32_t spare = 1)
         : world(seed), size(nodes), seed_(seed) {
-        for (uint32_t i = 0; i < nodes + 1; ++i) {  // one more than expected
+        for (uint32_t i = 0; i < nodes + spare; ++i) {
             auto& m = *machines.emplace_back(std::make_unique<Machine>());
             m.prng = Prng(seed * 100 + i);
             sim::NodeOptions options;
@@ -89,7 +89,7 @@ public:
             };
             m.index = world.add_node("n" + std::to_string(i), std::move(options));
         }
-        processes.resize(nodes + 1);
+        processes.resize(nodes + spare);
     }
 
     std::vector<std::unique_ptr<Machine>> machines;  // outlive the world
@@ -101,6 +101,9 @@ public:
     uint64_t log_retained_bytes_max = 64 * 1024 * 1024;
     uint64_t compact_entries = 1000;
     NodeId replace;
+    BalanceOptions balance{.mode = "off"};
+    std::string zone;
+    uint64_t segment_bytes = 4 * 1024 * 1024;
     Duration read_delay{};                // of their engines; 0: the usual
     const bool* refuse_engine = nullptr;  // true: every engine fails to open
     std::string directory = "data";
@@ -114,8 +117,11 @@ public:
             options.peer_address = {"n" + std::to_string(i), peer_port};
             options.door_address = {"n" + std::to_string(i), 8};
             if (i > 0 && join) options.join = {"n0", 7};
+            options.balance = balance;
+            options.zone = zone;
             options.replace = replace;
-            options.journal_segment_bytes = 4 * 1024 * 1024;
+            options.journal_segment_bytes = segment_bytes;
+            options.journal_slice_bytes = segment_bytes / 4;
             options.rpc = rpc;
             options.log_retained_bytes_max = log_retained_bytes_max;
             options.compact_entries = compact_entries;

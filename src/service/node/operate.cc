@@ -42,10 +42,12 @@ Error NodeShard::who_leads(GroupId group) const {
     return {Errc::Unavailable, "no leader of group " + to_string(group) + " is known"};
 }
 
-port::Task<Result<void>> NodeShard::change(GroupId group, raft::Change change, bool force) {
-    if (home_of(group) == shard_.id()) co_return co_await change_here(group, change, force);
-    co_return co_await ask_home(group, [group, change, force](NodeShard& home) {
-        return home.change_here(group, change, force);
+port::Task<Result<void>> NodeShard::change(GroupId group, raft::Change change, bool force,
+                                           std::optional<LogIndex> planned_for) {
+    if (home_of(group) == shard_.id())
+        co_return co_await change_here(group, change, force, planned_for);
+    co_return co_await ask_home(group, [group, change, force, planned_for](NodeShard& home) {
+        return home.change_here(group, change, force, planned_for);
     });
 }
 
@@ -92,16 +94,24 @@ port::Task<> NodeShard::answer_from_home(port::Task<Result<void>> what, ShardId 
     shard_.submit(asker, [answer, r = std::move(result)]() mutable { answer->set(std::move(r)); });
 }
 
-port::Task<Result<void>> NodeShard::change_here(GroupId group, raft::Change change, bool force) {
+port::Task<Result<void>> NodeShard::change_here(GroupId group, raft::Change change, bool force,
+                                                std::optional<LogIndex> planned_for) {
     const Instant deadline = shard_.clock().now() + options_.change_timeout;
     const auto here = replicas_.find(group);
     if (here == replicas_.end()) co_return std::unexpected(who_leads(group));
     const raft::Status before = here->second->status().raft;
     const std::string keyspace = keyspace_name(*known_, group);
+    if (planned_for && *planned_for != before.membership_index)
+        co_return fail(Errc::Limit, "the members have changed since this move was planned");
+    if (const NodeId node = comes(change))
+        if (const auto* member = known_->find(node); !member || !member->active())
+            co_return fail(
+                Errc::InvalidArgument,
+                "node " + to_string(node) +
+                    " takes no copies, because it is not active. Run asterias node list");
     if (before.role == raft::Role::Leader && !force)
-        if (auto fine = unforced({change, before, identity_.founding,
-                                  wanted_copies(identity_.founding, *known_, group), keyspace,
-                                  within_reach()});
+        if (auto fine = unforced(
+                {change, before, *known_, wanted_copies(*known_, group), keyspace, within_reach()});
             !fine)
             co_return fail(Errc::InvalidArgument, fine.error().context);
     const auto outcome = here->second->change(with_life(change));

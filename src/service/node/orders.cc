@@ -10,22 +10,7 @@
 namespace asterias::node {
 namespace {
 
-constexpr uint8_t kWitness = 1, kForce = 2;
-
-bool is_of(const Founding& founding, NodeId node) {
-    for (const auto& member : founding.members)
-        if (member.node == node) return true;
-    return false;
-}
-
-std::string nodes_of(const Founding& founding) {
-    std::string out;
-    for (const auto& member : founding.members)
-        out += (out.empty() ? "" : ", ") + to_string(member.node);
-    return out;
-}
-
-std::string boolean(bool b) { return b ? "true" : "false"; }
+constexpr uint8_t kWitness = 1, kForce = 2, kPlanned = 4;
 
 }  // namespace
 
@@ -33,7 +18,9 @@ Bytes encode(const Order& order) {
     wire::Writer out(64);
     out.u8(static_cast<uint8_t>(order.what)).bytes(order.keyspace);
     out.varint(order.node.value).varint(order.from.value);
-    out.u8(static_cast<uint8_t>((order.witness ? kWitness : 0) | (order.force ? kForce : 0)));
+    out.u8(static_cast<uint8_t>((order.witness ? kWitness : 0) | (order.force ? kForce : 0) |
+                                (order.planned_for ? kPlanned : 0)));
+    if (order.planned_for) out.varint(order.planned_for->value);
     return out.take();
 }
 
@@ -45,7 +32,8 @@ Result<Order> decode_order(const Bytes& payload) {
     order.node = NodeId(in.varint());
     order.from = NodeId(in.varint());
     const uint8_t flags = in.u8();
-    if (!in.ok() || !in.at_end() || what < 1 || what > 5 || flags > (kWitness | kForce))
+    if (flags & kPlanned) order.planned_for = LogIndex(in.varint());
+    if (!in.ok() || !in.at_end() || what < 1 || what > 5 || flags > (kWitness | kForce | kPlanned))
         return fail(Errc::Corrupt, "the order is invalid");
     order.what = static_cast<Order::What>(what);
     order.witness = (flags & kWitness) != 0;
@@ -62,7 +50,7 @@ Result<Order::What> what_of(const std::string& word) {
                 "op must be add, remove, replace or transfer, not '" + word + "'");
 }
 
-Result<void> check(const Order& order, const Founding& founding) {
+Result<void> check(const Order& order, const catalogue::Catalogue& catalogue) {
     const auto refuse = [](std::string why) { return fail(Errc::InvalidArgument, std::move(why)); };
     if (order.what == Order::What::List) return {};
     if (!order.node && order.what != Order::What::Transfer) return refuse("node is missing");
@@ -73,9 +61,8 @@ Result<void> check(const Order& order, const Founding& founding) {
         return refuse("transfer does not take force");
     if (order.witness && order.what != Order::What::Add) return refuse("only add takes witness");
     for (NodeId node : {order.node, order.from})
-        if (node && !is_of(founding, node))
-            return refuse("there is no node " + to_string(node) +
-                          " in this cluster. Its nodes are " + nodes_of(founding));
+        if (const auto member = member_named(catalogue, node); node && !member)
+            return refuse(member.error().context);
     return {};
 }
 

@@ -22,6 +22,9 @@ struct Order {
     NodeId from;  // Replace: who goes
     bool witness = false;  // Add
     bool force = false;    // although it is risky (copies.h)
+    // Only from the balancer: the index of the membership that it saw. With another membership, the
+    // change is refused.
+    std::optional<LogIndex> planned_for{};
     bool operator==(const Order&) const = default;
 };
 
@@ -31,7 +34,7 @@ Result<Order> decode_order(const Bytes& payload);
 
 // From the words of the command line. Errors: InvalidArgument, with what is missing or not known.
 Result<Order::What> what_of(const std::string& word);
-Result<void> check(const Order& order, const Founding& founding);
+Result<void> check(const Order& order, const catalogue::Catalogue& catalogue);
 // For the log: "add node 3 as a witness, forced".
 std::string describe(const Order& order);
 // Not of List and Transfer.

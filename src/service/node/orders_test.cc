@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include "service/node/keyspaces.h"
+
 namespace asterias::node {
 namespace {
 
@@ -28,7 +30,7 @@ TEST(Orders, WhatIsMissingOrNotKnownIsNamed) {
     founding.members = {{NodeId(1), 1, {}, {}}, {NodeId(2), 2, {}, {}}};
     const auto why = [&](Order order) {
         order.keyspace = "k";
-        const auto checked = check(order, founding);
+        const auto checked = check(order, catalogue_at_birth(founding));
         return checked ? "" : checked.error().context;
     };
     EXPECT_EQ(why({What::List, "", {}, {}, false, false}), "");

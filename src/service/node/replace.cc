@@ -10,31 +10,23 @@
 
 namespace asterias::node {
 namespace {
+
 constexpr Duration kAnswerTime = seconds(1);
+
+// Majorities of two different address books need not meet, so the catalogue decides as well.
+Result<catalogue::Catalogue> with_life(const catalogue::Catalogue& now, const JoinRequest& request,
+                                       uint64_t life) {
+    catalogue::Member member = TRY(member_named(now, request.replace));
+    if (!check_changeable(now) || (member.life == life && member.nonce == request.nonce))
+        return now;
+    if (member.life >= life)
+        return fail(Errc::Conflict, "the place was given to another directory at the same time");
+    member.life = life;
+    member.nonce = request.nonce;
+    return with(now, member);
 }
 
-// Only when nobody counts on what the lost directory promised: no group may have a replica there,
-// as the leader of each says, with nothing under way. What remains of its old votes then decides
-// nothing (docs/internals/adr/0015).
-port::Task<Result<void>> Node::expect_no_replicas(NodeId node) {
-    std::string held;
-    const catalogue::Catalogue catalogue = keyspaces();
-    for (GroupId group : groups_of(catalogue)) {
-        Order list;
-        list.keyspace = keyspace_name(catalogue, group);
-        const auto members = co_await carry(list);
-        if (!members) co_return std::unexpected(members.error());
-        const bool there = members->find("{\"node\":" + to_string(node) + ",") != std::string::npos;
-        if (there || members->find("\"settled\":true") == std::string::npos)
-            held += (held.empty() ? "" : ", ") + list.keyspace;
-    }
-    if (held.empty()) co_return Result<void>{};
-    co_return fail(Errc::Conflict,
-                   "node " + to_string(node) + " still holds a copy of " + held +
-                       ". First remove each of these copies: asterias replica remove --keyspace "
-                       "NAME --node " +
-                       to_string(node));
-}
+}  // namespace
 
 // A machine that lost its power seems to be there for some seconds: whoever asks waits.
 port::Task<Result<void>> Node::expect_gone(NodeId node) {
@@ -61,15 +53,14 @@ port::Task<Result<Bytes>> Node::on_seen(Bytes payload) {
 
 // The highest start of it that any node saw; a majority has to say, and nobody that it is there.
 port::Task<Result<Incarnation>> Node::last_start_of(NodeId node) {
-    const auto& members = identity_.founding.members;
+    const auto members = keyspaces().nodes;
     Incarnation last;
     size_t answers = 1;
     for (const auto& member : members) {
         if (member.node == node || member.node == identity_.node) continue;
         wire::Writer question(8);
         question.u64(node.value);
-        const auto said = co_await rpc::call_once(
-            *shards_[0], member.peer_address, {std::string(kSeen), question.take()}, kAnswerTime);
+        const auto said = co_await access_.call(member, kSeen, question.take(), kAnswerTime);
         if (!said && said.error().code == Errc::Conflict)
             co_return fail(Errc::Unavailable, said.error().context);
         if (!said || said->size() != 8) continue;
@@ -84,7 +75,7 @@ port::Task<Result<Incarnation>> Node::last_start_of(NodeId node) {
 
 // Each life for one directory: of two that give the same one only the first has its note here.
 port::Task<Result<void>> Node::note_place(NodeId node, Offer offer) {
-    if (closing_) co_return fail(Errc::Unavailable, "this node is stopping");
+    if (access_.closing()) co_return fail(Errc::Unavailable, "this node is stopping");
     const bool again = offers_[node] == offer && identity_.seen[node] == offer.before;
     if (!again && offer.before <= identity_.seen[node])
         co_return fail(Errc::Conflict, "the place of node " + to_string(node) +
@@ -100,8 +91,7 @@ port::Task<Result<Bytes>> Node::on_place(Bytes payload) {
     wire::Reader in(payload);
     const NodeId node(in.u64());
     const Offer offer{Incarnation(in.u64()), in.u64()};
-    const auto& members = identity_.founding.members;
-    const bool known = std::ranges::any_of(members, [node](auto& m) { return m.node == node; });
+    const bool known = keyspaces().find(node);
     if (!in.ok() || !in.at_end() || !known || node == identity_.node ||
         offer.before != before_life(life_of(offer.before)))
         co_return fail(Errc::Corrupt, "the note about the place of a node is invalid");
@@ -115,14 +105,13 @@ port::Task<Result<Bytes>> Node::on_place(Bytes payload) {
 // the note refuses the lost directory for good.
 port::Task<Result<void>> Node::note_at_majority(NodeId node, Offer offer) {
     if (auto noted = co_await note_place(node, offer); !noted) co_return noted;
-    const auto& members = identity_.founding.members;
+    const auto members = keyspaces().nodes;
     size_t noted = 1;
     for (const auto& member : members) {
         if (member.node == node || member.node == identity_.node) continue;
         wire::Writer note(24);
         note.u64(node.value).u64(offer.before.value).u64(offer.nonce);
-        const auto said = co_await rpc::call_once(*shards_[0], member.peer_address,
-                                                  {std::string(kPlace), note.take()}, kAnswerTime);
+        const auto said = co_await access_.call(member, kPlace, note.take(), kAnswerTime);
         if (said) ++noted;
     }
     if (noted < members.size() / 2 + 1)
@@ -135,26 +124,24 @@ port::Task<Result<void>> Node::note_at_majority(NodeId node, Offer offer) {
 port::Task<Result<Joined>> Node::give_place(JoinRequest request) {
     const NodeId node = request.replace;
     const std::string name = "node " + to_string(node);
-    const FoundingMember* place = nullptr;
-    for (const auto& member : identity_.founding.members)
-        if (member.node == node) place = &member;
-    if (!place) co_return fail(Errc::Conflict, "there is no " + name + " in this cluster");
+    const auto place = member_named(keyspaces(), node);
+    if (!place) co_return fail(Errc::Conflict, place.error().context);
     if (node == identity_.node)
         co_return fail(Errc::Conflict,
                        "the place of " + name + " is not free: that node itself answers");
     if (auto gone = co_await expect_gone(node); !gone)
         co_return fail(Errc::Unavailable, gone.error().context);
-    if (place->peer_address != request.peer_address)
-        co_return fail(Errc::Conflict, "the address of " + name + " in its cluster is " +
-                                           place->peer_address.describe() + ", not " +
-                                           request.peer_address.describe() + ". Start it at " +
-                                           place->peer_address.describe() +
-                                           " (--host, --peer-port).");
-    if (auto free = co_await expect_no_replicas(node); !free)
-        co_return std::unexpected(free.error());
+    if (address_of(place->peer) != request.peer_address)
+        co_return fail(Errc::Conflict,
+                       "the address of " + name + " in its cluster is " + place->peer.describe() +
+                           ", not " + request.peer_address.describe() + ". Start it at " +
+                           place->peer.describe() +
+                           " (--host, --peer-port), or without --replace as a new node.");
     const auto said = co_await last_start_of(node);
     if (!said) co_return std::unexpected(said.error());
-    const Incarnation last = std::max(*said, identity_.seen[node]);
+    // Then no group counts on what the lost directory promised, and its old votes decide nothing.
+    if (auto free = co_await roster_->vacate(node); !free) co_return std::unexpected(free.error());
+    const Incarnation last = std::max({*said, identity_.seen[node], before_life(place->life)});
     // A directory that asks again, because too few took note, gets what it was offered before.
     const bool again = offers_[node] == Offer{last, request.nonce};
     if (!again && life_of(last) == kLivesMax)
@@ -163,9 +150,13 @@ port::Task<Result<Joined>> Node::give_place(JoinRequest request) {
     const Incarnation before = again ? last : before_life(life_of(last) + 1);
     if (auto noted = co_await note_at_majority(node, {before, request.nonce}); !noted)
         co_return fail(Errc::Unavailable, noted.error().context);
+    const auto stored = co_await access_.change_catalogue(
+        [&](const catalogue::Catalogue& now) { return with_life(now, request, life_of(before)); });
+    if (!stored) co_return fail(Errc::Unavailable, stored.error().context);
     log_.warn("an empty directory takes the place of " + name + ", life " +
               std::to_string(life_of(before)));
-    co_return Joined{node, before, identity_.founding};
+    co_return Joined{node, before, identity_.founding,
+                     check_changeable(*stored) ? encode(*stored) : Bytes()};
 }
 
 }  // namespace asterias::node

@@ -13,7 +13,7 @@ namespace asterias::node {
 namespace {
 
 std::string group_json(const replica::Status& g, const catalogue::Catalogue& catalogue,
-                       const Founding& founding, const std::vector<NodeId>& reached) {
+                       const std::vector<NodeId>& reached) {
     std::string out =
         "{\"group\":" + number(g.group.value) +
         ",\"keyspace\":" + quoted(keyspace_name(catalogue, g.group)) +
@@ -25,13 +25,13 @@ std::string group_json(const replica::Status& g, const catalogue::Catalogue& cat
     out += ",\"membership\":" + quoted(raft::describe(g.raft.membership));
     const raft::Membership& m = g.raft.membership;
     if (!g.stopped && !m.voters.empty()) {
-        const Copies copies = copies_of(m, wanted_copies(founding, catalogue, g.group));
+        const Copies copies = copies_of(m, wanted_copies(catalogue, g.group));
         out += ",\"copies\":" + number(copies.data) + ",\"wanted\":" + number(copies.wanted) +
                ",\"heard\":" + number(copies_heard(g.raft, reached));
         if (copies.below())
             out += ",\"below\":" + quoted(describe(copies) + ". Next: " +
                                           way_to_more(keyspace_name(catalogue, g.group),
-                                                      could_hold_one(m, founding, reached)));
+                                                      could_hold_one(m, catalogue, reached)));
     }
     if (g.stopped) out += ",\"why\":" + quoted(g.stopped_why);
     if (!g.damage.empty()) out += ",\"damage\":" + quoted(g.damage);
@@ -47,21 +47,6 @@ std::string group_json(const replica::Status& g, const catalogue::Catalogue& cat
 
 }  // namespace
 
-port::Task<std::vector<ShardStatus>> Node::status() {
-    std::vector<ShardStatus> all(shards_.size());
-    all[0] = members_[0]->status();
-    for (size_t i = 1; i < shards_.size(); ++i) {
-        port::OneShot<ShardStatus> answer(*shards_[0]);
-        shards_[0]->submit(shards_[i]->id(), [this, i, &answer] {
-            shards_[i]->submit(shards_[0]->id(), [&answer, s = members_[i]->status()]() mutable {
-                answer.set(std::move(s));
-            });
-        });
-        all[i] = co_await answer;
-    }
-    co_return all;
-}
-
 port::Task<std::string> Node::status_json() {
     const auto all = co_await status();
     const auto& founding = identity_.founding;
@@ -70,25 +55,23 @@ port::Task<std::string> Node::status_json() {
                       ",\"node\":" + number(identity_.node.value) +
                       ",\"incarnation\":" + number(count_of(identity_.incarnation)) +
                       ",\"members\":[";
-    for (size_t i = 0; i < founding.members.size(); ++i) {
-        const auto& m = founding.members[i];
+    for (size_t i = 0; i < catalogue.nodes.size(); ++i) {
+        const auto& m = catalogue.nodes[i];
         out += std::string(i ? "," : "") + "{\"node\":" + number(m.node.value) +
-               ",\"peer\":" + quoted(m.peer_address.describe()) +
-               ",\"door\":" + quoted(m.door_address.describe());
+               ",\"peer\":" + quoted(m.peer.describe()) + ",\"door\":" + quoted(m.door.describe());
         const Contact contact = contact_with(all, m.node);
         if (m.node != identity_.node)
             out += std::string(",\"connected\":") + (contact.connected ? "true" : "false") +
                    ",\"since\":" + quoted(since(contact.since, shards_[0]->clock().wall()));
         if (contact.through) out += ",\"through\":" + number(contact.through.value);
-        out += "}";
+        out += ",\"state\":" + quoted(word_of(m.state)) + ",\"zone\":" + quoted(m.zone) + "}";
     }
     out += "],\"groups\":[";
     const auto reached = connected_nodes(all, identity_.node);
     bool first = true;
     for (const auto& shard : all)
         for (const auto& g : shard.groups) {
-            out += (std::exchange(first, false) ? "" : ",") +
-                   group_json(g, catalogue, founding, reached);
+            out += (std::exchange(first, false) ? "" : ",") + group_json(g, catalogue, reached);
         }
     out += "],\"shards\":[";
     for (size_t i = 0; i < all.size(); ++i)
@@ -101,52 +84,27 @@ port::Task<std::string> Node::status_json() {
 }
 
 port::Task<Result<Bytes>> Node::fetch_cursor(uint64_t node, int bits, uint64_t cursor) {
-    const FoundingMember* keeper = nullptr;
-    for (const auto& member : identity_.founding.members)
+    const catalogue::Member* keeper = nullptr;
+    for (const auto& member : keyspaces().nodes)
         if (member.node != identity_.node && ((member.node.value ^ node) << (64 - bits)) == 0)
             keeper = &member;
     if (!keeper) co_return fail(Errc::NotFound, "no other node has this cursor");
     wire::Writer payload(8);
     payload.u64(cursor);
-    auto found = co_await rpc::call_once(*shards_[0], keeper->peer_address,
-                                         {std::string(kCursor), payload.take()}, seconds(1));
+    auto found = co_await access_.call(*keeper, kCursor, payload.take(), seconds(1));
     if (found || found.error().code == Errc::NotFound) co_return found;
     co_return fail(Errc::Unavailable, found.error().describe());
 }
 
-port::Task<> Node::ask_http(FoundingMember member, std::string* out, size_t* left,
-                            port::Signal* changed) {
-    const auto answer = co_await rpc::call_once(*shards_[0], member.peer_address,
-                                                {std::string(kHttp), Bytes()}, seconds(1));
-    if (answer && !answer->empty())
-        *out =
-            "{\"node\":" + number(member.node.value) + ",\"http\":" + quoted(answer->str()) + "}";
-    --*left;
-    changed->notify();
-}
-
 port::Task<std::string> Node::nodes_json() {
-    const auto reached = connected_nodes(co_await status(), identity_.node);
-    const auto& members = identity_.founding.members;
-    std::vector<std::string> answers(members.size());
-    port::Signal changed(*shards_[0]);
-    size_t left = 0;
-    for (size_t i = 0; i < members.size(); ++i) {
-        if (members[i].node == identity_.node) {
-            if (options_.http_address.host.empty()) continue;
-            answers[i] = "{\"node\":" + number(identity_.node.value) +
-                         ",\"http\":" + quoted(options_.http_address.describe()) + "}";
-        } else if (std::binary_search(reached.begin(), reached.end(), members[i].node)) {
-            ++left;
-            scopes_[0]->spawn("node.http", ask_http(members[i], &answers[i], &left, &changed));
-        }
-    }
-    while (left > 0)
-        co_await changed.wait();
-    std::string all;
-    for (const auto& answer : answers)
-        if (!answer.empty()) all += (all.empty() ? "" : ",") + answer;
-    co_return "{\"nodes\":[" + all + "]}";
+    const auto members = co_await access_.reachable();
+    const auto answers = co_await access_.call_all(members, kHttp, {}, seconds(1));
+    std::vector<std::string> nodes;
+    for (size_t i = 0; i < members.size(); ++i)
+        if (answers[i] && !answers[i]->empty())
+            nodes.push_back("{\"node\":" + number(members[i].node.value) +
+                            ",\"http\":" + quoted(answers[i]->str()) + "}");
+    co_return "{\"nodes\":" + array(nodes) + "}";
 }
 
 }  // namespace asterias::node

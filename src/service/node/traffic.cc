@@ -7,8 +7,8 @@ namespace asterias::node {
 
 void NodeShard::send(NodeId to, GroupId group, const raft::Message& message) {
     if (!to) {
-        for (const NodeId node : nodes_)
-            if (node != identity_.node) send(node, group, message);
+        for (const catalogue::Member& member : known_->nodes)
+            if (member.node != identity_.node) send(member.node, group, message);
         return;
     }
     // Votes and heartbeats decide who leads: they never wait behind entries.
@@ -299,9 +299,24 @@ void NodeShard::flush_answers() {
     }
 }
 
+// A frame without answers tells the nodes without a copy that this one leads. They would otherwise
+// ask all nodes in turn. `only` is one node, or 0 for all.
+void NodeShard::announce_lead(const replica::Replica& replica, NodeId only) {
+    const raft::Status status = replica.status().raft;
+    if (status.role != raft::Role::Leader) return;
+    for (const auto& [node, contact] : contacts_) {
+        if (!contact.connected || status.membership.on(node) || (only && node != only)) continue;
+        rpc::FrameBuilder b;
+        b.body().varint(replica.group().value);
+        endpoint_->send(node, rpc::Lane::Normal, rpc::FrameType::ForwardReply,
+                        b.finish(endpoint_->header(rpc::FrameType::ForwardReply)));
+    }
+}
+
 void NodeShard::receive_answers(NodeId from, const Bytes& body) {
     wire::Reader in(body);
     const GroupId group(in.varint());
+    if (in.ok() && in.at_end()) return tell_routers(group, from);
     while (in.ok() && !in.at_end()) {
         auto answered = replica::read_answered(in);
         if (in.ok()) router_->on_answer(group, from, std::move(answered));

@@ -17,6 +17,11 @@ Bytes indexed_key() { return kv::meta_key(GroupId(0), "indexed"); }
 
 std::string number_of(kv::Level level) { return number(static_cast<uint64_t>(level)); }
 
+Result<kv::Level> read_level(const Bytes& answer) {
+    if (answer.empty()) return fail(Errc::Corrupt, "the answer is not a level");
+    return static_cast<kv::Level>(answer.view()[0]);
+}
+
 }  // namespace
 
 // Replicas keep counts and samples of their keys beside the records. The first release does not
@@ -41,25 +46,17 @@ port::Task<Result<void>> Node::check_indexes() {
     co_return Result<void>{};
 }
 
-port::Task<Result<kv::Level>> Node::ask_level(FoundingMember member) {
-    if (member.node == identity_.node) co_return kv::kNewestLevel;
-    const auto answer = co_await rpc::call_once(*shards_[0], member.peer_address,
-                                                {std::string(kLevel), {}}, kAnswerTime);
-    if (!answer) co_return std::unexpected(answer.error());
-    wire::Reader in(*answer);
-    const uint8_t level = in.u8();
-    if (!in.ok()) co_return fail(Errc::Corrupt, "the answer is not a level");
-    co_return static_cast<kv::Level>(level);
-}
-
 port::Task<Result<std::string>> Node::upgrade(bool finalize) {
-    if (!started_ || closing_)
+    if (!started_ || access_.closing())
         co_return fail(Errc::Unavailable, "the node is starting or stopping");
     std::string nodes, behind;
-    const std::vector<FoundingMember> members = identity_.founding.members;
-    for (const FoundingMember& member : members) {
-        const auto level = co_await ask_level(member);
-        if (closing_) co_return fail(Errc::Closed, "this node is stopping");
+    const auto members = keyspaces().nodes;
+    const auto answers = co_await access_.call_all(members, kLevel, {}, kAnswerTime);
+    if (access_.closing()) co_return fail(Errc::Closed, "this node is stopping");
+    for (size_t i = 0; i < members.size(); ++i) {
+        const catalogue::Member& member = members[i];
+        const auto level =
+            answers[i] ? read_level(*answers[i]) : std::unexpected(answers[i].error());
         nodes += (nodes.empty() ? "" : ",") + ("{\"node\":" + number(member.node.value)) +
                  (level ? ",\"knows\":" + number_of(*level)
                         : ",\"error\":" + quoted(level.error().context)) +
@@ -75,8 +72,8 @@ port::Task<Result<std::string>> Node::upgrade(bool finalize) {
             co_return fail(Errc::Conflict, behind +
                                                ". Every node has to run this version first, so "
                                                "nothing was changed");
-        const auto changed = co_await change_catalogue(
-            [](catalogue::Catalogue now) { return release(std::move(now)); });
+        const auto changed = co_await access_.change_catalogue(
+            [](const catalogue::Catalogue& now) { return released(now, kv::kNewestLevel); });
         if (!changed) co_return std::unexpected(changed.error());
         level = changed->level;
         log_.info("the formats of this version are released (level " + number_of(level) + ")");
@@ -84,10 +81,6 @@ port::Task<Result<std::string>> Node::upgrade(bool finalize) {
     co_return "{\"level\":" + number_of(level) + ",\"newest\":" + number_of(kv::kNewestLevel) +
         ",\"finalized\":" + (level == kv::kNewestLevel ? "true" : "false") + ",\"nodes\":[" +
         nodes + "]}";
-}
-
-port::Task<Result<catalogue::Catalogue>> Node::release(catalogue::Catalogue now) {
-    co_return catalogue::released(now, kv::kNewestLevel);
 }
 
 }  // namespace asterias::node

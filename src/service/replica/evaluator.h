@@ -24,6 +24,7 @@ public:
     void answer(const raft::Output& output);
     void tick();
     void lose_leadership();
+    uint64_t evaluated() const { return evaluated_.value(); }
 
 private:
     bool head_waits() const { return lookups_.is_fetching() || elsewhere_.head_waits(); }

@@ -72,6 +72,8 @@ public:
     // Asks for run() at the end of this turn; once until that run() begins.
     virtual void wake(GroupId group) = 0;
     virtual NodeId self() const = 0;
+    // Bytes per second at which a new copy is filled, or 0 for no limit.
+    virtual uint64_t copy_rate() const { return 0; }
     // What the catalogue says, as far as it is known here.
     virtual kv::Level level() const { return kv::kNewestLevel; }
     virtual catalogue::Settings settings(GroupId) const { return {}; }

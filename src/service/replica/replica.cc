@@ -85,7 +85,7 @@ void Replica::tick() {
     group_->core->step({group_->now(), raft::Tick{}});
     ask_around();
     stored_log_->compact(!outgoing_->senders().empty(), space_->journal_full());
-    outgoing_->tick();
+    outgoing_->tick(stored_log_->sizes().bytes());
     installer_->watch_snapshot();
     if (applier_->tick()) evaluator_->removals().search();
     space_->look_at_space();
@@ -126,6 +126,16 @@ raft::ChangeOutcome Replica::transfer(NodeId to) {
     auto outcome = group_->core->transfer(group_->now(), to);
     group_->wake();
     return outcome;
+}
+
+void Replica::open_first_election() {
+    if (group_->stopped()) return;
+    group_->core->open_first_election(group_->now());
+    group_->wake();
+}
+
+void Replica::write_to_engine() {
+    if (!group_->stopped() && !applier_->is_installing()) (void)applier_->write_to_engine();
 }
 
 void Replica::drain() {
@@ -257,6 +267,7 @@ Status Replica::status() const {
              group_->config.self,
              stored_log_->dropped() > applier_->applied().matched_by_all && group_->core &&
                  applier_->is_witness()};
+    s.commands = evaluator_->evaluated();
     s.over_quota = evaluator_->removals().refuses(0);
     if (!group_->core) s.raft.membership = applier_->applied().membership;
     if (group_->stopped()) {  // its core stands still where it was, which may be in the lead

@@ -58,6 +58,7 @@ struct Status {
     // the others lost, it could not bring that one up to date (rule 46).
     bool tail_dropped = false;
     bool over_quota = false;  // it leads, and refuses writes because its keyspace is too large
+    uint64_t commands = 0;    // that this node has evaluated for the group
 };
 
 class Replica {
@@ -95,6 +96,9 @@ public:
     // As raft::Core has them; what a change comes to is in status().raft.membership.
     raft::ChangeOutcome change(const raft::Change& change);
     raft::ChangeOutcome transfer(NodeId to);
+    void open_first_election();
+    // Writes what is applied to the engine now, not at the next tick.
+    void write_to_engine();
     // At least every 20 ms: time for the core, writes that the engine refused, expiry.
     void tick();
     // Everything staged in batches up to `through` is durable.

@@ -82,9 +82,13 @@ void OutgoingSnapshots::end(const std::string& why) {
         sender->stop(why);
 }
 
-void OutgoingSnapshots::tick() {
+void OutgoingSnapshots::tick(uint64_t log_bytes) {
+    // A snapshot that takes longer than the log is kept for it would have to be sent again.
+    const bool urgent = log_bytes > group_.parts.log_retained_bytes_max;
     for (auto& [to, sender] : sending_) {
         if (!group_.core->membership().find(to)) sender->stop("the node is no longer a member");
+        const bool paced = !urgent && !group_.core->membership().votes(to);
+        sender->set_rate(paced ? group_.parts.surroundings.copy_rate() : 0);
         sender->tick();
     }
     start();

@@ -1,12 +1,15 @@
 #include "service/replica/snapshot_send.h"
 
+#include <algorithm>
+
 #include "base/crc32c.h"
 #include "service/replica/state.h"
 
 namespace asterias::replica {
 namespace {
-constexpr Duration kNoWay = milliseconds(50);  // until the next look for a connection
-}
+constexpr Duration kNoWay = milliseconds(50);    // until the next look for a connection
+constexpr Duration kCatchUp = milliseconds(10);  // of time that a paced sender did not use
+}  // namespace
 
 SnapshotSender::SnapshotSender(port::Shard& shard, port::Engine& engine, SnapshotPace pace,
                                NodeId node, SnapshotMessage blank, SnapshotHead head,
@@ -30,10 +33,15 @@ port::Task<bool> SnapshotSender::run() {
     tick();
     while (!ended_) {
         const Place& at = unanswered_.empty() ? answered_ : unanswered_.back();
-        if (!asking_ && !at.end && unanswered_.size() < pace_.unanswered_max)
-            co_await send_piece();
-        else
+        const Instant now = shard_.clock().now();
+        if (asking_ || at.end || unanswered_.size() >= pace_.unanswered_max) {
             co_await changed_.wait();
+        } else if (rate_ && now < next_piece_) {
+            if (unanswered_.empty()) heard_ = progress_ = now;  // the peer owes nothing
+            co_await port::sleep(shard_, std::min(next_piece_ - now, kNoWay));
+        } else {
+            co_await send_piece();
+        }
     }
     view_.reset();
     co_return delivered_;
@@ -147,6 +155,9 @@ port::Task<> SnapshotSender::send_piece() {
     }
     piece.content = encode_pairs(pairs);
     piece.crc = crc32c(piece.content.view());
+    if (rate_)
+        next_piece_ = std::max(next_piece_, shard_.clock().now() - kCatchUp) +
+                      microseconds(piece.content.size() * 1'000'000 / rate_);
     at.pairs += pairs.size();
     at.bytes += piece.content.size();
     at.crc = crc32c(piece.content.view(), at.crc);

@@ -38,6 +38,8 @@ public:
     void on_reply(const SnapshotReply& reply);
     void on_peer_down();
     void tick();  // at least every 20 ms
+    // In bytes per second, or 0 for no limit.
+    void set_rate(uint64_t rate) { rate_ = rate; }
     void stop(std::string why);
 
     NodeId node() const { return node_; }
@@ -85,6 +87,8 @@ private:
     std::optional<Error> unreadable_;
     uint64_t bytes_ = 0, resumed_ = 0;
     Instant heard_, next_ask_, progress_;
+    uint64_t rate_ = 0;
+    Instant next_piece_;  // by the rate
 };
 
 }  // namespace asterias::replica

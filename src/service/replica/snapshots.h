@@ -17,7 +17,7 @@ public:
 
     void want(const raft::SnapshotWanted& wanted) { wanted_[wanted.to.replica] = wanted; }
     void start();
-    void tick();
+    void tick(uint64_t log_bytes);
     void on_reply(const SnapshotReply& reply);
     void on_peer_down(NodeId peer);
     void end(const std::string& why);

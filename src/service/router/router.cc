@@ -304,11 +304,13 @@ void Router::on_peer_down(NodeId peer) {
         }
 }
 
-void Router::add_node(NodeId node) {
-    nodes_.push_back(node);
-    for (auto& [id, g] : groups_)
-        if (std::find(g.members.begin(), g.members.end(), node) == g.members.end())
-            g.members.push_back(node);
+void Router::set_nodes(std::vector<NodeId> nodes) {
+    nodes_ = std::move(nodes);
+    for (auto& [id, g] : groups_) {
+        std::erase_if(g.members, [this](NodeId n) { return std::ranges::count(nodes_, n) == 0; });
+        for (const NodeId node : nodes_)
+            if (std::ranges::count(g.members, node) == 0) g.members.push_back(node);
+    }
 }
 
 void Router::tick() {

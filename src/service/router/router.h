@@ -86,8 +86,9 @@ public:
     // What a local replica believes; 0: nobody leads.
     void on_leader(GroupId group, NodeId leader);
     void on_peer_down(NodeId peer);
-    // May hold any group: asked, behind those that are known to, when nobody knows who leads.
-    void add_node(NodeId node);
+    // The nodes of the cluster, not empty. Each may hold any group: if no leader is known, they are
+    // asked in turn, after those that founded the group.
+    void set_nodes(std::vector<NodeId> nodes);
     // At the turn end: sends what is waiting, one frame per group.
     void run();
     void tick();

@@ -23,7 +23,7 @@ enum HelloField : uint32_t {
     kProtocol = 10
 };
 // The first release names none. It cannot read all commands and replies of later versions.
-constexpr uint64_t kOwnProtocol = 2;
+constexpr uint64_t kOwnProtocol = 3;
 
 struct HelloBody {
     Peer peer;
@@ -447,6 +447,13 @@ void Endpoint::add_peer(NodeId node, port::Address address) {
         keep_lane(node, lane);
 }
 
+void Endpoint::remove_peer(NodeId node) {
+    addresses_.erase(node);
+    for (auto& [id, link] : links_)
+        if ((link->outgoing_ ? link->expected_ : link->peer_.node) == node)
+            link->die({Errc::Closed, "the node was removed from the cluster"});
+}
+
 void Endpoint::keep_lane(NodeId node, Lane lane) {
     auto& slot = outgoing_[{node, lane}];
     if (slot) return;
@@ -459,7 +466,7 @@ void Endpoint::add_interceptor(Interceptor& interceptor) { interceptors_.push_ba
 port::Task<> Endpoint::keep_connected(NodeId node, Lane lane) {
     Outgoing& slot = *outgoing_[{node, lane}];
     Duration backoff = options_.reconnect_min;
-    while (!scope_.stop_requested()) {
+    while (!scope_.stop_requested() && addresses_.contains(node)) {
         NodeId dialed = node;
         if (lane == Lane::Relay) {
             while (!std::exchange(slot.wanted, false) && !scope_.stop_requested())

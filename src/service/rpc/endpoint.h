@@ -123,7 +123,10 @@ public:
     Result<void> listen(const port::Address& address);
     port::Address listen_address() const;
     // Keeps connections to this peer up from now on; the one for bulk, from the first send on.
+    // Another address of a known peer is used for the next connection.
     void add_peer(NodeId node, port::Address address);
+    // Ends its connections in both directions. The number is not added again.
+    void remove_peer(NodeId node);
     void add_interceptor(Interceptor& interceptor);
     // Looks for a way around to a peer whose Normal lane is not connected, or silent: one attempt,
     // behind those asked for before. A connection of lane Relay comes of it, or nothing.

@@ -250,7 +250,7 @@ TEST(Relay, WhoPassesOnHoldsNoMoreThanTheMarkForAReaderThatIsSlow) {
     const auto say = [&](const Bytes& bytes) {
         r.hosts[0]->shard().post([&raw, bytes] { raw.connection->out().append(bytes); });
     };
-    wire::field(hello.body(), 10, uint64_t{2});
+    wire::field(hello.body(), 10, uint64_t{3});
     say(hello.finish({FrameType::Hello, kCluster, Incarnation(1), 0, 0, 0}));
     r.world.run_for(milliseconds(100));
     ASSERT_EQ(r.relays(kC), 1u);

@@ -138,7 +138,7 @@ Bytes hello(ClusterId cluster, std::optional<uint64_t> node, uint64_t lane = 1,
     wire::field(f.body(), 2, uint64_t{3});
     wire::field(f.body(), 4, lane);
     wire::field(f.body(), 5, expected);
-    if (!first_release) wire::field(f.body(), 10, uint64_t{2});
+    if (!first_release) wire::field(f.body(), 10, uint64_t{3});
     return f.finish({FrameType::Hello, cluster, Incarnation(cluster ? 1 : 0), 0, 0, 0});
 }
 Bytes raft_frame(ClusterId cluster) {

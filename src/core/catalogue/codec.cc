@@ -1,0 +1,190 @@
+// The catalogue as bytes (docs/internals/formats/catalogue.md).
+#include "core/catalogue/nodes.h"
+#include "wire/fields.h"
+
+namespace asterias::catalogue {
+namespace {
+
+// The first release knows format 1, without the tagged fields. It is written while that release may
+// be started again. Format 2 has no address book.
+constexpr uint8_t kFirstFormat = 1, kFormat = 3;
+// Tagged fields of a keyspace, and of the catalogue.
+constexpr uint32_t kBytesMax = 1, kEvict = 2;
+constexpr uint32_t kLevel = 1;
+constexpr uint8_t kMove = 1, kForce = 2, kServed = 4, kChosen = 8, kPinned = 16;
+
+bool plausible(const Catalogue& c) {
+    if (c.keyspaces.empty() || c.keyspaces.front().id != kDefault ||
+        c.keyspaces.front().name != "default" || c.keyspaces.front().state != State::Serving)
+        return false;
+    for (size_t i = 0; i < c.keyspaces.size(); ++i) {
+        const Keyspace& k = c.keyspaces[i];
+        if (k.id >= c.next || k.members.empty() || (i && k.id <= c.keyspaces[i - 1].id) ||
+            (i && !check_name(k.name)))
+            return false;
+        for (size_t m = 0; m < k.members.size(); ++m)
+            if (!k.members[m].node || (m && k.members[m].node <= k.members[m - 1].node))
+                return false;
+        for (size_t j = 0; j < i; ++j)
+            if (c.keyspaces[j].name == k.name) return false;
+    }
+    return c.next.value <= kNumberMax;
+}
+
+Bytes encode(const Settings& settings) {
+    wire::Writer out;
+    if (settings.bytes_max) wire::field(out, kBytesMax, settings.bytes_max);
+    if (settings.evict) wire::field(out, kEvict, uint64_t{1});
+    return out.take();
+}
+
+// A field that is not known here belongs to a level that is not known either.
+bool read_settings(wire::Reader& reader, Settings& settings) {
+    wire::Fields fields(reader.bytes());
+    while (fields.next()) {
+        if (fields.id() == kBytesMax)
+            settings.bytes_max = fields.number();
+        else if (fields.id() == kEvict)
+            settings.evict = fields.number() == 1;
+        else
+            return false;
+    }
+    return fields.ok();
+}
+
+Result<kv::Level> read_level(const Bytes& rest) {
+    wire::Fields fields(rest);
+    uint64_t level = 0;
+    while (fields.next())
+        if (fields.id() == kLevel) level = fields.number();
+    if (!fields.ok() || level <= static_cast<uint64_t>(kv::Level::Strings))
+        return fail(Errc::Corrupt, "catalogue");
+    if (level > static_cast<uint64_t>(kv::kNewestLevel))
+        return fail(Errc::Unsupported,
+                    "a newer version of asterias was released for this cluster (asterias upgrade "
+                    "finalize). Start this node with that version");
+    return static_cast<kv::Level>(level);
+}
+
+Keyspace read_keyspace(wire::Reader& reader, uint8_t format) {
+    Keyspace k;
+    k.id = KeyspaceId(reader.varint());
+    k.name = reader.bytes().str();
+    const uint8_t state = reader.u8();
+    if (state < 1 || state > kLastState) reader.set_failed();
+    k.state = static_cast<State>(state);
+    const uint64_t copies = reader.varint();
+    if (copies < 1 || copies > kCopiesMax) reader.set_failed();
+    k.copies = static_cast<uint32_t>(copies);
+    const uint8_t flags = reader.u8();
+    if (flags >= 2 * (format == kFormat ? kPinned : kServed)) reader.set_failed();
+    k.copies_chosen = (flags & kChosen) != 0;
+    k.pinned = (flags & kPinned) != 0;
+    k.move = (flags & kMove) != 0;
+    k.force = (flags & kForce) != 0;
+    k.served = (flags & kServed) != 0;
+    for (uint64_t n = reader.varint(); n > 0 && reader.ok(); --n) {
+        const NodeId node(reader.varint());
+        const uint64_t life = reader.varint();
+        if (life > UINT32_MAX) reader.set_failed();
+        k.members.push_back({node, static_cast<uint32_t>(life)});
+    }
+    if (format != kFirstFormat && !read_settings(reader, k.settings)) reader.set_failed();
+    return k;
+}
+
+void write_nodes(wire::Writer& out, const Catalogue& c) {
+    out.varint(c.next_node.value).u8(static_cast<uint8_t>(c.system_copies)).u8(c.system_pinned);
+    out.varint(c.nodes.size());
+    for (const Member& m : c.nodes) {
+        out.varint(m.node.value).u64(m.nonce).bytes(m.peer.host).u16(m.peer.port);
+        out.bytes(m.door.host).u16(m.door.port).bytes(m.zone);
+        out.u8(static_cast<uint8_t>(m.state)).u8(static_cast<uint8_t>(m.life));
+    }
+    out.varint(c.settings.size());
+    for (const auto& [name, value] : c.settings)
+        out.bytes(name).bytes(value);
+}
+
+void read_nodes(wire::Reader& in, Catalogue& c) {
+    c.next_node = NodeId(in.varint());
+    c.system_copies = in.u8();
+    c.system_pinned = in.u8() != 0;
+    for (uint64_t n = in.varint(); n > 0 && in.ok(); --n) {
+        Member m{NodeId(in.varint()),
+                 in.u64(),
+                 {in.bytes().str(), in.u16()},
+                 {in.bytes().str(), in.u16()},
+                 in.bytes().str(),
+                 static_cast<NodeState>(in.u8()),
+                 in.u8()};
+        const NodeId before = c.nodes.empty() ? NodeId() : c.nodes.back().node;
+        if (m.node <= before || m.node >= c.next_node || c.nodes.size() == kNodesMax ||
+            m.state < NodeState::Active || m.state > NodeState::Leaving)
+            in.set_failed();
+        c.nodes.push_back(std::move(m));
+    }
+    for (uint64_t n = in.varint(); n > 0 && in.ok(); --n) {
+        std::string name = in.bytes().str();
+        c.settings[std::move(name)] = in.bytes().str();
+    }
+}
+
+}  // namespace
+
+Bytes encode(const Catalogue& c) {
+    wire::Writer out(64 + c.keyspaces.size() * 40);
+    const uint8_t format = c.level == kv::Level::Strings ? kFirstFormat : kFormat;
+    out.u8(format).varint(c.generation).varint(c.next.value).varint(c.keyspaces.size());
+    for (const auto& k : c.keyspaces) {
+        out.varint(k.id.value).bytes(k.name).u8(static_cast<uint8_t>(k.state)).varint(k.copies);
+        const int placed = (k.copies_chosen ? kChosen : 0) | (k.pinned ? kPinned : 0);
+        out.u8(static_cast<uint8_t>((k.move ? kMove : 0) | (k.force ? kForce : 0) |
+                                    (k.served ? kServed : 0) | (format == kFormat ? placed : 0)));
+        out.varint(k.members.size());
+        for (const auto& m : k.members)
+            out.varint(m.node.value).varint(m.life);
+        if (format == kFormat) out.bytes(encode(k.settings).view());
+    }
+    out.varint(c.refusals.size());
+    for (const auto& r : c.refusals)
+        out.varint(r.id.value).bytes(r.name).bytes(r.why);
+    if (format == kFormat) {
+        wire::Writer rest;
+        wire::field(rest, kLevel, static_cast<uint64_t>(c.level));
+        out.bytes(rest.take().view());
+        write_nodes(out, c);
+    }
+    return out.take();
+}
+
+Result<Catalogue> decode_catalogue(const Bytes& bytes) {
+    wire::Reader reader(bytes);
+    const uint8_t format = reader.u8();
+    if (reader.ok() && (format > kFormat || format < kFirstFormat))
+        return fail(Errc::Unsupported, "catalogue format " + std::to_string(format));
+    Catalogue c;
+    c.generation = reader.varint();
+    c.next = KeyspaceId(reader.varint());
+    const uint64_t keyspaces = reader.varint();
+    if (keyspaces > kKeyspacesMax) reader.set_failed();
+    for (uint64_t n = keyspaces; n > 0 && reader.ok(); --n)
+        c.keyspaces.push_back(read_keyspace(reader, format));
+    for (uint64_t n = reader.varint(); n > 0 && reader.ok(); --n) {
+        Refusal r;
+        r.id = KeyspaceId(reader.varint());
+        r.name = reader.bytes().str();
+        r.why = reader.bytes().str();
+        c.refusals.push_back(std::move(r));
+    }
+    if (format != kFirstFormat && reader.ok()) {
+        const auto level = read_level(reader.bytes());
+        if (!level) return std::unexpected(level.error());
+        c.level = *level;
+    }
+    if (format == kFormat) read_nodes(reader, c);
+    if (!reader.ok() || !reader.at_end() || !plausible(c)) return fail(Errc::Corrupt, "catalogue");
+    return c;
+}
+
+}  // namespace asterias::catalogue

@@ -1,0 +1,276 @@
+#include "core/placement/placement.h"
+
+#include <algorithm>
+#include <map>
+#include <tuple>
+
+namespace asterias::placement {
+namespace {
+
+using Kind = Move::Kind;
+
+// Below these, the size and the load of a group hardly count.
+constexpr double kBytesLeast = 64 * 1024 * 1024, kLoadLeast = 1000;
+// A move evens two nodes out if they differ by more than its weight. The margin keeps estimates
+// that waver from moving a copy to and fro.
+constexpr double kMargin = 1.25;
+
+class Planner {
+public:
+    explicit Planner(const View& view) : view_(view) {
+        double bytes = 0, load = 0;
+        for (const Group& g : view.groups) {
+            bytes += static_cast<double>(g.bytes);
+            load += static_cast<double>(g.load);
+        }
+        const auto groups = static_cast<double>(std::max<size_t>(view.groups.size(), 1));
+        usual_bytes_ = std::max(kBytesLeast, bytes / groups);
+        usual_load_ = std::max(kLoadLeast, load / groups);
+        for (const Group& g : view.groups) {
+            leads_[g.leader] += lead_weight(g);
+            for (const Voter& v : g.voters)
+                if (!v.witness) copies_[v.node] += copy_weight(g);
+        }
+    }
+
+    std::optional<Move> next() {
+        const std::optional<Move> repair = next_repair();
+        bool busy = false;
+        for (const Group& g : view_.groups) {
+            if (!g.changing) continue;
+            if (!g.refused && is_hopeless(g, repair.has_value()))
+                return Move{Kind::Remove, g.id, g.learner, {}, Reason::GivenUp};
+            // An operator may force a copy onto a node that is down.
+            busy |= !g.learner || presence(g.learner) < Presence::Away;
+        }
+        if (busy) return std::nullopt;
+        if (repair) return repair;
+        if (!std::ranges::all_of(view_.groups, all_heard)) return std::nullopt;
+        if (view_.spread_copies)
+            if (auto move = spread_copies()) return move;
+        return view_.spread_leaders ? spread_leaders() : std::nullopt;
+    }
+
+    std::optional<Move> way_off(const Group& g, NodeId from) {
+        const Reason reason = is_active(from) ? Reason::Lost : Reason::Drain;
+        size_t stay = 0;
+        bool heard = true;
+        for (const Voter& v : g.voters) {
+            if (v.node == from || must_go(v)) continue;
+            ++stay;
+            heard &= v.heard;
+        }
+        const size_t wanted = is_pinned(g) ? g.voters.size() : g.wanted;
+        const auto active = static_cast<size_t>(std::ranges::count_if(view_.nodes, &Node::active));
+        if (stay >= std::min(wanted, active) && (heard || presence(from) != Presence::Up))
+            return Move{Kind::Remove, g.id, from, {}, reason};
+        const auto to = targets(g, from);
+        if (to.empty()) return std::nullopt;
+        return Move{Kind::Replace, g.id, from, to.front(), reason};
+    }
+
+    std::optional<Move> under_way(const Group& g) const {
+        if (!g.learner) return std::nullopt;
+        if (!g.retiring)
+            return Move{Kind::Add, g.id, {}, g.learner, g.pinned ? Reason::Hand : Reason::TooFew};
+        const bool wider = in_zone_of(g, g.learner, g.retiring) < in_zone_of(g, g.retiring, {}) - 1;
+        const Reason reason = !is_active(g.retiring)                 ? Reason::Drain
+                              : presence(g.retiring) != Presence::Up ? Reason::Lost
+                              : g.pinned                             ? Reason::Hand
+                              : wider                                ? Reason::Zones
+                                                                     : Reason::Weight;
+        return Move{Kind::Replace, g.id, g.retiring, g.learner, reason};
+    }
+
+private:
+    // The system group is small, and clients do not use it.
+    double lead_weight(const Group& g) const {
+        return g.id == kSystemGroup ? 0 : 1 + static_cast<double>(g.load) / usual_load_;
+    }
+    double copy_weight(const Group& g) const {
+        return g.id == kSystemGroup ? 0
+                                    : lead_weight(g) + static_cast<double>(g.bytes) / usual_bytes_;
+    }
+    // A node that the view does not have was removed.
+    Presence presence(NodeId node) const {
+        const Node* n = view_.find(node);
+        return n ? n->presence : Presence::Lost;
+    }
+    bool is_active(NodeId node) const {
+        const Node* n = view_.find(node);
+        return n && n->active;
+    }
+    bool must_go(const Voter& v) const {
+        return !is_active(v.node) || (presence(v.node) == Presence::Lost && !v.heard);
+    }
+    static bool is_pinned(const Group& g) {
+        return g.pinned || std::ranges::any_of(g.voters, &Voter::witness);
+    }
+    static bool all_heard(const Group& g) {
+        return g.leader && std::ranges::all_of(g.voters, &Voter::heard);
+    }
+    static bool may_move(const Group& g) { return g.leader && !g.changing && !g.refused; }
+
+    // The voters that share the zone of `node`.
+    ptrdiff_t in_zone_of(const Group& g, NodeId node, NodeId without) const {
+        const Node* own = view_.find(node);
+        return std::ranges::count_if(g.voters, [&](const Voter& v) {
+            const Node* other = view_.find(v.node);
+            return v.node != without && own && other && other->zone == own->zone;
+        });
+    }
+
+    // The nodes that can take a copy, the best one first. A copy needs room for its data, and as
+    // much again for a snapshot.
+    std::vector<NodeId> targets(const Group& g, NodeId without) {
+        std::vector<std::tuple<ptrdiff_t, double, NodeId>> ranked;
+        for (const Node& n : view_.nodes)
+            if (n.active && n.up() && n.room > 2 * g.bytes && !g.holds(n.id))
+                ranked.emplace_back(in_zone_of(g, n.id, without), copies_[n.id], n.id);
+        std::ranges::sort(ranked);
+        std::vector<NodeId> nodes;
+        for (const auto& rank : ranked)
+            nodes.push_back(std::get<NodeId>(rank));
+        return nodes;
+    }
+
+    NodeId heir(const Group& g) {
+        NodeId best;
+        for (const Voter& v : g.voters) {
+            const Node* n = view_.find(v.node);
+            if (v.node == g.leader || !v.heard || v.witness || !n) continue;
+            if (n->active && n->up() && n->may_lead && (!best || leads_[v.node] < leads_[best]))
+                best = v.node;
+        }
+        return best;
+    }
+
+    bool is_hopeless(const Group& g, bool repair_waits) const {
+        const auto move = under_way(g);
+        if (!move) return false;
+        if (!is_active(g.learner)) return true;
+        if (move->reason == Reason::Hand) return false;
+        if (presence(g.learner) >= Presence::Away) return true;
+        if (const Node* to = view_.find(g.learner); to->up() && to->room == 0) return true;
+        return repair_waits && (move->reason == Reason::Zones || move->reason == Reason::Weight);
+    }
+
+    // The most urgent first: copies that are gone, missing, to be drained, or too many.
+    std::optional<Move> next_repair() {
+        for (const auto step : {&Planner::replace_silent, &Planner::add, &Planner::hand_over,
+                                &Planner::drain, &Planner::trim})
+            for (const Group& g : view_.groups)
+                if (may_move(g))
+                    if (auto move = (this->*step)(g)) return move;
+        return std::nullopt;
+    }
+    std::optional<Move> replace_silent(const Group& g) {
+        for (const Voter& v : g.voters)
+            if (must_go(v) && !v.heard)
+                if (auto move = way_off(g, v.node)) return move;
+        return std::nullopt;
+    }
+    std::optional<Move> add(const Group& g) {
+        if (is_pinned(g) || g.voters.size() >= g.wanted) return std::nullopt;
+        const auto to = targets(g, {});
+        // A group of two stops if either node fails, so one copy becomes three or stays one.
+        if (to.size() < (g.voters.size() == 1 && g.wanted > 2 ? 2 : 1)) return std::nullopt;
+        return Move{Kind::Add, g.id, {}, to.front(), Reason::TooFew};
+    }
+    std::optional<Move> hand_over(const Group& g) {
+        const NodeId to = is_active(g.leader) ? NodeId() : heir(g);
+        if (!to) return std::nullopt;
+        return Move{Kind::Transfer, g.id, g.leader, to, Reason::Drain};
+    }
+    std::optional<Move> drain(const Group& g) {
+        for (const Voter& v : g.voters)
+            if (must_go(v))
+                if (auto move = way_off(g, v.node)) return move;
+        return std::nullopt;
+    }
+    std::optional<Move> trim(const Group& g) {
+        if (is_pinned(g) || g.voters.size() <= g.wanted) return std::nullopt;
+        const Voter& worst = *std::ranges::max_element(g.voters, {}, [&](const Voter& v) {
+            return std::tuple(!v.heard, in_zone_of(g, v.node, {}), v.node != g.leader,
+                              copies_[v.node], v.node);
+        });
+        return Move{Kind::Remove, g.id, worst.node, {}, Reason::TooMany};
+    }
+
+    std::optional<Move> spread_copies() {
+        std::optional<Move> best;
+        double best_gain = 0;
+        for (const Group& g : view_.groups) {
+            if (!may_move(g) || is_pinned(g)) continue;
+            for (const Voter& v : g.voters) {
+                const auto to = targets(g, v.node);
+                if (to.empty()) break;
+                const auto before = in_zone_of(g, v.node, v.node);
+                const auto after = in_zone_of(g, to.front(), v.node);
+                Move move{Kind::Replace, g.id, v.node, to.front(), Reason::Zones};
+                if (after < before) return move;
+                const double weight = copy_weight(g);
+                double gain = weight * (copies_[v.node] - copies_[move.to] - kMargin * weight);
+                if (v.node == g.leader) gain /= 2;  // clients notice a change of leader
+                if (after > before || gain <= best_gain) continue;
+                move.reason = Reason::Weight;
+                best = move;
+                best_gain = gain;
+            }
+        }
+        return best;
+    }
+
+    std::optional<Move> spread_leaders() {
+        std::optional<Move> best;
+        double best_gain = 0;
+        for (const Group& g : view_.groups) {
+            const NodeId to = may_move(g) && !g.resting ? heir(g) : NodeId();
+            if (!to) continue;
+            const double weight = lead_weight(g);
+            const double gain = weight * (leads_[g.leader] - leads_[to] - kMargin * weight);
+            if (gain <= best_gain) continue;
+            best = {Kind::Transfer, g.id, g.leader, to, Reason::Leaders};
+            best_gain = gain;
+        }
+        return best;
+    }
+
+    const View& view_;
+    double usual_bytes_ = 0, usual_load_ = 0;
+    std::map<NodeId, double> copies_, leads_;  // weights
+};
+
+}  // namespace
+
+bool Report::votes(NodeId node) const {
+    return std::ranges::find(voters, node, &Voter::node) != voters.end();
+}
+
+const Node* View::find(NodeId node) const {
+    const auto it = std::ranges::lower_bound(nodes, node, {}, &Node::id);
+    return it == nodes.end() || it->id != node ? nullptr : &*it;
+}
+
+std::optional<Move> next_move(const View& view) { return Planner(view).next(); }
+
+std::optional<Move> under_way(const View& view, const Group& group) {
+    return group.learner ? Planner(view).under_way(group) : std::nullopt;
+}
+
+std::vector<const Group*> stuck_on(const View& view, NodeId node) {
+    Planner planner(view);
+    std::vector<const Group*> stuck;
+    for (const Group& g : view.groups)
+        if (g.votes(node) && !g.changing && !planner.way_off(g, node)) stuck.push_back(&g);
+    return stuck;
+}
+
+bool is_empty(const View& view, NodeId node) {
+    // Without a learner, the change is joint or not committed: it may still need the old voters.
+    return std::ranges::all_of(view.groups, [node](const Group& g) {
+        return g.leader && !g.holds(node) && (!g.changing || g.learner);
+    });
+}
+
+}  // namespace asterias::placement

@@ -1,0 +1,173 @@
+#include "core/placement/placement.h"
+
+#include <algorithm>
+#include <set>
+
+#include <gtest/gtest.h>
+
+#include "base/prng.h"
+
+namespace asterias::placement {
+namespace {
+
+constexpr uint64_t kGiB = uint64_t{1} << 30;
+
+// The first node of each group leads it. The groups are called a, b, c ...
+View view_of(size_t nodes, const std::vector<std::vector<uint64_t>>& groups) {
+    View view;
+    for (uint64_t n = 1; n <= nodes; ++n)
+        view.nodes.push_back({NodeId(n)});
+    for (const auto& members : groups) {
+        Group g;
+        g.id = GroupId(view.groups.size() + 2);
+        g.name = std::string(1, static_cast<char>('a' + view.groups.size()));
+        g.leader = NodeId(members.front());
+        for (const uint64_t n : members)
+            g.voters.push_back({NodeId(n)});
+        view.groups.push_back(g);
+    }
+    return view;
+}
+
+void silence(View& view, uint64_t node, Presence presence) {
+    view.nodes[node - 1].presence = presence;
+    for (Group& g : view.groups)
+        for (Voter& v : g.voters)
+            if (v.node == NodeId(node)) v.heard = false;
+}
+
+void make(View& view, const Move& move) {
+    Group& g = view.groups[move.group.value - 2];
+    if (move.kind == Move::Kind::Transfer) {
+        g.leader = move.to;
+        return;
+    }
+    std::erase_if(g.voters, [&](const Voter& v) { return v.node == move.from; });
+    if (move.to) g.voters.push_back({move.to});
+    if (g.leader == move.from) g.leader = std::ranges::find(g.voters, true, &Voter::heard)->node;
+}
+
+// Makes the next move, and returns it in words.
+std::string step(View& view) {
+    const auto move = next_move(view);
+    if (!move) return "";
+    std::string words = describe(view, *move);
+    make(view, *move);
+    return words;
+}
+
+TEST(Placement, OneCopyBecomesThreeOnlyIfBothNodesAreUp) {
+    View view = view_of(3, {{1}});
+    silence(view, 3, Presence::Silent);
+    EXPECT_EQ(step(view), "");
+    view.nodes[2].presence = Presence::Up;
+    EXPECT_EQ(step(view),
+              "adding a copy of a to node 2, because the keyspace should have 3 copies");
+    EXPECT_TRUE(step(view).starts_with("adding a copy of a to node 3"));
+    EXPECT_EQ(step(view), "");
+}
+
+TEST(Placement, ANodeIsReplacedOnlyWhenItIsLostAndTheLeaderMissesItToo) {
+    View view = view_of(4, {{1, 2, 3}});
+    view.nodes[2].presence = Presence::Lost;
+    EXPECT_EQ(step(view), "");
+    silence(view, 3, Presence::Away);
+    EXPECT_EQ(step(view), "");
+    silence(view, 3, Presence::Lost);
+    EXPECT_TRUE(step(view).starts_with("moving the copy of a from node 3 to node 4"));
+}
+
+TEST(Placement, ADrainMovesTheLeadFirstAndWaitsForRoom) {
+    View view = view_of(4, {{1, 2, 3}});
+    view.groups[0].bytes = view.nodes[3].room = kGiB;
+    view.nodes[0].active = false;
+    EXPECT_TRUE(step(view).starts_with("moving the lead of a from node 1"));
+    EXPECT_EQ(step(view), "");
+    EXPECT_TRUE(obstacle(view, NodeId(1)).contains("lacks room"));
+    view.nodes[3].room = 3 * kGiB;
+    EXPECT_TRUE(step(view).starts_with("moving the copy of a from node 1 to node 4"));
+    EXPECT_TRUE(is_empty(view, NodeId(1)));
+    view.groups[0].changing = true;
+    EXPECT_FALSE(is_empty(view, NodeId(1))) << "a joint membership still needs its vote";
+}
+
+TEST(Placement, SizeAndLoadCountBesideTheNumberOfCopies) {
+    for (const auto heavy : {&Report::bytes, &Report::load}) {
+        View view = view_of(2, {{1}, {1}, {2}, {2}});
+        for (Group& g : view.groups)
+            g.wanted = 1;
+        EXPECT_EQ(step(view), "");
+        view.groups[0].*heavy = view.groups[1].*heavy = kGiB;
+        while (!step(view).empty()) {
+        }
+        EXPECT_NE(view.groups[0].leader, view.groups[1].leader);
+    }
+}
+
+TEST(Placement, AKeyspaceThatWasPlacedByHandMovesOnlyOffADrainedNode) {
+    View view = view_of(5, {{1, 2}, {2, 1, 3, 4}});
+    view.groups[0].pinned = view.groups[1].pinned = true;
+    EXPECT_EQ(step(view), "");
+    view.nodes[3].active = false;
+    EXPECT_TRUE(step(view).starts_with("moving the copy of b from node 4 to node 5"));
+}
+
+TEST(Placement, AMoveBlocksOthersUntilItsNodeIsAway) {
+    View view = view_of(5, {{1, 2}, {1, 2}});
+    view.groups[0].changing = true;
+    view.groups[0].learner = NodeId(5);
+    silence(view, 5, Presence::Silent);
+    EXPECT_EQ(step(view), "");
+    silence(view, 5, Presence::Away);
+    EXPECT_TRUE(step(view).starts_with("removing the copy of a from node 5"));
+}
+
+View drawn(Prng& prng) {
+    std::vector<uint64_t> nodes(prng.between(7, 12));
+    for (size_t i = 0; i < nodes.size(); ++i)
+        nodes[i] = i + 1;
+    std::vector<std::vector<uint64_t>> groups(prng.between(1, 20));
+    for (auto& members : groups) {
+        prng.shuffle(nodes);
+        members.assign(nodes.begin(), nodes.begin() + static_cast<ptrdiff_t>(prng.between(3, 5)));
+        if (members[0] == 2) std::swap(members[0], members[1]);
+    }
+    View view = view_of(nodes.size(), groups);
+    for (Node& node : view.nodes)
+        node.zone = std::to_string(node.id.value % 3);
+    for (Group& g : view.groups) {
+        g.wanted = static_cast<uint32_t>(prng.between(1, 5));
+        g.bytes = prng.below(kGiB) >> prng.below(8);
+        g.load = prng.below(20'000) >> prng.below(8);
+    }
+    view.nodes[0].active = false;
+    silence(view, 2, Presence::Lost);
+    return view;
+}
+
+TEST(Placement, MovesEndWithAllCopiesOnGoodNodesInDifferentZones) {
+    for (uint64_t seed = 1; seed <= 300; ++seed) {
+        SCOPED_TRACE(seed);
+        Prng prng(seed);
+        View view = drawn(prng);
+        for (size_t moves = 0; const auto move = next_move(view); ++moves) {
+            ASSERT_LT(moves, 12 * view.groups.size());
+            const Group& g = view.groups[move->group.value - 2];
+            const auto up = [&g] { return std::ranges::count_if(g.voters, &Voter::heard); };
+            const auto needed = std::min<ptrdiff_t>(up(), g.wanted);
+            make(view, *move);
+            ASSERT_GE(up(), needed);
+        }
+        EXPECT_TRUE(is_empty(view, NodeId(1)) && is_empty(view, NodeId(2)));
+        for (const Group& g : view.groups) {
+            std::set<std::string> zones;
+            for (const Voter& v : g.voters)
+                zones.insert(view.find(v.node)->zone);
+            EXPECT_EQ(g.voters.size(), g.wanted);
+            EXPECT_EQ(zones.size(), std::min(g.wanted, 3u));
+        }
+    }
+}
+
+}  // namespace
+}  // namespace asterias::placement
