@@ -12,7 +12,7 @@ set(MAY_journal base wire port)
 set(MAY_runtime base wire port)
 set(MAY_engine base wire port)
 set(MAY_service base wire core port journal service)
-set(MAY_edge base wire proto core port service)
+set(MAY_edge base wire proto core port service edge)
 set(MAY_sim base wire core proto port journal runtime engine service edge sim)
 # app looks into sim, the other composition root, because `asterias sim` is a command of the
 # program: whoever has the program can test what it promises. sim never looks into app.
@@ -128,6 +128,8 @@ room(core/kv         DEPS base wire wire/rdb)
 room(core/session    DEPS base wire core/kv)
 room(core/catalogue  DEPS base wire core/kv)
 room(proto/resp      DEPS base wire)
+room(proto/http      DEPS base)
+room(proto/json      DEPS base)
 room(runtime/sim     DEPS base port)
 room(journal         DEPS base wire port     TEST_DEPS runtime/sim)
 room(runtime/epoll   DEPS base port          HEAVY Threads::Threads OpenSSL::SSL
@@ -157,9 +159,11 @@ room(service/pubsub  DEPS base wire port service/rpc TEST_DEPS runtime/sim)
 room(service/node    DEPS base wire core/kv core/catalogue core/raft port journal service/execute
                      service/rpc service/pubsub service/replica service/router
                      TEST_DEPS runtime/sim engine/mem)
+room(edge/shared     DEPS base core/kv port proto/resp service/execute)
 room(edge/resp       DEPS base wire/rdb core/kv port proto/resp service/execute service/pubsub
+                     edge/shared TEST_DEPS runtime/sim)
+room(edge/http       DEPS base port proto/http proto/json proto/resp service/execute edge/shared
                      TEST_DEPS runtime/sim)
-room(edge/http       DEPS base port          TEST_DEPS runtime/sim)
 # The protocols of the laboratory (docs/lab.md).
 room(core/peer       DEPS base)
 room(core/backup     DEPS base core/peer)
@@ -199,13 +203,13 @@ add_custom_command(OUTPUT ${CMAKE_BINARY_DIR}/house_scenarios.cc
                    DEPENDS ${scenarios} cmake/embed_scenarios.cmake VERBATIM)
 target_sources(asterias_sim PRIVATE ${CMAKE_BINARY_DIR}/house_scenarios.cc)
 room(app/config      DEPS base core/kv port proto/resp service/execute service/router service/rpc
-                     service/replica service/node edge/resp edge/http runtime/epoll)
+                     service/replica service/node edge/resp edge/http runtime/epoll proto/http)
 room(app/tls         DEPS base               HEAVY OpenSSL::SSL)
 room(app/load        DEPS base proto/resp app/tls)
 room(app             DEPS base core/kv port proto/resp runtime/epoll engine/rocks service/execute
                      service/router service/rpc service/pubsub service/replica service/node
                      edge/resp edge/http sim sim/lab sim/replay app/config app/tls app/load
-                     wire wire/rdb
+                     wire wire/rdb edge/shared proto/http proto/json
                      HEAVY fmt::fmt spdlog::spdlog CLI11::CLI11 Threads::Threads)
 # So is the map.
 embed_text(asterias_app docs/map.md app/concepts.h app::map_text)

@@ -1,7 +1,6 @@
 // asterias init, asterias serve: one node on the real runtime.
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
@@ -20,12 +19,12 @@
 #include "app/parameters.h"
 #include "app/process.h"
 #include "app/records.h"
+#include "app/routes.h"
 #include "app/text.h"
-#include "edge/http/door.h"
+#include "edge/http/api.h"
 #include "edge/resp/door.h"
 #include "engine/rocks/engine.h"
 #include "runtime/epoll/runtime.h"
-#include "service/node/json.h"
 #include "service/node/node.h"
 
 namespace asterias::app {
@@ -74,23 +73,6 @@ bool is_hopeless(const Error& error) {
     }
 }
 
-// Of HTTP.
-int status_of(Errc code) {
-    switch (code) {
-        case Errc::InvalidArgument:
-            return 400;
-        case Errc::NotFound:
-            return 404;
-        case Errc::Conflict:
-            return 409;
-        case Errc::Timeout:
-        case Errc::Closed:
-            return 504;  // it may have been done, or go on
-        default:
-            return 503;
-    }
-}
-
 // Connections that the process has descriptors for. Files come first: a journal that cannot open
 // its next segment ends the node, so clients must never be able to take the last descriptor.
 // Those that only wait for their last bytes are counted with the others.
@@ -99,27 +81,29 @@ struct ConnectionLimits {
     size_t resp = 0;        // per shard
     size_t handshakes = 0;  // per shard, beside `resp`
     size_t http = 0;        // on the one shard that has them
+    size_t closing = 0;     // of HTTP, beside `http`
 };
 ConnectionLimits connection_limits(const config::Settings& settings) {
     const size_t shards = settings.shards;
-    constexpr rlim_t kWanted = 65536;
+    const rlim_t wanted = 32768 * std::max<size_t>(shards, 2);
     constexpr size_t kFilesMost = 2048;
     rlimit files{};
     ::getrlimit(RLIMIT_NOFILE, &files);
-    if (files.rlim_cur < kWanted) {
-        files.rlim_cur = std::min(files.rlim_max, kWanted);
+    if (files.rlim_cur < wanted) {
+        files.rlim_cur = std::min(files.rlim_max, wanted);
         ::setrlimit(RLIMIT_NOFILE, &files);
         ::getrlimit(RLIMIT_NOFILE, &files);
     }
-    const auto all = static_cast<size_t>(std::min(files.rlim_cur, kWanted));
+    const auto all = static_cast<size_t>(std::min(files.rlim_cur, wanted));
     const size_t each = (all - std::min(all / 2, kFilesMost)) / shards;
     const size_t handshakes =
         std::min(settings.tls_handshakes_max, settings.tls_cert.empty() ? 1 : each / 8 + 1);
-    // The last eighth is for other nodes.
-    return {each,
-            std::clamp<size_t>(settings.resp.connections_max, 1,
-                               std::max(each * 3 / 4, handshakes + 1) - handshakes),
-            handshakes, std::max<size_t>(each / 8, 1)};
+    const size_t resp = std::clamp<size_t>(settings.resp.connections_max, 1,
+                                           std::max(each * 3 / 4, handshakes + 1) - handshakes);
+    // HTTP has what the Redis port leaves. The last eighth is for other nodes.
+    const size_t left = std::max(each * 7 / 8, resp + handshakes + 2) - resp - handshakes;
+    const size_t closing = std::min<size_t>(left / 2, 1024);
+    return {each, resp, handshakes, left - closing, closing};
 }
 
 // Else the first to hear of it would be the clients that are turned away.
@@ -178,6 +162,7 @@ public:
             place_of(cursor, std::move(found));
         });
         node_->on_end([this](const Error& why) { refuse(why); });
+        guard_.set_readers(options.read_only_users);
         doors_.resize(runtime.shard_count());
     }
 
@@ -211,6 +196,7 @@ private:
         for (const auto& waiting : said.waiting)
             log_.warn("SIGHUP: " + waiting);
         running_ = std::move(said.loaded);
+        guard_.set_readers(running_.settings.read_only_users);
         users_.replace(running_.settings.users);
         parameters_.replace(running_.settings);
         log_.info("SIGHUP: " + std::to_string(running_.settings.users.size()) + " users" +
@@ -235,16 +221,7 @@ private:
             if (is_hopeless(started.error())) co_return refuse(started.error());
             co_return fail(started.error(), "--peer-port");
         }
-        edge_http::Pages pages;
-        pages.metrics = [this] {
-            count_cache();
-            return registry_.print();
-        };
-        pages.status = [this] { return node_->status_json(); };
-        pages.live = [this] { return checks(node_->live()); };
-        pages.ready = [this] { return checks(node_->ready()); };
-        pages.api = [this](edge_http::ApiRequest request) { return api(std::move(request)); };
-        http_ = std::make_unique<edge_http::Door>(shard, std::move(pages), http_options(), log_);
+        open_http(shard);
         if (auto listening = http_->listen(); !listening)
             co_return fail(listening.error(), "--http-port");
         for (size_t i = 0; i < doors_.size(); ++i) {
@@ -264,73 +241,52 @@ private:
         cache_misses_.add(use.misses - cache_misses_.value());
     }
 
-    edge_http::Options http_options() const {
+    // The HTTP port borrows the descriptors that the Redis port does not use.
+    size_t http_descriptors() const {
+        return limits_.http + limits_.resp - (doors_[0] ? doors_[0]->connections() : 0);
+    }
+
+    edge_http::Options http_options() {
         edge_http::Options options = options_.http;
         options.address = {options_.host, options_.http_port};
-        // As many again may be closing.
-        options.connections_max = std::min(options.connections_max, (limits_.http + 1) / 2);
+        options.descriptors = [this] { return http_descriptors(); };
+        options.guard = &guard_;
+        options.plain = [this] {
+            if (!running_.settings.tls_client_ca.empty()) return edge_http::Plain::None;
+            return tls_ ? edge_http::Plain::Loopback : edge_http::Plain::All;
+        };
         options.listen = [this, at = options.address](port::Shard& shard,
-                                                      port::AcceptHandler accept) {
-            return runtime_.listen(shard.id(), at, {nullptr, limits_.http, {}}, std::move(accept));
+                                                      edge_http::Options::Accept accept) {
+            const auto plain = std::make_shared<port::AcceptHandler>(std::move(accept.plain));
+            const auto take = [plain](std::unique_ptr<port::Connection> c) {
+                (*plain)(std::move(c));
+            };
+            return runtime_.listen(
+                shard.id(), at,
+                {tls_, 0, {}, take, [this] { return http_descriptors() + limits_.closing; }},
+                tls_ ? std::move(accept.encrypted) : take);
         };
         return options;
     }
 
-    // What lies under /v1/.
-    port::Task<edge_http::ApiReply> api(edge_http::ApiRequest request) {
-        if (request.path == "/v1/why" && !request.post)
-            co_return reply_of(co_await node_->why_json(request.query["keyspace"]));
-        if (request.path == "/v1/nodes" && !request.post)
-            co_return reply_of(co_await node_->nodes_json());
-        if (request.path == "/v1/upgrade") {
-            const std::string& op = request.query["op"];
-            if (request.post && op != "finalize")
-                co_return reply_of(
-                    asterias::fail(Errc::InvalidArgument, "op must be finalize, not '" + op + "'"));
-            co_return reply_of(co_await node_->upgrade(request.post));
-        }
-        if (request.path == "/v1/replica") co_return reply_of(co_await replica(std::move(request)));
-        if (request.path == "/v1/keyspace")
-            co_return reply_of(co_await keyspace(std::move(request)));
-        co_return reply_of(asterias::fail(Errc::NotFound, "there is no page " + request.path));
-    }
-    port::Task<Result<std::string>> keyspace(edge_http::ApiRequest request) {
-        auto order = node::keyspace_order_of(request.query, request.post);
-        if (!order) co_return std::unexpected(order.error());
-        co_return co_await node_->order_keyspace(std::move(*order));
-    }
-    port::Task<Result<std::string>> replica(edge_http::ApiRequest request) {
-        node::Order order;
-        order.keyspace = request.query["keyspace"];
-        order.witness = request.query["witness"] == "1";
-        order.force = request.query["force"] == "1";
-        if (request.post) {
-            const auto what = node::what_of(request.query["op"]);
-            if (!what) co_return std::unexpected(what.error());
-            order.what = *what;
-        }
-        for (const auto& [name, number] : {std::pair{"node", &order.node}, {"from", &order.from}}) {
-            const std::string& text = request.query[name];
-            const auto [end, ec] =
-                std::from_chars(text.data(), text.data() + text.size(), number->value);
-            if (!text.empty() && (ec != std::errc() || end != text.data() + text.size()))
-                co_return asterias::fail(Errc::InvalidArgument,
-                                         std::string(name) + ": '" + text + "' is not a number");
-        }
-        co_return co_await node_->order(order);
-    }
-    static edge_http::ApiReply reply_of(const Result<std::string>& result) {
-        if (result) return {200, *result};
-        const Error& error = result.error();
-        return {status_of(error.code), "{\"error\":" + node::quoted(error.context) + "}"};
-    }
-
-    static port::Task<std::vector<edge_http::Check>> checks(
-        port::Task<std::vector<node::Check>> asked) {
-        std::vector<edge_http::Check> told;
-        for (auto& check : co_await std::move(asked))
-            told.push_back({std::move(check.name), std::move(check.trouble)});
-        co_return told;
+    void open_http(port::Shard& shard) {
+        http_ = std::make_unique<edge_http::Door>(shard, http_options(), log_);
+        const auto run = [this](edge::Call call, edge::Answered done) -> edge::GiveUp {
+            if (doors_[0]) return doors_[0]->run(std::move(call), std::move(done));
+            done(edge::Answer::error(edge::kNotServing));
+            return nullptr;
+        };
+        const auto& founding = node_->identity().founding;
+        const std::string cluster =
+            to_string(founding.cluster) + "." + to_string(founding.cluster_incarnation);
+        if (guard_.required() && options_.http.open == "orders")
+            log_.info(
+                "copies and keyspaces can be changed over HTTP without a user; to prevent that, set http-open");
+        edge_http::add_api(*http_, {run, cluster, version()}, log_);
+        add_operator_routes(*http_, *node_, [this] {
+            count_cache();
+            return registry_.print();
+        });
     }
 
     // On shard 0: of a cursor that a door of this node gave. `found` is called there.
@@ -401,6 +357,11 @@ private:
         options.listen = [this, at = options.address](port::Shard& shard,
                                                       edge_resp::Options::Refuse refuse,
                                                       port::AcceptHandler accept) {
+            if (shard.id() == ShardId(0))
+                accept = [this, take = std::move(accept)](auto connection) mutable {
+                    take(std::move(connection));
+                    if (http_) http_->shed();
+                };
             return runtime_.listen(shard.id(), at, {tls_, limits_.resp, std::move(refuse)},
                                    std::move(accept));
         };

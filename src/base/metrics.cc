@@ -6,6 +6,17 @@
 #include "base/check.h"
 
 namespace asterias {
+namespace {
+
+// In the unit that the name of the histogram ends with.
+std::string time_text(std::string_view name, uint64_t micros) {
+    constexpr uint64_t kSecond = 1'000'000;
+    if (!name.ends_with("_seconds")) return std::to_string(micros);
+    return std::to_string(micros / kSecond) + "." +
+           std::to_string(kSecond + micros % kSecond).substr(1);
+}
+
+}  // namespace
 
 void Histogram::record_micros(uint64_t micros) {
     const size_t i = micros <= 1 ? 0 : std::bit_width(micros - 1);
@@ -77,12 +88,12 @@ std::string Registry::print() const {
                     for (size_t i = 0; i + 1 < Histogram::kBuckets; ++i) {
                         total += m.histogram.bucket(i);
                         line(f.name + "_bucket",
-                             sep + "le=\"" + std::to_string(uint64_t{1} << i) + "\"",
+                             sep + "le=\"" + time_text(f.name, uint64_t{1} << i) + "\"",
                              std::to_string(total));
                     }
                     total += m.histogram.bucket(Histogram::kBuckets - 1);
                     line(f.name + "_bucket", sep + "le=\"+Inf\"", std::to_string(total));
-                    line(f.name + "_sum", m.labels, std::to_string(m.histogram.sum_micros()));
+                    line(f.name + "_sum", m.labels, time_text(f.name, m.histogram.sum_micros()));
                     line(f.name + "_count", m.labels, std::to_string(total));
                 }
             }

@@ -6,6 +6,7 @@
 
 #include "app/config/ports.h"
 #include "base/check.h"
+#include "proto/http/request.h"
 #include "runtime/epoll/host.h"
 
 namespace asterias::config {
@@ -29,6 +30,7 @@ public:
     std::vector<std::string> run() {
         addresses();
         tls();
+        users();
         limits();
         return std::move(found_);
     }
@@ -107,8 +109,8 @@ private:
              with_value("host") +
                  " is not a loopback address, so other machines can reach this node. There are "
                  "three ways out: keep to 127.0.0.1; or accept every client with --insecure; or "
-                 "use TLS and users for the Redis port, and for the HTTP and the peer port, which "
-                 "have neither, a network that only nodes and operators reach. For the last one "
+                 "use TLS and users, and for the peer port and the open routes of the HTTP port "
+                 "a network that only nodes and operators reach. For the last one "
                  "you still have to set" +
                  missing);
     }
@@ -125,6 +127,19 @@ private:
             find({"tls-client-ca", "tls-cert"},
                  said("tls-client-ca") + " works only with TLS, but " + said("tls-cert") +
                      " is missing. Set it and tls-key, or leave tls-client-ca out.");
+    }
+
+    void users() {
+        if (doubted("users")) return;
+        for (const std::string_view name : http::items_of(settings_.read_only_users))
+            if (!settings_.users.contains(std::string(name)))
+                find({"read-only-users"}, said("read-only-users") + " names '" + std::string(name) +
+                                              "', but [users] has no such user.");
+        if (settings_.http.open != "orders" && settings_.users.empty() &&
+            settings_.tls_client_ca.empty())
+            find({"http-open"}, with_value("http-open") +
+                                    " protects nothing without [users] or tls-client-ca. Set one "
+                                    "of them.");
     }
 
     // `holder` has room for one of the others, at least.

@@ -13,7 +13,7 @@
 #include <variant>
 
 #include "base/result.h"
-#include "edge/http/door.h"
+#include "edge/http/options.h"
 #include "edge/resp/door.h"
 #include "runtime/epoll/password.h"
 #include "runtime/epoll/runtime.h"
@@ -45,6 +45,7 @@ struct Settings {
     Duration tls_handshake_timeout = runtime::RuntimeOptions{}.tls_handshake_timeout;
     size_t tls_handshakes_max = runtime::RuntimeOptions{}.tls_handshakes_max;
     std::map<std::string, runtime::PasswordHash> users;  // not a row: the table [users] of the file
+    std::string read_only_users;                         // names, with commas
     std::string enable_debug_command = "no";
     edge_resp::Options resp;
     edge_http::Options http;

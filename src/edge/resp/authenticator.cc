@@ -13,23 +13,8 @@ namespace {
 constexpr uint32_t kGuestCommandsMax = 8;  // guest-commands-max, AUTH among them
 constexpr size_t kGuestUnsentMax = 1024;   // guest-unsent-max
 
-constexpr std::string_view kBusyPasswords =
-    "TRYAGAIN nothing was done: too many passwords are being checked; send the command again";
-
 constexpr std::string_view kTooManyOfGuest =
     "ERR too many commands before AUTH (guest-commands-max); the connection is closed";
-
-// A wrong password is answered after a delay, which doubles with each failure of the connection.
-constexpr Duration kFirstWait = milliseconds(100);
-constexpr uint32_t kDoublings = 5;
-
-Duration wait_after(uint32_t failures) {
-    return kFirstWait * (1 << std::min(failures - 1, kDoublings));
-}
-
-std::string host_of(const port::PeerIdentity& peer) {
-    return peer.address.substr(0, peer.address.rfind(':'));
-}
 
 void adopt(Client& client, const resp::HelloOptions& options) {
     if (options.client_name) client.name = options.client_name->str();
@@ -52,17 +37,6 @@ void greet(const Client& client, resp::ReplyWriter& out) {
 
 }  // namespace
 
-void WrongPasswordLog::add(const std::string& peer) {
-    const Instant now = door_.now();
-    if (logged_at_ && now - *logged_at_ < seconds(1)) {
-        ++not_shown_;
-        return;
-    }
-    logged_at_ = now;
-    door_.log.warn(peer + " sent a wrong user or password (" +
-                   std::to_string(std::exchange(not_shown_, 0)) + " more not shown)");
-}
-
 Authenticator::Authenticator(Client& client, resp::Parser& parser)
     : door_(client.door), client_(client), parser_(parser), timeout_(door_.shard) {
     reset();
@@ -72,10 +46,20 @@ void Authenticator::reset() {
     Guard* guard = door_.options.guard;
     authenticated_ = !guard || !guard->required();
     user_ = kDefaultUser;
+    reads_only_ = false;
     was_user_ = was_user_ || authenticated_;
     parser_.set_authenticated(authenticated_);
     if (!authenticated_ && !timeout_.running())
         timeout_.start(door_.options.auth_timeout, [this] { timed_out(); });
+}
+
+void Authenticator::admit(const edge::User& user) {
+    authenticated_ = was_user_ = true;
+    if (!user.name.empty()) user_ = user.name;
+    reads_only_ = user.reads_only;
+    failures_ = 0;
+    parser_.set_authenticated(true);
+    timeout_.cancel();
 }
 
 void Authenticator::end() {
@@ -169,9 +153,10 @@ void Authenticator::check(const Credentials& credentials, Guard::Done done) {
     if (!guard || !guard->required())
         return on_verdict(credentials.user == kDefaultUser ? Guard::Verdict::Right
                                                            : Guard::Verdict::Wrong);
-    auto give_up = guard->check(
-        door_.shard, host_of(client_.connection->peer()), credentials.user, credentials.password,
-        client_.while_alive([this](Guard::Verdict verdict) { on_verdict(verdict); }));
+    auto give_up =
+        guard->check(door_.shard, edge::host_of(client_.connection->peer()), credentials.user,
+                     credentials.password,
+                     client_.while_alive([this](Guard::Verdict verdict) { on_verdict(verdict); }));
     if (done_) give_up_ = std::move(give_up);
 }
 
@@ -179,9 +164,11 @@ void Authenticator::on_verdict(Guard::Verdict verdict) {
     if (verdict != Guard::Verdict::Wrong) return answer(verdict);
     door_.metrics.wrong_passwords.add();
     // The log does not show the user name, because people type their password there by mistake.
-    if (failures_ == 0) door_.wrong_password_log.add(client_.connection->peer().address);
+    if (failures_ == 0)
+        door_.wrong_password_log.add(client_.connection->peer().address, door_.now());
     ++failures_;
-    client_.after(wait_after(failures_), [this] { answer(Guard::Verdict::Wrong); });
+    client_.after(edge::wait_after_wrong_password(failures_),
+                  [this] { answer(Guard::Verdict::Wrong); });
 }
 
 void Authenticator::answer(Guard::Verdict verdict) {
@@ -196,18 +183,14 @@ void Authenticator::take_verdict(Guard::Verdict verdict, const std::string& user
                                  const std::optional<resp::HelloOptions>& hello,
                                  resp::ReplyWriter& out) {
     if (verdict == Guard::Verdict::Right) {
-        authenticated_ = was_user_ = true;
-        user_ = user;
-        failures_ = 0;
-        parser_.set_authenticated(true);
-        timeout_.cancel();
+        admit({user, door_.options.guard && door_.options.guard->reads_only(user)});
         if (hello) adopt(client_, *hello);
     }
     out.speak(client_.version);
     if (verdict == Guard::Verdict::Wrong)
         out.error(resp::kWrongPassword);
     else if (verdict == Guard::Verdict::Busy)
-        out.error(kBusyPasswords);
+        out.error(edge::kBusyPasswords);
     else if (hello)
         greet(client_, out);
     else

@@ -12,18 +12,6 @@
 
 namespace asterias::edge_resp {
 
-// Logs at most one line a second for a door.
-class WrongPasswordLog {
-public:
-    explicit WrongPasswordLog(const Context& door) : door_(door) {}
-    void add(const std::string& peer);
-
-private:
-    const Context& door_;
-    std::optional<Instant> logged_at_;
-    uint64_t not_shown_ = 0;
-};
-
 class Authenticator {
 public:
     struct Credentials {
@@ -36,6 +24,9 @@ public:
     bool authenticated() const { return authenticated_; }
     // kDefaultUser before AUTH, as in Redis.
     const std::string& user() const { return user_; }
+    bool reads_only() const { return reads_only_; }
+    // The password of this user was checked, here or by another door.
+    void admit(const edge::User& user);
     // Returns false, and closes the connection, if it has never authenticated, and has sent too
     // many commands or does not read its replies.
     bool may_still_ask() { return was_user_ || guest_may_ask(); }
@@ -69,7 +60,7 @@ private:
     Client& client_;
     resp::Parser& parser_;
     std::string user_;
-    bool authenticated_ = true, was_user_ = false;
+    bool authenticated_ = true, was_user_ = false, reads_only_ = false;
     uint32_t failures_ = 0;  // in a row
     uint32_t guest_commands_ = 0;
     Guard::Done done_;  // set while a password is checked

@@ -12,6 +12,8 @@
 
 namespace asterias::edge_resp {
 
+class CallConnection;
+
 // All that the parts of a session may ask of it.
 class Dispatcher {
 public:
@@ -31,6 +33,7 @@ struct Client {
     const uint64_t id;
     const std::unique_ptr<port::Connection> connection;
 
+    CallConnection* call = nullptr;  // the connection, if it is one of another door
     resp::ProtocolVersion version = resp::ProtocolVersion::Resp2;
     uint16_t database = 0;
     std::string name{};
@@ -57,15 +60,15 @@ struct Client {
         if (!std::exchange(ended, true)) dispatcher.on_end();
     }
     // Wraps a callback, so that it does nothing once this client or its door is destroyed.
-    template <typename Call>
-    auto while_alive(Call call) const {
-        return [parts = door.anchor.weak(), self = anchor.weak(), call](auto... arguments) {
-            if (parts.get() && self.get()) call(std::move(arguments)...);
+    template <typename Action>
+    auto while_alive(Action action) const {
+        return [parts = door.anchor.weak(), self = anchor.weak(), action](auto... arguments) {
+            if (parts.get() && self.get()) action(std::move(arguments)...);
         };
     }
-    template <typename Call>
-    void after(Duration delay, Call call) const {
-        door.shard.timers().after(delay, while_alive(call));
+    template <typename Action>
+    void after(Duration delay, Action action) const {
+        door.shard.timers().after(delay, while_alive(action));
     }
 };
 

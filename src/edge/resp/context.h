@@ -2,8 +2,9 @@
 #pragma once
 
 #include "edge/resp/door.h"
-#include "edge/resp/lifetime.h"
 #include "edge/resp/translate.h"
+#include "edge/shared/lifetime.h"
+#include "edge/shared/rows.h"
 
 namespace asterias::edge_resp {
 
@@ -16,6 +17,7 @@ struct Metrics {
     Counter &commands, &accepted, &refused, &protocol_errors, &busy, &slow_listeners,
         &unread_closed, &wrong_passwords, &auth_timeouts, &guests_closed, &cut_turns, &crowds;
     Gauge &connected, &unfinished, &blocked;
+    edge::Durations durations;
 };
 
 struct Context {

@@ -1,6 +1,8 @@
 #include "edge/resp/door.h"
 
+#include "edge/resp/call_connection.h"
 #include "edge/resp/session.h"
+#include "proto/resp/errors.h"
 
 namespace asterias::edge_resp {
 
@@ -8,6 +10,18 @@ namespace {
 
 constexpr Duration kIdleLook = seconds(1);
 constexpr std::string_view kRefusal = "-ERR max number of clients reached\r\n";
+
+// The parser of a session would close it for some unknown names, and MULTI or EXEC would change
+// what the other commands mean. So these are refused before any command runs.
+std::string why_not_in_call(const resp::Request& command) {
+    auto resolved = resp::resolve_command(command);
+    if (auto* refused = std::get_if<resp::CommandRefused>(&resolved)) return refused->text;
+    const resp::CommandSpec& spec = *std::get<const resp::CommandSpec*>(resolved);
+    if (!edge::needs_connection(spec)) return "";
+    return "NOCONNECTION '" + std::string(spec.name) +
+           "' needs a connection of its own. Use the Redis port; over HTTP there are "
+           "/v1/transaction, If-Match, ?db=N and Authorization";
+}
 
 }  // namespace
 
@@ -52,7 +66,8 @@ Metrics::Metrics(Registry& registry)
                          "Memory held by requests that have not arrived completely, in bytes.")),
       blocked(registry.gauge("asterias_resp_blocked_clients",
                              "Connections waiting for an element, as in BLPOP, or for the end of "
-                             "a CLIENT PAUSE.")) {}
+                             "a CLIENT PAUSE.")),
+      durations(registry) {}
 
 DoorParts::DoorParts(Context context) : Context(std::move(context)) {}
 DoorParts::~DoorParts() = default;
@@ -75,7 +90,7 @@ Door::Door(port::Shard& shard, execute::Strategy& strategy, About about, Options
 
 Door::~Door() { parts_->shard.remove_turn_hook(*this); }
 
-size_t Door::connections() const { return parts_->sessions.size(); }
+size_t Door::connections() const { return parts_->sessions.size() - calls_; }
 
 std::optional<Cursors::Place> Door::place_of(uint64_t cursor) {
     return parts_->cursors.find(cursor, parts_->now());
@@ -97,7 +112,7 @@ Result<void> Door::listen() {
 }
 
 void Door::accept(std::unique_ptr<port::Connection> connection) {
-    if (parts_->sessions.size() >= parts_->options.connections_max) {
+    if (connections() >= parts_->options.connections_max) {
         parts_->metrics.refused.add();
         connection->out().append(kRefusal);
         return connection->close_after_flush();
@@ -109,8 +124,35 @@ void Door::accept(std::unique_ptr<port::Connection> connection) {
     parts_->sessions.emplace(id, std::move(session)).first->second->start();
 }
 
+edge::GiveUp Door::run(edge::Call call, edge::Answered done) {
+    const auto refuse = [&done](std::string_view why, std::optional<size_t> at = {}) {
+        edge::Answer answer = edge::Answer::error(why);
+        answer.refused_at = at;
+        done(std::move(answer));
+        return nullptr;
+    };
+    if (!listener_) return refuse(edge::kNotServing);
+    if (call.database >= parts_->options.databases) return refuse(resp::kDbIndexOutOfRange);
+    for (size_t i = 0; i < call.commands.size(); ++i)
+        if (const std::string why = why_not_in_call(call.commands[i]); !why.empty())
+            return call.transaction ? refuse(why, i) : refuse(why);
+    auto owned = std::make_unique<CallConnection>(parts_->shard, std::move(call), std::move(done));
+    CallConnection& connection = *owned;
+    const uint64_t id = next_session_++;
+    auto session = std::make_unique<Session>(*parts_, id, std::move(owned));
+    Client& client = session->client();
+    client.call = &connection;
+    client.version = resp::ProtocolVersion::Resp3;
+    client.database = connection.call().database;
+    session->authenticator().admit(connection.call().user);
+    ++calls_;
+    parts_->sessions.emplace(id, std::move(session)).first->second->start();
+    return connection.give_up();
+}
+
 void Door::remove(uint64_t session) {
-    if (parts_->sessions.erase(session) > 0) parts_->metrics.connected.add(-1);
+    if (const auto ended = parts_->sessions.extract(session))
+        ended.mapped()->client().call ? void(--calls_) : parts_->metrics.connected.add(-1);
     if (drain_ended_ && parts_->sessions.empty()) drained();
 }
 

@@ -13,10 +13,11 @@
 #include "base/log.h"
 #include "base/metrics.h"
 #include "edge/resp/cursors.h"
-#include "edge/resp/guard.h"
-#include "edge/resp/lifetime.h"
 #include "edge/resp/records.h"
 #include "edge/resp/tuning.h"
+#include "edge/shared/call.h"
+#include "edge/shared/guard.h"
+#include "edge/shared/lifetime.h"
 #include "port/engine.h"
 #include "port/net.h"
 #include "port/shard.h"
@@ -26,6 +27,8 @@
 #include "service/pubsub/messages.h"
 
 namespace asterias::edge_resp {
+
+using edge::Anchor, edge::Guard, edge::kDefaultUser, edge::Timer, edge::Weak;
 
 inline constexpr std::string_view kRedisVersion = "7.0.15";  // whose commands these are
 
@@ -112,6 +115,8 @@ public:
     // never inside drain(), when the last has ended or `most` has passed; the door may be destroyed
     // there.
     void drain(Duration most, std::function<void()> ended);
+    // Runs the commands of another door, in a session that ends with them.
+    edge::GiveUp run(edge::Call call, edge::Answered done);
     size_t connections() const;
     void tune(const Live& live);
     // Of a cursor that this door gave; nullopt: it is lost.
@@ -131,6 +136,7 @@ private:
     port::Address address_;
     const std::unique_ptr<DoorParts> parts_;
     uint64_t next_session_ = 1;
+    size_t calls_ = 0;  // sessions of run(), which do not count for maxclients
     std::function<void()> drain_ended_;
     Timer drain_timer_, idle_timer_;
 };

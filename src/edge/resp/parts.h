@@ -33,7 +33,7 @@ struct DoorParts : Context {
     Pause pause{*this, turn_budget};
     Waiters waiters;
     Monitors monitors{*this};
-    WrongPasswordLog wrong_password_log{*this};
+    edge::WrongPasswordLog wrong_password_log{log};
     Cursors cursors{about.node, shard.id(), options.cursors_max, options.cursors_bytes_max};
     std::map<uint64_t, std::unique_ptr<Session>> sessions;  // by id
     Anchor<DoorParts> anchor{*this};

@@ -6,17 +6,13 @@
 
 namespace asterias::edge_resp {
 
+using edge::writes;
 using resp::CommandId;
 
 namespace {
 
 // The most connections that continue in one turn of the event loop, if it has capacity for them.
 constexpr size_t kWokenInTurn = 256;
-
-bool writes(const resp::CommandSpec& spec) {
-    return spec.flags & resp::CommandFlags::kWrite || spec.id == CommandId::Publish ||
-           spec.id == CommandId::SPublish || spec.id == CommandId::AsteriasRequest;
-}
 
 }  // namespace
 

@@ -19,6 +19,7 @@ public:
     void ran(const resp::CommandSpec& spec, uint64_t micros, bool failed) {
         CommandFigures& figures = figures_[static_cast<size_t>(spec.id)];
         figures.ran(micros);
+        door_.metrics.durations.record(spec, micros);
         if (failed) figures.failed.add();
     }
     bool logs_slow() const {

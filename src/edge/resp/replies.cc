@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "edge/resp/call_connection.h"
 #include "edge/resp/client.h"
 
 namespace asterias::edge_resp {
@@ -68,6 +69,7 @@ void Replies::send(kv::Command&& command, Show show, size_t held,
 }
 
 void Replies::ask(uint64_t slot, kv::Command&& command, size_t held) {
+    if (client_.call) client_.call->prepare(command);
     const size_t bytes = execute::bytes_of(command) + held;
     // Charged to the door until the answer is there, whether or not the client still is.
     door_.command_budget.charge(bytes);
@@ -82,9 +84,9 @@ void Replies::ask(uint64_t slot, kv::Command&& command, size_t held) {
             if (!door.get()) return;
             door.get()->command_budget.release(bytes);
             door.get()->reply_budget.answered(outcome.reply.content_bytes());
-            if (client.get())
-                client.get()->replies.complete(slot, std::move(outcome.reply),
-                                               outcome.listing.get());
+            if (!client.get()) return;
+            if (client.get()->call) client.get()->call->conclude(outcome);
+            client.get()->replies.complete(slot, std::move(outcome.reply), outcome.listing.get());
         });
 }
 

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "core/kv/command.h"
-#include "edge/resp/guard.h"
+#include "edge/shared/guard.h"
 #include "proto/resp/arguments.h"
 #include "proto/resp/command_table.h"
 
@@ -14,8 +14,8 @@ namespace asterias::edge_resp {
 struct Queued {
     const resp::CommandSpec* spec;
     resp::Request request;
-    std::optional<Guard::Verdict> verdict{};  // of the password in it, when EXEC runs it
-    std::optional<kv::Reply> answer{};        // if it asks all subscribers
+    std::optional<edge::Guard::Verdict> verdict{};  // of the password in it, when EXEC runs it
+    std::optional<kv::Reply> answer{};              // if it asks all subscribers
 
     size_t bytes() const { return sizeof(Queued) + request.bytes(); }
 };

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "edge/resp/admin.h"
+#include "edge/resp/call_connection.h"
 #include "edge/resp/span.h"
 #include "edge/resp/waiting.h"
 #include "proto/resp/errors.h"
@@ -90,6 +91,9 @@ void Session::run(resp::Request request) {
         return client_.replies.error(spec.id == CommandId::Exec ? kExecUnauthenticated
                                                                 : resp::kAuthenticationRequired);
     }
+    if (authenticator_.reads_only() && edge::needs_all_rights(spec))
+        return reject(request, "NOPERM this user has no permissions to run the '" +
+                                   std::string(spec.name) + "' command");
     if (has_too_long(request))
         return reject(request, "ERR value is longer than value-bytes-max (" +
                                    std::to_string(door_.options.value_bytes_max) + " bytes)");
@@ -174,7 +178,9 @@ void Session::run_data(const resp::CommandSpec& spec, const resp::Request& reque
     if (spec.id == CommandId::Restore && !t.command.values.empty())
         client_.intake.spend(t.command.values[0].size());  // it was inflated here
     t.command.request = std::move(identity);
-    if (spec.flags & resp::kBlocking && t.command.request.client.empty())
+    // The first reply to a numbered request is final, so such a request cannot wait.
+    if (spec.flags & resp::kBlocking && t.command.request.client.empty() &&
+        (!client_.call || client_.call->call().once.client.empty()))
         return wait_for(client_, spec, std::move(t.command));
     client_.replies.send(std::move(t.command), t.show);
 }

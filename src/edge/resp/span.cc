@@ -7,6 +7,7 @@
 #include "base/mutant.h"
 #include "core/kv/span.h"
 #include "edge/resp/admin.h"
+#include "edge/resp/call_connection.h"
 #include "edge/resp/client.h"
 #include "proto/resp/errors.h"
 
@@ -238,10 +239,11 @@ bool Span::goes_on(kv::Reply& reply, const execute::Listing* listing) {
         place = {span_.command.keyspace, reply.items[0].text, span_.generation};
     else if (!span_.behind.empty())
         place = {span_.behind.front(), {}, span_.generation};
+    const bool kept = client_.call && client_.call->call().keeps_cursor;
     uint64_t cursor = 0;
     if (place)
-        cursor = door_.cursors.put(std::move(*place), span_.cursor, door_.shard.entropy().next(),
-                                   door_.now());
+        cursor = door_.cursors.put(std::move(*place), kept ? 0 : span_.cursor,
+                                   door_.shard.entropy().next(), door_.now());
     reply.items[0] = kv::Reply::bulk(Bytes::copy(std::to_string(cursor)));
     return false;
 }

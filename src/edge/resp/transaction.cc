@@ -14,7 +14,6 @@ using resp::CommandId;
 
 namespace {
 
-constexpr size_t kCommandsMax = 10'000;  // transaction-commands-max
 // Answers of an EXEC that this node gives from what it knows: transaction-local-bytes-max. The
 // last may be beyond it.
 constexpr size_t kLocalBytesMax = 8 * 1024 * 1024;
@@ -25,8 +24,9 @@ constexpr size_t kWatchedMax = 1000;                  // watched-keys-max
 constexpr size_t kWatchedBytesMax = 4 * 1024 * 1024;  // watched-keys-bytes-max
 
 std::string too_long(size_t bytes_max) {
-    return "ERR the transaction is too large: it may have at most " + std::to_string(kCommandsMax) +
-           " commands, and " + std::to_string(bytes_max) +
+    return "ERR the transaction is too large: it may have at most " +
+           std::to_string(edge::kTransactionCommandsMax) + " commands, and " +
+           std::to_string(bytes_max) +
            " bytes in total (transaction-commands-max, transaction-bytes-max)";
 }
 
@@ -300,7 +300,8 @@ void Transaction::queue(const resp::CommandSpec& spec, const resp::Request& requ
     const size_t content = request.content_bytes();
     auto& t = state_;
     if (!t.failed) {
-        if (t.queued.size() == kCommandsMax || t.content_bytes + content > bytes_max())
+        if (t.queued.size() == edge::kTransactionCommandsMax ||
+            t.content_bytes + content > bytes_max())
             return refuse(too_long(bytes_max()));
         if (door_.command_budget.refuses()) return refuse(execute::kBusyMemory);
         const bool local = spec.by == CommandClass::Local && work_of(door_, spec, 0) > 0;

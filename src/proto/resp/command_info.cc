@@ -31,32 +31,6 @@ constexpr FlagName kFlagNames[] = {{kWrite, "write"},
                                    {kBlocking, "blocking"},
                                    {kMovableKeys, "movablekeys"}};
 
-std::string_view group_name(CommandGroup group) {
-    switch (group) {
-        case CommandGroup::Connection:
-            return "connection";
-        case CommandGroup::Generic:
-            return "generic";
-        case CommandGroup::Hash:
-            return "hash";
-        case CommandGroup::List:
-            return "list";
-        case CommandGroup::PubSub:
-            return "pubsub";
-        case CommandGroup::Server:
-            return "server";
-        case CommandGroup::Set:
-            return "set";
-        case CommandGroup::SortedSet:
-            return "sorted-set";
-        case CommandGroup::String:
-            return "string";
-        case CommandGroup::Transactions:
-            return "transactions";
-    }
-    return "";
-}
-
 std::vector<std::string_view> categories(const CommandSpec& spec) {
     std::vector<std::string_view> names;
     if (spec.flags & kWrite) names.push_back("@write");
@@ -219,6 +193,32 @@ void write_list(ReplyWriter& out, const Request& request) {
 }
 
 }  // namespace
+
+std::string_view group_name(CommandGroup group) {
+    switch (group) {
+        case CommandGroup::Connection:
+            return "connection";
+        case CommandGroup::Generic:
+            return "generic";
+        case CommandGroup::Hash:
+            return "hash";
+        case CommandGroup::List:
+            return "list";
+        case CommandGroup::PubSub:
+            return "pubsub";
+        case CommandGroup::Server:
+            return "server";
+        case CommandGroup::Set:
+            return "set";
+        case CommandGroup::SortedSet:
+            return "sorted-set";
+        case CommandGroup::String:
+            return "string";
+        case CommandGroup::Transactions:
+            return "transactions";
+    }
+    return "";
+}
 
 void write_help(ReplyWriter& out, const CommandSpec& container) {
     const auto upper = [](std::string_view text) {

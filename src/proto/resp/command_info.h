@@ -15,6 +15,9 @@ namespace asterias::resp {
 // resolve_command() gave for `request`.
 void write_command_reply(ReplyWriter& out, const CommandSpec& spec, const Request& request);
 
+// As COMMAND DOCS shows it: "sorted-set".
+std::string_view group_name(CommandGroup group);
+
 // <CONTAINER> HELP.
 void write_help(ReplyWriter& out, const CommandSpec& container);
 

@@ -73,13 +73,13 @@ private:
         const size_t most = net_.shard().common().options.tls_handshakes_max;
         if (Socket* least = net_.least_handshake_beyond(most))
             least->give_up_handshake("too many handshakes under way (tls_handshakes_max)");
-        auto begun = Socket::open_tls(net_, std::move(fd), remote, std::move(tls),
-                                      [self = weak_from_this()](Socket* socket) {
-                                          const auto here = self.lock();
-                                          if (!here || !here->fd_.valid())
-                                              return socket->refuse("");
-                                          here->handshake_done(*socket);
-                                      });
+        auto begun =
+            Socket::open_tls(net_, std::move(fd), remote, std::move(tls), how_.plain != nullptr,
+                             [self = weak_from_this()](Socket* socket) {
+                                 const auto here = self.lock();
+                                 if (!here || !here->fd_.valid()) return socket->refuse("");
+                                 here->handshake_done(*socket);
+                             });
         if (!begun) {
             ++net_.shard().counts().accept_errors;
             complain(begun.error().describe());
@@ -93,10 +93,13 @@ private:
             return socket.refuse(refusal());
         }
         ++net_.shard().counts().accepts;
-        accept_(socket.admit(count_));
+        socket.encrypted() ? accept_(socket.admit(count_)) : how_.plain(socket.admit(count_));
     }
 
-    bool full() const { return how_.connections_max > 0 && *count_ >= how_.connections_max; }
+    bool full() const {
+        if (how_.connections_now_max && *count_ >= how_.connections_now_max()) return true;
+        return how_.connections_max > 0 && *count_ >= how_.connections_max;
+    }
     std::string_view refusal() const { return how_.refuse ? how_.refuse() : std::string_view(); }
 
     bool accept_failed(int error) {

@@ -88,6 +88,10 @@ struct Listening {
     // Handshakes under way are beside them (tls_handshakes_max). 0: no bound but max_connections.
     size_t connections_max = 0;
     std::function<std::string_view()> refuse;  // empty: told nothing
+    // With `tls`: takes the connections whose first byte begins no handshake. If this is empty,
+    // they are closed.
+    std::function<void(std::unique_ptr<port::Connection>)> plain{};
+    std::function<size_t()> connections_now_max{};  // a further bound, which may change
 };
 
 class Runtime {

@@ -30,10 +30,11 @@ public:
                                                           Count count = nullptr);
 
     // With TLS: `ready` is called when the handshake is done, in a later turn; never if it fails.
-    // It calls admit() or refuse().
+    // It calls admit() or refuse(). With `or_plain`, the first byte decides whether there is one.
     using Ready = std::move_only_function<void(Socket*)>;
     static Result<void> open_tls(EpollNet& net, Fd fd, const SocketAddress& remote,
-                                 std::shared_ptr<TlsContext> context, Ready ready);
+                                 std::shared_ptr<TlsContext> context, bool or_plain, Ready ready);
+    bool encrypted() const { return tls_ != nullptr; }
     // For the listener and the deadline.
     void give_up_handshake(std::string why);
     // Bytes came from the other side, read or not.
@@ -66,6 +67,7 @@ private:
 
     static Result<Socket*> make(EpollNet& net, Fd fd, const SocketAddress& remote);
     void handshake_step();
+    bool goes_on_plain();
     void handshake_done();
     ssize_t read_some(std::span<uint8_t> room);
     void seal();
@@ -126,6 +128,7 @@ private:
     Chain out_;
     std::unique_ptr<TlsSession> tls_;  // null: plain
     Ready ready_;
+    bool or_plain_ = false;
     Count count_;
     bool spoke_ = false;     // in its handshake
     Chain sealed_;           // out_ as the network gets it

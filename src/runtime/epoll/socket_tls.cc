@@ -15,10 +15,11 @@ constexpr size_t kSealedMost = 256 * 1024;     // ahead of the network
 }  // namespace
 
 Result<void> Socket::open_tls(EpollNet& net, Fd fd, const SocketAddress& remote,
-                              std::shared_ptr<TlsContext> context, Ready ready) {
+                              std::shared_ptr<TlsContext> context, bool or_plain, Ready ready) {
     Socket* socket = TRY(make(net, std::move(fd), remote));
     socket->stage_ = Stage::Handshaking;
     socket->tls_ = std::make_unique<TlsSession>(std::move(context));
+    socket->or_plain_ = or_plain;
     socket->ready_ = std::move(ready);
     net.add_handshaking(*socket);
     socket->handshake_timer_ =
@@ -32,6 +33,7 @@ Result<void> Socket::open_tls(EpollNet& net, Fd fd, const SocketAddress& remote,
 // One receive a call: what one socket has to say must not be the whole of a turn.
 void Socket::handshake_step() {
     if (!readable_) return;
+    if (or_plain_ && goes_on_plain()) return;
     if (!net_.may_handshake()) return call_again();
     std::array<uint8_t, kRawBytes> raw;
     const ssize_t n = ::recv(fd_.get(), raw.data(), raw.size(), MSG_DONTWAIT);
@@ -49,24 +51,41 @@ void Socket::handshake_step() {
     if (readable_) call_again();
 }
 
+// Returns false if the handshake has to deal with what has arrived.
+bool Socket::goes_on_plain() {
+    constexpr uint8_t kHandshakeRecord = 22;
+    uint8_t first = 0;
+    const ssize_t n = ::recv(fd_.get(), &first, 1, MSG_PEEK | MSG_DONTWAIT);
+    if (n < 0) return errno == EAGAIN;
+    or_plain_ = false;
+    if (first == kHandshakeRecord) return false;
+    tls_.reset();
+    handshake_done();
+    return true;
+}
+
 void Socket::handshake_done() {
     stage_ = Stage::Open;
     readable_ = true;  // the first request may have come with the last message
     more_raw_ = true;
     if (handshake_timer_) net_.shard().timers().cancel(std::exchange(handshake_timer_, {}));
     net_.forget_handshaking(*this);
-    net_.handshake_ended(true);
-    if (std::string subject = tls_->subject(); !subject.empty())
+    if (tls_) net_.handshake_ended(true);
+    if (std::string subject = tls_ ? tls_->subject() : ""; !subject.empty())
         peer_ = {std::move(subject), true, std::move(peer_.address)};
     auto ready = std::move(ready_);
     ready(this);
 }
 
 void Socket::refuse(std::string_view text) {
-    (void)tls_->write(text);
-    tls_->say_goodbye();
     Chain last;
-    tls_->take_output(last);
+    if (tls_) {
+        (void)tls_->write(text);
+        tls_->say_goodbye();
+        tls_->take_output(last);
+    } else {
+        last.append(text);
+    }
     send_last(fd_, last.flatten().view());
     close_descriptor();
     end_of_life();

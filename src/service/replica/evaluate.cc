@@ -3,6 +3,7 @@
 
 #include "base/mutant.h"
 #include "service/execute/execute.h"
+#include "service/execute/fingerprint.h"
 #include "service/replica/evaluator.h"
 
 namespace asterias::replica {
@@ -249,6 +250,8 @@ bool Evaluator::answer_of_client(const kv::Command& command, const Bytes& stored
     }
     if (last->sequence == command.request.sequence)
         answer = std::move(last->reply);
+    else if (command.request.sequence & execute::kFingerprint)
+        answer = kv::Reply::error(execute::kKeyReused);
     else if (last->sequence > command.request.sequence)
         answer = kv::Reply::error(
             "UNKNOWN a later request with this client id has already taken effect, and the result "
@@ -372,7 +375,8 @@ bool Evaluator::evaluate_one(Incoming& request, Round& round) {
     // A later read of a connection must not be answered while this one may still be made again.
     gateway.stands_on = depends_on;
     round.read_bytes += evaluation.reply.content_bytes();
-    round.reads.push_back({request.origin, depends_on, std::move(evaluation.reply)});
+    const LogIndex seen = std::max(depends_on, group_.core->commit());
+    round.reads.push_back({request.origin, seen, std::move(evaluation.reply)});
     return true;
 }
 
@@ -438,7 +442,7 @@ bool Evaluator::evaluate_elsewhere(const Incoming& request, std::vector<kv::Reco
     evaluated_.add();
     depends_on = std::max(depends_on, work->changes.newest());
     queue_.gateway(request).stands_on = depends_on;
-    elsewhere_.read(request, depends_on, std::move(work));
+    elsewhere_.read(request, std::max(depends_on, group_.core->commit()), std::move(work));
     return true;
 }
 

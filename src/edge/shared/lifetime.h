@@ -1,4 +1,4 @@
-// edge/resp/lifetime.h: callbacks that may outlive the object that they are for. Threading: one
+// edge/shared/lifetime.h: callbacks that may outlive the object that they are for. Threading: one
 // shard.
 #pragma once
 
@@ -6,7 +6,7 @@
 
 #include "port/shard.h"
 
-namespace asterias::edge_resp {
+namespace asterias::edge {
 
 // A pointer that becomes null when its Anchor is destroyed. Unlike std::weak_ptr it is one word and
 // needs no atomic operation, so the completion of a command can hold two without an allocation.
@@ -72,4 +72,4 @@ private:
     port::TimerId id_{};
 };
 
-}  // namespace asterias::edge_resp
+}  // namespace asterias::edge

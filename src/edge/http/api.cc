@@ -1,0 +1,100 @@
+#include "edge/http/api.h"
+
+#include "edge/http/calls.h"
+#include "proto/json/json.h"
+
+namespace asterias::edge_http {
+namespace {
+
+using Kind = json::Value::Kind;
+
+std::unexpected<Error> wrong(const std::string& why) { return fail(Errc::InvalidArgument, why); }
+
+Result<resp::Request> command_of(const json::Value& array) {
+    if (array.kind != Kind::Array || array.items.empty())
+        return wrong(R"(a command is an array of its name and arguments, such as ["GET","key"])");
+    resp::Request command;
+    for (const json::Value& item : array.items) {
+        if (item.kind == Kind::String || item.kind == Kind::Number) {
+            command.push_back(item.text);
+            continue;
+        }
+        if (item.kind == Kind::Array && command.empty())
+            return wrong("this is an array of commands; send it to /v1/transaction");
+        const std::string which = "item " + std::to_string(command.size() + 1) + " of the command";
+        const json::Value* encoded = item.items.size() == 2 ? item.find("base64") : nullptr;
+        if (!encoded || encoded->kind != Kind::String)
+            return wrong(which + R"( must be a string, a number or {"base64":"..."})");
+        const auto bytes = json::from_base64(encoded->text.view());
+        if (!bytes) return wrong(which + " is not valid base64");
+        command.push_back(Bytes::copy(*bytes));
+    }
+    return command;
+}
+
+Result<edge::Call> call_of(const Bytes& body, bool transaction) {
+    const std::string example = transaction ? R"([["INCR","a"],["DECR","b"]])" : R"(["GET","key"])";
+    const auto parsed = json::parse(body);
+    if (!parsed)
+        return wrong("the body is not JSON such as " + example + ": " + parsed.error().context);
+    edge::Call call{.transaction = transaction};
+    if (!transaction) {
+        call.commands.push_back(TRY(command_of(*parsed)));
+        return call;
+    }
+    const auto& items = parsed->items;
+    if (parsed->kind != Kind::Array || (!items.empty() && items[0].kind != Kind::Array))
+        return wrong("a transaction is an array of commands, such as " + example);
+    if (items.size() > edge::kTransactionCommandsMax)
+        return wrong("a transaction may have at most " +
+                     std::to_string(edge::kTransactionCommandsMax) +
+                     " commands (transaction-commands-max)");
+    for (const json::Value& item : items) {
+        auto command = command_of(item);
+        if (!command)
+            return wrong("command " + std::to_string(call.commands.size() + 1) + ": " +
+                         command.error().context);
+        call.commands.push_back(std::move(*command));
+    }
+    return call;
+}
+
+// Both arguments outlive the task.
+port::Task<Response> run_commands(Calls& calls, Request& request) {
+    if (auto refusal = check_query(request, {"db"})) co_return std::move(*refusal);
+    if (request.header("if-match") || request.header("if-none-match"))
+        co_return problem(400, "ERR If-Match and If-None-Match work only under /v1/kv/");
+    const bool transaction = request.path == "/v1/transaction";
+    auto call = call_of(std::exchange(request.body, {}), transaction);
+    if (!call) co_return problem(400, "ERR " + call.error().context);
+    const bool changes = writes(*call);
+    const edge::Answer answer = co_await calls.run(request, std::move(*call));
+    Response response = response_of(answer, transaction);
+    response.took_effect = changes;
+    co_return std::move(response);
+}
+
+port::Task<Response> show_user(const Request& request) {
+    const edge::User& user = request.user;
+    return at_once(
+        json_response("{\"user\":" + (user.name.empty() ? "null" : json::quoted(user.name)) +
+                      ",\"rights\":" + json::quoted(user.reads_only ? "read" : "all") + "}"));
+}
+
+}  // namespace
+
+void add_api(Door& door, Store store, const Log& log) {
+    const auto calls = std::make_shared<Calls>(door.shard(), std::move(store), log.named("http"));
+    const auto add = [&](const char* path, std::string_view methods, auto* serve) {
+        door.add({path, methods, Rule::Data,
+                  [calls, serve](Request& request) { return serve(*calls, request); }});
+    };
+    add("/v1/command", "POST", run_commands);
+    add("/v1/transaction", "POST", run_commands);
+    add("/v1/kv", "GET", list_keys);
+    add("/v1/kv/", "GET", list_keys);
+    add("/v1/kv/*", "GET, PUT, DELETE", serve_key);
+    door.add({"/v1/whoami", "GET", Rule::Data, show_user});
+}
+
+}  // namespace asterias::edge_http

@@ -1,0 +1,18 @@
+// edge/http/api.h: the routes for data: /v1/command, /v1/transaction, /v1/kv, /v1/whoami and
+// /v1/openapi.json. Threading: the shard of the door.
+#pragma once
+
+#include "edge/http/door.h"
+#include "edge/shared/call.h"
+
+namespace asterias::edge_http {
+
+struct Store {
+    edge::RunCall run;
+    std::string cluster;  // a part of each ETag, because another cluster counts the same versions
+    std::string version;  // of the program
+};
+
+void add_api(Door& door, Store store, const Log& log);
+
+}  // namespace asterias::edge_http

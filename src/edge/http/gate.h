@@ -1,0 +1,37 @@
+// edge/http/gate.h: decides from the head of a request whether it reaches its route.
+//
+// A browser lets any page send requests to 127.0.0.1, so an address alone protects nothing.
+// 1. A page of another origin names itself in `Origin` or `Sec-Fetch-Site`, and is refused.
+// 2. A page whose own name was made to mean this address (DNS rebinding) has that name in `Host`.
+//    So Host must be a numeric address, localhost, or one of Options::names.
+// 3. An Order takes any Host. Its POST needs the header `Asterias-Command`, which a page cannot send
+//    to another origin, and must not have `Origin`, which a page cannot leave out.
+// Threading: one shard.
+#pragma once
+
+#include "edge/http/options.h"
+#include "edge/http/route.h"
+
+namespace asterias::edge_http {
+
+class Gate {
+public:
+    Gate(port::Shard& shard, const Options& options, const Log& log)
+        : shard_(shard), options_(options), wrong_passwords_(log) {}
+
+    // These return the refusal, if there is one. The first checks all but the user.
+    std::optional<Response> check(const Request& request, Rule rule) const;
+    // Sets Request::user. The request outlives the task.
+    port::Task<std::optional<Response>> authenticate(Request& request, Rule rule);
+    bool needs_user(const Request& request, Rule rule) const;
+
+private:
+    bool is_protected(const Request& request, Rule rule) const;
+    bool is_own(std::string_view host) const;
+
+    port::Shard& shard_;
+    const Options& options_;
+    edge::WrongPasswordLog wrong_passwords_;
+};
+
+}  // namespace asterias::edge_http

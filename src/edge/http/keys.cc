@@ -1,0 +1,154 @@
+// /v1/kv: strings as resources, with the conditional requests of RFC 9110, section 13.
+//
+// An ETag is the cluster and the version that WATCH compares. That version is made of the group and
+// the revision of the last write. A group never repeats a revision, and a key that moves takes a
+// new one of its new group, so no earlier tag of a key matches again.
+#include <algorithm>
+
+#include "edge/http/calls.h"
+#include "proto/json/json.h"
+
+namespace asterias::edge_http {
+namespace {
+
+constexpr std::string_view kPrefix = "/v1/kv/";
+constexpr uint64_t kPageKeys = 100;
+constexpr uint64_t kPageKeysMax = 10'000;  // http-page-keys-max
+constexpr size_t kPageBytesGoal = 1024 * 1024;
+constexpr int kScansOfPage = 32;
+
+edge::Call call_of(std::initializer_list<std::string_view> words) {
+    edge::Call call;
+    call.commands.emplace_back();
+    for (const std::string_view word : words)
+        call.commands[0].push_back(Bytes::copy(word));
+    return call;
+}
+
+std::string tag_of(const Store& store, int64_t version) {
+    return '"' + store.cluster + '-' + std::to_string(version) + '"';
+}
+
+// Returns nullopt for a tag that this cluster has not made. A shell often removes the quotes.
+std::optional<int64_t> version_of(const Store& store, std::string_view tag) {
+    if (tag.size() > 2 && tag.starts_with('"') && tag.ends_with('"'))
+        tag = tag.substr(1, tag.size() - 2);
+    if (!tag.starts_with(store.cluster + '-')) return std::nullopt;
+    const uint64_t version = http::number_of(tag.substr(store.cluster.size() + 1)).value_or(0);
+    if (version == 0 || version > INT64_MAX) return std::nullopt;
+    return static_cast<int64_t>(version);
+}
+
+Response changed() {
+    return problem(412,
+                   "CHANGED nothing was done: the key is not as If-Match or If-None-Match "
+                   "requires; read it again");
+}
+
+// Returns the refusal, if there is one.
+std::optional<Response> add_conditions(const Store& store, const Request& request,
+                                       edge::Call& call) {
+    const auto same = request.header("if-match"), other = request.header("if-none-match");
+    const bool put = request.method == "PUT";
+    if (other && request.changes()) {
+        if (!put || other != "*" || same)
+            return problem(400, "ERR a write takes If-Match, or for PUT If-None-Match: *");
+        call.commands[0].push_back(Bytes::literal("NX"));
+    }
+    if (same == "*" && put) call.commands[0].push_back(Bytes::literal("XX"));
+    if (!same || same == "*") return std::nullopt;
+    if (same->contains(',')) return problem(400, "ERR If-Match takes one ETag, or *");
+    call.if_version = version_of(store, *same);
+    return call.if_version ? std::nullopt : std::optional(changed());
+}
+
+// A browser neither shows nor runs these bytes, and gives them to no page of another origin.
+Response value_of(const edge::Answer& answer) {
+    if (answer.reply.is_null()) return problem(404, "NOTFOUND there is no such key");
+    const execute::Evidence& evidence = answer.evidence;
+    return {200, "application/octet-stream", answer.reply.text,
+            "Content-Security-Policy: sandbox\r\nCross-Origin-Resource-Policy: same-origin\r\n"
+            "Asterias-Term: " +
+                std::to_string(evidence.term.value) +
+                "\r\nAsterias-Revision: " + std::to_string(evidence.index.value) + "\r\n"};
+}
+
+std::string pattern_of(std::string_view prefix, std::string_view rest) {
+    std::string pattern;
+    for (const char c : prefix) {
+        if (std::string_view("*?[]\\").contains(c)) pattern += '\\';
+        pattern += c;
+    }
+    return pattern.append(rest.empty() ? "*" : rest);
+}
+
+}  // namespace
+
+port::Task<Response> serve_key(Calls& calls, Request& request) {
+    const bool put = request.method == "PUT", deletes = request.method == "DELETE";
+    auto refusal = put ? check_query(request, {"db", "ttl"}) : check_query(request, {"db"});
+    if (refusal) co_return std::move(*refusal);
+    const auto key = http::percent_decoded(std::string_view(request.path).substr(kPrefix.size()));
+    if (!key)
+        co_return problem(400, "ERR the key has a broken escape; write a percent sign as %25");
+    edge::Call call = call_of({put ? "SET" : deletes ? "DEL" : "GET", *key});
+    call.wants_version = true;
+    if (put) call.commands[0].push_back(std::exchange(request.body, {}));
+    if (const auto ttl = request.query.find("ttl"); ttl != request.query.end()) {
+        if (http::number_of(ttl->second).value_or(0) == 0)
+            co_return problem(400, "ERR ttl takes whole seconds from 1, not '" + ttl->second + "'");
+        call.commands[0].push_back(Bytes::literal("EX"));
+        call.commands[0].push_back(Bytes::copy(ttl->second));
+    }
+    refusal = add_conditions(calls.store(), request, call);
+    if (refusal) co_return std::move(*refusal);
+
+    const edge::Answer answer = co_await calls.run(request, std::move(call));
+    if (answer.reply.is_error()) co_return response_of(answer);
+    const bool missed = answer.reply.is_null() || (deletes && answer.reply.integer == 0);
+    if (missed && (put || request.header("if-match"))) co_return changed();
+    Response response = request.changes() ? response_of(answer) : value_of(answer);
+    if (answer.version > 0) {
+        const std::string tag = tag_of(calls.store(), answer.version);
+        response.headers.append("ETag: ").append(tag).append("\r\n");
+        if (!put && names_tag(request.header("if-none-match").value_or(""), tag))
+            response.code = 304;
+    }
+    co_return std::move(response);
+}
+
+// SCAN counts the keys that it looks at, and stays within a keyspace. So a page takes several.
+port::Task<Response> list_keys(Calls& calls, Request& request) {
+    if (auto refusal = check_query(request, {"db", "prefix", "match", "type", "limit", "cursor"}))
+        co_return std::move(*refusal);
+    auto& query = request.query;
+    const uint64_t limit =
+        query["limit"].empty() ? kPageKeys : http::number_of(query["limit"]).value_or(0);
+    if (limit == 0 || limit > kPageKeysMax)
+        co_return problem(400, "ERR limit takes a number from 1 to 10000 (http-page-keys-max)");
+    const std::string pattern = pattern_of(query["prefix"], query["match"]);
+    std::string cursor = query["cursor"].empty() ? "0" : query["cursor"];
+    std::string out = "{\"keys\":[";
+    uint64_t found = 0;
+    for (int i = 0; i < kScansOfPage && found < limit && out.size() < kPageBytesGoal; ++i) {
+        edge::Call call =
+            call_of({"SCAN", cursor, "MATCH", pattern, "COUNT", std::to_string(limit - found)});
+        call.keeps_cursor = i == 0;  // so that the client can ask for this page again
+        if (!query["type"].empty()) {
+            call.commands[0].push_back(Bytes::literal("TYPE"));
+            call.commands[0].push_back(Bytes::copy(query["type"]));
+        }
+        const edge::Answer answer = co_await calls.run(request, std::move(call));
+        if (answer.reply.is_error()) co_return response_of(answer);
+        for (const resp::Value& key : answer.reply.items[1].items) {
+            if (found++ > 0) out += ',';
+            append_value(out, key);
+        }
+        cursor = answer.reply.items[0].text.str();
+        if (cursor == "0") break;
+    }
+    co_return json_response(
+        out + "],\"cursor\":" + (cursor == "0" ? "null" : json::quoted(cursor)) + "}");
+}
+
+}  // namespace asterias::edge_http

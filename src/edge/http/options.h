@@ -1,0 +1,36 @@
+// edge/http/options.h: the settings of an HTTP door.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "edge/shared/guard.h"
+
+namespace asterias::edge_http {
+
+// Which clients may use a protected route without TLS.
+enum class Plain : uint8_t { All, Loopback, None };
+
+struct Options {
+    port::Address address;
+    struct Accept {
+        port::AcceptHandler plain, encrypted;
+    };
+    // If this is empty, the door listens as the network of its shard does.
+    std::function<Result<std::unique_ptr<port::Listener>>(port::Shard&, Accept)> listen;
+    edge::Guard* guard = nullptr;  // outlives the door; null if there are never users
+    std::function<Plain()> plain = [] { return Plain::All; };
+    // For how many connections the process has descriptors now. Door::shed() enforces it.
+    std::function<size_t()> descriptors = [] { return SIZE_MAX; };
+    std::string names;            // http-names
+    std::string open = "orders";  // http-open: orders, status, probes or none
+    size_t connections_max = 16384;
+    size_t head_bytes_max = 16 * 1024;
+    size_t body_bytes_max = 32 * 1024 * 1024;
+    size_t buffers_bytes_max = 256 * 1024 * 1024;  // of all bodies, and as much of unread answers
+    Duration request_timeout = seconds(10);
+    Duration idle_timeout = seconds(60);
+};
+
+}  // namespace asterias::edge_http

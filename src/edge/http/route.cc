@@ -1,0 +1,49 @@
+#include "edge/http/route.h"
+
+#include <algorithm>
+
+#include "base/hash.h"
+#include "proto/json/json.h"
+
+namespace asterias::edge_http {
+
+Response json_response(std::string json, int code) {
+    json += '\n';
+    return {code, kJson, Bytes::copy(json)};
+}
+
+Response problem(int code, std::string_view detail, std::string_view members) {
+    const std::string_view word = detail.substr(0, detail.find(' '));
+    const bool coded =
+        word.size() > 2 && std::ranges::all_of(word, [](char c) { return c >= 'A' && c <= 'Z'; });
+    Response response =
+        json_response("{\"title\":" + json::quoted(http::reason_of(code)) + ",\"status\":" +
+                          std::to_string(code) + ",\"code\":" + json::quoted(coded ? word : "ERR") +
+                          ",\"detail\":" + json::quoted(detail) + std::string(members) + "}",
+                      code);
+    response.type = kProblem;
+    if (code == 401)
+        response.headers = "WWW-Authenticate: Basic realm=\"asterias\", charset=\"UTF-8\"\r\n";
+    if (code == 503) response.headers = "Retry-After: 1\r\n";
+    return response;
+}
+
+port::Task<Response> at_once(Response response) { co_return std::move(response); }
+
+bool names_tag(std::string_view condition, std::string_view tag) {
+    return condition == "*" || condition.contains(tag);
+}
+
+Route file_route(std::string path, std::string_view type, std::string_view content) {
+    const std::string tag = '"' + std::to_string(stable_hash(content)) + '"';
+    const std::string headers = "ETag: " + tag +
+                                "\r\nContent-Security-Policy: default-src 'self'; frame-ancestors "
+                                "'none'; base-uri 'none'; form-action 'none'\r\n"
+                                "Referrer-Policy: same-origin\r\n";
+    return {std::move(path), "GET", Rule::File, [=](Request& request) {
+                const bool known = names_tag(request.header("if-none-match").value_or(""), tag);
+                return at_once({known ? 304 : 200, type, Bytes::literal(content), headers});
+            }};
+}
+
+}  // namespace asterias::edge_http

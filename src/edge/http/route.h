@@ -1,0 +1,70 @@
+// edge/http/route.h: requests, responses, and the routes that make one of the other.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <string>
+
+#include "edge/shared/guard.h"
+#include "port/task.h"
+#include "proto/http/request.h"
+
+namespace asterias::edge_http {
+
+inline constexpr std::string_view kJson = "application/json";
+inline constexpr std::string_view kProblem = "application/problem+json";
+inline constexpr std::string_view kText = "text/plain";
+
+struct Request : http::Head {
+    std::map<std::string, std::string> query;  // decoded; of a repeated name the last value
+    Bytes body;
+    port::PeerIdentity peer;
+    bool encrypted = false;
+    edge::User user;
+    // A handler that may wait for long sets this. It is called when the client has gone.
+    std::move_only_function<void()> give_up;
+};
+
+struct Response {
+    int code = 200;
+    std::string_view type;  // a literal
+    Bytes body;
+    std::string headers;       // further lines, each with its CR LF
+    bool took_effect = false;  // so a shortage of memory must not turn it into TRYAGAIN
+    bool stream = false;       // the connection then receives the events of its door
+};
+
+Response json_response(std::string json, int code = 200);
+// RFC 9457. A first word of `detail` in capitals is also the member `code`. `members` are further
+// ones, each with a comma before it.
+Response problem(int code, std::string_view detail, std::string_view members = "");
+// For a handler that does not wait.
+port::Task<Response> at_once(Response response);
+
+// Which requests reach a route; see gate.h.
+enum class Rule : uint8_t {
+    Probe,     // open, as Options::open says
+    Status,    // the same
+    Order,     // GET as Status; a POST must not come from a web page
+    File,      // a known Host
+    Operator,  // a known Host, no other origin, a user; to change something, one with all rights
+    Data,      // the same, but the commands check the rights
+};
+
+// The request outlives the task.
+using Handler = std::function<port::Task<Response>(Request&)>;
+
+struct Route {
+    std::string path;          // a star at its end matches anything; the longest match wins
+    std::string_view methods;  // "GET, POST"; HEAD works wherever GET does
+    Rule rule;
+    Handler handler;
+};
+
+// A file of the program. `type` and `content` live for ever.
+Route file_route(std::string path, std::string_view type, std::string_view content);
+
+// Whether the value of If-None-Match names this tag.
+bool names_tag(std::string_view condition, std::string_view tag);
+
+}  // namespace asterias::edge_http

@@ -1,0 +1,264 @@
+#include "edge/http/session.h"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+
+#include "proto/json/json.h"
+
+namespace asterias::edge_http {
+namespace {
+
+// A connection may hold so much in any case, so that large requests never keep out small ones.
+constexpr size_t kSmallBytes = 64 * 1024;
+constexpr size_t kBodyStepBytes = 256 * 1024;         // each has http-request-timeout
+constexpr size_t kViewerUnsentMax = 4 * 1024 * 1024;  // http-viewer-unsent-bytes-max
+constexpr Duration kFirstLook = microseconds(200), kLongestLook = milliseconds(100);
+
+constexpr std::string_view kNoMemory =
+    "TRYAGAIN nothing was done: large requests or unread answers hold too much memory "
+    "(http-buffers-bytes-max); send the request again";
+constexpr std::string_view kAnswerDropped =
+    "UNKNOWN the write took effect, but there is no memory for its answer (http-buffers-bytes-max)";
+
+void charge(size_t& total, size_t& share, size_t bytes) {
+    total += bytes - std::exchange(share, bytes);
+}
+
+bool allows(const Route& route, std::string_view method) {
+    return std::ranges::count(http::items_of(route.methods), method == "HEAD" ? "GET" : method) > 0;
+}
+
+void write(Chain& out, const Response& response, const http::Head& asked, bool closes) {
+    const auto put = [&out](const auto&... texts) { (out.append(std::string_view(texts)), ...); };
+    put("HTTP/1.1 ", std::to_string(response.code), " ", http::reason_of(response.code), "\r\n");
+    if (!response.stream) put("Content-Length: ", std::to_string(response.body.size()), "\r\n");
+    if (response.stream && !asked.old_version) put("Transfer-Encoding: chunked\r\n");
+    if (!response.type.empty()) put("Content-Type: ", response.type, "\r\n");
+    put(response.headers, "Cache-Control: no-cache\r\nX-Content-Type-Options: nosniff\r\n",
+        closes ? "Connection: close\r\n\r\n" : "Connection: keep-alive\r\n\r\n");
+    if (asked.method != "HEAD" && response.code != 304) out.append(response.body);
+}
+
+}  // namespace
+
+void turn_away(port::Connection& connection) {
+    write(connection.out(),
+          problem(503, "TRYAGAIN all connections of this node are in use (http-connections-max)"),
+          {}, true);
+    connection.close_after_flush();
+}
+
+Session::Session(DoorParts& door, uint64_t id, std::unique_ptr<port::Connection> connection,
+                 bool encrypted)
+    : door_(door),
+      id_(id),
+      connection_(std::move(connection)),
+      encrypted_(encrypted),
+      timer_(door.shard) {
+    connection_->start(*this);
+    enter(Stage::Head);
+}
+
+Session::~Session() {
+    door_.events.remove(id_);
+    charge(door_.body_bytes, body_bytes_, 0);
+    charge(door_.unread_bytes, unread_bytes_, 0);
+}
+
+// Reading pauses only when further bytes wait, so that a handler learns when its client goes.
+port::Consumed Session::on_data(const Bytes& available) {
+    size_t at = 0;
+    while (at < available.size() && stage_ <= Stage::Body)
+        if (!(stage_ == Stage::Head ? read_head(available, at) : read_body(available, at)))
+            return {at, 0};
+    if (at < available.size() && stage_ != Stage::Ended) connection_->pause_reading(true);
+    return {at, 0};
+}
+
+bool Session::read_head(const Bytes& input, size_t& at) {
+    auto head = head_.next(input, at, door_.options.head_bytes_max);
+    if (!head) {
+        refuse(problem(head.error().code, head.error().why));
+        return true;
+    }
+    if (!*head) {
+        if (!std::exchange(in_head_, true)) expect_rest();
+        return false;
+    }
+    in_head_ = false;
+    static_cast<http::Head&>(request_) = std::move(**head);
+    request_.peer = connection_->peer();
+    request_.encrypted = encrypted_;
+    enter(Stage::Working);
+    if (const auto refusal = route())
+        request_.has_body() || refusal->code == 405 ? refuse(*refusal) : answer(*refusal);
+    else if (door_.gate.needs_user(request_, route_->rule))
+        door_.scope.spawn("http.user", authenticate());
+    else
+        admit();
+    return true;
+}
+
+std::optional<Response> Session::route() {
+    route_ = door_.find(request_.path);
+    if (!route_) {
+        const std::string why = "there is no page " + request_.path;
+        return problem(404, why + "; see /v1/openapi.json, /status, /metrics, /livez and /readyz",
+                       ",\"error\":" + json::quoted(why));
+    }
+    if (!allows(*route_, request_.method)) {
+        const std::string methods(route_->methods);
+        Response refusal = problem(405, "this path takes " + methods + ", not " + request_.method);
+        refusal.headers = "Allow: " + methods + (allows(*route_, "GET") ? ", HEAD\r\n" : "\r\n");
+        return refusal;
+    }
+    auto query = http::parse_query(request_.query_text);
+    if (!query) return problem(400, "the query has a broken escape; write a percent sign as %25");
+    for (auto& [name, value] : *query)
+        request_.query[name] = std::move(value);
+    return door_.gate.check(request_, route_->rule);
+}
+
+port::Task<> Session::authenticate() {
+    const auto refusal = co_await door_.gate.authenticate(request_, route_->rule);
+    if (!refusal) co_return admit();
+    request_.has_body() ? refuse(*refusal) : answer(*refusal);
+}
+
+void Session::admit() {
+    if (!request_.has_body()) return door_.scope.spawn("http.request", handle());
+    if (closing_) return end();
+    body_ = {request_, door_.options.body_bytes_max};
+    enter(Stage::Body);
+    size_t at = 0;
+    if (read_body({}, at)) return;  // its length is refused
+    if (!request_.old_version && request_.header("expect"))
+        connection_->out().append("HTTP/1.1 100 Continue\r\n\r\n");
+}
+
+bool Session::read_body(const Bytes& input, size_t& at) {
+    auto body = body_.next(input, at);
+    const size_t held = body && *body ? (*body)->size() : body_.held_bytes();
+    if (held / kBodyStepBytes > body_bytes_ / kBodyStepBytes) expect_rest();
+    charge(door_.body_bytes, body_bytes_, held);
+    if (held > kSmallBytes && door_.body_bytes > std::max(door_.options.buffers_bytes_max, held))
+        body = std::unexpected(http::Refusal{503, kNoMemory});
+    if (!body) {
+        refuse(problem(body.error().code, body.error().why));
+        return true;
+    }
+    if (!*body) return false;
+    request_.body = std::move(**body);
+    enter(Stage::Working);
+    door_.scope.spawn("http.request", handle());
+    return true;
+}
+
+port::Task<> Session::handle() {
+    Response response = co_await route_->handler(request_);
+    const size_t most = door_.options.buffers_bytes_max * (response.took_effect ? 2 : 1);
+    if (response.body.size() > kSmallBytes && door_.unread_bytes > most &&
+        route_->rule == Rule::Data)
+        response = response.took_effect ? problem(504, kAnswerDropped) : problem(503, kNoMemory);
+    answer(response);
+}
+
+// For a request that was not read to its end, so that the start of the next one is unknown.
+void Session::refuse(const Response& response) {
+    closing_ = true;
+    body_ = {};
+    answer(response);
+}
+
+void Session::answer(const Response& response) {
+    if (lost_) return end();
+    const bool streams = response.stream && request_.method == "GET" && !closing_;
+    closing_ = closing_ || !request_.keep_alive || response.stream;
+    write(connection_->out(), response, request_, closing_);
+    charge(door_.body_bytes, body_bytes_, 0);
+    request_.body = {};
+    if (streams) {
+        enter(Stage::Streaming);
+        return door_.events.add(id_, [this](const Bytes& text) { send_event(text); });
+    }
+    request_ = {};
+    enter(Stage::Sending);
+    progress_ = door_.shard.clock().now();
+    watch_output();
+}
+
+void Session::send_event(const Bytes& text) {
+    if (stage_ != Stage::Streaming) return;
+    const size_t unsent = connection_->unsent();
+    charge(door_.unread_bytes, unread_bytes_, unsent);
+    if (unsent > kViewerUnsentMax ||
+        (unsent > kSmallBytes && door_.unread_bytes > door_.options.buffers_bytes_max))
+        return end();
+    Chain& out = connection_->out();
+    if (request_.old_version) return out.append(text);
+    std::array<char, 16> size{};
+    out.append({size.data(), std::to_chars(size.begin(), size.end(), text.size(), 16).ptr});
+    out.append("\r\n");
+    out.append(text);
+    out.append("\r\n");
+}
+
+// A connection reports progress only around its high mark, so the session looks for itself.
+void Session::watch_output() {
+    const size_t unsent = connection_->unsent();
+    const Instant now = door_.shard.clock().now();
+    if (unsent < unread_bytes_) progress_ = now;
+    charge(door_.unread_bytes, unread_bytes_, unsent > kSmallBytes ? unsent : 0);
+    if (unread_bytes_ == 0) {
+        if (!closing_) return enter(Stage::Head);
+        connection_->close_after_flush();
+        return end();
+    }
+    const bool scarce = door_.unread_bytes > door_.options.buffers_bytes_max;
+    if (now - progress_ > (scarce ? door_.options.request_timeout : door_.options.idle_timeout))
+        return end();
+    timer_.start(std::clamp(now - progress_, kFirstLook, kLongestLook), [this] { watch_output(); });
+}
+
+void Session::on_drained() {
+    if (stage_ == Stage::Sending) watch_output();
+}
+
+void Session::enter(Stage stage) {
+    stage_ = stage;
+    if (stage > Stage::Body) return timer_.cancel();
+    connection_->pause_reading(false);
+    if (stage == Stage::Body) return expect_rest();
+    timer_.start(door_.options.idle_timeout, [this] { finish(); });
+}
+
+void Session::expect_rest() {
+    timer_.start(door_.options.request_timeout, [this] {
+        refuse(problem(408, "the request did not arrive within http-request-timeout"));
+    });
+}
+
+void Session::finish() {
+    closing_ = true;
+    if (request_.give_up) request_.give_up();
+    if (stage_ == Stage::Working || stage_ == Stage::Sending || stage_ == Stage::Ended) return;
+    if (stage_ == Stage::Streaming && !request_.old_version) connection_->out().append("0\r\n\r\n");
+    connection_->close_after_flush();
+    end();
+}
+
+void Session::on_closed(const Error&) {
+    lost_ = true;
+    stage_ == Stage::Working ? finish() : end();
+}
+
+// The session is destroyed later, never inside a callback of its connection.
+void Session::end() {
+    enter(Stage::Ended);
+    door_.shard.post([self = anchor_.weak(), id = id_] {
+        if (self.get()) self.get()->door_.sessions.erase(id);
+    });
+}
+
+}  // namespace asterias::edge_http

@@ -1,0 +1,90 @@
+// edge/http/session.h: one connection of the HTTP door, and what all of them share.
+#pragma once
+
+#include <deque>
+
+#include "edge/http/events.h"
+#include "edge/http/gate.h"
+#include "port/scope.h"
+
+namespace asterias::edge_http {
+
+struct DoorParts;
+
+class Session final : private port::ConnectionHandler {
+public:
+    Session(DoorParts& door, uint64_t id, std::unique_ptr<port::Connection> connection,
+            bool encrypted);
+    ~Session() override;
+
+    // It owes nothing, and may be destroyed.
+    bool idle() const { return stage_ == Stage::Head && connection_->unsent() == 0; }
+    // Takes no more requests, and ends when it has answered the present one.
+    void finish();
+    bool finishing() const { return closing_ && stage_ != Stage::Streaming; }
+
+private:
+    enum class Stage : uint8_t {
+        Head,
+        Body,
+        Working,    // a task uses the session
+        Sending,    // the client has to read before its next request is taken
+        Streaming,  // events
+        Ended,
+    };
+
+    port::Consumed on_data(const Bytes& available) override;
+    void on_end_of_stream() override { finish(); }
+    void on_closed(const Error&) override;
+    void on_drained() override;
+
+    // These return false if they need more bytes.
+    bool read_head(const Bytes& input, size_t& at);
+    bool read_body(const Bytes& input, size_t& at);
+    std::optional<Response> route();
+    port::Task<> authenticate();
+    void admit();
+    port::Task<> handle();
+    void refuse(const Response& response);
+    void answer(const Response& response);
+    void send_event(const Bytes& text);
+    void watch_output();
+    void enter(Stage stage);
+    void expect_rest();
+    void end();
+
+    DoorParts& door_;
+    const uint64_t id_;
+    const std::unique_ptr<port::Connection> connection_;
+    const bool encrypted_;
+    Stage stage_ = Stage::Head;
+    bool in_head_ = false;  // a part of it has arrived
+    bool closing_ = false, lost_ = false;
+    http::HeadReader head_;
+    http::BodyReader body_;
+    Request request_;
+    const Route* route_ = nullptr;
+    size_t body_bytes_ = 0, unread_bytes_ = 0;  // charged to the door
+    Instant progress_;                          // when the client last read something
+    edge::Timer timer_;
+    edge::Anchor<Session> anchor_{*this};
+};
+
+struct DoorParts {
+    port::Shard& shard;
+    const Options options;
+    Log log;
+    Gate gate{shard, options, log};
+    Events events{shard};
+    std::deque<Route> routes{};
+    size_t body_bytes = 0, unread_bytes = 0;
+    std::map<uint64_t, Session> sessions{};
+    port::Scope scope{shard};
+
+    const Route* find(std::string_view path) const;
+};
+
+// Answers a connection for which the door has no room.
+void turn_away(port::Connection& connection);
+
+}  // namespace asterias::edge_http

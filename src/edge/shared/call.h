@@ -1,0 +1,54 @@
+// edge/shared/call.h: how a door without sessions of its own runs commands. A call takes the path
+// of the commands of a Redis connection, so it has the same rows, budgets, order, pauses, slow log
+// and MONITOR. Threading: one shard.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "edge/shared/guard.h"
+#include "port/net.h"
+#include "proto/resp/reply_parser.h"
+#include "service/execute/execute.h"
+
+namespace asterias::edge {
+
+inline constexpr size_t kTransactionCommandsMax = 10'000;  // transaction-commands-max
+
+inline constexpr std::string_view kNotServing =
+    "TRYAGAIN nothing was done: this node is starting or stopping; ask another node";
+
+struct Call {
+    std::vector<resp::Request> commands;  // none is empty; exactly one, unless it is a transaction
+    bool transaction = false;
+    uint16_t database = 0;
+    port::PeerIdentity peer;
+    User user;               // the door has checked the password
+    kv::ClientRequest once;  // as ASTERIAS.REQUEST; only if all commands are on keys
+    // For one command on one key. It runs only if the key has `if_version`, else its reply is null.
+    bool wants_version = false;
+    std::optional<int64_t> if_version;
+    bool keeps_cursor = false;  // the cursor of this SCAN stays valid when the next one is used
+};
+
+struct Answer {
+    resp::Value reply;           // in the shapes of RESP3
+    execute::Evidence evidence;  // without a leader, unless one keyspace has answered
+    int64_t version = 0;         // of the key after the command; above 0 if the key exists
+    // The position of the command for which a transaction was refused as a whole.
+    std::optional<size_t> refused_at;
+
+    static Answer error(std::string_view text) {
+        return {.reply = {.kind = resp::ValueKind::Error, .text = Bytes::copy(text)}};
+    }
+};
+
+// Called exactly once, perhaps before the call that takes it returns.
+using Answered = std::move_only_function<void(Answer)>;
+// Reports that the client has gone, which ends the wait of BLPOP. May be called at any time.
+using GiveUp = std::move_only_function<void()>;
+using RunCall = std::function<GiveUp(Call, Answered)>;
+
+}  // namespace asterias::edge

@@ -1,0 +1,42 @@
+#include "edge/shared/rows.h"
+
+#include <algorithm>
+#include <map>
+
+#include "proto/resp/command_info.h"
+
+namespace asterias::edge {
+
+using resp::CommandId;
+
+bool writes(const resp::CommandSpec& spec) {
+    return spec.flags & resp::kWrite || spec.id == CommandId::Publish ||
+           spec.id == CommandId::SPublish || spec.id == CommandId::AsteriasRequest;
+}
+
+bool needs_all_rights(const resp::CommandSpec& spec) {
+    return writes(spec) || spec.flags & resp::kAdmin;
+}
+
+// The commands that no script may run are those about a connection, and those of administrators.
+bool needs_connection(const resp::CommandSpec& spec) {
+    if (spec.id == CommandId::Select || spec.id == CommandId::Monitor) return true;
+    const bool stored = spec.by == resp::CommandClass::Keyed || spec.by == resp::CommandClass::Span;
+    if (stored || spec.id == CommandId::AsteriasRequest) return false;
+    return spec.flags & resp::kNoScript && !(spec.flags & resp::kAdmin);
+}
+
+Durations::Durations(Registry& registry) {
+    std::map<resp::CommandGroup, Histogram*> families;
+    for (const resp::CommandSpec& spec : resp::command_table()) {
+        Histogram*& family = families[spec.group];
+        if (!family)
+            family = &registry.histogram(
+                "asterias_command_duration_seconds",
+                "Time from the arrival of a command to its reply, over all ports.",
+                "family=\"" + std::string(resp::group_name(spec.group)) + "\"");
+        of_command_[static_cast<size_t>(spec.id)] = family;
+    }
+}
+
+}  // namespace asterias::edge

@@ -1,0 +1,30 @@
+// edge/shared/rows.h: what every door derives from the row of a command.
+#pragma once
+
+#include <array>
+
+#include "base/metrics.h"
+#include "proto/resp/command_table.h"
+
+namespace asterias::edge {
+
+// It may change data, or send a message.
+bool writes(const resp::CommandSpec& spec);
+// A user who may only read cannot run it.
+bool needs_all_rights(const resp::CommandSpec& spec);
+// It changes or uses the state of its connection, so it has no meaning in a Call.
+bool needs_connection(const resp::CommandSpec& spec);
+
+// The durations of the commands of all doors, by family. Threading: any shard.
+class Durations {
+public:
+    explicit Durations(Registry& registry);
+    void record(const resp::CommandSpec& spec, uint64_t micros) const {
+        of_command_[static_cast<size_t>(spec.id)]->record_micros(micros);
+    }
+
+private:
+    std::array<Histogram*, resp::kCommandCount> of_command_{};
+};
+
+}  // namespace asterias::edge

@@ -1,0 +1,87 @@
+// proto/http/request.h: reads the requests of HTTP/1.1 and 1.0. Reference: RFC 9112.
+// 1. The result does not depend on how the input was cut into pieces.
+// 2. Memory grows with the bytes received, never with a length that was announced.
+// 3. A request whose end is ambiguous is refused. After a Refusal the caller closes the connection.
+// Threading: one owner.
+#pragma once
+
+#include <expected>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/bytes.h"
+
+namespace asterias::http {
+
+struct Refusal {
+    int code;
+    std::string_view why;  // a literal
+};
+// Holds nullopt while more bytes are needed.
+template <typename T>
+using Parsed = std::expected<std::optional<T>, Refusal>;
+
+using Pairs = std::vector<std::pair<std::string, std::string>>;
+
+struct Head {
+    std::string method, target;
+    std::string path, query_text;  // the parts of the target, not decoded
+    Pairs fields;                  // names in lower case
+    uint64_t length = 0;
+    bool chunked = false;
+    bool old_version = false;  // HTTP/1.0
+    bool keep_alive = true;
+
+    // The first field of this name, which is given in lower case.
+    std::optional<std::string_view> header(std::string_view name) const;
+    bool has_body() const { return chunked || length > 0; }
+    bool changes() const { return method != "GET" && method != "HEAD"; }
+};
+
+// Both readers start at input[at], and move `at` behind what they have consumed.
+class HeadReader {
+public:
+    Parsed<Head> next(const Bytes& input, size_t& at, size_t bytes_max);
+
+private:
+    bool fits_first_line(uint8_t c);
+
+    size_t scanned_ = 0, spaces_ = 0;
+    bool in_first_line_ = true;
+};
+
+class BodyReader {
+public:
+    BodyReader() = default;
+    BodyReader(const Head& head, size_t bytes_max)
+        : stage_(head.chunked ? Stage::Size : Stage::Whole),
+          left_(head.length),
+          bytes_max_(bytes_max) {}
+
+    Parsed<Bytes> next(const Bytes& input, size_t& at);
+    size_t held_bytes() const { return body_.size(); }
+
+private:
+    enum class Stage : uint8_t { Whole, Size, Chunk, Trailer, Done };
+    bool take_line(std::string_view line);
+
+    Stage stage_ = Stage::Whole;
+    uint64_t left_ = 0;  // of the whole body, or of the chunk
+    size_t bytes_max_ = 0;
+    BytesBuilder body_;
+};
+
+std::string lower(std::string_view text);
+std::string_view trimmed(std::string_view text);
+// The items of a list with commas, trimmed, without the empty ones.
+std::vector<std::string_view> items_of(std::string_view list);
+// Digits only.
+std::optional<uint64_t> number_of(std::string_view text, int base = 10);
+// These return nullopt for a broken escape. A plus sign means a space only in a query.
+std::optional<std::string> percent_decoded(std::string_view text);
+std::optional<Pairs> parse_query(std::string_view text);
+// "Not Found" for 404.
+std::string_view reason_of(int code);
+
+}  // namespace asterias::http

@@ -1,0 +1,16 @@
+// service/execute/fingerprint.h: requests that have a key instead of a number (Idempotency-Key).
+// The key is their kv::ClientRequest::client, and their sequence is a hash of their content with
+// this bit set. Such sequences have no order: a request is either the same again, or refused.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+namespace asterias::execute {
+
+inline constexpr uint64_t kFingerprint = uint64_t{1} << 63;
+inline constexpr std::string_view kKeyReused =
+    "REUSED nothing was done: this Idempotency-Key was used for a different request. Give each "
+    "request its own key";
+
+}  // namespace asterias::execute
