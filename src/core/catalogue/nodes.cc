@@ -206,6 +206,12 @@ Result<Catalogue> with_pin(const Catalogue& catalogue, std::string_view name, bo
     return next;
 }
 
+Result<Catalogue> with_settings(const Catalogue& catalogue, ClusterSettings settings) {
+    Catalogue next = TRY(changed(catalogue));
+    next.settings = std::move(settings);
+    return next;
+}
+
 bool is_pinned(const Catalogue& catalogue, GroupId group) {
     const Keyspace* k = catalogue.of(group);
     return k ? k->pinned : catalogue.system_pinned;

@@ -42,6 +42,7 @@ Result<Catalogue> removed(const Catalogue& catalogue, NodeId node);
 Result<Catalogue> with_copies(const Catalogue& catalogue, std::string_view name, uint32_t copies);
 // `name` may be "system".
 Result<Catalogue> with_pin(const Catalogue& catalogue, std::string_view name, bool pinned);
+Result<Catalogue> with_settings(const Catalogue& catalogue, ClusterSettings settings);
 bool is_pinned(const Catalogue& catalogue, GroupId group);
 uint32_t wanted_copies(const Catalogue& catalogue, GroupId group);
 
