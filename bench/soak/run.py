@@ -47,9 +47,9 @@ def main() -> int:
     # Only now: they read $ASTERIAS.
     from _tap import Claims
     from processes import end_orderly
-    from soak import checks, space, workers
+    from soak import checks, growth, space, workers
 
-    known = checks.CHECKS | space.CHECKS | workers.CHECKS
+    known = checks.CHECKS | growth.CHECKS | space.CHECKS | workers.CHECKS
     if chosen.names == ["list"]:
         for name, check in known.items():
             print(f"{name:14}{check.takes:>7}   {check.shows}")
