@@ -31,6 +31,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path[:0] = [os.path.join(ROOT, "bench"), os.path.join(ROOT, "tests")]
 import data_types  # noqa: E402
 import doors  # noqa: E402
+import http_port  # noqa: E402
 import sizes  # noqa: E402
 from processes import cpu_seconds, end_orderly, pss_mib  # noqa: E402
 from systems import Asterias, AsteriasNode, Etcd, Floor, Redis  # noqa: E402
@@ -448,6 +449,9 @@ class Bench:
     def group_connections(self):
         doors.connections(self)
 
+    def group_http(self):
+        http_port.http(self)
+
     def group_sizes(self):
         sizes.sizes(self)
 
@@ -485,7 +489,7 @@ class Bench:
 
 GROUPS = (
     "etcd replicated pipeline hotkey single leader failover idle floor sim build test"
-    " tls connections sizes cold habits types large"
+    " tls connections http sizes cold habits types large"
 ).split()
 ON_REQUEST = ["run-tests"]
 

@@ -164,6 +164,8 @@ room(edge/resp       DEPS base wire/rdb core/kv port proto/resp service/execute 
                      edge/shared TEST_DEPS runtime/sim)
 room(edge/http       DEPS base port proto/http proto/json proto/resp service/execute edge/shared
                      TEST_DEPS runtime/sim)
+embed_text(asterias_edge_http src/edge/http/openapi.json edge/http/openapi.h
+           edge_http::openapi_template)
 # The protocols of the laboratory (docs/lab.md).
 room(core/peer       DEPS base)
 room(core/backup     DEPS base core/peer)

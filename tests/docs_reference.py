@@ -43,7 +43,8 @@ HEAD = "| name | type | labels | meaning |\n|---|---|---|---|\n"
 GROUP = re.compile(r"^## `(asterias_[a-z]+)`\n", re.M)
 TABLE = re.compile(r"^\| name \|.*\n(?:\|.*\n)*", re.M)
 REGISTERED = re.compile(r'\b(?:counter|gauge|histogram)\(\s*"(asterias_\w+)"')
-ROUTE = re.compile(r'\bpath == "(/[^"]+)"')
+ROUTE = re.compile(r'"(/[\w/.]*\w)", "(?:GET|POST)')
+OPERATOR_ROUTE = re.compile(r'{"(\w+)", "[A-Z, ]+", Rule::')
 LIMIT = re.compile(r"(?<![\w-])(?:[a-z]+-)+(?:max|timeout)(?![\w-])")
 CONSTANT = re.compile(r"((?:^ *//.*\n)*)^[\w: ]* (\w+) = (\d[\d' *]*);(.*)", re.M)
 UNITS = {"KiB": 2**10, "MiB": 2**20, "GiB": 2**30, "s": 1000, "min": 60_000, "h": 3_600_000}
@@ -117,11 +118,11 @@ def rows_of(section, name):
 
 
 def ask(node, request, headers):
-    """Status and body of a request such as `GET /status`."""
-    method, path = request.strip("`").split()
+    """Status and body of a request such as `GET /status`, which may end with its own body."""
+    method, path, *body = request.strip("`").split(maxsplit=2)
     url = f"http://{node.http[0]}:{node.http[1]}{path}"
     try:
-        question = urllib.request.Request(url, method=method, headers=headers)
+        question = urllib.request.Request(url, "".join(body).encode(), headers, method=method)
         with urllib.request.urlopen(question, timeout=30) as answer:
             return answer.status, answer.read().decode()
     except urllib.error.HTTPError as error:
@@ -151,10 +152,10 @@ def compare_section(node, section):
 
 
 def compare_pages(_node):
-    """docs/http.md has a request for every path that the code compares with"""
+    """docs/http.md has a request for every path that the code serves"""
     page = HTTP.read_text(encoding="utf-8")
-    asked = set(re.findall(r"^\| \d+ \| `[A-Z]+ (/[^?`]*)", page, re.M))
-    paths = in_sources(ROUTE)
+    asked = set(re.findall(r"^\| \d+ \| `[A-Z]+ (/[^?` ]*)", page, re.M))
+    paths = in_sources(ROUTE) | {f"/v1/{name}" for name in in_sources(OPERATOR_ROUTE)}
     expect(paths, "no paths were found in src/")
     expect(paths <= asked, f"without a request: {', '.join(sorted(paths - asked))}")
 

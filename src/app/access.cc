@@ -1,11 +1,9 @@
 #include "app/access.h"
 
-#include <csignal>
-#include <cstdlib>
 #include <utility>
 
 #include "app/commands.h"
-#include "app/secret.h"
+#include "app/login.h"
 #include "app/view.h"
 
 namespace asterias::app {
@@ -13,47 +11,19 @@ namespace {
 
 constexpr Duration kEntryTime = seconds(3);    // a node that hangs is passed by
 constexpr Duration kAnswerTime = seconds(10);  // a node's own command-timeout ends before
-constexpr const char* kWays =
-    "the node requires a password. Use --user NAME, and set ASTERIAS_PASSWORD in the environment "
-    "or use --password-file FILE";
-
-Result<std::shared_ptr<tls::ClientContext>> context_of(const AccessOptions& o) {
-    if (o.tls_cert.empty() != o.tls_key.empty())
-        return fail(Errc::InvalidArgument, "--tls-cert and --tls-key must be used together");
-    if (!o.tls && !o.tls_no_verify && o.tls_ca.empty() && o.tls_name.empty() && o.tls_cert.empty())
-        return nullptr;
-    // OpenSSL writes without MSG_NOSIGNAL.
-    std::signal(SIGPIPE, SIG_IGN);
-    return tls::ClientContext::make({.verify = !o.tls_no_verify,
-                                     .ca_file = o.tls_ca,
-                                     .name = o.tls_name,
-                                     .cert_file = o.tls_cert,
-                                     .key_file = o.tls_key});
-}
 
 }  // namespace
 
 std::expected<RedisDoors, int> RedisDoors::make(const AccessOptions& options,
                                                 const Caller& caller) {
     RedisDoors doors(caller);
-    const auto wrong = [&](const std::string& why) {
-        return std::unexpected(caller.fail(kUsage, why));
-    };
     doors.named_ = !options.nodes.empty();
     auto addresses = addresses_of(doors.named_ ? options.nodes : "127.0.0.1:6379", caller);
     if (!addresses) return std::unexpected(addresses.error());
     doors.addresses_ = std::move(*addresses);
-    auto context = context_of(options);
-    if (!context) return wrong(context.error().context);
-    doors.access_.tls = std::move(*context);
-    doors.access_.user = options.user;
-    if (!options.password_file.empty()) {
-        auto password = secret_in(options.password_file);
-        if (!password) return wrong("--password-file " + password.error().context);
-        doors.access_.password = std::move(*password);
-    } else if (const char* password = ::getenv("ASTERIAS_PASSWORD")) {
-        doors.access_.password = password;
-    }
+    auto access = login();
+    if (!access) return std::unexpected(caller.fail(kUsage, access.error().context));
+    doors.access_ = std::move(*access);
     return doors;
 }
 
@@ -92,10 +62,9 @@ std::expected<RespClient, int> RedisDoors::enter(bool quiet) {
             return std::move(*client);
         }
         if (there && there->text.view().starts_with("NOAUTH")) {
-            if (quiet || !access_.password.empty()) return refuse(kRefused, kWays);
-            auto password = ask_secret("Password of " + access_.user);
-            if (!password || password->empty()) return refuse(kRefused, kWays);
-            access_.password = std::move(*password);
+            if (quiet || !access_.password.empty()) return refuse(kRefused, kPasswordWays);
+            access_ = login_with_password().value_or(access_);
+            if (access_.password.empty()) return refuse(kRefused, kPasswordWays);
             return enter(quiet);
         }
         silent += (silent.empty() ? "" : "\n") +

@@ -12,6 +12,8 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include "app/login.h"
+#include "proto/json/json.h"
 #include "runtime/epoll/system.h"
 
 namespace asterias::app {
@@ -146,18 +148,18 @@ Result<resp::Value> RespClient::answer() {
     }
 }
 
-Result<HttpAnswer> http_ask(const port::Address& address, const std::string& method,
-                            const std::string& path, Duration timeout) {
+namespace {
+
+// `request` lacks its empty line.
+Result<HttpAnswer> exchange(const port::Address& address, const std::string& request,
+                            Duration timeout) {
     const auto deadline = std::chrono::steady_clock::now() + timeout;
     const auto wrong = [&](const char* what) {
         return fail(Errc::Unavailable, address.describe() + ": " + what);
     };
-    auto socket = Socket::connect(address, timeout);
+    auto socket = Socket::connect(address, timeout, TRY(login()).tls);
     if (!socket) return std::unexpected(socket.error());
-    if (auto sent = socket->write(method + " " + path + " HTTP/1.1\r\nHost: " + address.describe() +
-                                  "\r\nAsterias-Command: cli\r\nConnection: close\r\n\r\n");
-        !sent)
-        return std::unexpected(sent.error());
+    if (auto sent = socket->write(request + "\r\n"); !sent) return std::unexpected(sent.error());
     std::string all;
     for (;;) {
         const auto left = deadline - std::chrono::steady_clock::now();
@@ -180,10 +182,35 @@ Result<HttpAnswer> http_ask(const port::Address& address, const std::string& met
     return HttpAnswer{std::atoi(all.c_str() + kStatusLine.size()), all.substr(head + 4)};
 }
 
+}  // namespace
+
+// The password is sent only when a node asks for it, because commands also try local ports that may
+// belong to other programs. A request that was refused so has done nothing.
+Result<HttpAnswer> http_ask(const port::Address& address, const std::string& method,
+                            const std::string& path, Duration timeout) {
+    const std::string request = method + " " + path + " HTTP/1.1\r\nHost: " + address.describe() +
+                                "\r\nAsterias-Command: cli\r\nConnection: close\r\n";
+    auto answer = exchange(address, request, timeout);
+    if (!answer || !denies_access(*answer) || answer->code != 401) return answer;
+    const Access access = TRY(login_with_password());
+    if (access.password.empty()) return answer;
+    const std::string basic = json::to_base64(access.user + ":" + access.password);
+    return exchange(address, request + "Authorization: Basic " + basic + "\r\n", timeout);
+}
+
+bool denies_access(const HttpAnswer& answer) {
+    if (answer.code != 401 && answer.code != 403) return false;
+    const auto body = json::parse(Bytes::copy(answer.body));
+    const json::Value* code = body ? body->find("code") : nullptr;
+    const std::string_view word = code ? code->text.view() : "";
+    return word == "NOAUTH" || word == "WRONGPASS" || word == "NOPERM";
+}
+
 Result<std::string> http_get(const port::Address& address, const std::string& path,
                              Duration timeout) {
     auto answer = http_ask(address, "GET", path, timeout);
     if (!answer) return std::unexpected(answer.error());
+    if (denies_access(*answer)) return fail(Errc::Conflict, error_in(*answer));
     if (answer->code != 200)
         return fail(Errc::Unavailable, address.describe() + path + " answered with status " +
                                            std::to_string(answer->code));

@@ -46,7 +46,7 @@ private:
     std::optional<tls::ClientStream> tls_;
 };
 
-// How a Redis door is entered.
+// How a door is entered.
 struct Access {
     std::string user = "default";
     std::string password;                     // empty: nobody in particular
@@ -79,10 +79,12 @@ struct HttpAnswer {
     std::string body;
 };
 // One request without a body; `method` is GET or POST, `path` has its query. The whole answer is
-// there within `timeout`, or it is an error.
+// there within `timeout`, or it is an error. User and TLS are those of app/login.h.
 Result<HttpAnswer> http_ask(const port::Address& address, const std::string& method,
                             const std::string& path, Duration timeout);
-// The body of GET path; an answer other than 200 is Unavailable.
+// True if a node refuses the user, the password, the host name or a connection without TLS.
+bool denies_access(const HttpAnswer& answer);
+// The body of GET path. Conflict: access is denied. Any other status than 200 is Unavailable.
 Result<std::string> http_get(const port::Address& address, const std::string& path,
                              Duration timeout);
 // For a value in a query.

@@ -5,6 +5,7 @@
 #include <CLI/CLI.hpp>
 
 #include "app/config/nearest.h"
+#include "app/login.h"
 #include "app/tree.h"
 
 namespace asterias::app {
@@ -25,7 +26,7 @@ CLI::Validator seconds_from(double least, double most) {
 }
 
 void declare_door(CLI::App& command, AccessOptions& access, bool nodes = true) {
-    const char* const group = "Redis port";
+    const char* const group = "Connection";
     if (nodes)
         command
             .add_option("--node,--node-address", access.nodes,
@@ -64,6 +65,9 @@ void declare_door(CLI::App& command, AccessOptions& access, bool nodes = true) {
         ->group(group);
     command.add_option("--tls-key", access.tls_key, "Key of this certificate (PEM file)")
         ->group(group);
+    for (CLI::Option* option : command.get_options())
+        if (option->get_group() == group)
+            option->each([&access](const std::string&) { choose_login(access); });
 }
 
 }  // namespace
@@ -75,6 +79,13 @@ void declare_http_door(CLI::App& command, std::string& address, bool numbers) {
             "HOST:HTTP_PORT of any node, or of several, separated by commas: the first that "
             "answers is asked")
         ->default_str("127.0.0.1:8080 to 8086");
+}
+
+void declare_login(CLI::App& command, AccessOptions& access) {
+    if (command.get_option_no_throw("--node-address") && !command.get_option_no_throw("--user"))
+        declare_door(command, access, false);
+    for (CLI::App* below : command.get_subcommands({}))
+        declare_login(*below, access);
 }
 
 void UserCommands::declare(CLI::App& app) {

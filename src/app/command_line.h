@@ -48,6 +48,8 @@ private:
 
 // The option that names the nodes whose HTTP door is asked; `numbers`: --node is a node's number.
 void declare_http_door(CLI::App& command, std::string& address, bool numbers = false);
+// Adds --user, --tls and their like to every command below this one that asks a node.
+void declare_login(CLI::App& command, AccessOptions& access);
 
 // What is wrong with a command line that CLI11 refuses: its own words, the nearest names to those
 // that there are not, and the commands that could have stood there.

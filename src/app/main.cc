@@ -379,7 +379,7 @@ CLI::App* add_demo(CLI::App& app, DemoOptions& demo) {
 }
 
 CLI::App* add_user(CLI::App& app, UserOptions& user) {
-    auto* command = app.add_subcommand("user", "Users of the Redis port");
+    auto* command = app.add_subcommand("user", "Users of the Redis port and the HTTP port");
     command->require_subcommand(1);
     auto* hash = command->add_subcommand(
         "hash",
@@ -464,6 +464,8 @@ int run(int argc, char** argv) {
         return asterias::sim::run_command(2, asked, sim);
     }
 
+    AccessOptions access;
+    declare_login(app, access);
     try {
         app.parse(argc, argv);
     } catch (const CLI::ParseError& e) {

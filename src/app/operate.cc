@@ -7,6 +7,7 @@
 #include "app/client.h"
 #include "app/commands.h"
 #include "app/local_cluster.h"
+#include "app/login.h"
 #include "app/text.h"
 #include "app/view.h"
 
@@ -21,6 +22,7 @@ Result<void> is_a_node(const port::Address& door) {
     const auto there = http_ask(door, "GET", "/livez", kSoon);
     if (!there) return std::unexpected(there.error());
     if (there->code == 200 && there->body == "ok\n") return {};
+    if (denies_access(*there)) return fail(Errc::Conflict, error_in(*there));
     // One that is not well says so in words of its own.
     const bool ill = there->code == 503;
     return fail(ill ? Errc::Unavailable : Errc::InvalidArgument,
@@ -33,7 +35,7 @@ Result<port::Address> first_of(const std::vector<port::Address>& doors) {
     Errc why = Errc::Unavailable;
     for (const port::Address& door : doors) {
         const auto there = is_a_node(door);
-        if (there) return door;
+        if (there || there.error().code == Errc::Conflict) return door;
         why = there.error().code;
         silent += (silent.empty() ? "" : "\n") + there.error().context;
     }
@@ -91,7 +93,7 @@ std::expected<std::vector<port::Address>, int> addresses_of(const std::string& t
 
 Result<port::Address> local_door() {
     const port::Address first{"127.0.0.1", kDevHttpPort};
-    if (is_a_node(first)) return first;
+    if (first_of({first})) return first;
     std::string strangers;
     for (uint16_t i = 1; i < kDevNodesMost; ++i) {
         const port::Address door{"127.0.0.1", static_cast<uint16_t>(kDevHttpPort + i)};
@@ -109,6 +111,8 @@ Result<port::Address> local_door() {
 }
 
 std::expected<port::Address, int> door_of(const std::string& nodes, const Caller& caller) {
+    if (const auto access = login(); !access)
+        return std::unexpected(caller.fail(kUsage, access.error().context));
     Result<port::Address> door = fail(Errc::Unavailable, "");
     if (nodes.empty()) {
         door = local_door();
@@ -125,6 +129,7 @@ std::expected<port::Address, int> door_of(const std::string& nodes, const Caller
 }
 
 int unreachable(const Error& error, const Caller& caller) {
+    if (error.code == Errc::Conflict) return caller.fail(kRefused, error.context);
     return caller.fail(kUnreachable,
                        error.context +
                            "\nCheck that this is the --http-port of a node. To ask another node, "
@@ -134,7 +139,9 @@ int unreachable(const Error& error, const Caller& caller) {
 }
 
 std::string error_in(const HttpAnswer& answer) {
-    const std::string why = json_field(answer.body, "error");
+    std::string why = json_field(answer.body, "error");
+    if (why.empty()) why = json_field(answer.body, "detail");
+    if (why.starts_with("NOAUTH")) return kPasswordWays;
     return why.empty() ? "the node answered with status " + std::to_string(answer.code) : why;
 }
 
@@ -144,6 +151,8 @@ int failed(const HttpAnswer& answer, const Caller& caller) {
         case 400:
         case 404:
             return caller.fail(kUsage, why);
+        case 401:
+        case 403:
         case 409:
             return caller.fail(kRefused, why);
         default:

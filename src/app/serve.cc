@@ -272,6 +272,9 @@ private:
     void open_http(port::Shard& shard) {
         http_ = std::make_unique<edge_http::Door>(shard, http_options(), log_);
         const auto run = [this](edge::Call call, edge::Answered done) -> edge::GiveUp {
+            // A node of the first release cannot read a command with a trace.
+            if (node_->member(ShardId(0)).known_catalogue()->level < kv::Level::Collections)
+                call.trace = {};
             if (doors_[0]) return doors_[0]->run(std::move(call), std::move(done));
             done(edge::Answer::error(edge::kNotServing));
             return nullptr;

@@ -239,6 +239,10 @@ int run_top(const TopOptions& options) {
     const Caller caller{"top", "--node", options.json};
     auto address = door_of(options.address, caller);
     if (!address) return address.error();
+    // A password is asked for now, before the picture takes the terminal.
+    if (const auto answer = http_ask(*address, "GET", "/status", seconds(2));
+        answer && denies_access(*answer))
+        return failed(*answer, caller);
     const auto doors = RedisDoors::make(options.access, caller);
     if (!doors) return doors.error();
     Photographer photographer(std::move(*address), doors->access());

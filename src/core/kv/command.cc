@@ -10,6 +10,9 @@
 namespace asterias::kv {
 
 namespace {
+
+constexpr uint8_t kTraced = 255;  // stands before the operation
+constexpr size_t kTraceBytes = 32 + 1 + 16;
 constexpr uint8_t kMany = OpTraits::kMany;
 // clang-format off
 constexpr OpTraits kTraits[] = {
@@ -119,6 +122,7 @@ Reply Reply::real(double value) {
 }
 
 void encode(wire::Writer& out, const Command& c) {
+    if (!c.trace.empty()) out.u8(kTraced).bytes(c.trace);
     out.u8(static_cast<uint8_t>(c.op)).varint(c.flags).varint(c.database).varint(c.keyspace.value);
     out.varint(zigzag(c.number)).varint(zigzag(c.number2)).varint(c.keys.size());
     for (const auto& key : c.keys)
@@ -138,7 +142,12 @@ void encode(wire::Writer& out, const Command& c) {
 
 Command decode_command(wire::Reader& in, int depth) {
     Command c;
-    const uint8_t op = in.u8();
+    uint8_t op = in.u8();
+    if (op == kTraced) {
+        c.trace = in.bytes();
+        if (c.trace.size() != kTraceBytes) in.set_failed();
+        op = in.u8();
+    }
     if (op == 0 || op > kLastOp) in.set_failed();
     c.op = static_cast<Op>(op);
     c.flags = static_cast<uint16_t>(in.varint());

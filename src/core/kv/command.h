@@ -125,6 +125,8 @@ struct Command {
     // Of Batch: no batches, and without keyspace and client of their own. Which databases they name
     // is theirs.
     std::vector<Command> batch;
+    // "TRACE-SPAN" in the digits of traceparent, if the leader is to log its part; else empty.
+    Bytes trace{};
 
     bool operator==(const Command&) const = default;
     // May it change state by itself? (A read that meets a passed deadline also does, see evaluate.)

@@ -20,6 +20,8 @@ namespace {
 // A plain SET and an MSET overwrite whatever there is; their keys are made where they are written.
 bool is_blind(const Command& c) {
     if (c.op == Op::MSet) return true;
+    // A long string takes the place of the old one's pieces, if it knows them.
+    if (c.op == Op::Set && c.values[0].size() > kPieceBytes) return false;
     return c.op == Op::Set && !(c.flags & (flag::kNx | flag::kXx | flag::kGet | flag::kKeepTtl));
 }
 
@@ -364,9 +366,7 @@ bool reads_unnamed_keys(const Command& command) {
 std::vector<Bytes> keys_read(const Command& command) {
     std::vector<Bytes> keys;
     if (command.op != Op::Batch) {
-        // A long string takes the place of the old one's pieces, if it knows them.
-        const bool is_long = command.op == Op::Set && command.values[0].size() > kPieceBytes;
-        if (command.keys.size() > kKeysMax || (is_blind(command) && !is_long)) return keys;
+        if (command.keys.size() > kKeysMax || is_blind(command)) return keys;
         keys.reserve(command.keys.size());
         append_keys(command, command.keyspace, keys);
         return keys;

@@ -1,6 +1,7 @@
 #include "edge/http/api.h"
 
 #include "edge/http/calls.h"
+#include "edge/http/openapi.h"
 #include "proto/json/json.h"
 
 namespace asterias::edge_http {
@@ -95,6 +96,10 @@ void add_api(Door& door, Store store, const Log& log) {
     add("/v1/kv/", "GET", list_keys);
     add("/v1/kv/*", "GET, PUT, DELETE", serve_key);
     door.add({"/v1/whoami", "GET", Rule::Data, show_user});
+    door.add({"/v1/openapi.json", "GET", Rule::File,
+              [page = json_response(openapi_document(calls->store().version))](Request&) {
+                  return at_once(page);
+              }});
 }
 
 }  // namespace asterias::edge_http

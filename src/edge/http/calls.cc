@@ -126,10 +126,14 @@ std::string text_of(double number) {
 port::Task<edge::Answer> Calls::run(Request& request, edge::Call call) {
     if (const std::string wrong = complete(call, request); !wrong.empty())
         co_return edge::Answer::error(wrong);
+    const auto span = tracer_.begin(request, call);
+    if (span) call.trace = Bytes::copy(span->id);
     port::OneShot<edge::Answer> answered(shard_);
     request.give_up = store_.run(
         std::move(call), [&answered](edge::Answer answer) { answered.set(std::move(answer)); });
-    co_return co_await answered;
+    edge::Answer answer = co_await answered;
+    if (span) tracer_.end(*span, answer);
+    co_return std::move(answer);
 }
 
 bool writes(const edge::Call& call) { return has_command(call, edge::writes); }

@@ -5,13 +5,14 @@
 #include <initializer_list>
 
 #include "edge/http/api.h"
+#include "edge/http/tracer.h"
 
 namespace asterias::edge_http {
 
 class Calls {
 public:
     Calls(port::Shard& shard, Store store, const Log& log)
-        : shard_(shard), store_(std::move(store)), log_(log) {}
+        : shard_(shard), store_(std::move(store)), tracer_(shard, log) {}
 
     // Adds the user, `db` and Idempotency-Key of the request, which outlives the task.
     port::Task<edge::Answer> run(Request& request, edge::Call call);
@@ -20,7 +21,7 @@ public:
 private:
     port::Shard& shard_;
     const Store store_;
-    Log log_;
+    Tracer tracer_;
 };
 
 // Refuses a query with another name than these: a mistyped `ttl` must not be ignored.

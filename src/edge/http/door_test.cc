@@ -1,8 +1,9 @@
-// The observation door over the simulated network.
+// The HTTP door over the simulated network.
 #include "edge/http/door.h"
 
 #include <gtest/gtest.h>
 
+#include "edge/http/pages.h"
 #include "runtime/sim/test_support.h"
 
 namespace asterias::edge_http {
@@ -23,9 +24,11 @@ struct Bench {
         pages.status = [this] { return status_page(this); };
         pages.live = [this] { return checks_page(this, 1); };
         pages.ready = [this] { return checks_page(this, checks.size()); };
-        pages.api = [this](ApiRequest request) { return api_page(this, std::move(request)); };
-        door = &host->own<std::unique_ptr<Door>>(std::make_unique<Door>(
-            host->shard(), std::move(pages), options, Log(world.log(server), "t")));
+        door = &host->own<std::unique_ptr<Door>>(
+            std::make_unique<Door>(host->shard(), options, Log(world.log(server), "t")));
+        add_pages(**door, std::move(pages));
+        (*door)->add({"/v1/*", "GET, POST", Rule::Order, std::bind_front(api_page, this)});
+        (*door)->add({"/data", "GET, PUT", Rule::Data, std::bind_front(api_page, this)});
         EXPECT_TRUE((*door)->listen());
     }
     static port::Task<std::string> status_page(Bench* b) {
@@ -39,9 +42,9 @@ struct Bench {
         co_return std::vector<Check>(b->checks.begin(),
                                      b->checks.begin() + static_cast<ptrdiff_t>(first));
     }
-    static port::Task<ApiReply> api_page(Bench* b, ApiRequest request) {
+    static port::Task<Response> api_page(Bench* b, Request& request) {
         co_await port::sleep(b->host->shard(), milliseconds(20));
-        b->asked.push_back(request);
+        b->asked.push_back({request, request.query, request.body});
         co_return b->api_reply;
     }
     sim::Collector& connect() {
@@ -66,8 +69,8 @@ struct Bench {
     std::string metrics = "m 1\n";
     std::vector<Check> checks{{"loops", ""}, {"disk", ""}, {"keyspaces", ""}};
     int made = 0, statuses = 0, at_once = 0, most_at_once = 0;
-    std::vector<ApiRequest> asked;
-    ApiReply api_reply{200, "{}"};
+    std::vector<Request> asked;
+    Response api_reply = json_response("{}");
 };
 
 size_t count(const std::string& text, std::string_view what) {
@@ -102,8 +105,8 @@ TEST(HttpDoor, WhatItDoesNotUnderstandIsRefusedAndTheConnectionClosed) {
         {"GET /metrics HTTP/1.1\r\nHost : s\r\n\r\n", "400"},
         {"GET /metrics HTTP/2.0\r\nHost: s\r\n\r\n", "505"},
         {"POST /metrics HTTP/1.1\r\nHost: s\r\n\r\n", "405"},
-        {"GET / HTTP/1.1\r\nHost: s\r\nContent-Length: 3\r\n\r\nabc", "413"},
-        {"GET / HTTP/1.1\r\nHost: s\r\nTransfer-Encoding: chunked\r\n\r\n", "413"},
+        {"GET /status HTTP/1.1\r\nHost: s\r\nContent-Length: 3\r\n\r\nabc", "413"},
+        {"GET /status HTTP/1.1\r\nHost: s\r\nTransfer-Encoding: chunked\r\n\r\n", "413"},
     };
     for (const auto& [request, code] : cases) {
         Bench b;
@@ -219,22 +222,22 @@ TEST(HttpDoor, ChecksAreListedOnRequestAndCanBeLeftOut) {
               "200 [+]loops ok\n[-]disk failed: full (excluded)\n"
               "[-]keyspaces failed: default: no leader (excluded)\n"
               "there is no check 'dsk' to exclude\nok\n");
-    EXPECT_EQ(told(b, "/readyz?exclude=%4"), "400 broken query\n");
+    EXPECT_TRUE(told(b, "/readyz?exclude=%4").starts_with("400 "));
 }
 
 TEST(HttpDoor, AQueryIsDecodedAndAnsweredInOrder) {
     Bench b;
-    b.api_reply = {409, "[1]"};
+    b.api_reply = json_response("[1]", 409);
     auto& c = b.ask(
         "POST /v1/replica?op=add&keyspace=a%20b%2Bc+d&node=4&&node=5&empty= HTTP/1.1\r\nHost: s\r\n"
         "asterias-command: 1\r\n\r\nGET /v1/why HTTP/1.1\r\nHost: s\r\n\r\n"
         "GET /metrics HTTP/1.1\r\nHost: s\r\n\r\n");
     ASSERT_EQ(b.asked.size(), 2u);
-    EXPECT_TRUE(b.asked[0].post);
+    EXPECT_TRUE(b.asked[0].changes());
     EXPECT_EQ(b.asked[0].path, "/v1/replica");
     EXPECT_EQ(b.asked[0].query["keyspace"], "a b+c d");
     EXPECT_EQ(b.asked[0].query["node"], "5");
-    EXPECT_FALSE(b.asked[1].post);
+    EXPECT_FALSE(b.asked[1].changes());
     EXPECT_EQ(count(c.received, "HTTP/1.1 409 Conflict"), 2u);
     EXPECT_TRUE(c.received.ends_with("m 1\n"));
     EXPECT_FALSE(c.ended || c.closed);
@@ -322,6 +325,104 @@ TEST(Http, ManyWhoAskForAPageThatTakesTimeShareTheNext) {
         EXPECT_TRUE(c->received.starts_with("HTTP/1.1 200 OK\r\n")) << c->received;
     EXPECT_EQ(b.most_at_once, 1);
     EXPECT_LE(b.statuses, 3);
+}
+
+constexpr size_t kMiB = 1024 * 1024;
+
+std::string head_of(const std::string& request, const std::string& fields = "") {
+    return request + " HTTP/1.1\r\nHost: localhost\r\n" + fields + "\r\n";
+}
+std::string put_of(size_t bytes, size_t sent) {
+    return head_of("PUT /data", "Content-Length: " + std::to_string(bytes) + "\r\n") +
+           std::string(sent, 'b');
+}
+void send(Bench& b, sim::Collector& c, const std::string& text) {
+    b.guest->shard().post([&c, text] { c.connection->out().append(text); });
+    b.world.run_for(milliseconds(200));
+}
+std::string status_of(const sim::Collector& c) { return c.received.substr(9, 3); }
+
+TEST(HttpDoor, AClientThatExpectsItIsToldToSendItsBody) {
+    Bench b;
+    auto& c = b.ask(head_of("PUT /data", "Content-Length: 2\r\nExpect: 100-continue\r\n"));
+    EXPECT_EQ(c.received, "HTTP/1.1 100 Continue\r\n\r\n");
+    send(b, c, "hi" + put_of(1, 1));
+    ASSERT_EQ(b.asked.size(), 2u);
+    EXPECT_EQ(b.asked[0].body.str() + b.asked[1].body.str(), "hib");
+}
+
+TEST(HttpDoor, ALargeBodyMayTakeLongIfItKeepsComing) {
+    Bench b;
+    auto& c = b.ask(put_of(kMiB, 0));
+    for (int i = 0; i < 4; ++i) {
+        b.world.run_for(seconds(8));
+        send(b, c, std::string(kMiB / 4, 'b'));
+    }
+    EXPECT_EQ(status_of(c), "200");
+}
+
+TEST(HttpDoor, UnfinishedBodiesKeepOutOnlyLargeOnesAndOnlyForAWhile) {
+    Bench b({.buffers_bytes_max = kMiB});
+    auto& slow = b.ask(put_of(2 * kMiB, kMiB));
+    EXPECT_EQ(status_of(b.ask(put_of(100'000, 100'000))), "503");
+    EXPECT_EQ(status_of(b.ask(put_of(100, 100))), "200");
+    b.world.run_for(seconds(10));
+    EXPECT_EQ(status_of(slow), "408");
+    EXPECT_EQ(status_of(b.ask(put_of(100'000, 100'000))), "200");
+}
+
+TEST(HttpDoor, UnreadAnswersKeepOutLargeOnesUntilTheirClientIsDisconnected) {
+    Bench b({.buffers_bytes_max = kMiB});
+    b.api_reply.body = Bytes::copy(std::string(8 * kMiB, 'a'));
+    auto& deaf = b.connect();
+    deaf.connection->pause_reading(true);
+    send(b, deaf, head_of("GET /data"));
+    EXPECT_EQ(status_of(b.ask(head_of("GET /data"))), "503");
+    b.api_reply.took_effect = true;
+    EXPECT_EQ(status_of(b.ask(head_of("PUT /data"))), "504");
+    b.world.run_for(seconds(11));
+    EXPECT_EQ(status_of(b.ask(head_of("GET /data"))), "200");
+}
+
+TEST(HttpDoor, AViewerThatDoesNotReadIsCutOffAndTheOthersMissNothing) {
+    Bench b;
+    Events& events = (*b.door)->events();
+    events.on_viewer([] { return event_text("first", "a\nb"); });
+    auto& reader = b.ask(head_of("GET /v1/events"));
+    EXPECT_TRUE(reader.received.ends_with("event: first\ndata: a\ndata: b\n\n\r\n"));
+    b.ask(head_of("GET /v1/events")).connection->pause_reading(true);
+    EXPECT_EQ(events.viewers(), 2u);
+    for (int i = 0; i < 100; ++i) {
+        b.host->shard().post([&] { events.publish("next", std::string(100'000, 'x')); });
+        b.world.run_for(seconds(1));
+    }
+    EXPECT_EQ(events.viewers(), 1u);
+    EXPECT_EQ(count(reader.received, "event: next\n"), 100u);
+    b.guest->shard().post([&] { reader.connection.reset(); });
+    b.world.run_for(seconds(1));
+    EXPECT_EQ(events.viewers(), 0u);
+}
+
+TEST(HttpDoor, ViewersLeaveRoomForProbes) {
+    Bench b({.connections_max = 2});
+    EXPECT_EQ(status_of(b.ask(head_of("GET /v1/events"))), "200");
+    EXPECT_EQ(status_of(b.ask(head_of("GET /v1/events"))), "503");
+    EXPECT_EQ(told(b, "/livez"), "200 ok\n");
+    EXPECT_EQ((*b.door)->events().viewers(), 1u);
+}
+
+TEST(HttpDoor, HttpOpenSaysWhichOfTheOlderRoutesAreProtected) {
+    for (const auto& [open, wanted] : {std::pair{"orders", "200 200 200 200 403 "},
+                                       {"status", "200 200 200 403 403 "},
+                                       {"probes", "200 403 403 403 403 "},
+                                       {"none", "403 403 403 403 403 "}}) {
+        Bench b({.plain = [] { return Plain::Loopback; }, .open = open});
+        std::string found;
+        for (const char* request :
+             {"GET /metrics", "GET /status", "GET /v1/x", "POST /v1/x", "GET /data"})
+            found += status_of(b.ask(head_of(request, "Asterias-Command: 1\r\n"))) + " ";
+        EXPECT_EQ(found, wanted) << open;
+    }
 }
 
 }  // namespace

@@ -59,6 +59,7 @@ edge::GiveUp CallConnection::give_up() {
 void CallConnection::prepare(kv::Command& command) {
     batch_replies_ = call_.wants_version ? 2 : command.batch.size();
     if (call_.wants_version) command = with_version(std::move(command), call_.if_version);
+    command.trace = call_.trace;
     if (!call_.once.client.empty()) command.request = call_.once;
 }
 

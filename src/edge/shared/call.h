@@ -27,6 +27,7 @@ struct Call {
     port::PeerIdentity peer;
     User user;               // the door has checked the password
     kv::ClientRequest once;  // as ASTERIAS.REQUEST; only if all commands are on keys
+    Bytes trace;             // as kv::Command::trace
     // For one command on one key. It runs only if the key has `if_version`, else its reply is null.
     bool wants_version = false;
     std::optional<int64_t> if_version;

@@ -119,12 +119,6 @@ constexpr Syntax kSyntaxes[] = {
 #undef DATA_COMMAND
 };
 
-std::string_view syntax_text(CommandId id) {
-    for (const auto& syntax : kSyntaxes)
-        if (syntax.id == id) return syntax.text;
-    return "";
-}
-
 std::string_view type_of(std::string_view name) {
     constexpr std::array kIntegers{
         "count",         "cursor",    "db",           "decrement", "destination-db",
@@ -253,6 +247,12 @@ void write_part(ReplyWriter& out, const SyntaxPart& p) {
 }
 
 }  // namespace
+
+std::string_view syntax_text(CommandId id) {
+    for (const auto& syntax : kSyntaxes)
+        if (syntax.id == id) return syntax.text;
+    return "";
+}
 
 std::vector<SyntaxPart> command_syntax(CommandId id) { return Parser(syntax_text(id)).sequence(); }
 

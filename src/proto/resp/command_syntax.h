@@ -20,6 +20,8 @@ struct SyntaxPart {
     std::vector<SyntaxPart> parts;  // of a block or a oneof
 };
 
+// As people write it: "key value [NX|XX]".
+std::string_view syntax_text(CommandId id);
 // Empty: the command (or container) takes none of its own.
 std::vector<SyntaxPart> command_syntax(CommandId id);
 // How many words it takes at least.

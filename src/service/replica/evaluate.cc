@@ -54,6 +54,13 @@ kv::Reply keyspace_full(const Group& group) {
     return {kv::Reply::Kind::Error, 0, Bytes::copy(text), {}};
 }
 
+void log_trace(const Group& group, const Incoming& request, const Round& round) {
+    group.log.info("trace " + request.command.trace.str() + ": the leader of group " +
+                   to_string(group.id()) + " took it from its queue in term " +
+                   to_string(group.core->term()) + "; next entry " + to_string(round.index) +
+                   ", committed " + to_string(group.core->commit()));
+}
+
 bool is_chance_needed(const kv::Command& command) {
     return command.op == kv::Op::Call || command.op == kv::Op::Batch;
 }
@@ -169,6 +176,8 @@ void Evaluator::evaluate_queue() {
             !queue_.answer_can_leave(head) || (removals_.holds_back(now) && head.command.grows());
         if (waits) break;
         if (queue_.admit(head, round) && !(fence(head, round) && evaluate_one(head, round))) break;
+        if (!head.command.trace.empty()) [[unlikely]]
+            log_trace(group_, head, round);
         lookups_.advance();
         elsewhere_.advance();
         queue_.pop();

@@ -1,0 +1,32 @@
+// edge/http/tracer.h: follows the requests whose `traceparent` header says that they are sampled.
+// This node logs the duration of each call, and the leader logs its part with the same ids.
+// Reference: W3C Trace Context, section 3.2. Threading: one shard.
+#pragma once
+
+#include "edge/http/route.h"
+#include "edge/shared/call.h"
+
+namespace asterias::edge_http {
+
+class Tracer {
+public:
+    struct Span {
+        std::string id;  // "TRACE-SPAN"
+        std::string parent, command;
+        Instant began;
+    };
+
+    Tracer(port::Shard& shard, const Log& log) : shard_(shard), log_(log) {}
+
+    // Returns nullopt if the header is missing or wrong, or this second has had enough spans.
+    std::optional<Span> begin(const Request& request, const edge::Call& call);
+    void end(const Span& span, const edge::Answer& answer);
+
+private:
+    port::Shard& shard_;
+    Log log_;
+    Instant second_;
+    size_t spans_ = 0;  // since then
+};
+
+}  // namespace asterias::edge_http

@@ -1,0 +1,47 @@
+#include <gtest/gtest.h>
+
+#include "proto/http/request_test_reader.h"
+
+namespace asterias::http {
+namespace {
+
+void expect_read(const std::string& text, std::string_view wanted) {
+    for (size_t step = 1; step <= text.size(); ++step)
+        ASSERT_EQ(read_all(text, step), wanted) << text << " in steps of " << step;
+}
+
+const std::string kPut = "PUT / HTTP/1.1\r\nHost: h\r\n";
+const std::string kChunked = kPut + "transfer-encoding:\tChunked \r\n\r\n";
+
+TEST(HttpRequest, RequestsFollowEachOtherHoweverTheyAreCut) {
+    expect_read(kPut + "Content-Length: 4\r\n\r\n\r\n\r\n" + kChunked +
+                    "2;x=y\r\nab\r\nA\r\n0123456789\r\n0\r\nSum: 1\r\n\r\n"
+                    "GET http://h/a+%2f?b=c+%2B&&d HTTP/1.0\r\n\r\n",
+                "PUT / [\r\n\r\n];PUT / [ab0123456789];GET /a+/ b=c + d= [];");
+}
+
+TEST(HttpRequest, AHeadThatTwoServersCouldReadDifferentlyIsRefused) {
+    for (const char* fields :
+         {"Content-Length: 1\r\nContent-Length: 1", "Content-Length: 1, 1", "Content-Length: +1",
+          "Content-Length: -1", "Content-Length:", "Content-Length: 18446744073709551616",
+          "Content-Length : 1", "A: b\r\n Content-Length: 1", "A: b\nContent-Length: 1",
+          "Transfer-Encoding: gzip, chunked", "Transfer-Encoding: chunked\r\nContent-Length: 0",
+          "Host: other"})
+        expect_read(kPut + fields + "\r\n\r\n", "400");
+}
+
+TEST(HttpRequest, BrokenChunksAreRefused) {
+    for (const char* chunks : {"1\na\r\n", "0x1\r\n", "\r\n", "1\r\nab\r\n", "1;\ra\r\n", "-1\r\n"})
+        expect_read(kChunked + chunks, "PUT / 400");
+    expect_read(kChunked + std::string(1024, '0'), "PUT / 400");
+}
+
+TEST(HttpRequest, ALongBodyIsRefusedBeforeItArrives) {
+    expect_read(kPut + "Content-Length: 100\r\n\r\n", "PUT / ");
+    expect_read(kPut + "Content-Length: 101\r\n\r\n", "PUT / 413");
+    expect_read(kChunked + "1\r\na\r\n64\r\n", "PUT / 413");
+    expect_read(kChunked + "1\r\na\r\nffffffffffffffff\r\n", "PUT / 413");
+}
+
+}  // namespace
+}  // namespace asterias::http

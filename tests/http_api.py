@@ -1,0 +1,318 @@
+#!/usr/bin/python3
+"""The HTTP API of a cluster: commands, transactions, keys with conditions, pages and traces."""
+import json
+import math
+import re
+import urllib.parse
+from concurrent.futures import ThreadPoolExecutor
+
+import jsonschema
+
+from _cluster import Cluster, fetch, run
+from _drawn import Draw, names
+from _http import Http, as_json
+from _replies import Client
+from _tap import Claims, equal, expect, poll
+
+OWN_CONNECTION = set(
+    """auth hello quit reset select monitor multi exec discard watch unwatch subscribe psubscribe
+    ssubscribe unsubscribe punsubscribe sunsubscribe client|getname client|setname client|setinfo
+    client|id client|info client|reply""".split()
+)
+# Their replies depend on the time, on chance, or on the commands before them.
+VARYING = re.compile(r"rand|spop|time|ttl|^info|^latency|^slowlog|^memory\|[sd]|client\|list")
+FILLED = {
+    "hash": ["hset", "k", "1", "2"],
+    "list": ["rpush", "k", "1", "2"],
+    "set": ["sadd", "k", "1", "2"],
+    "sorted-set": ["zadd", "k", "1", "1", "2.5", "b"],
+}
+TEXTS = [b"<script>alert(1)</script>", b"\"'\\\r\n\t\0%+?#/ ", "Ключ 鍵 🔑\u2028".encode()]
+TEXTS += [bytes(range(256)), b"\xed\xa0\x80", b'{"base64":"AA=="}', b"base64", b"007"]
+
+
+def expected(reply):
+    """A reply of RESP3 as docs/http.md says that it is shown."""
+    if isinstance(reply, list):
+        items = [expected(item) for item in reply[1:]]
+        if reply[0] != b"%":
+            return items
+        keys = items[::2]
+        pairs = [list(pair) for pair in zip(keys, items[1::2])]
+        return pairs if keys == ["base64"] or dict in map(type, keys) else dict(pairs)
+    kind, text = reply[:1], reply[1:]
+    if kind == b":" and abs(int(text)) < 2**53:
+        return int(text)
+    if kind == b"," and math.isfinite(float(text)):
+        return float(text)
+    return None if kind == b"_" else as_json(text.removeprefix(b"txt:"))
+
+
+def compare(name, reply, answer):
+    if reply[:1] == b"-":
+        equal(answer["detail"], reply[1:].decode(errors="replace"), name)
+        return
+    found = json.loads(answer.ok().body, parse_int=float)["result"]
+    if VARYING.search(name):
+        equal(type(answer["result"]), type(expected(reply)), name)
+    else:
+        equal(found, expected(reply), name)
+
+
+def arguments_of(parts):
+    for part in parts:
+        if "optional" in part.get("flags", []):
+            continue
+        if "token" in part:
+            yield part["token"]
+        if "arguments" in part:
+            yield from arguments_of(part["arguments"][: 1 if part["type"] == "oneof" else None])
+        elif part["type"] != "pure-token":
+            is_time = "seconds" in part["name"]
+            yield "k" if part["type"] == "key" else "99999" if is_time else "1"
+
+
+def every_row(cluster):
+    """every command answers the same over both ports, or says that it needs a connection"""
+    node = cluster.leader()
+    api = Http(node)
+    schema = api.ask("GET", "/v1/openapi.json")["components"]["schemas"]["Command"]
+    described = {one["title"].lower().replace(" ", "|"): one for one in schema["anyOf"]}
+    rows = api.call("COMMAND", "DOCS")
+    for row in list(rows.values()):
+        rows |= row.get("subcommands", {})
+    succeeded = 0
+    with Client(node.resp, 3) as redis:
+        for name, row in rows.items():
+            words = [*name.upper().split("|"), *arguments_of(row.get("arguments", []))]
+            if name in OWN_CONNECTION:
+                api.command(*words).refused(400, f"'{name}' needs a connection of its own")
+                expect(name not in described, f"OpenAPI has {name}")
+                continue
+            fill = [["del", "k", "1"], FILLED.get(row["group"], ["set", "k", "5"])]
+            redis.post([*fill, words, *fill])
+            reply = redis.replies(5)[2]
+            answer = api.command(*words)
+            compare(name, reply, answer)
+            succeeded += answer.status == 200
+            if "subcommands" not in row:
+                jsonschema.validate(words, described[name])
+    expect(succeeded > 0.7 * len(rows), f"only {succeeded} of {len(rows)} commands ran")
+
+
+def drawn_commands(cluster):
+    """600 random commands on collections, with binary arguments, answer the same over both ports"""
+    node = cluster.leader()
+    api, draw = Http(node), Draw(23, names())
+    with Client(node.resp, 3) as redis:
+        redis.ask(b"select", b"1")
+        for _ in range(600):
+            words = draw.command()
+            name = words[0].decode()
+            if not VARYING.search(name) and name not in ("move", "copy", "scan"):
+                compare(name, redis.ask(*words), api.command(*words, db=2))
+
+
+def text_stays_text(cluster):
+    """markup, quotes, other scripts, binary and 16 MiB come back unchanged as keys and values"""
+    api = Http(cluster.followers()[0])
+    with cluster.nodes[0].resp_client() as redis:
+        for text in TEXTS:
+            path = "/v1/kv/" + urllib.parse.quote(text, safe="+/")
+            api.ask("PUT", path, text, content_type="text/html").ok()
+            equal(redis.call("GET", text), text)
+            equal(api.call("GET", text), as_json(text))
+            page = api.ask("GET", path)
+            equal((page.body, page.headers["Content-Type"]), (text, "application/octet-stream"))
+            equal(page.headers["X-Content-Type-Options"], "nosniff")
+            listed = api.ask("GET", "/v1/kv?prefix=" + urllib.parse.quote(text))
+            equal(listed["keys"], [as_json(text)])
+    api.call("HSET", "odd", "base64", "AA==")
+    equal(api.call("HGETALL", "odd"), [["base64", "AA=="]])
+    equal(api.call("INCRBY", "wide", 2**53 - 1), 2**53 - 1)
+    equal(api.call("INCRBY", "wide", 2), str(2**53 + 1))
+    for value in (b"", '"é\n'.encode() * 2**18, bytes(range(256)) * 2**16):
+        api.ask("PUT", "/v1/kv/large", iter([value[:5], value[5:]])).ok()
+        equal(api.ask("GET", "/v1/kv/large").ok().body, value)
+        equal(api.call("GET", "large"), as_json(value))
+    api.ask("PUT", "/v1/kv/large", value + b"x").refused(413, "value-bytes-max")
+    equal(api.ask("DELETE", "/v1/kv/large")["result"], 1)
+
+
+def transactions(cluster):
+    """a transaction reports each command; if one of them is malformed, none of them runs"""
+    api = Http(cluster.followers()[0])
+    done = api.ask("POST", "/v1/transaction", [["incr", "t"], ["lpop", "t"], ["get", "t"]])
+    equal(done["results"][::2], [{"result": 1}, {"result": "1"}])
+    expect(done["results"][1]["error"].startswith("WRONGTYPE"), done.body)
+    equal((done["term"], done["leader"]), cluster.groups()["default"])
+    for wrong in (["exec"], ["get"], ["post"], ["keys", "*"]):
+        equal(api.ask("POST", "/v1/transaction", [["incr", "t"], wrong]).refused(400)["index"], 1)
+    many = api.ask("POST", "/v1/transaction", 10_000 * [["incr", "t"]]).ok()
+    equal(many["results"][-1], {"result": 10_001})
+    expect(done["revision"] < many["revision"] <= api.command("GET", "no")["revision"], "revisions")
+    document = json.loads(fetch(cluster.nodes[0].http, "/v1/openapi.json"))
+    shapes = {"Results": done, "Result": api.command("PING"), "Problem": api.command("GET")}
+    for name, answer in (shapes | {"Page": api.ask("GET", "/v1/kv")}).items():
+        schema = document | {"$ref": f"#/components/schemas/{name}"}
+        jsonschema.validate(json.loads(answer.body), schema)
+
+
+def idempotency(cluster):
+    """a request with an Idempotency-Key takes effect once over all nodes; another one is refused"""
+    for node in cluster.nodes:
+        api = Http(node)
+        equal(api.call("INCR", "once", idempotency_key="a"), 1)
+        both = api.ask("POST", "/v1/transaction", 2 * [["INCR", "once"]], idempotency_key="b")
+        equal(both["results"], [{"result": 2}, {"result": 3}])
+        api.ask("PUT", "/v1/kv/new", "v", if_none_match="*", idempotency_key="c").ok()
+    api.ask("POST", "/v1/transaction", 3 * [["INCR", "once"]], idempotency_key="b").refused(422)
+    api.command("DECR", "once", idempotency_key="a").refused(422, "different request")
+    api.command("FLUSHDB", idempotency_key="d").refused(400, "name their keys")
+    equal(api.call("BLPOP", "nothing", 0, idempotency_key="e"), None)
+    equal(api.call("GET", "once", idempotency_key="a"), "3")
+
+
+def conditions(cluster):
+    """an ETag matches until its key changes, and never after a deletion or a move"""
+    api, path, tags = Http(cluster.nodes[0]), "/v1/kv/cart:1", []
+
+    def expect_new_tag():
+        tag = api.ask("GET", path).ok().headers["ETag"]
+        for old in [*tags, "W/" + tag, '"1' + tag[1:]]:
+            for method in ("PUT", "DELETE", "GET"):
+                api.ask(method, path, if_match=old).refused(412)
+        equal(api.ask("GET", path, if_none_match=tag).status, 304)
+        tags.append(tag)
+
+    def keyspace(*words):
+        done = run("keyspace", *words, "--node", "%s:%d" % cluster.nodes[0].http)
+        equal(done.returncode, 0, done.stderr)
+
+    api.ask("PUT", path, "v", if_match="*").refused(412)
+    made = api.ask("PUT", path + "?ttl=1000", "v", if_none_match="*").ok()
+    api.ask("PUT", path, "v", if_none_match="*").refused(412)
+    expect(0 < api.call("TTL", "cart:1") <= 1000, "ttl")
+    expect_new_tag()
+    equal(tags, [made.headers["ETag"]])
+    api.ask("DELETE", path, if_match=tags[0]).ok()
+    api.ask("GET", path).refused(404)
+    api.ask("PUT", path, "v", if_match=tags[0]).refused(412)
+    api.ask("PUT", path, "v").ok()
+    expect_new_tag()
+    for _ in range(2):
+        keyspace("create", "cart", "--move")
+        expect_new_tag()
+        keyspace("drop", "cart", "--force")
+        api.ask("PUT", path, "v").ok()
+        expect_new_tag()
+
+
+def no_lost_update(cluster):
+    """six clients that count with GET and If-Match through three nodes lose no update"""
+
+    def count(node):
+        api, done = Http(node), 0
+        while done < 15:
+            old = api.ask("GET", "/v1/kv/n").ok()
+            put = api.ask("PUT", "/v1/kv/n", str(int(old.body) + 1), if_match=old.headers["ETag"])
+            expect(put.status in (200, 412), put.body)
+            done += put.status == 200
+
+    Http(cluster.nodes[0]).call("SET", "n", 0)
+    with ThreadPoolExecutor(6) as pool:
+        list(pool.map(count, 2 * cluster.nodes))
+    equal(Http(cluster.nodes[0]).call("GET", "n"), "90")
+
+
+def pages(cluster):
+    """pages list each key once, over keyspaces and nodes, and a page can be asked for again"""
+    apis = [Http(node) for node in cluster.nodes]
+    keys = [f"{prefix}:{i:03}" for prefix in ("a", "orders") for i in range(130)]
+    for part in (keys[:130], keys[130:]):
+        apis[0].call("MSET", *[word for key in part for word in (key, "v")], db=5)
+    found, cursor = [], ""
+    while cursor is not None:
+        path = f"/v1/kv?db=5&limit=10&match=*[05]&cursor={cursor}"
+        api = apis[len(found) // 20 % 3]
+        page = api.ask("GET", path).ok()
+        equal(api.ask("GET", path).ok()["keys"], page["keys"])
+        expect(len(page["keys"]) <= 10, page.body)
+        found, cursor = found + page["keys"], page["cursor"]
+    equal(found, keys[::5])
+    equal(apis[0].ask("GET", "/v1/kv?db=5&type=hash")["keys"], [])
+
+
+def waiting(cluster):
+    """BLPOP waits for an element, and takes none after its client has gone"""
+    node = cluster.nodes[0]
+    waiter, api = Http(node), Http(node)
+
+    def blocked(count):
+        poll(lambda: node.metric("asterias_resp_blocked_clients") == count, 20, f"{count} blocked")
+
+    waiter.send("POST", "/v1/command", ["BLPOP", "jobs", 0])
+    blocked(1)
+    api.call("RPUSH", "jobs", "one")
+    equal(waiter.answer()["result"], ["jobs", "one"])
+    waiter.send("POST", "/v1/command", ["BLPOP", "jobs", 0])
+    blocked(1)
+    api.call("CLIENT", "KILL", "%s:%d" % waiter.link.sock.getsockname())
+    waiter.answer().refused(504, "CLIENT KILL")
+    waiter.send("POST", "/v1/command", ["BLPOP", "jobs", 0])
+    blocked(1)
+    waiter.link.close()
+    blocked(0)
+
+
+def traces(cluster):
+    """a sampled traceparent is logged by the node that was asked and by the leader"""
+    gateway, leader = cluster.followers()[0], cluster.leader()
+    for trace, flags in (("a" * 32, "00"), ("B" * 32, "01"), ("c" * 32, "01")):
+        Http(gateway).call("SET", "traced", 1, traceparent=f"00-{trace}-{'1' * 16}-{flags}")
+    spans = [
+        poll(lambda: re.findall(r"trace (\w{32}-\w{16})", node.log()), 20, f"a span of {node}")
+        for node in (gateway, leader)
+    ]
+    equal(spans[0], spans[1])
+    equal([span[:32] for span in spans[0]], ["c" * 32])
+
+
+def durations(cluster):
+    """the commands of both ports are counted in the histogram of their family, in seconds"""
+    node = cluster.nodes[0]
+    name = 'asterias_command_duration_seconds_bucket{family="set",le="67.108864"}'
+    before = node.metric(re.escape(name))
+    Http(node).call("SCARD", "none")
+    with node.resp_client() as redis:
+        redis.call("SCARD", "none")
+    equal(node.metric(re.escape(name)) - before, 2)
+
+
+def stopping(cluster):
+    """a node that stops answers its waiting requests; without a majority the status is 503"""
+    node, second, last = cluster.leader(), *cluster.followers()
+    waiter, viewer = Http(node), Http(node)
+    viewer.send("GET", "/v1/events")
+    stream = viewer.link.getresponse()
+    waiter.send("POST", "/v1/command", ["BLPOP", "jobs", 0])
+    poll(lambda: node.metric("asterias_resp_blocked_clients"), 20, "a blocked client")
+    equal(node.terminate(), 0)
+    equal(waiter.answer().ok()["result"], None)
+    expect(stream.read().startswith(b"retry:"), "the stream ends in order")
+    second.kill()
+    Http(last).call("CONFIG", "SET", "command-timeout", "100ms")
+    Http(last).ask("GET", "/v1/kv/n").refused(503, "nothing was")
+
+
+def main():
+    claims = Claims()
+    with Cluster(keyspaces=["orders"], shards=2) as cluster:
+        claims.run([every_row, drawn_commands, transactions, idempotency, conditions], cluster)
+        claims.run([no_lost_update, pages, waiting, traces, durations], cluster)
+        claims.run([text_stays_text, stopping], cluster)
+    claims.end()
+
+
+if __name__ == "__main__":
+    main()
