@@ -145,6 +145,7 @@ CHANGES = {
     "node": r'(?<=led by node )\d|(?<=\bnode )\d(?=, keyspace | refused | saw )|(?<="leader": )\d',
     # The term and log positions, in `asterias status` with the role and the leader.
     "raft": r'(?:Leader|Follower)(?: +\d+){4}|(?<=voter) +\d+ of \d+|(?<="(?:term|last)": )\d+',
+    "evidence": r'"leader":\d+,"term":\d+,"revision":\d+',
     # Creating a keyspace may take longer than the answer waits for it.
     "in time": r'(?<=,"done":)(?:true|false)',
 }

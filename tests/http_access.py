@@ -101,7 +101,7 @@ class Secured(Sealed):
 
     def __init__(self):
         super().__init__()
-        self.users = "[users]\n" + hashed("ann", "a:é") + hashed("bob", "b")
+        self.users = "[users]\n" + hashed("ann", "a:é") + hashed("bob", "wow")
         self.file = pathlib.Path(self.files, "node.toml")
         self.configure('read-only-users = "bob"')
         self.node.options += ["--config", str(self.file)]
@@ -128,7 +128,7 @@ def users(secured):
     for api in (Http(secured.node), Http(secured.node, secured.tls)):
         for request in PROTECTED:
             api.ask(*request).refused(401, "NOAUTH")
-        for token in ("Bearer x", "Basic ***", basic("ann", "b")):
+        for token in ("Bearer x", "Basic ***", basic("ann", "wow")):
             api.command("PING", authorization=token).refused(401)
         api.call("SET", "mine", "secret", authorization=basic("ann", "a:é"))
         api.ask("GET", "/v1/kv/mine").refused(401)
@@ -141,14 +141,14 @@ def users(secured):
 
 def readers(secured):
     """a user who may only read changes nothing, over either port"""
-    api = Http(secured.node, authorization=basic("bob", "b"))
+    api = Http(secured.node, authorization=basic("bob", "wow"))
     equal(api.ask("GET", "/v1/whoami")["rights"], "read")
     for request in PROTECTED[:5]:
         api.ask(*request).refused(403, "NOPERM")
     for request in PROTECTED[5:-1]:
         api.ask(*request).ok()
     lines = ["getdel mine", "flushall", "asterias.request c 1 del mine", "publish c m"]
-    with secured.redis("bob", "b") as redis:
+    with secured.redis("bob", "wow") as redis:
         for line in [*lines, "config set timeout 1", "client pause 1", "sort l store mine"]:
             redis.send(encode(*line.split()))
             api.command(*line.split()).refused(403, str(redis.reply()))
@@ -168,9 +168,9 @@ def command_line(secured):
     for words in ("status", "why", "replica list", "keyspace list", "top --once --interval 100"):
         code, said = secured.run(words)
         expect(code == 5 and "--user NAME" in said, f"{words}: {code} {said}")
-        equal(secured.run(words + " --user bob", "b"), (0, ""), words)
+        equal(secured.run(words + " --user bob", "wow"), (0, ""), words)
     for words in ("keyspace create a", "replica transfer --keyspace default", "upgrade finalize"):
-        for password, why in (("b", "NOPERM"), ("wrong", "WRONGPASS")):
+        for password, why in (("wow", "NOPERM"), ("wrong", "WRONGPASS")):
             code, said = secured.run(words + " --user bob", password)
             expect(code == 5 and why in said, f"{words}: {code} {said}")
     equal(secured.run("keyspace create a --user ann", "a:é")[0], 0)
@@ -181,7 +181,7 @@ def client_certificates(secured):
     secured.configure(f'tls-client-ca = "{secured.files}/ca.crt"')
     secured.node.process.send_signal(signal.SIGHUP)
     poll(lambda: "SIGHUP: 2 users" in secured.node.log(), 20, "the reload")
-    bob = basic("bob", "b")
+    bob = basic("bob", "wow")
     Http(secured.node, authorization=bob).command("PING").refused(403, "needs TLS")
     secured.tls.load_cert_chain(f"{secured.files}/client.crt", f"{secured.files}/client.key")
     equal(Http(secured.node, secured.tls, authorization=bob).call("DEL", "mine"), 1)

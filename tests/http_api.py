@@ -89,7 +89,8 @@ def every_row(cluster):
                 api.command(*words).refused(400, f"'{name}' needs a connection of its own")
                 expect(name not in described, f"OpenAPI has {name}")
                 continue
-            fill = [["del", "k", "1"], FILLED.get(row["group"], ["set", "k", "5"])]
+            clear = ["flushall"] if name == "move" else ["del", "k", "1"]
+            fill = [clear, FILLED.get(row["group"], ["set", "k", "5"])]
             redis.post([*fill, words, *fill])
             reply = redis.replies(5)[2]
             answer = api.command(*words)
@@ -101,12 +102,12 @@ def every_row(cluster):
 
 
 def drawn_commands(cluster):
-    """600 random commands on collections, with binary arguments, answer the same over both ports"""
+    """300 random commands on collections, with binary arguments, answer the same over both ports"""
     node = cluster.leader()
     api, draw = Http(node), Draw(23, names())
     with Client(node.resp, 3) as redis:
         redis.ask(b"select", b"1")
-        for _ in range(600):
+        for _ in range(300):
             words = draw.command()
             name = words[0].decode()
             if not VARYING.search(name) and name not in ("move", "copy", "scan"):

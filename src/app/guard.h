@@ -14,17 +14,21 @@ namespace asterias::app {
 
 class Guard final : public edge::Guard {
 public:
-    explicit Guard(runtime::Users& users) : users_(users) {}
+    // `readers` is the setting read-only-users.
+    Guard(runtime::Users& users, std::string readers)
+        : users_(users), readers_(std::move(readers)) {}
     bool required() const override { return !users_.empty(); }
     bool knows(const std::string& user) const override { return users_.knows(user); }
     bool reads_only(const std::string& user) const override {
         const std::lock_guard lock(mutex_);
+        // The user may have been removed since the password was checked.
+        if (required() && !knows(user)) return true;
         return std::ranges::count(http::items_of(readers_), user) > 0;
     }
-    // The setting read-only-users.
-    void set_readers(std::string names) {
+    void replace(runtime::Users::Table table, std::string readers) {
         const std::lock_guard lock(mutex_);
-        readers_ = std::move(names);
+        users_.replace(std::move(table));
+        readers_ = std::move(readers);
     }
     GiveUp check(port::Shard& shard, std::string host, std::string user, std::string password,
                  Done done) override {

@@ -162,7 +162,6 @@ public:
             place_of(cursor, std::move(found));
         });
         node_->on_end([this](const Error& why) { refuse(why); });
-        guard_.set_readers(options.read_only_users);
         doors_.resize(runtime.shard_count());
     }
 
@@ -196,8 +195,7 @@ private:
         for (const auto& waiting : said.waiting)
             log_.warn("SIGHUP: " + waiting);
         running_ = std::move(said.loaded);
-        guard_.set_readers(running_.settings.read_only_users);
-        users_.replace(running_.settings.users);
+        guard_.replace(running_.settings.users, running_.settings.read_only_users);
         parameters_.replace(running_.settings);
         log_.info("SIGHUP: " + std::to_string(running_.settings.users.size()) + " users" +
                   (tls_ ? ", certificate and key" : ""));
@@ -284,7 +282,8 @@ private:
             to_string(founding.cluster) + "." + to_string(founding.cluster_incarnation);
         if (guard_.required() && options_.http.open == "orders")
             log_.info(
-                "copies and keyspaces can be changed over HTTP without a user; to prevent that, set http-open");
+                "copies and keyspaces can be changed over HTTP without a user; "
+                "to prevent that, set http-open");
         edge_http::add_api(*http_, {run, cluster, version()}, log_);
         add_operator_routes(*http_, *node_, [this] {
             count_cache();
@@ -483,7 +482,7 @@ private:
         "End of the certificate of the Redis port, in seconds since 1970, or 0 without TLS.");
     Log log_;
     runtime::Users users_;
-    Guard guard_{users_};
+    Guard guard_{users_, options_.read_only_users};
     SharedRecords records_;
     Parameters parameters_;
     std::unique_ptr<node::Node> node_;

@@ -274,6 +274,7 @@ TEST(HttpDoor, WhoDoesNotReadItsPagesIsNotReadFrom) {
     EXPECT_LT(b.made, 50) << "100 MB of pages wait in memory";
     c.connection->pause_reading(false);
     b.world.run_until([&] { return c.received.size() > 1000 * 100'000u; }, seconds(60));
+    b.world.run_for(seconds(1));
     EXPECT_EQ(count(c.received, "HTTP/1.1 200 OK"), 1000u);
 }
 

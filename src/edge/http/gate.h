@@ -4,8 +4,8 @@
 // 1. A page of another origin names itself in `Origin` or `Sec-Fetch-Site`, and is refused.
 // 2. A page whose own name was made to mean this address (DNS rebinding) has that name in `Host`.
 //    So Host must be a numeric address, localhost, or one of Options::names.
-// 3. An Order takes any Host. Its POST needs the header `Asterias-Command`, which a page cannot send
-//    to another origin, and must not have `Origin`, which a page cannot leave out.
+// 3. An Order takes any Host. Its POST needs the header `Asterias-Command`, which a page cannot
+//    send to another origin, and must not have `Origin`, which a page cannot leave out.
 // Threading: one shard.
 #pragma once
 

@@ -1,7 +1,7 @@
 // edge/http/pages.h: /metrics (Prometheus text 0.0.4), /status (JSON), /livez and /readyz.
 //
-// The last two are as etcd and Kubernetes have them: 200 and `ok`, or 503 and every check on a line,
-// `[+]name ok` or `[-]name failed: why`. `?verbose` lists them also when all is well;
+// The last two are as etcd and Kubernetes have them: 200 and `ok`, or 503 and every check on a
+// line, `[+]name ok` or `[-]name failed: why`. `?verbose` lists them also when all is well;
 // `?exclude=name`, also several times, leaves one out. /health is /readyz under an older name.
 #pragma once
 

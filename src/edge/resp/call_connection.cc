@@ -45,7 +45,7 @@ CallConnection::CallConnection(port::Shard& shard, edge::Call call, edge::Answer
 
 CallConnection::~CallConnection() {
     read_replies();
-    if (done_) done_(answer_.reply.is_error() ? std::move(answer_) : edge::Answer::error(kEnded));
+    if (done_) done_(edge::Answer::error(kEnded));
 }
 
 edge::GiveUp CallConnection::give_up() {
@@ -101,6 +101,7 @@ void CallConnection::advance_soon() {
 
 void CallConnection::advance() {
     posted_ = false;
+    read_replies();
     if (handler_ && !paused_ && !unread_.empty())
         unread_ = unread_.suffix(handler_->on_data(unread_).bytes);
     read_replies();
@@ -120,12 +121,12 @@ void CallConnection::read_replies() {
         auto* reply = std::get_if<resp::Value>(&parsed);
         if (!reply) return;
         const bool last = ++replies_ == replies_due_;
-        // The first error of a transaction says more than the EXECABORT that follows it.
-        if (!answer_.reply.is_error()) {
-            answer_.reply = std::move(*reply);
-            if (answer_.reply.is_error() && !last) answer_.refused_at = replies_ - 2;
-        }
-        if (last) std::exchange(done_, nullptr)(std::move(answer_));
+        if (!last && !reply->is_error()) continue;
+        // The first error of a transaction ends it, and says more than EXECABORT would.
+        if (!last && replies_ > 1) answer_.refused_at = replies_ - 2;
+        answer_.reply = std::move(*reply);
+        unread_ = {};
+        std::exchange(done_, nullptr)(std::move(answer_));
     }
 }
 

@@ -32,28 +32,39 @@ inline size_t character_bytes(std::string_view text, size_t at) {
     return overlong || beyond ? 0 : count;
 }
 
-constexpr std::string_view kEscaped = "\"\\\n\r\t", kLetters = "\"\\nrt";
+// How each byte is written in a string.
+struct Spelling {
+    std::array<char, 7> text;
+    uint8_t size;
+};
+constexpr auto kSpellings = [] {
+    constexpr std::string_view kEscaped = "\"\\\n\r\t", kLetters = "\"\\nrt";
+    std::array<Spelling, 256> all{};
+    for (size_t c = 0; c < all.size(); ++c)
+        all[c] = {{static_cast<char>(c)}, 1};
+    for (size_t c = 0; c < ' '; ++c)
+        all[c] = {{'\\', 'u', '0', '0', "01"[c >> 4], "0123456789abcdef"[c & 15]}, 6};
+    for (size_t i = 0; i < kEscaped.size(); ++i)
+        all[static_cast<uint8_t>(kEscaped[i])] = {{'\\', kLetters[i]}, 2};
+    return all;
+}();
 
+// `text` is UTF-8. This runs on the event loop, also for 16 MiB of zeros, so it has no branches.
 void append_string(std::string& out, std::string_view text) {
+    constexpr size_t kSlack = 128;  // for the last copy, and for the end of the document
     out += '"';
-    size_t from = 0;
-    for (size_t at = 0; at < text.size();) {
-        const auto c = static_cast<uint8_t>(text[at]);
-        const size_t count = character_bytes(text, at);
-        if (count > 0 && c >= ' ' && c != '"' && c != '\\') {
-            at += count;
-            continue;
-        }
-        out.append(text, from, at - from);
-        if (count == 0)
-            out += "\\ufffd";
-        else if (const size_t known = kEscaped.find(text[at]); known != kEscaped.npos)
-            out += {'\\', kLetters[known]};
-        else
-            out += {'\\', 'u', '0', '0', "01"[c >> 4], "0123456789abcdef"[c & 15]};
-        from = ++at;
+    const size_t from = out.size();
+    size_t size = from;
+    for (const uint8_t c : text)
+        size += kSpellings[c].size;
+    out.resize(size + kSlack);
+    char* to = out.data() + from;
+    for (const uint8_t c : text) {
+        std::memcpy(to, &kSpellings[c], sizeof(Spelling));
+        to += kSpellings[c].size;
     }
-    out.append(text, from) += '"';
+    out.resize(size);
+    out += '"';
 }
 
 }  // namespace
@@ -74,8 +85,13 @@ bool is_utf8(std::string_view bytes) {
 }
 
 std::string quoted(std::string_view text) {
-    std::string out;
-    append_string(out, text);
+    std::string valid, out;
+    for (size_t at = 0; at < text.size();) {
+        const size_t count = character_bytes(text, at);
+        valid += count > 0 ? text.substr(at, count) : "\uFFFD";
+        at += count > 0 ? count : 1;
+    }
+    append_string(out, valid);
     return out;
 }
 

@@ -1,4 +1,4 @@
-// Any bytes as a document, whose strings must be UTF-8, and as data, which must come back unchanged.
+// Any bytes as a document, whose strings must be UTF-8, and as data, which must not change.
 #include "base/check.h"
 #include "proto/json/json.h"
 
