@@ -2,8 +2,10 @@
 
 #include <charconv>
 
+#include "app/config/cluster.h"
 #include "edge/http/pages.h"
 #include "proto/json/json.h"
+#include "runtime/epoll/host.h"
 #include "service/node/node.h"
 
 namespace asterias::app {
@@ -59,6 +61,44 @@ Json replica(node::Node& node, Request& request) {
     co_return co_await node.order(order);
 }
 
+Json roster(node::Node& node, Request& request) {
+    auto order = node::node_order_of(request.query, request.changes());
+    if (!order) co_return std::unexpected(order.error());
+    const std::string& host = order->to.host;
+    if (!host.empty() && (!runtime::parse_host(host) || host == "0.0.0.0" || host == "::"))
+        co_return fail(
+            Errc::InvalidArgument,
+            "'" + host + "' is not the address of a machine: give a numeric one, as for --host");
+    co_return co_await node.roster().order(std::move(*order));
+}
+
+std::string object_of(const std::map<std::string, std::string>& texts) {
+    std::string out;
+    for (const auto& [name, text] : texts)
+        out += (out.empty() ? "" : ",") + json::quoted(name) + ":" + json::quoted(text);
+    return "{" + out + "}";
+}
+
+Json settings(node::ClusterAccess& access, const config::Loaded& running, Request& request) {
+    if (request.changes()) {
+        const std::string& op = request.query["op"];
+        if (op != "set" && op != "unset")
+            co_return fail(Errc::InvalidArgument, "op must be set or unset, not '" + op + "'");
+        const auto value = op == "set" ? std::optional(request.query["value"]) : std::nullopt;
+        const auto stored = co_await access.change_catalogue(
+            [&](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
+                return with_settings(
+                    now, TRY(config::changed(now.settings, request.query["name"], value)));
+            });
+        if (!stored) co_return std::unexpected(stored.error());
+    }
+    if (const uint64_t wanted = std::strtoull(request.query["generation"].c_str(), nullptr, 10))
+        co_await access.pause(node::ClusterAccess::kAsk, wanted - 1);
+    co_return "{\"generation\":" + std::to_string(access.catalogue()->generation) +
+        ",\"settings\":" + object_of(running.cluster) + ",\"unused\":" + object_of(running.unused) +
+        "}";
+}
+
 struct Row {
     const char* name;
     std::string_view methods;
@@ -74,6 +114,7 @@ constexpr Row kRows[] = {
     {"upgrade", "GET, POST", Rule::Order, upgrade},
     {"replica", "GET, POST", Rule::Order, replica},
     {"keyspace", "GET, POST", Rule::Order, keyspace},
+    {"node", "GET, POST", Rule::Operator, roster},
 };
 
 int status_of(Errc code) {
@@ -109,6 +150,13 @@ port::Task<std::vector<edge_http::Check>> checks(port::Task<std::vector<node::Ch
 }
 
 }  // namespace
+
+void add_config_route(edge_http::Door& door, node::Node& node, const config::Loaded& running) {
+    for (const char* path : {"/v1/config", "/v1/admin/config"})
+        door.add({path, "GET, POST", Rule::Operator, [&node, &running](Request& request) {
+                      return respond(settings(node.access(), running, request), Rule::Operator);
+                  }});
+}
 
 void add_operator_routes(edge_http::Door& door, node::Node& node,
                          std::function<std::string()> metrics) {

@@ -251,7 +251,7 @@ TEST(Keyspaces, AnOrderOutlivesCrashesAtAnyMoment) {
 
 // mutant node_unborn_opened
 TEST(Keyspaces, ANodeThatCrashesAgainAndAgainBeforeABirthIsFinishedStillStarts) {
-    for (int64_t when = 0; when < 400; when += 25) {
+    for (int64_t when = 0; when < 32; when += 2) {
         SCOPED_TRACE(when);
         Running c(3);
         c.begin({What::Create, "cart", 3, {}, false, false}, 1);
