@@ -21,6 +21,7 @@ PROTECTED = [
     ("PUT", "/v1/kv/mine", "stolen"),
     ("DELETE", "/v1/kv/mine"),
     ("POST", "/v1/admin/upgrade?op=finalize"),
+    ("POST", "/v1/node?op=drain&node=1"),
     ("GET", "/v1/kv/mine"),
     ("GET", "/v1/kv"),
     ("GET", "/v1/admin/why"),
@@ -143,9 +144,9 @@ def readers(secured):
     """a user who may only read changes nothing, over either port"""
     api = Http(secured.node, authorization=basic("bob", "wow"))
     equal(api.ask("GET", "/v1/whoami")["rights"], "read")
-    for request in PROTECTED[:5]:
+    for request in PROTECTED[:6]:
         api.ask(*request).refused(403, "NOPERM")
-    for request in PROTECTED[5:-1]:
+    for request in PROTECTED[6:-1]:
         api.ask(*request).ok()
     lines = ["getdel mine", "flushall", "asterias.request c 1 del mine", "publish c m"]
     with secured.redis("bob", "wow") as redis:
@@ -165,7 +166,7 @@ def command_line(secured):
     secured.cluster.wait_ready()
     for page in ("/livez", "/metrics", "/status", "/v1/why"):
         Http(secured.node).ask("GET", page).refused(401)
-    for words in ("status", "why", "replica list", "keyspace list", "top --once --interval 100"):
+    for words in ("status", "why", "node list", "config list", "top --once --interval 100"):
         code, said = secured.run(words)
         expect(code == 5 and "--user NAME" in said, f"{words}: {code} {said}")
         equal(secured.run(words + " --user bob", "wow"), (0, ""), words)

@@ -199,8 +199,9 @@ def conditions(cluster):
     api.ask("DELETE", path, if_match=tags[0]).ok()
     api.ask("GET", path).refused(404)
     api.ask("PUT", path, "v", if_match=tags[0]).refused(412)
-    api.ask("PUT", path, "v").ok()
+    made = api.ask("PUT", path, "v").ok()
     expect_new_tag()
+    equal(tags[-1], made.headers["ETag"])
     for _ in range(2):
         keyspace("create", "cart", "--move")
         expect_new_tag()

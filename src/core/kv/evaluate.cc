@@ -25,6 +25,13 @@ bool is_blind(const Command& c) {
     return c.op == Op::Set && !(c.flags & (flag::kNx | flag::kXx | flag::kGet | flag::kKeepTtl));
 }
 
+// A PUT over HTTP: a SET that cannot fail, and the version that it gives its key.
+bool is_blind_with_version(const std::vector<Command>& batch) {
+    return batch.size() == 2 && batch[1].op == Op::Version && is_blind(batch[0]) &&
+           batch[0].flags == 0 && batch[0].keys == batch[1].keys &&
+           batch[0].database == batch[1].database;
+}
+
 // clang-format off
 constexpr Reply (*kHandlers[])(Run&) = {
     nullptr,
@@ -371,7 +378,7 @@ std::vector<Bytes> keys_read(const Command& command) {
         append_keys(command, command.keyspace, keys);
         return keys;
     }
-    if (count_keys(command) > kKeysMax) return keys;
+    if (count_keys(command) > kKeysMax || is_blind_with_version(command.batch)) return keys;
     for (const auto& one : command.batch)
         if (!is_blind(one)) append_keys(one, command.keyspace, keys);
     std::ranges::sort(keys);
