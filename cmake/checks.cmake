@@ -28,6 +28,9 @@ if(NOT ASTERIAS_FUZZ)
   house_test(python_lint tools/lint_python.py)
   add_test(NAME cpp_lint COMMAND ${CMAKE_SOURCE_DIR}/tools/lint.sh)
   set_tests_properties(cpp_lint PROPERTIES LABELS house PROCESSORS 2)
+  add_test(NAME js_lint COMMAND npm run --silent lint
+           WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}/tests/browser)
+  set_tests_properties(js_lint PROPERTIES LABELS house)
   add_test(NAME format COMMAND ${CMAKE_SOURCE_DIR}/dev fmt --check)
   set_tests_properties(format PROPERTIES LABELS house)
 

@@ -206,10 +206,17 @@ room(app/config      DEPS base core/kv port proto/resp service/execute service/r
                      service/replica service/node edge/resp edge/http runtime/epoll proto/http)
 room(app/tls         DEPS base               HEAVY OpenSSL::SSL)
 room(app/load        DEPS base proto/resp app/tls)
+room(app/dashboard   DEPS base port proto/json service/rpc service/router service/node edge/http)
+file(GLOB page CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/app/dashboard/page/*)
+add_custom_command(OUTPUT ${CMAKE_BINARY_DIR}/dashboard_page.cc
+                   COMMAND ${CMAKE_COMMAND} -DOUT=${CMAKE_BINARY_DIR}/dashboard_page.cc
+                           "-DFILES=${page}" -P ${CMAKE_SOURCE_DIR}/cmake/embed_page.cmake
+                   DEPENDS ${page} cmake/embed_page.cmake VERBATIM)
+target_sources(asterias_app_dashboard PRIVATE ${CMAKE_BINARY_DIR}/dashboard_page.cc)
 room(app             DEPS base core/kv port proto/resp runtime/epoll engine/rocks service/execute
                      service/router service/rpc service/pubsub service/replica service/node
                      edge/resp edge/http sim sim/lab sim/replay app/config app/tls app/load
-                     wire wire/rdb edge/shared proto/http proto/json
+                     wire wire/rdb edge/shared proto/http proto/json app/dashboard
                      HEAVY fmt::fmt spdlog::spdlog CLI11::CLI11 Threads::Threads)
 # So is the map.
 embed_text(asterias_app docs/map.md app/concepts.h app::map_text)

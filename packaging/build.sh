@@ -12,6 +12,7 @@ install -D -m 755 "$program" "$root/usr/bin/asterias"
 strip --strip-unneeded "$root/usr/bin/asterias"
 install -D -m 644 "$here/asterias.service" "$root/lib/systemd/system/asterias.service"
 install -D -m 644 "$here/node.toml" "$root/etc/asterias/node.toml"
+install -D -m 644 -t "$root/usr/share/asterias" "$here"/monitoring/*
 install -D -m 644 "$here/../LICENSE" "$root/usr/share/doc/asterias/copyright"
 install -D -m 644 /dev/null "$root/usr/share/man/man1/asterias.1.gz"
 "$program" help --man | gzip -9n >"$root/usr/share/man/man1/asterias.1.gz"

@@ -140,6 +140,7 @@ CHANGES = {
     "time": r"\b\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\b",
     "measured": r"\b\d[\d.,]*(?= (?:us|ms|s|min|h|B|[KMG]i?B|per second)\b|/s\b| ?%)",
     "process": r"(?<=\bpid )\d+",
+    "free port": r"(?<=Dashboard  http://127.0.0.1:)\d+",
     "id": r"\b[0-9a-f]{12,}\b",
     # The node that leads a keyspace, or that answers first.
     "node": r'(?<=led by node )\d|(?<=\bnode )\d(?=, keyspace | refused | saw )|(?<="leader": )\d',

@@ -88,3 +88,12 @@ need_packages() {
     fi
     say "installed; apt's words are in $log"
 }
+
+# Installs what tests/browser/package-lock.json names, unless it is there.
+need_browser_tools() {
+    local tools="$ROOT/tests/browser"
+    command -v npm >/dev/null || need_packages node
+    [[ "$tools/node_modules/.package-lock.json" -nt "$tools/package-lock.json" ]] && return
+    say "installing playwright-core, axe-core and biome into tests/browser/node_modules"
+    (cd "$tools" && npm ci --include=dev >&2) || die "npm ci failed in tests/browser"
+}

@@ -169,15 +169,9 @@ Result<HttpAnswer> http_ask(const port::Address& address, const std::string& met
         all += *more;
         if (all.size() > kHttpAnswerMost) return wrong("the answer is longer than 64 MiB");
     }
-    constexpr std::string_view kStatusLine = "HTTP/1.1 ", kLength = "\r\nContent-Length: ";
-    const size_t head = all.find("\r\n\r\n");
-    if (head == std::string::npos || !all.starts_with(kStatusLine))
-        return wrong("the answer is not HTTP");
-    const size_t length = all.find(kLength);
-    if (length < head &&
-        std::strtoull(all.c_str() + length + kLength.size(), nullptr, 10) > all.size() - head - 4)
-        return wrong("the answer is incomplete");
-    return HttpAnswer{std::atoi(all.c_str() + kStatusLine.size()), all.substr(head + 4)};
+    auto answer = parse_http_answer(all);
+    if (!answer) return wrong(answer.error().context.c_str());
+    return answer;
 }
 
 Result<std::string> http_get(const port::Address& address, const std::string& path,
@@ -188,6 +182,18 @@ Result<std::string> http_get(const port::Address& address, const std::string& pa
         return fail(Errc::Unavailable, address.describe() + path + " answered with status " +
                                            std::to_string(answer->code));
     return answer->body;
+}
+
+Result<HttpAnswer> parse_http_answer(const std::string& all) {
+    constexpr std::string_view kStatusLine = "HTTP/1.1 ", kLength = "\r\nContent-Length: ";
+    const size_t head = all.find("\r\n\r\n");
+    if (head == std::string::npos || !all.starts_with(kStatusLine))
+        return fail(Errc::Corrupt, "the answer is not HTTP");
+    const size_t length = all.find(kLength);
+    if (length < head &&
+        std::strtoull(all.c_str() + length + kLength.size(), nullptr, 10) > all.size() - head - 4)
+        return fail(Errc::Corrupt, "the answer is incomplete");
+    return HttpAnswer{std::atoi(all.c_str() + kStatusLine.size()), all.substr(head + 4)};
 }
 
 std::string percent_encoded(const std::string& text) {

@@ -85,6 +85,8 @@ Result<HttpAnswer> http_ask(const port::Address& address, const std::string& met
 // The body of GET path; an answer other than 200 is Unavailable.
 Result<std::string> http_get(const port::Address& address, const std::string& path,
                              Duration timeout);
+// `all` is what a node sent until it closed the connection.
+Result<HttpAnswer> parse_http_answer(const std::string& all);
 // For a value in a query.
 std::string percent_encoded(const std::string& text);
 

@@ -32,20 +32,6 @@ namespace {
 
 using SteadyClock = std::chrono::steady_clock;
 
-// Why this port cannot be bound on loopback now, as errno; 0: it can.
-int port_trouble(uint16_t port) {
-    const int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    const int on = 1;
-    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-    sockaddr_in at{};
-    at.sin_family = AF_INET;
-    at.sin_port = htons(port);
-    at.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    const int trouble = ::bind(fd, reinterpret_cast<sockaddr*>(&at), sizeof at) == 0 ? 0 : errno;
-    ::close(fd);
-    return trouble;
-}
-
 // The process that lives in a node's directory, as its lock says; empty: none does.
 std::string lives_in(const std::string& directory) {
     const int fd = ::open((directory + "/lock").c_str(), O_RDONLY | O_CLOEXEC);
@@ -116,6 +102,19 @@ std::string last_words(const std::string& file, uintmax_t from) {
 }
 
 }  // namespace
+
+int port_trouble(uint16_t port) {
+    const int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    const int on = 1;
+    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    sockaddr_in at{};
+    at.sin_family = AF_INET;
+    at.sin_port = htons(port);
+    at.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    const int trouble = ::bind(fd, reinterpret_cast<sockaddr*>(&at), sizeof at) == 0 ? 0 : errno;
+    ::close(fd);
+    return trouble;
+}
 
 std::string own_executable() { return std::filesystem::read_symlink("/proc/self/exe").string(); }
 
@@ -251,6 +250,7 @@ Result<void> LocalCluster::start_nodes(Duration timeout) {
     std::error_code ec;
     for (size_t i = 0; i < pids_.size(); ++i) {
         std::filesystem::create_directories(directory(i), ec);
+        std::filesystem::remove(cut_links_file(i), ec);
         if (i == 0 && !std::filesystem::exists(directory(0) + "/identity"))
             if (auto founded = found(); !founded) return founded;
         if (auto spawned = spawn(i); !spawned) return spawned;
@@ -301,6 +301,7 @@ std::vector<std::string> LocalCluster::arguments(size_t node) const {
     if (cache.empty() && !::getenv("ASTERIAS_CACHE"))
         cache = std::to_string(default_cache(memory_allowed(), options_.nodes) >> 20) + "MiB";
     if (!cache.empty()) all.insert(all.end(), {"--cache", cache});
+    if (options_.cuttable) all.insert(all.end(), {"--cut-links-file", cut_links_file(node)});
     if (node > 0) {
         all.push_back("--join");
         all.push_back(peer(0).describe());
@@ -344,12 +345,18 @@ void LocalCluster::carry_on(size_t node) {
     if (pids_[node] > 0) ::kill(pids_[node], SIGCONT);
 }
 
+void LocalCluster::terminate(size_t node) {
+    if (pids_[node] > 0) ::kill(pids_[node], SIGTERM);
+    carry_on(node);  // a paused process would not receive it
+}
+
+bool LocalCluster::started_elsewhere(size_t node) const {
+    return !running(node) && !lives_in(directory(node)).empty();
+}
+
 void LocalCluster::stop() {
-    for (pid_t pid : pids_)
-        if (pid > 0) {
-            ::kill(pid, SIGTERM);
-            ::kill(pid, SIGCONT);  // who was paused hears of it, too
-        }
+    for (size_t i = 0; i < size(); ++i)
+        terminate(i);
     const auto deadline = SteadyClock::now() + seconds(10);
     for (pid_t& pid : pids_) {
         while (pid > 0 && ::waitpid(pid, nullptr, WNOHANG) == 0) {
@@ -361,21 +368,23 @@ void LocalCluster::stop() {
 }
 
 std::string LocalCluster::ended_child() {
-    for (size_t i = 0; i < pids_.size(); ++i) {
-        int status = 0;
-        if (pids_[i] <= 0 || ::waitpid(pids_[i], &status, WNOHANG) != pids_[i]) continue;
-        pids_[i] = 0;
-        const int code = WIFEXITED(status) ? WEXITSTATUS(status) : kDone;
-        last_exit_ = code;
-        return "node " + std::to_string(number(i)) + " ended " +
-               (WIFEXITED(status) ? "with exit code " + std::to_string(code)
-                                  : "by signal " + std::to_string(WTERMSIG(status))) +
-               "; its log is " + log_path(i) +
-               // Of these two the same again does not help.
-               (code == kUsage || code == kRefused ? ""
-                                                   : "\n  start it again:  " + command_line(i));
-    }
+    for (size_t i = 0; i < size(); ++i)
+        if (std::string ended = ended_child(i); !ended.empty()) return ended;
     return "";
+}
+
+std::string LocalCluster::ended_child(size_t node) {
+    int status = 0;
+    if (pids_[node] <= 0 || ::waitpid(pids_[node], &status, WNOHANG) != pids_[node]) return "";
+    pids_[node] = 0;
+    const int code = WIFEXITED(status) ? WEXITSTATUS(status) : kDone;
+    last_exit_ = code;
+    return "node " + std::to_string(number(node)) + " ended " +
+           (WIFEXITED(status) ? "with exit code " + std::to_string(code)
+                              : "by signal " + std::to_string(WTERMSIG(status))) +
+           "; its log is " + log_path(node) +
+           // Of these two the same again does not help.
+           (code == kUsage || code == kRefused ? "" : "\n  start it again:  " + command_line(node));
 }
 
 bool LocalCluster::wait_ready(Duration timeout) {

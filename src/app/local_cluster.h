@@ -29,6 +29,7 @@ struct LocalClusterOptions {
     // What the nodes get when this process dies. Whoever stops nodes (SIGSTOP) wants SIGKILL: any
     // other signal waits for a SIGCONT that nobody sends any more.
     int death_signal = SIGTERM;
+    bool cuttable = false;  // the nodes obey cut_links_file()
 };
 
 class LocalCluster {
@@ -45,12 +46,16 @@ public:
     Result<void> start(Duration timeout);
     Result<void> spawn(size_t node);
     void kill_hard(size_t node);  // kill -9, and waits for its end
+    void terminate(size_t node);  // SIGTERM, without waiting
     void pause(size_t node);      // SIGSTOP: it is silent, and its connections stay
     void carry_on(size_t node);   // SIGCONT
     void stop();
     bool wait_ready(Duration timeout);
     // A child that ended by itself since the last call, described; empty: none.
     std::string ended_child();
+    std::string ended_child(size_t node);
+    // A process that is not a child runs in its directory.
+    bool started_elsewhere(size_t node) const;
 
     const std::string& data() const { return options_.data; }
     size_t size() const { return pids_.size(); }
@@ -60,6 +65,7 @@ public:
     port::Address http(size_t node) const { return {"127.0.0.1", port_of(http_port_, node)}; }
     port::Address peer(size_t node) const { return {"127.0.0.1", port_of(peer_port_, node)}; }
     std::string directory(size_t node) const;
+    std::string cut_links_file(size_t node) const { return directory(node) + ".cut"; }
     // The number that the cluster knows it by, once it has one. That of its directory, unless the
     // cluster was born before numbers followed addresses.
     uint64_t number(size_t node) const;
@@ -89,6 +95,8 @@ private:
     std::vector<uintmax_t> log_begins_;  // of each node's latest start, in its log
 };
 
+// Why this port cannot be bound on loopback now, as errno, or 0 if it can.
+int port_trouble(uint16_t port);
 // Where this program lies, to start it again.
 std::string own_executable();
 // `"name":"value"` or `"name":value` in flat JSON made by our own status; empty if not there.

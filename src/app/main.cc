@@ -148,6 +148,8 @@ CLI::App* add_dev(CLI::App& app, DevOptions& dev) {
         ->capture_default_str();
     command->add_option("--peer-port", dev.peer_port, "Peer port of the first node")
         ->capture_default_str();
+    command->add_option("--dashboard-port", dev.dashboard_port,
+                        "Port of the dashboard; by default 8079, or a free one if that is taken");
     command->add_option("--keyspace", dev.keyspaces,
                         "Create this keyspace besides `default` (repeatable)");
     command->add_option(

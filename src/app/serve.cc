@@ -11,6 +11,8 @@
 
 #include "app/commands.h"
 #include "app/configure.h"
+#include "app/cut_links.h"
+#include "app/dashboard/node_dashboard.h"
 #include "app/disk_size.h"
 #include "app/guard.h"
 #include "app/log_sink.h"
@@ -134,6 +136,9 @@ public:
         std::vector<port::Shard*> shards;
         for (size_t i = 0; i < runtime.shard_count(); ++i)
             shards.push_back(&runtime.shard(ShardId(i)));
+        if (!options.cut_links_file.empty())
+            for (port::Shard*& shard : shards)
+                shard = cutting_.emplace_back(with_cut_links(*shard, options.cut_links_file)).get();
         node::Options node_options = options.node;
         node_options.directory = options.data;
         node_options.peer_address = {options.host, options.peer_port};
@@ -222,6 +227,8 @@ private:
             co_return fail(started.error(), "--peer-port");
         }
         open_http(shard);
+        dashboard_ = std::make_unique<dashboard::NodeDashboard>(
+            *node_, registry_, *http_, port::Address{options_.host, options_.http_port});
         if (auto listening = http_->listen(); !listening)
             co_return fail(listening.error(), "--http-port");
         for (size_t i = 0; i < doors_.size(); ++i) {
@@ -420,6 +427,7 @@ private:
         co_await closed.wait();
         while (cursors_sought_ > 0)
             co_await port::sleep(runtime_.shard(ShardId(0)), milliseconds(10));
+        if (dashboard_) co_await dashboard_->close();
         if (http_) co_await http_->close();
         http_.reset();
         co_await node_->close();
@@ -483,9 +491,11 @@ private:
     Guard guard_{users_};
     SharedRecords records_;
     Parameters parameters_;
+    std::vector<std::unique_ptr<port::Shard>> cutting_;  // only with cut-links-file
     std::unique_ptr<node::Node> node_;
     std::vector<std::unique_ptr<edge_resp::Door>> doors_;
     std::unique_ptr<edge_http::Door> http_;
+    std::unique_ptr<dashboard::NodeDashboard> dashboard_;
     std::unique_ptr<port::Scope> scope_;
     size_t cursors_sought_ = 0;  // at other nodes; shard 0
     bool stopping_ = false, closed_ = false;

@@ -31,6 +31,8 @@ Writer::Writer(port::Shard& shard, Options options, Registry& registry, Log log,
                registry.histogram("asterias_journal_sync_microseconds",
                                   "Duration of writing and syncing one batch, in microseconds.",
                                   shard_label(shard)),
+               registry.histogram("asterias_journal_sync_seconds",
+                                  "Duration of writing and syncing one batch.", shard_label(shard)),
                registry.gauge("asterias_journal_segments", "Segments in use.", shard_label(shard)),
                registry.gauge("asterias_journal_segment_bytes",
                               "Size of the segments in use, in bytes.", shard_label(shard)),
@@ -226,8 +228,9 @@ port::Task<> Writer::write_out() {
         }
         durable_ = {begin.segment, begin.offset + flying_.part_bytes(part)};
         last_sync_ = shard_.clock().now() - from;
-        metrics_.sync.record_micros(
-            static_cast<uint64_t>(std::chrono::duration_cast<microseconds>(last_sync_).count()));
+        const auto micros = static_cast<uint64_t>(last_sync_ / microseconds(1));
+        metrics_.sync.record_micros(micros);
+        metrics_.sync_seconds.record_micros(micros);
     }
     metrics_.batches.add();
     metrics_.bytes.add(flying_.bytes());

@@ -45,7 +45,7 @@ public:
 private:
     struct Metrics {
         Counter &batches, &bytes, &moved, &damaged;
-        Histogram& sync;
+        Histogram &sync, &sync_seconds;
         Gauge &segments, &segment_bytes, &over_retained, &no_space;
     };
     struct Open {

@@ -91,6 +91,7 @@ const Row kRows[] = {
     {"Between nodes", "rpc-unsent-bytes-max", Kind::Bytes, 64 * kMiB, 16 * kGiB, "", kStart, "Maximum of unsent bytes on a connection between nodes; from half of it on, commands wait", AT(node.rpc.unsent_bytes_max)},
     {"Between nodes", "rpc-alive-interval", Kind::Time, 10, kMinute, "", kStart, "Interval at which a node confirms that a connection from another node is alive, if it sends nothing else", AT(node.rpc.alive_interval)},
     {"Between nodes", "rpc-silence-max", Kind::Time, 100, kHour, "", kStart, "Time without an answer after which a connection between nodes is closed", AT(node.rpc.silence_max)},
+    {"Between nodes", "cut-links-file", Kind::Text, 0, 0, "", kStart, "For tests of failures: file with the HOST:PEER_PORT of nodes that this node must not reach; asterias dev cuts links with it", AT(cut_links_file)},
 };
 #undef AT
 // clang-format on

@@ -47,6 +47,7 @@ struct Settings {
     std::map<std::string, runtime::PasswordHash> users;  // not a row: the table [users] of the file
     std::string read_only_users;                         // names, with commas
     std::string enable_debug_command = "no";
+    std::string cut_links_file;
     edge_resp::Options resp;
     edge_http::Options http;
     node::Options node;

@@ -9,6 +9,7 @@ inline constexpr std::string_view kJoin = "join";
 inline constexpr std::string_view kSeen = "seen";
 inline constexpr std::string_view kPlace = "place";
 inline constexpr std::string_view kWhy = "why";
+inline constexpr std::string_view kReport = "report";
 inline constexpr std::string_view kReplica = "replica";
 inline constexpr std::string_view kCursor = "cursor";
 inline constexpr std::string_view kHttp = "http";

@@ -65,6 +65,9 @@ public:
     void on_cursor(std::function<void(uint64_t cursor, CursorFound found)> source) {
         cursors_ = std::move(source);
     }
+    // On shard 0: what answers the call `report`, which dashboards send.
+    using Reporter = std::function<port::Task<Bytes>(const Bytes& payload)>;
+    void on_report(Reporter reporter) { reporter_ = std::move(reporter); }
     // On shard 0, at any time: what the Redis port presents from now on.
     void set_certificate(Certificate certificate) { certificate_ = std::move(certificate); }
     // On shard 0: of a cursor that another node gave, one whose number ends in these `bits` bits.
@@ -234,6 +237,7 @@ private:
     size_t next_peer_ = 0;  // to be asked for the catalogue
     Clocks clocks_;
     Certificate certificate_;
+    Reporter reporter_;
     std::function<void(uint64_t, CursorFound)> cursors_;
     bool founding_stored_ = false;
     std::map<NodeId, Offer> offers_;  // the last one of each place, that this start knows of

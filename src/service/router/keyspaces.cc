@@ -90,6 +90,12 @@ std::string Router::why_it_crosses(const kv::Command& command) const {
     return text;
 }
 
+Histogram& durations_of(Registry& registry, const std::string& keyspace) {
+    return registry.histogram("asterias_keyspace_command_duration_seconds",
+                              "Time from routing a command of a client of this node to its answer.",
+                              "keyspace=\"" + keyspace + "\"");
+}
+
 void Router::list_keyspaces() {
     auto listing = std::make_shared<execute::Listing>();
     listing->generation = catalogue_.generation;
@@ -97,6 +103,9 @@ void Router::list_keyspaces() {
         listing->keyspaces.push_back(k.id);
     std::ranges::sort(listing->keyspaces);
     listing_ = std::move(listing);
+    for (const auto& k : catalogue_.keyspaces)
+        if (const auto g = groups_.find(k.group); g != groups_.end() && !g->second.durations)
+            g->second.durations = &durations_of(registry_, k.name);
 }
 
 // `behind`: something that came before it waits.

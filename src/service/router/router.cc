@@ -28,6 +28,7 @@ Router::Router(port::Shard& shard, NodeId self, Catalogue catalogue,
       catalogue_(std::move(catalogue)),
       outlet_(outlet),
       options_(options),
+      registry_(registry),
       log_(log.named("router")),
       commands_(registry.counter("asterias_router_commands_total",
                                  "Commands routed to the leader of their keyspace.")),
@@ -213,6 +214,9 @@ void Router::drop_resolved(Group& g) {
 
 void Router::resolve(Group& g, size_t index, Outcome outcome) {
     Flight& f = g.flights[index];
+    if (g.durations && !f.internal)
+        g.durations->record_micros(
+            static_cast<uint64_t>((shard_.clock().now() - f.begun) / microseconds(1)));
     f.resolved = true;
     f.command = {};
     auto done = std::move(f.done);

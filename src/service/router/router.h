@@ -42,6 +42,9 @@ struct Options {
     Duration stranded_after = milliseconds(500);  // of waiting for who is silent: stranded()
 };
 
+// The metric in which the routers of a node record the commands of clients to this keyspace.
+Histogram& durations_of(Registry& registry, const std::string& keyspace);
+
 // One command on its way out; the command is the router's and holds until forward() returns.
 struct Departure {
     uint64_t ticket;
@@ -134,6 +137,7 @@ private:
         uint64_t first_ticket = 1;  // of flights.front(); tickets are contiguous
         size_t unsent = 0;          // index of the first flight not yet sent in this epoch
         std::deque<Flight> flights;
+        Histogram* durations = nullptr;  // null unless it holds a keyspace of clients
     };
 
     // One that waits to be sent, for its keys are between two groups.
@@ -185,6 +189,7 @@ private:
     std::vector<NodeId> nodes_;                        // that may hold any group
     Outlet& outlet_;
     const Options options_;
+    Registry& registry_;
     Log log_;
     std::map<GroupId, Group> groups_;
     std::vector<Departure> batch_;  // reused

@@ -1,0 +1,75 @@
+# Alert rules for Prometheus, which scrapes every node in the job "asterias" (docs/metrics.md).
+groups:
+  - name: asterias
+    rules:
+      - alert: AsteriasNodeDown
+        expr: up{job="asterias"} == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer."
+          description: Start the node. If it ends again, read the last lines of its log.
+      - alert: AsteriasNoLeader
+        expr: >-
+          min by (job, keyspace) (asterias_keyspace_leaderless == 1)
+          unless max by (job, keyspace) (asterias_keyspace_leader) == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "Keyspace {{ $labels.keyspace }} has no leader and serves nothing."
+          description: Run asterias why, and bring back a majority of its nodes.
+      - alert: AsteriasCopiesMissing
+        expr: asterias_keyspace_copies_missing > 0 and asterias_keyspace_leader == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Keyspace {{ $labels.keyspace }} has fewer copies up than it should have."
+          description: Run asterias why, which names the copy and the command to replace it.
+      - alert: AsteriasCommandsFail
+        expr: >-
+          rate(asterias_router_unavailable_total[5m]) > 0
+          or rate(asterias_router_unknown_total[5m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Clients of {{ $labels.instance }} receive CLUSTERDOWN, TRYAGAIN or UNKNOWN."
+          description: Run asterias why.
+      - alert: AsteriasDiskFull
+        expr: max_over_time(asterias_journal_no_space[5m]) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is full."
+          description: Delete keys, or make room on the disk.
+      - alert: AsteriasDiskSlow
+        expr: histogram_quantile(0.99, rate(asterias_journal_sync_seconds_bucket[5m])) > 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Syncs of the journal on {{ $labels.instance }} take more than 100 ms."
+          description: Find what else uses the disk, or move the node to a faster one.
+      - alert: AsteriasFollowerLags
+        expr: histogram_quantile(0.5, rate(asterias_keyspace_lag_seconds_bucket[5m])) > 10
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A copy of {{ $labels.keyspace }} is more than 10 seconds behind."
+          description: Run asterias replica list, and check the disk and the network of that node.
+      - alert: AsteriasLeaderUnstable
+        expr: max by (job, keyspace) (increase(asterias_keyspace_leader_changes_total[15m])) > 5
+        labels: {severity: warning}
+        annotations:
+          summary: "The leader of {{ $labels.keyspace }} changes often."
+          description: Look for slow disks, lost packets and overloaded machines.
+      - alert: AsteriasBytesDamaged
+        expr: >-
+          increase(asterias_journal_damaged_total[1h]) > 0
+          or increase(asterias_group_corrupt_entries_total[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} found bytes that changed on a disk or on the network."
+          description: Read the log of the node, and check its hardware.
+      - alert: AsteriasCertificateExpires
+        expr: (asterias_tls_certificate_expires_seconds > 0) - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} has less than 14 days left."
+          description: Replace the certificate and its key, and send SIGHUP to the node.

@@ -1,0 +1,85 @@
+// A figure with its recent past. The pointer picks one moment in all charts.
+import { h, redraw } from "./dom.js";
+import { clock } from "./format.js";
+import { WINDOW_MS, live } from "./stream.js";
+
+const WIDTH = 600;
+const HEIGHT = 100;
+const HOLE_MS = 4e3; // samples further apart are not joined
+
+let pointer = null; // from 0 at the left edge to 1
+
+function onpointermove(event) {
+  const box = event.currentTarget.getBoundingClientRect();
+  pointer = (event.clientX - box.left) / box.width;
+  redraw();
+}
+
+function onpointerleave() {
+  pointer = null;
+  redraw();
+}
+
+function ceiling(value) {
+  const power = 10 ** Math.floor(Math.log10(value));
+  return power * [1, 2, 5, 10].find((step) => step * power >= value);
+}
+
+function runsOf(points) {
+  const runs = [];
+  points.forEach((point, i) => {
+    if (i === 0 || point.at - points[i - 1].at > HOLE_MS) runs.push([]);
+    runs.at(-1).push(point);
+  });
+  return runs;
+}
+
+// `series` maps fields of a point to their names. The scale ends at `least` or above.
+export function chart({ title, series, format, least, hint }) {
+  const { points } = live;
+  const fields = Object.keys(series);
+  const now = live.sample.total;
+  const span = Math.min(WINDOW_MS, Math.max(20e3, now.at - (points[0] ?? now).at));
+  const peak = Math.max(0, ...points.flatMap((point) => fields.map((field) => point[field])));
+  const top = ceiling(Math.max(least, peak));
+  const x = (point) => Math.round(WIDTH * (1 - (now.at - point.at) / span));
+  const picked = (pointer !== null && points.find((point) => x(point) >= pointer * WIDTH)) || now;
+  const curve = (field, i) =>
+    runsOf(points).map((run) => {
+      const d = `M${run.map((point) => `${x(point)} ${HEIGHT * (1 - point[field] / top)}`).join("L")}`;
+      return h(
+        `g.series-${i}`,
+        h("path.area", { d: `${d}V${HEIGHT}H${x(run[0])}z` }),
+        h("path.curve", { d }),
+      );
+    });
+  return h(
+    "section.card.chart",
+    { "aria-label": title },
+    h("h2", { title: hint }, title),
+    h(
+      "p.figures",
+      fields.map((field, i) => h(`span.series-${i}`, h("b", format(picked[field])), series[field])),
+    ),
+    h("small.scale", format(top)),
+    h(
+      "svg",
+      {
+        viewBox: `0 0 ${WIDTH} ${HEIGHT}`,
+        preserveAspectRatio: "none",
+        role: "img",
+        "aria-label": `${hint} The peak is ${format(peak)}.`,
+        onpointermove,
+        onpointerleave,
+      },
+      h("path.grid", { d: [0, HEIGHT / 2, HEIGHT].map((y) => `M0 ${y}H${WIDTH}`).join("") }),
+      fields.map(curve).reverse(),
+      picked !== now && h("path.cursor", { d: `M${x(picked)} 0V${HEIGHT}` }),
+    ),
+    h(
+      "small.axis",
+      h("span", `${Math.round(span / 1e3)} s ago`),
+      h("span", picked === now ? "now" : clock(picked.at)),
+    ),
+  );
+}

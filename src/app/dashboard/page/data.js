@@ -1,0 +1,215 @@
+// The data browser: keys on the left, the value of one of them on the right.
+import { command } from "./api.js";
+import { bytesOf, identity, isPlain, shown } from "./bytes.js";
+import { h, redraw } from "./dom.js";
+import { addRow, createKey, editRow, removeKey, removeRow, setExpiry } from "./editors.js";
+import { count, millis, plural } from "./format.js";
+import {
+  actions,
+  attempt,
+  badge,
+  button,
+  card,
+  empty,
+  facts,
+  field,
+  heading,
+  input,
+  select,
+  table,
+} from "./parts.js";
+import { TYPES } from "./types.js";
+
+const KEYS_AT_ONCE = 50;
+const SCANS_AT_ONCE = 50; // a search that finds little pauses after so many
+const PREVIEW = 20000;
+
+// Each is replaced by the next search or choice, so that a late answer changes nothing in view.
+let list = { db: 0, text: "" };
+let item = null;
+
+const runIn =
+  (db) =>
+  (...words) =>
+    command(db, words);
+
+async function moreKeys(into) {
+  const run = runIn(into.db);
+  const pattern = /[*?]/.test(into.text) ? into.text : `*${into.text.replace(/[[\]\\]/g, "\\$&")}*`;
+  into.status = "searching";
+  redraw();
+  try {
+    for (let i = 0; i < SCANS_AT_ONCE && !into.ended && into.found.length < KEYS_AT_ONCE; i++) {
+      const [cursor, keys] = await run("SCAN", into.cursor, "MATCH", pattern, "COUNT", "1000");
+      Object.assign(into, { cursor, ended: cursor === "0", found: [...into.found, ...keys] });
+    }
+    const typed = async (key) => ({ key, type: await run("TYPE", key) });
+    into.keys.push(...(await Promise.all(into.found.slice(0, KEYS_AT_ONCE).map(typed))));
+    into.found.splice(0, KEYS_AT_ONCE);
+  } finally {
+    into.status = into.ended && into.found.length === 0 ? "complete" : "paused";
+    redraw();
+  }
+}
+
+export function search({ db, text } = list) {
+  if (Number(db) !== list.db) item = null;
+  list = { db: Number(db), text, cursor: "0", found: [], keys: [] };
+  return moreKeys(list);
+}
+
+async function moreRows(into) {
+  const from = into.cursor;
+  const [cursor, rows] = await TYPES[into.type].page(runIn(into.db), into.key, from);
+  if (into.cursor === from) Object.assign(into, { cursor, rows: [...into.rows, ...rows] });
+  redraw();
+}
+
+let wanted = null;
+
+async function open(key) {
+  const run = runIn(list.db);
+  const next = { db: list.db, key, cursor: "0", rows: [] };
+  wanted = next;
+  [next.type, next.ttl] = await Promise.all([run("TYPE", key), run("PTTL", key)]);
+  if (TYPES[next.type])
+    [next.length] = await Promise.all([run(TYPES[next.type].length, key), moreRows(next)]);
+  if (wanted !== next || next.db !== list.db) return;
+  if (next.type === "none") list.keys = list.keys.filter((k) => identity(k.key) !== identity(key));
+  item = next;
+  redraw();
+}
+
+const reload = () => open(item.key);
+const stored = (value) => (value === "" ? h("i.soft", "empty") : h("code.stored", shown(value)));
+
+function keyButton({ key, type }) {
+  const onclick = attempt(async () => {
+    await open(key);
+    document.getElementById("value")?.focus();
+  });
+  const current = identity(item?.key) === identity(key);
+  return h(
+    "li",
+    h("button", { onclick, "aria-current": current && "true" }, stored(key), badge("note", type)),
+  );
+}
+
+function keysCard() {
+  const { keys, status } = list;
+  const onsubmit = attempt((event) => search(Object.fromEntries(new FormData(event.target))));
+  const databases = select(
+    "db",
+    Array.from({ length: 16 }, (_, db) => [db]),
+    list.db,
+  );
+  databases.onchange = (event) => event.target.form.requestSubmit();
+  return card(
+    "Keys",
+    h("small", status === "searching" ? "Searching…" : `${count(keys.length)} shown`),
+    h(
+      "form.search",
+      { role: "search", onsubmit },
+      field(
+        "Text or pattern",
+        input("text", { type: "search", value: list.text, placeholder: "cart:*" }),
+      ),
+      field("Database", databases),
+      h("button", "Search"),
+    ),
+    h("ul.keys", keys.map(keyButton)),
+    status !== "complete" &&
+      button("More keys", () => moreKeys(list), { off: status === "searching" }),
+    status === "complete" &&
+      keys.length === 0 &&
+      empty(
+        "No keys",
+        list.text ? "No key matches. Letter case counts." : "Create the first one with New key.",
+      ),
+  );
+}
+
+function download(value) {
+  const href = URL.createObjectURL(
+    new Blob([bytesOf(value)], { type: "application/octet-stream" }),
+  );
+  h("a", { href, download: "value.bin" }).click();
+  URL.revokeObjectURL(href);
+}
+
+function stringValue([row]) {
+  const text = shown(row[0], PREVIEW);
+  return [
+    h("pre.stored", { tabindex: 0 }, text),
+    actions(
+      button("Edit", () => editRow(item, row, reload)),
+      button("Download", () => download(row[0])),
+      text.length > PREVIEW && h("small", `The first ${count(PREVIEW)} characters are shown.`),
+      !isPlain(row[0]) && h("small", "Bytes that are not printable are shown as escapes."),
+    ),
+  ];
+}
+
+function collection(rows) {
+  const { columns, unit } = TYPES[item.type];
+  const act = (text, editor, row) =>
+    button(text, () => editor(item, row, reload), {
+      kind: "small",
+      label: `${text} ${shown(row[0], 40)}`,
+    });
+  const cells = (row) => [
+    ...row.map(stored),
+    actions(act("Edit", editRow, row), act("Delete", removeRow, row)),
+  ];
+  return [
+    table("Content", [...columns, "Actions"], rows.map(cells)),
+    actions(
+      button(`Add ${unit}`, () => addRow(item, reload)),
+      item.cursor !== "0" && button(`More ${unit}s`, () => moreRows(item)),
+    ),
+  ];
+}
+
+function valueParts() {
+  if (!item) return empty("Choose a key", "Its value appears here, ready to edit.");
+  const { key, type, ttl, length, rows } = item;
+  if (type === "none") return empty("The key is gone", "It was deleted, or it has expired.");
+  if (!TYPES[type]) return empty(`The key is a ${type}`, "Use a Redis client to read it.");
+  return [
+    h(
+      "header",
+      h("h2", stored(key)),
+      actions(
+        button("Reload", reload),
+        button("Expiry", () => setExpiry(item, reload)),
+        button("Delete key", () => removeKey(item, reload)),
+      ),
+    ),
+    facts({
+      Type: type,
+      Size: plural(length, TYPES[type].unit),
+      Expires: ttl < 0 ? "never" : `in ${millis(ttl)}`,
+    }),
+    type === "string" ? stringValue(rows) : collection(rows),
+  ];
+}
+
+export function dataPage() {
+  const create = () => createKey(list.db, (key) => Promise.all([search(), open(key)]));
+  return [
+    heading(
+      "Data",
+      "Every read is linearizable, whichever node you ask.",
+      button("New key", create, { kind: "primary" }),
+    ),
+    h(
+      "div.columns.top",
+      keysCard(),
+      h(
+        "section.card",
+        { id: "value", tabindex: -1, "aria-label": "Content of the key" },
+        valueParts(),
+      ),
+    ),
+  ];
+}

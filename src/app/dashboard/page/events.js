@@ -1,0 +1,59 @@
+// What `asterias why` finds, and the timeline.
+import { h } from "./dom.js";
+import { clock, plural, sentence } from "./format.js";
+import { badge, card, empty, heading } from "./parts.js";
+import { live } from "./stream.js";
+
+const SEVERITIES = ["critical", "warning", "note", "advice"];
+
+function finding({ severity, node, keyspace, what, next }) {
+  const about = [node && `Node ${node}`, keyspace && `keyspace ${keyspace}`].filter(Boolean);
+  return h(
+    "li",
+    h("h3", badge(severity, severity), about.join(", ")),
+    h("p", sentence(what)),
+    !!next && h("p.next", h("b", "Next step "), next),
+  );
+}
+
+export function findingsCard(most) {
+  if (!live.findings)
+    return card("Why", null, empty("No answer yet", "The nodes are being asked."));
+  const all = SEVERITIES.flatMap((severity) =>
+    live.findings.filter((f) => f.severity === severity),
+  );
+  return card(
+    "Why",
+    all.length > most && h("a", { href: "#events" }, `All ${plural(all.length, "finding")}`),
+    all.length > 0
+      ? h("ul.findings", all.slice(0, most).map(finding))
+      : empty("Nothing is wrong", "A problem appears here with its reason and the next step."),
+  );
+}
+
+function entry({ at, severity, text }) {
+  const date = new Date(at);
+  const today = date.toDateString() === new Date().toDateString();
+  return h(
+    `li.${severity}`,
+    h("span", sentence(text)),
+    h(
+      "time",
+      { datetime: date.toISOString() },
+      !today && `${date.toLocaleDateString()} `,
+      clock(at),
+    ),
+  );
+}
+
+export const timelineCard = (most) =>
+  card(
+    "Timeline",
+    live.timeline.length > most && h("a", { href: "#events" }, "All events"),
+    h("ol.timeline", live.timeline.toReversed().slice(0, most).map(entry)),
+  );
+
+export const eventsPage = () => [
+  heading("Events", "What is wrong now, what to do about it, and what happened before."),
+  h("div.columns.top", timelineCard(), findingsCard()),
+];

@@ -1,0 +1,46 @@
+// Numbers and times as people read and type them.
+const SIZES = ["B", "KiB", "MiB", "GiB", "TiB"];
+const SECONDS = { "": 1, s: 1, m: 60, h: 3600, d: 86400 };
+const WHOLE = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
+const CLOCK = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
+
+const short = (number) => String(Number(number.toPrecision(number < 1000 ? 3 : 4)));
+
+export const count = (number) => WHOLE.format(number);
+export const plural = (number, noun) => `${count(number)} ${noun}${number === 1 ? "" : "s"}`;
+export const clock = (at) => CLOCK.format(at);
+export const sentence = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+
+export function millis(ms) {
+  if (ms < 1000) return `${short(ms)} ms`;
+  if (ms < 120e3) return `${short(ms / 1e3)} s`;
+  if (ms < 7200e3) return `${count(ms / 60e3)} min`;
+  return ms < 172800e3 ? `${count(ms / 3600e3)} h` : `${count(ms / 86400e3)} days`;
+}
+
+// A latency of 0 means that nothing was measured.
+export const micros = (us) => (us ? millis(us / 1000) : "–");
+
+export function size(bytes) {
+  const power = Math.max(
+    0,
+    SIZES.findLastIndex((_, i) => bytes >= 1024 ** i),
+  );
+  return `${short(bytes / 1024 ** power)} ${SIZES[power]}`;
+}
+
+// Units count in steps of 1,024, as on the command line.
+export function parseSize(text) {
+  const match = /^(\d+(?:\.\d+)?)\s*(?:([kmgt])i?)?b?$/.exec(text.trim().toLowerCase() || "0");
+  if (!match) throw new Error(`"${text}" is not a size. Write it like 512 MiB or 1.5 GiB.`);
+  return Math.ceil(match[1] * 1024 ** " kmgt".indexOf(match[2] ?? " "));
+}
+
+export function parseSeconds(text) {
+  const form = /^(\d+(?:\.\d+)?)\s*(|[smhd]|(?:sec|second|min|minute|hr|hour|day)s?)$/;
+  const match = form.exec(text.trim().toLowerCase());
+  if (!(match?.[1] > 0)) {
+    throw new Error(`"${text}" is not a time above 0. Write it like 90 s, 15 min or 2 days.`);
+  }
+  return Math.ceil(match[1] * SECONDS[match[2].charAt(0)]);
+}

@@ -1,0 +1,242 @@
+// Each keyspace with its promise, and the orders of `asterias keyspace` and `asterias replica`.
+import { look, order } from "./api.js";
+import { h, redraw } from "./dom.js";
+import { count, parseSize, sentence, size } from "./format.js";
+import {
+  actions,
+  badge,
+  button,
+  card,
+  checkbox,
+  dialog,
+  facts,
+  field,
+  heading,
+  input,
+  notice,
+  select,
+  table,
+} from "./parts.js";
+import { live } from "./stream.js";
+
+const REFRESH_MS = 5e3;
+
+// What the stream does not carry. It is fetched only while this page is open.
+const details = { keyspaces: [], refusals: [], groups: [], trouble: "", due: 0 };
+
+async function refresh() {
+  details.due = Number.POSITIVE_INFINITY;
+  const answers = await Promise.allSettled([look("keyspace"), look("replica")]);
+  Object.assign(details, ...answers.map((answer) => answer.value));
+  details.trouble = answers.find((answer) => answer.reason)?.reason.message ?? "";
+  details.due = Date.now() + REFRESH_MS;
+  redraw();
+}
+
+async function change(page, query, message) {
+  const { done } = await order(page, query);
+  await refresh();
+  return done ? message : "The change is under way and continues by itself.";
+}
+
+function create() {
+  const most = Math.min(7, live.sample.nodes.length);
+  dialog({
+    title: "Create a keyspace",
+    body: [
+      field(
+        "Name",
+        input("name", { required: true }),
+        "The keyspace cart holds the keys that begin with cart: and has its own leader.",
+      ),
+      field(
+        "Copies",
+        input("copies", {
+          type: "number",
+          required: true,
+          min: 1,
+          max: most,
+          value: Math.min(3, most),
+        }),
+      ),
+      checkbox("move", "Move existing keys with this prefix into it"),
+    ],
+    verb: "Create",
+    submit: ({ name, copies, move }) =>
+      change(
+        "keyspace",
+        { op: "create", name: name.trim(), copies, ...(move && { move: 1 }) },
+        `Created ${name}.`,
+      ),
+  });
+}
+
+function limit({ name, bytes_max: most, evict }) {
+  const exact = parseSize(size(most)) === most ? size(most) : most;
+  dialog({
+    title: `Limit ${name}`,
+    body: [
+      field(
+        "Maximum size",
+        input("most", { value: most ? exact : "" }),
+        "Such as 512 MiB. Leave it empty for no limit.",
+      ),
+      checkbox("evict", "Beyond it, delete the oldest keys instead of refusing writes", evict),
+    ],
+    verb: "Save",
+    submit: (form) =>
+      change(
+        "keyspace",
+        { op: "set", name, bytes_max: parseSize(form.most), evict: form.evict ? 1 : 0 },
+        `Saved the limit of ${name}.`,
+      ),
+  });
+}
+
+function drop({ name }) {
+  dialog({
+    title: `Drop ${name}`,
+    body: [
+      field("Type its name to confirm", input("typed"), "This cannot be undone."),
+      checkbox("force", "Delete its keys, if it has any (force)"),
+    ],
+    verb: "Drop",
+    danger: true,
+    submit({ typed, force }) {
+      if (typed.trim() !== name) throw new Error(`Type ${name} to drop it.`);
+      return change(
+        "keyspace",
+        { op: "drop", name, ...(force && { force: 1 }) },
+        `Dropped ${name}.`,
+      );
+    },
+  });
+}
+
+function transfer({ name, nodes, leader }) {
+  const others = nodes.filter((node) => node !== leader).map((node) => [node, `Node ${node}`]);
+  dialog({
+    title: `Transfer the lead of ${name}`,
+    body: field(
+      "New leader",
+      select("node", [["", "The best other node"], ...others]),
+      "Commands wait for a moment meanwhile.",
+    ),
+    verb: "Transfer",
+    submit: ({ node }) =>
+      change(
+        "replica",
+        { op: "transfer", keyspace: name, node },
+        `Transferred the lead of ${name}.`,
+      ),
+  });
+}
+
+function condition({ leader, up, wanted }) {
+  if (!leader) return badge("critical", "no leader");
+  return badge(up < wanted ? "warning" : "good", `${up} of ${wanted} copies up`);
+}
+
+function copy({ node, role, witness, heard }, leader) {
+  if (node === leader) return badge("accent", `Node ${node} leads`);
+  if (!heard) return badge("critical", `Node ${node} is silent`);
+  return badge(
+    "note",
+    `Node ${node} ${witness ? "is a witness" : { voter: "follows", learner: "catches up", leaving: "leaves" }[role]}`,
+  );
+}
+
+function purposeOf(name) {
+  if (name === "system") return "The cluster's own records. Clients do not use it.";
+  return name === "default"
+    ? "All keys that belong to no other keyspace."
+    : `All keys that begin with ${name}:`;
+}
+
+function keyspaceCard(keyspace) {
+  const { name, leader, nodes } = keyspace;
+  const entry = details.keyspaces.find((k) => k.name === name);
+  const group = details.groups.find((g) => g.keyspace === name);
+  const bound = entry?.bytes_max
+    ? `${size(entry.bytes_max)}${entry.evict ? ", evicts" : ""}`
+    : "none";
+  return card(
+    name,
+    actions(
+      button("Transfer lead", () => transfer(keyspace), { off: !leader || nodes.length < 2 }),
+      entry && button("Limit", () => limit(entry)),
+      entry && name !== "default" && button("Drop", () => drop(entry)),
+    ),
+    h(
+      "div.columns",
+      h(
+        "div.stack",
+        h("p.soft", purposeOf(name)),
+        actions(
+          condition(keyspace),
+          entry?.settled === false && badge("warning", entry.state),
+          group?.members.map((member) => copy(member, leader)),
+        ),
+        facts({
+          "Commands/s": count(keyspace.commands_per_second),
+          Term: keyspace.term,
+          "Lag in entries": count(keyspace.lag_entries),
+          "Size limit": entry ? bound : "–",
+        }),
+      ),
+      h(
+        "div.promise",
+        h("h3", "Its promise"),
+        group
+          ? h(
+              "ul",
+              group.promise.map((text) => h("li", text)),
+            )
+          : h("p", "Its leader has not answered yet."),
+      ),
+    ),
+  );
+}
+
+const inOrder = () =>
+  live.sample.keyspaces.toSorted((a, b) => (a.name === "system") - (b.name === "system"));
+
+export function keyspacesCard() {
+  const worstFirst = inOrder().sort(
+    (a, b) => !b.leader - !a.leader || b.wanted - b.up - (a.wanted - a.up),
+  );
+  const rows = worstFirst
+    .slice(0, 8)
+    .map((k) => [
+      h("b", k.name),
+      condition(k),
+      k.leader ? `Node ${k.leader}` : "–",
+      k.nodes.join(", "),
+      count(k.commands_per_second),
+    ]);
+  return card(
+    "Keyspaces",
+    h("a", { href: "#keyspaces" }, "All keyspaces"),
+    table("Keyspaces", ["Name", "State", "Leader", "Nodes", "Commands/s"], rows),
+  );
+}
+
+export function keyspacesPage() {
+  if (Date.now() >= details.due && live.connection === "open") refresh();
+  const refusal = details.refusals.at(-1);
+  return [
+    heading(
+      "Keyspaces",
+      "A keyspace is a set of keys with its own copies and its own leader.",
+      button("Create keyspace", create, { kind: "primary" }),
+    ),
+    h(
+      "div.stack",
+      !!details.trouble &&
+        notice("warning", "Limits and promises may be out of date", sentence(details.trouble)),
+      refusal &&
+        notice("note", `An earlier change of ${refusal.name} was refused`, sentence(refusal.why)),
+    ),
+    inOrder().map(keyspaceCard),
+  ];
+}

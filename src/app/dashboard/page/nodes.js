@@ -1,0 +1,138 @@
+// The nodes as a map and as a table.
+import { h } from "./dom.js";
+import { count, micros, millis, plural } from "./format.js";
+import { badge, card, heading, table } from "./parts.js";
+import { live } from "./stream.js";
+
+const RING_MAX = 7; // more nodes are drawn as tiles
+
+const ledBy = (node) =>
+  live.sample.keyspaces.filter((k) => k.leader === node.node).map((k) => k.name);
+
+export const pairsOf = (list) => list.flatMap((a, i) => list.slice(i + 1).map((b) => [a, b]));
+
+export const isCut = (a, b) =>
+  !!live.dev?.cuts.some((cut) => cut.includes(a.node) && cut.includes(b.node));
+
+// A tone and a word.
+function conditionOf(node) {
+  if (live.dev?.nodes.some((n) => n.node === node.node && n.process === "frozen"))
+    return ["warning", "frozen"];
+  if (node.health === "down") return ["critical", "down"];
+  if (node.health === "silent") return ["warning", "silent"];
+  return node.state === "draining" ? ["warning", "draining"] : ["good", "up"];
+}
+
+function roleOf(node) {
+  const names = ledBy(node);
+  if (names.length === 0) return "follows";
+  const all = names.join(", ");
+  return `leads ${all.length > 16 ? plural(names.length, "keyspace") : all}`;
+}
+
+function captionOf(node) {
+  const [tone, word] = conditionOf(node);
+  return tone === "good" ? roleOf(node) : word;
+}
+
+function link([a, b]) {
+  const ends = { x1: a.x, y1: a.y, x2: b.x, y2: b.y };
+  const both = a.health === "up" && b.health === "up";
+  if (isCut(a, b) || (both && (a.unreached.includes(b.node) || b.unreached.includes(a.node)))) {
+    const d = `M${(a.x + b.x) / 2 - 6} ${(a.y + b.y) / 2 - 6}l12 12m0-12l-12 12`;
+    return h("g.link.cut", h("line", ends), h("path", { d }));
+  }
+  return h(`g.link.${both ? "" : "dead"}`, h("line", ends));
+}
+
+function disc(node, radius) {
+  const leads = ledBy(node).length > 0;
+  const y = node.above ? -radius - 32 : radius + 26;
+  const detail = [
+    node.zone,
+    node.health === "up" && `${count(node.commands_per_second)} commands/s`,
+  ];
+  return h(
+    `g.node.${conditionOf(node)[0]}.${leads ? "leads" : ""}`,
+    { transform: `translate(${node.x} ${node.y})` },
+    h("circle.halo", { r: radius + 7 }),
+    h("circle.disc", { r: radius }),
+    h("circle.lamp", { r: 7, cx: radius * 0.72, cy: -radius * 0.72 }),
+    h("text.number", { y: 7 }, node.node),
+    h("text.role", { y }, captionOf(node)),
+    h("text.detail", { y: y + 16 }, detail.filter(Boolean).join(" · ")),
+  );
+}
+
+function ring(nodes) {
+  const few = nodes.length <= 3;
+  const placed = nodes.map((node, i) => {
+    const angle = 2 * Math.PI * (i / nodes.length - (nodes.length === 2 ? 0.25 : 0));
+    const rise = nodes.length === 1 ? 0 : Math.cos(angle);
+    return {
+      ...node,
+      x: (few ? 130 : 160) * Math.sin(angle),
+      y: -102 * rise + (nodes.length === 3 ? 25 : 0),
+      above: rise > 0.1,
+    };
+  });
+  const label = nodes.map((node) => `Node ${node.node}: ${captionOf(node)}.`).join(" ");
+  return h(
+    "svg.ring",
+    { viewBox: few ? "-200 -160 400 320" : "-230 -175 460 350", role: "img", "aria-label": label },
+    pairsOf(placed).map(link),
+    placed.map((node) => disc(node, few ? 32 : 22)),
+  );
+}
+
+function tiles(nodes) {
+  const tile = (node) =>
+    h(
+      `li.${conditionOf(node)[0]}.${ledBy(node).length ? "leads" : ""}`,
+      h("b", `Node ${node.node}`),
+      h("small", captionOf(node)),
+    );
+  const zones = [...new Set(nodes.map((node) => node.zone))].sort();
+  return h(
+    "div.stack",
+    zones.map((zone) => [
+      !!zone && h("h3", `Zone ${zone}`),
+      h("ul.tiles", nodes.filter((node) => node.zone === zone).map(tile)),
+    ]),
+  );
+}
+
+export function mapCard() {
+  const { nodes } = live.sample;
+  return card(
+    "Map",
+    h("a", { href: "#nodes" }, "All nodes"),
+    nodes.length > RING_MAX ? tiles(nodes) : ring(nodes),
+  );
+}
+
+export const linkTo = (node, text) => h("a", { href: `${location.protocol}//${node.http}/` }, text);
+
+export function nodesPage() {
+  const { nodes, keyspaces } = live.sample;
+  const measured = (format, field) => (node) => (node.health === "up" ? format(node[field]) : "–");
+  const columns = {
+    Node: (node) => h("b", `Node ${node.node}`),
+    State: (node) => badge(...conditionOf(node)),
+    ...(nodes.some((node) => node.zone) && { Zone: (node) => node.zone }),
+    Role: (node) => (node.health === "up" ? roleOf(node) : "–"),
+    Copies: (node) => keyspaces.filter((k) => k.nodes.includes(node.node)).length,
+    "Commands/s": measured(count, "commands_per_second"),
+    "Latency p99": measured(micros, "p99_us"),
+    "Sync p99": measured(micros, "sync_p99_us"),
+    Gap: measured(millis, "gap_ms"),
+    "Cannot reach": (node) => node.unreached.join(", ") || "–",
+    Redis: (node) => h("code", node.redis),
+    Dashboard: (node) => (node.http ? linkTo(node, h("code", node.http)) : "–"),
+  };
+  const rows = nodes.map((node) => Object.values(columns).map((cell) => cell(node)));
+  return [
+    heading("Nodes", "Every node takes every command and passes it to the leader of its keyspace."),
+    card(plural(nodes.length, "node"), null, table("Nodes", Object.keys(columns), rows)),
+  ];
+}

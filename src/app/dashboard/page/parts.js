@@ -1,0 +1,144 @@
+// What all pages are made of: cards, tables, buttons, dialogs.
+import { h } from "./dom.js";
+import { sentence } from "./format.js";
+
+const ICONS = {
+  overview: "M3 12h4l3-8 4 16 3-8h4",
+  nodes: "M4 4h16v6H4zM4 14h16v6H4zM8 7h.01M8 17h.01",
+  keyspaces: "M12 3l9 5-9 5-9-5zM3 12.5l9 5 9-5M3 17l9 5 9-5",
+  data: "M4 6c0-4 16-4 16 0v12c0 4-16 4-16 0zM4 6c0 4 16 4 16 0M4 12c0 4 16 4 16 0",
+  events: "M12 3a9 9 0 100 18 9 9 0 000-18M12 7v5l3 2",
+  theme: "M20 14A8.5 8.5 0 1110 4a7 7 0 0010 10",
+  good: "M12 3a9 9 0 100 18 9 9 0 000-18M8 12l3 3 5-6",
+  warning: "M12 4l9.5 16h-19zM12 10v4M12 17h.01",
+  critical: "M12 3a9 9 0 100 18 9 9 0 000-18M9 9l6 6M15 9l-6 6",
+  note: "M12 3a9 9 0 100 18 9 9 0 000-18M12 11v5M12 8h.01",
+};
+
+export const icon = (name) =>
+  h(
+    "svg.icon",
+    { viewBox: "0 0 24 24", "aria-hidden": "true" },
+    h("path", { d: ICONS[name] ?? ICONS.note }),
+  );
+
+export const badge = (tone, text) => h(`span.badge.${tone}`, text);
+export const empty = (title, text) => h("div.empty", h("strong", title), h("p", text));
+export const actions = (...buttons) => h("div.actions", buttons);
+
+export const notice = (tone, title, ...text) =>
+  h(`div.notice.${tone}`, icon(tone), h("div", h("strong", title), h("p", text)));
+
+export const heading = (title, text, ...tools) =>
+  h("div.heading", h("div", h("h1", title), h("p", text)), actions(tools));
+
+export const card = (title, tools, ...body) =>
+  h("section.card", { "aria-label": title }, h("header", h("h2", title), tools), body);
+
+export const facts = (pairs) =>
+  h(
+    "dl.facts",
+    Object.entries(pairs).map(([name, value]) => h("div", h("dt", name), h("dd", value))),
+  );
+
+export function table(label, columns, rows) {
+  const head = h(
+    "tr",
+    columns.map((name) => h("th", { scope: "col" }, name)),
+  );
+  const body = rows.map((cells) =>
+    h(
+      "tr",
+      cells.map((cell) => h("td", cell)),
+    ),
+  );
+  return h(
+    "div.scroll",
+    { tabindex: 0, role: "group", "aria-label": label },
+    h("table", h("thead", head), h("tbody", body)),
+  );
+}
+
+let toastTimer;
+
+export function toast(text, tone = "good") {
+  const place = document.getElementById("toast");
+  place.replaceChildren(notice(tone, sentence(text)));
+  clearTimeout(toastTimer);
+  toastTimer = setTimeout(() => place.replaceChildren(), tone === "good" ? 4e3 : 12e3);
+}
+
+// A handler that reports the failure of `work`.
+export const attempt = (work) => async (event) => {
+  event?.preventDefault();
+  try {
+    await work(event);
+  } catch (error) {
+    toast(error.message, "critical");
+  }
+};
+
+// A button that is `off` keeps the focus, which a disabled one would lose.
+export const button = (text, work, { kind = "", label, off } = {}) =>
+  h(
+    `button.${kind}`,
+    {
+      type: "button",
+      "aria-label": label,
+      "aria-disabled": off && "true",
+      onclick: off ? null : attempt(work),
+    },
+    text,
+  );
+
+export const field = (label, control, hint) =>
+  h("div.field", h("label", h("span", label), control), hint && h("small", hint));
+
+export const input = (name, attributes) =>
+  h("input", {
+    name,
+    autocomplete: "off",
+    autocapitalize: "off",
+    spellcheck: "false",
+    ...attributes,
+  });
+
+export const select = (name, options, chosen) =>
+  h(
+    "select",
+    { name },
+    options.map(([value, text = value]) =>
+      h("option", { value, selected: value === chosen }, text),
+    ),
+  );
+
+export const checkbox = (name, label, checked) =>
+  h("label.check", h("input", { type: "checkbox", name, checked }), label);
+
+// `submit` receives the values of the form and returns a message. If it fails, the dialog stays
+// open with the reason and with everything that was typed.
+export function dialog({ title, body, verb, danger, submit }) {
+  const problem = h("div", { role: "alert" });
+  const confirm = h(`button.${danger ? "danger" : "primary"}`, verb);
+  async function onsubmit(event) {
+    event.preventDefault();
+    confirm.disabled = true;
+    try {
+      toast(await submit(Object.fromEntries(new FormData(event.target))));
+      box.close();
+    } catch (error) {
+      problem.replaceChildren(notice("critical", sentence(error.message)));
+      confirm.disabled = false;
+      confirm.focus();
+    }
+  }
+  const cancel = button("Cancel", () => box.close());
+  const box = h(
+    "dialog",
+    { "aria-label": title },
+    h("form", { onsubmit }, h("h2", title), body, problem, actions(cancel, confirm)),
+  );
+  box.onclose = () => box.remove();
+  document.body.append(box);
+  box.showModal();
+}

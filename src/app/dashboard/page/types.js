@@ -1,0 +1,88 @@
+// How each type of value is read and changed. A row has one cell for each of `columns`.
+//   page:    reads rows from a cursor, and returns the next cursor ("0" at the end) and the rows
+//   add, change, remove:    the commands of one transaction
+//   current: the command that reads the last cell of a row again, to notice a change since `page`
+const PAGE = 100;
+
+const pairs = (flat) => flat.flatMap((first, i) => (i % 2 ? [] : [[first, flat[i + 1]]]));
+const range = (from) => [from, String(Number(from) + PAGE - 1)];
+const after = (from, rows) => [rows.length < PAGE ? "0" : String(Number(from) + PAGE), rows];
+
+export const TYPES = {
+  string: {
+    columns: ["Value"],
+    unit: "byte",
+    length: "STRLEN",
+    page: async (run, key) => ["0", [[(await run("GET", key)) ?? ""]]],
+    current: (key) => ["GET", key],
+    add: (key, [value]) => [["SET", key, value]],
+    change: (key, [value]) => [["SET", key, value, "KEEPTTL"]],
+  },
+  hash: {
+    columns: ["Field", "Value"],
+    unit: "field",
+    length: "HLEN",
+    async page(run, key, cursor) {
+      const [next, flat] = await run("HSCAN", key, cursor, "COUNT", String(PAGE));
+      return [next, pairs(flat)];
+    },
+    current: (key, [field]) => ["HGET", key, field],
+    add: (key, row) => [["HSET", key, ...row]],
+    change: (key, row) => [["HSET", key, ...row]],
+    remove: (key, [field]) => [["HDEL", key, field]],
+  },
+  list: {
+    columns: ["Index", "Value"],
+    unit: "element",
+    length: "LLEN",
+    async page(run, key, from) {
+      const values = await run("LRANGE", key, ...range(from));
+      return after(
+        from,
+        values.map((value, i) => [String(Number(from) + i), value]),
+      );
+    },
+    current: (key, [index]) => ["LINDEX", key, index],
+    add: (key, [value]) => [["RPUSH", key, value]],
+    change: (key, row) => [["LSET", key, ...row]],
+    remove(key, [index]) {
+      // No command removes by index, and the same value may stand at other places.
+      const mark = `removed-${crypto.getRandomValues(new Uint32Array(4)).join("-")}`;
+      return [
+        ["LSET", key, index, mark],
+        ["LREM", key, "1", mark],
+      ];
+    },
+  },
+  set: {
+    columns: ["Member"],
+    unit: "member",
+    length: "SCARD",
+    async page(run, key, cursor) {
+      const [next, members] = await run("SSCAN", key, cursor, "COUNT", String(PAGE));
+      return [next, members.map((member) => [member])];
+    },
+    add: (key, [member]) => [["SADD", key, member]],
+    // Adding comes first: a set that is empty for a moment loses its expiry.
+    change: (key, [member], [old]) => [
+      ["SADD", key, member],
+      ["SREM", key, old],
+    ],
+    remove: (key, [member]) => [["SREM", key, member]],
+  },
+  zset: {
+    columns: ["Member", "Score"],
+    unit: "member",
+    length: "ZCARD",
+    async page(run, key, from) {
+      const scored = await run("ZRANGE", key, ...range(from), "WITHSCORES");
+      return after(
+        from,
+        pairs(scored.flat()).map(([member, score]) => [member, String(score)]),
+      );
+    },
+    add: (key, [member, score]) => [["ZADD", key, score, member]],
+    change: (key, [member, score]) => [["ZADD", key, score, member]],
+    remove: (key, [member]) => [["ZREM", key, member]],
+  },
+};

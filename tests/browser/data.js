@@ -1,0 +1,159 @@
+// The data browser.
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import {
+  audit,
+  card,
+  claim,
+  confirm,
+  dialog,
+  fill,
+  page,
+  places,
+  press,
+  redis,
+  screenshot,
+  see,
+} from "./harness.js";
+
+const content = card("Content of the key");
+const MARKUP = `<script>alert(1)</script><img src=x onerror=alert(1)>"'&amp;`;
+
+async function search(text) {
+  await fill({ "Text or pattern": text }, page);
+  await press("Search");
+}
+
+async function open(key) {
+  await card("Keys").getByText(key, { exact: true }).click();
+  await see(key, content.getByRole("heading"));
+}
+
+await claim("a key of every type is created and edited", async () => {
+  const cases = [
+    [
+      "hash",
+      "field",
+      { Field: "a", Value: "1" },
+      { Field: "b", Value: "2" },
+      { Value: "3" },
+      ["HGETALL"],
+      { a: "3" },
+    ],
+    ["list", "element", { Value: "a" }, { Value: "b" }, { Value: "c" }, ["LRANGE", 0, -1], ["c"]],
+    ["set", "member", { Member: "a" }, { Member: "b" }, { Member: "c" }, ["SMEMBERS"], ["c"]],
+    [
+      "zset",
+      "member",
+      { Member: "a", Score: "1" },
+      { Member: "b", Score: "inf" },
+      { Score: " 2.5" },
+      ["ZMSCORE", "a", "b"],
+      [2.5, null],
+    ],
+  ];
+  await page.goto(`${places.dev}#data`);
+  for (const [type, unit, first, second, edited, [read, ...rest], wanted] of cases) {
+    await press("New key");
+    await dialog.getByRole("combobox").selectOption(type);
+    await confirm("Save", { Key: type, ...first });
+    await press(`Add ${unit}`);
+    await confirm("Save", second);
+    await press(type === "list" ? "Edit 0" : "Edit a");
+    await confirm("Save", edited);
+    await press(type === "list" ? "Delete 1" : "Delete b");
+    await confirm("Delete");
+    assert.deepEqual(await redis(read, type, ...rest), wanted);
+    await redis("DEL", type);
+  }
+});
+
+await claim("an edit keeps the expiry, and does not overwrite a newer value", async () => {
+  await page.goto(`${places.nodes[0]}#data`);
+  await press("New key");
+  await confirm("Save", { Key: "note", Value: "one" });
+  await press("Expiry");
+  await confirm("Save", { "Expires in": "3 Days" });
+  await redis("APPEND", "note", " more");
+  await press("Edit");
+  await press("Save");
+  await see("has changed since it was shown", dialog);
+  await press("Cancel");
+  await press("Reload");
+  await see("one more", content);
+  await press("Edit");
+  await confirm("Save", { Value: "two\nlines" });
+  assert.equal(await redis("GET", "note"), "two\nlines");
+  assert.ok((await redis("TTL", "note")) > 2 * 86400);
+  await press("Delete key");
+  await confirm("Delete");
+  assert.equal(await redis("EXISTS", "note"), 0);
+});
+
+await claim("keys and elements come in pages, from the chosen database", async () => {
+  const numbers = Array.from({ length: 120 }, (_, i) => i);
+  await redis("MSET", ...numbers.slice(0, 60).flatMap((i) => [`visits:${i}`, i]));
+  await redis("RPUSH", "jobs", ...numbers.map((i) => `job ${i}`));
+  await redis(
+    "HSET",
+    "cart:7",
+    "apples",
+    3,
+    "customer",
+    "Zoë Müller",
+    "note",
+    "<b>ring twice</b>",
+    "token",
+    { base64: "3q2+7w==" },
+  );
+  await redis("ZADD", "scores", 1, "ann");
+  await redis("SADD", "tags", "new");
+  await page.goto(`${places.nodes[0]}#data`);
+  await open("cart:7");
+  await screenshot("data", { height: 600 });
+  await audit();
+  await open("jobs");
+  await press("More elements");
+  await see("job 119", content);
+  await search("visits:*");
+  await card("Keys").getByText("jobs").waitFor({ state: "detached" });
+  await press("More keys");
+  await see("60 shown");
+  await page.getByLabel("Database").selectOption("1");
+  await see("No key matches");
+});
+
+await claim("text stays text: markup, other scripts, CRLF, binary and 1 MB", async () => {
+  const everyByte = Buffer.from(Array.from({ length: 256 }, (_, i) => i));
+  const values = [
+    [MARKUP, MARKUP, MARKUP],
+    ["<scripts", "\nשלום 你好 🌟 C:\\new", "שלום 你好 🌟 C:\\new"],
+    ["<hidden", "a\r\n\0\u202eb", "a\\r\\n\\x00\\xe2\\x80\\xaeb"],
+    ["<binary", everyByte, "\\xfd\\xfe\\xff"],
+    ["<large", `${MARKUP.repeat(4)}\n`.repeat(4400), "The first 20,000 characters"],
+  ];
+  const wire = (value) => ({ base64: Buffer.from(value).toString("base64") });
+  for (const [key, value] of values) await redis("SET", key, wire(value));
+  await redis("HSET", wire([60, 255]), MARKUP, MARKUP);
+  await page.goto(`${places.dev}#data`);
+  const noMarkup = async () =>
+    assert.equal(await page.locator("body script, [onerror]").count(), 0);
+  for (const [key, value, shown] of values) {
+    await open(key);
+    await see(shown, content);
+    await press("Edit");
+    await page.keyboard.press("Control+End");
+    await page.keyboard.type("!");
+    await noMarkup();
+    await confirm("Save");
+    const stored = await fetch(`${places.nodes[0]}v1/kv/${encodeURIComponent(key)}`);
+    const wanted = Buffer.concat([Buffer.from(value), Buffer.from("!")]);
+    assert.ok(wanted.equals(Buffer.from(await stored.arrayBuffer())), key);
+    if (value !== everyByte) continue;
+    const [download] = await Promise.all([page.waitForEvent("download"), press("Download")]);
+    assert.deepEqual(readFileSync(await download.path()), wanted);
+  }
+  await open("<\\xff");
+  assert.equal(await content.getByText(MARKUP).count(), 2);
+  await noMarkup();
+});

@@ -1,0 +1,116 @@
+// The browser, and what all claims use. tests/dashboard.py passes the addresses.
+import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
+import { parseArgs } from "node:util";
+import axe from "axe-core";
+import { chromium } from "playwright-core";
+
+const { values: flags, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    screenshots: { type: "string" },
+    only: { type: "string" },
+    "from-disk": { type: "boolean" },
+  },
+});
+
+export const places = JSON.parse(positionals[0]);
+export const WIDE = { width: 1440, height: 1040 };
+export const NARROW = { width: 375, height: 812 };
+
+export const browser = await chromium.launch({
+  executablePath: "/usr/bin/chromium",
+  chromiumSandbox: process.getuid() !== 0, // Chromium refuses its sandbox to root
+  args: [
+    "--no-proxy-server",
+    "--disable-gpu",
+    "--disable-lcd-text",
+    "--host-resolver-rules=MAP *.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+  ],
+});
+export const page = await browser.newPage({ viewport: WIDE });
+page.setDefaultTimeout(20e3);
+
+let complaints = [];
+page.on("console", (message) => message.type() === "error" && complaints.push(message.text()));
+page.on("pageerror", (error) => complaints.push(error.stack));
+if (flags["from-disk"]) {
+  const folder = fileURLToPath(new URL("../../src/app/dashboard/page/", import.meta.url));
+  await page.route("**/ui/*", (route) =>
+    route.fulfill({ path: folder + route.request().url().split("/").at(-1) }),
+  );
+}
+
+// An error on the console fails the claim, unless it matches `provoked`: Chromium logs every
+// request that is refused.
+export async function claim(text, work, provoked) {
+  if (!text.includes(flags.only ?? "")) return;
+  try {
+    await work();
+    await page.goto("about:blank");
+    assert.deepEqual(
+      complaints.filter((line) => !provoked?.test(line)),
+      [],
+    );
+    console.log(`ok ${text}`);
+  } catch (error) {
+    process.exitCode = 1;
+    console.log(`not ok ${text}: ${[error.stack.slice(0, 1500), ...complaints].join("\n  ")}`);
+    console.log(`  the page: ${JSON.stringify(await page.innerText("body")).slice(0, 1500)}`);
+    await page.goto("about:blank");
+  }
+  complaints = [];
+}
+
+export const card = (name) => page.getByRole("region", { name, exact: true });
+export const dialog = page.getByRole("dialog");
+export const see = (text, within = page) => within.getByText(text).first().waitFor();
+export const press = (name, within = page) =>
+  within.getByRole("button", { name, exact: true }).click();
+
+export async function fill(fields, within = dialog) {
+  for (const [label, text] of Object.entries(fields))
+    await within.getByLabel(label, { exact: true }).fill(text);
+}
+
+export async function confirm(verb, fields = {}) {
+  await fill(fields);
+  await press(verb, dialog);
+  await page.locator("dialog").waitFor({ state: "detached" });
+}
+
+export const post = (url, body) => fetch(url, { method: "POST", body: JSON.stringify(body) });
+
+// A command that does not go through the page.
+export async function redis(...words) {
+  const answer = await (await post(`${places.dev}v1/command`, words)).json();
+  assert.ok("result" in answer, answer.detail);
+  return answer.result;
+}
+
+// No serious finding of axe-core, and nothing wider than the window.
+export async function audit() {
+  if (await page.evaluate("!window.axe")) await page.evaluate(axe.source);
+  const findings = await page.evaluate(async () => {
+    const { violations } = await window.axe.run({ resultTypes: ["violations"], preload: false });
+    return violations
+      .filter(({ impact }) => impact === "serious" || impact === "critical")
+      .map(({ id, nodes }) => `${id}: ${nodes[0].html} ${nodes[0].failureSummary}`);
+  });
+  assert.deepEqual(findings, []);
+  assert.ok(await page.evaluate("document.documentElement.scrollWidth <= innerWidth"), "too wide");
+}
+
+// Lets the charts fill, if pictures are made.
+export const linger = (ms) => flags.screenshots && page.waitForTimeout(ms);
+
+export async function screenshot(name, { colorScheme = "light", height = WIDE.height } = {}) {
+  if (!flags.screenshots) return;
+  await page.emulateMedia({ colorScheme });
+  await page.mouse.move(0, 0);
+  await page.screenshot({
+    path: `${flags.screenshots}/dashboard-${name}.png`,
+    clip: { x: 0, y: 0, ...WIDE, height },
+  });
+  await page.emulateMedia({ colorScheme: "light" });
+}

@@ -1,0 +1,146 @@
+// Layout, keyboard, the event stream, and the orders of an operator.
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import {
+  NARROW,
+  WIDE,
+  audit,
+  card,
+  claim,
+  confirm,
+  dialog,
+  fill,
+  page,
+  places,
+  press,
+  redis,
+  see,
+} from "./harness.js";
+
+const PAGES = {
+  Overview: "Break it",
+  Nodes: "Sync p99",
+  Keyspaces: "on the disks of 2 of 3",
+  Data: "Choose a key",
+  Events: "The cluster started",
+};
+const ask = async (path) => (await fetch(`${places.nodes[0]}v1/${path}`)).json();
+
+// The data of the first event of this name.
+async function first(name, place) {
+  let text = "";
+  const { body } = await fetch(`${place}v1/events`, { signal: AbortSignal.timeout(20e3) });
+  for await (const piece of body) {
+    text += Buffer.from(piece);
+    const found = new RegExp(`event: ${name}\ndata: (.*)\n`).exec(text);
+    if (found) return JSON.parse(found[1]);
+  }
+}
+
+await claim("every page passes axe-core, dark at 375 px and light at 1440 px", async () => {
+  await page.goto(places.dev);
+  for (const [size, scheme] of [
+    [NARROW, "dark"],
+    [WIDE, "light"],
+  ]) {
+    await page.setViewportSize(size);
+    await press("Switch between light and dark");
+    assert.equal(await page.evaluate("getComputedStyle(document.body).colorScheme"), scheme);
+    for (const [name, text] of Object.entries(PAGES)) {
+      await page.getByRole("link", { name, exact: true }).click();
+      await see(text);
+      await audit();
+    }
+  }
+});
+
+await claim(
+  "a node samples nothing for viewers until one comes; its fields are documented",
+  async () => {
+    assert.deepEqual((await first("history", places.nodes[2])).points, []);
+    const sample = await first("sample", places.nodes[2]);
+    assert.deepEqual(
+      sample.nodes.map((node) => `http://${node.http}/`),
+      places.nodes,
+    );
+    const { points, timeline } = await first("history", places.nodes[2]);
+    assert.deepEqual(points[0], sample.total);
+    const dev = await first("dev", places.dev);
+    const objects = [
+      sample,
+      sample.total,
+      sample.nodes[0],
+      sample.keyspaces[0],
+      timeline[0],
+      dev,
+      dev.nodes[0],
+      dev.checker,
+    ];
+    const manual = readFileSync(new URL("../../docs/dashboard.md", import.meta.url), "utf8");
+    assert.deepEqual(
+      objects.flatMap(Object.keys).filter((name) => !manual.includes(`\`${name}\``)),
+      [],
+    );
+  },
+);
+
+await claim("a sample of 40 nodes in zones, with gaps in their numbers, fits the map", async () => {
+  const sample = await first("sample", places.nodes[2]);
+  sample.nodes = Array.from({ length: 40 }, (_, i) => ({
+    ...sample.nodes[0],
+    node: 1 + 2 * i,
+    zone: `<b>${i % 3}`,
+    state: i === 5 ? "draining" : "active",
+  }));
+  await page.route("**/v1/events", (route) =>
+    route.fulfill({ body: `event: sample\ndata: ${JSON.stringify(sample)}\n\n` }),
+  );
+  try {
+    await page.goto(places.nodes[2]);
+    for (const text of ["Zone <b>2", "Node 79", "draining"]) await see(text, card("Map"));
+    await audit();
+  } finally {
+    await page.unroute("**/v1/events");
+  }
+});
+
+await claim(
+  "a keyspace is created by keyboard, then limited, led elsewhere and dropped",
+  async () => {
+    const keys = async (...names) => {
+      for (const name of names) await page.keyboard.press(name);
+    };
+    await page.goto(places.nodes[1]);
+    await see("nodes up");
+    await keys("Tab", "Tab", "Tab", "Tab", "Enter");
+    await see("Its promise");
+    await keys("Tab", "Enter", ..."shop", "Enter");
+    await see("on the disks of 2 of 3", card("shop"));
+    assert.equal(await page.evaluate("document.activeElement.textContent"), "Create keyspace");
+
+    await press("Limit", card("shop"));
+    await fill({ "Maximum size": "much" });
+    await press("Save");
+    await see("is not a size", dialog);
+    await audit();
+    await confirm("Save", { "Maximum size": " 1.5 gb" });
+    await see("1.5 GiB", card("shop"));
+    assert.equal((await ask("keyspace?name=shop")).keyspaces[0].bytes_max, 1.5 * 2 ** 30);
+
+    await press("Transfer lead", card("shop"));
+    const [node] = await dialog.getByRole("combobox").selectOption({ index: 1 });
+    await confirm("Transfer");
+    await see(`Node ${node} leads`, card("shop"));
+
+    await redis("SET", "shop:1", "v");
+    await press("Drop", card("shop"));
+    await fill({ "Type its name to confirm": "shop" });
+    await press("Drop", dialog);
+    await see("force", dialog.getByRole("alert"));
+    await dialog.getByRole("checkbox").check();
+    await confirm("Drop");
+    await card("shop").waitFor({ state: "detached" });
+    assert.equal(await redis("GET", "shop:1"), null);
+  },
+  /status of 409/,
+);

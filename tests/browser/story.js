@@ -1,0 +1,30 @@
+// The first minute of a newcomer, which the README shows.
+import assert from "node:assert/strict";
+import { audit, card, claim, linger, page, places, press, screenshot, see } from "./harness.js";
+
+await claim("from the card: kill the leader, see gap and verdict, read why, restart", async () => {
+  await page.goto(places.dev);
+  await see("All is well");
+  await press("Start checker");
+  await see("No acknowledged write was lost");
+  await linger(16e3);
+  const { leader } = await (await fetch(`${places.nodes[0]}v1/replica?keyspace=default`)).json();
+  await press("Kill the leader");
+  await see(`You killed node ${leader}`, card("Timeline"));
+  await see("Serving, with 1 node away");
+  await assert.rejects(fetch(`${places.nodes[leader - 1]}livez`));
+  await see(new RegExp(`Node [^${leader}] leads default`), card("Timeline"));
+  await page.getByLabel("Writes fail or wait").first().waitFor();
+  await see(/^[1-9][\d.]* m?s$/, card("Break it"));
+  await see("No acknowledged write was lost");
+  await see("Start the node as before", card("Why"));
+  await linger(4e3);
+  await screenshot("killed");
+  await audit();
+  await press(`Restart node ${leader}`);
+  await see("All is well");
+  await see("No acknowledged write was lost");
+  await linger(3e3);
+  await screenshot("restarted", { colorScheme: "dark" });
+  await press("Stop checker");
+});

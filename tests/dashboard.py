@@ -1,0 +1,52 @@
+#!/usr/bin/python3
+"""The dashboard in Chromium. This starts the clusters; the claims are in tests/browser.
+
+    dashboard.py [--screenshots DIRECTORY] [--from-disk] [--only TEXT]
+
+--screenshots docs/images makes the pictures of the README. --from-disk takes the page from
+src/app/dashboard/page instead of the program, which saves building it.
+"""
+import json
+import pathlib
+import subprocess
+import sys
+import tempfile
+
+from _cluster import ASTERIAS, ROOT, Cluster, free_ports, run
+
+PASSWORD = "pass:wörd"
+
+
+def users_file(directory):
+    hashed = run("user", "hash", input=PASSWORD + "\n").stdout.strip()
+    file = pathlib.Path(directory, "users.toml")
+    file.write_text(f'read-only-users = "guest"\n[users]\nann = "{hashed}"\nguest = "{hashed}"\n')
+    return str(file)
+
+
+def main():
+    with tempfile.TemporaryDirectory(prefix="asterias-test-") as directory:
+        ports = free_ports(10)[::3]
+        doors = ("resp", "http", "peer", "dashboard")
+        flags = [f"--{door}-port={port}" for door, port in zip(doors, ports)]
+        command = [ASTERIAS, "dev", "--nodes=3", f"--data={directory}/dev", *flags]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as dev:
+            try:
+                first = next(line for line in dev.stdout if "127.0.0.1" in line)
+                with Cluster(1, options=["--config", users_file(directory)]) as locked:
+                    places = {
+                        "dev": first.split()[1],
+                        "nodes": [f"http://127.0.0.1:{ports[1] + i}/" for i in range(3)],
+                        "locked": "http://{}:{}/".format(*locked.nodes[0].http),
+                        "password": PASSWORD,
+                    }
+                    script = ROOT / "tests/browser/run.js"
+                    code = subprocess.call(["node", script, json.dumps(places), *sys.argv[1:]])
+            finally:
+                dev.terminate()
+        print("not ok" if dev.returncode else "ok", "asterias dev ends in order after the faults")
+    sys.exit(code or dev.returncode)
+
+
+if __name__ == "__main__":
+    main()
