@@ -17,8 +17,13 @@ from _cluster import ASTERIAS, ROOT, Cluster, free_ports, run
 PASSWORD = "pass:wörd"
 
 
+class Locked(Cluster):
+    def answers(self, node, key="ready"):
+        return node.status()  # the Redis port would ask for a password
+
+
 def users_file(directory):
-    hashed = run("user", "hash", input=PASSWORD + "\n").stdout.strip()
+    hashed = run("user", "hash", input=PASSWORD + "\n").stdout.split('"')[-2]
     file = pathlib.Path(directory, "users.toml")
     file.write_text(f'read-only-users = "guest"\n[users]\nann = "{hashed}"\nguest = "{hashed}"\n')
     return str(file)
@@ -33,7 +38,7 @@ def main():
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as dev:
             try:
                 first = next(line for line in dev.stdout if "127.0.0.1" in line)
-                with Cluster(1, options=["--config", users_file(directory)]) as locked:
+                with Locked(1, options=["--config", users_file(directory)]) as locked:
                     places = {
                         "dev": first.split()[1],
                         "nodes": [f"http://127.0.0.1:{ports[1] + i}/" for i in range(3)],

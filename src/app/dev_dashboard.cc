@@ -138,7 +138,9 @@ port::Task<edge_http::Response> DevDashboard::obey(std::map<std::string, std::st
         const auto order = faults_.parse(query);
         if (!order) co_return edge_http::problem(400, order.error().context);
         if (order->harms() && cluster_.running(order->node) && start_checker())
-            co_await port::sleep(shard_, kWarmUp);
+            warm_ = shard_.clock().now() + kWarmUp;
+        if (shard_.clock().now() < warm_)
+            co_await port::sleep(shard_, warm_ - shard_.clock().now());
         if (stopping_) co_return edge_http::problem(503, "asterias dev is stopping");
         const auto done = faults_.apply(*order);
         if (!done)

@@ -42,6 +42,7 @@ private:
     Faults faults_;
     std::unique_ptr<Checker> checker_;
     std::vector<Availability> availability_;  // by node
+    Instant warm_;                            // orders wait until then, and so keep their order
     bool stopping_ = false;
     port::Signal due_;
     dashboard::Sampler sampler_;  // last: it uses the others

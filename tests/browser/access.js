@@ -63,16 +63,13 @@ await claim(
   "a page whose name now leads to a node can neither read nor write",
   async () => {
     await redis("SET", "secret", "kept");
-    await page.route("**/rebound", (route) =>
-      route.fulfill({ contentType: "text/html", body: "." }),
-    );
     for (const place of [places.dev, places.nodes[0]]) {
-      await page.goto(`${place.replace("127.0.0.1", "other.test")}rebound`);
+      // The refusal stands in for the foreign page: it has the same origin.
+      assert.equal((await page.goto(place.replace("127.0.0.1", "other.test"))).status(), 403);
       const statuses = await page.evaluate(tryAll, ["/", WRITE]);
       // Only dev has /v1/dev, and only a node has /v1/kv.
       assert.deepEqual(new Set(statuses.filter((status) => status !== 404)), new Set([403]));
     }
-    await page.unroute("**/rebound");
     await expectUntouched();
   },
   /status of 40[34]/,

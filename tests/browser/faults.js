@@ -20,7 +20,7 @@ await claim("a node that is cut off or frozen serves nothing, and no write is lo
   await writes(2, "Writes succeed");
   await see(/^[\d.]+ s$/, card("Gap").locator("p"));
   assert.equal((await fetch(`${places.nodes[0]}readyz`)).status, 503);
-  await see("the link is cut", card("Why"));
+  await see("cut off", card("Map"));
   await press("Heal 1–2");
   await press("Heal 1–3");
   await writes(1, "Writes succeed");

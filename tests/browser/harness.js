@@ -15,7 +15,7 @@ const { values: flags, positionals } = parseArgs({
 });
 
 export const places = JSON.parse(positionals[0]);
-export const WIDE = { width: 1440, height: 1040 };
+export const WIDE = { width: 1440, height: 1064 };
 export const NARROW = { width: 375, height: 812 };
 
 export const browser = await chromium.launch({

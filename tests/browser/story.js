@@ -4,7 +4,7 @@ import { audit, card, claim, linger, page, places, press, screenshot, see } from
 
 await claim("from the card: kill the leader, see gap and verdict, read why, restart", async () => {
   await page.goto(places.dev);
-  await see("All is well");
+  await see("3 of 3 nodes up");
   await press("Start checker");
   await see("No acknowledged write was lost");
   await linger(16e3);
@@ -17,14 +17,16 @@ await claim("from the card: kill the leader, see gap and verdict, read why, rest
   await page.getByLabel("Writes fail or wait").first().waitFor();
   await see(/^[1-9][\d.]* m?s$/, card("Break it"));
   await see("No acknowledged write was lost");
-  await see("Start the node as before", card("Why"));
   await linger(4e3);
   await screenshot("killed");
   await audit();
+  await page.getByRole("link", { name: "Events", exact: true }).click();
+  await see("Start the node as before", card("Why"));
+  await page.goBack();
   await press(`Restart node ${leader}`);
-  await see("All is well");
+  await see("3 of 3 nodes up");
   await see("No acknowledged write was lost");
-  await linger(3e3);
+  await linger(5e3);
   await screenshot("restarted", { colorScheme: "dark" });
   await press("Stop checker");
 });

@@ -37,6 +37,7 @@ void GapProbe::read() {
     request.command.keys.emplace_back();
     request.command.keyspace = keyspace.id;
     request.stream = kStream;
+    request.remaining = seconds(3600);  // a timeout would be counted as the error of a client
     router_.execute_in(keyspace.group, std::move(request), [this](const execute::Outcome& outcome) {
         if (!stopped_) on_answer(static_cast<bool>(outcome.evidence.leader));
     });

@@ -22,7 +22,7 @@ function onpointerleave() {
 
 function ceiling(value) {
   const power = 10 ** Math.floor(Math.log10(value));
-  return power * [1, 2, 5, 10].find((step) => step * power >= value);
+  return power * [1, 2, 3, 5, 10].find((step) => step * power >= value);
 }
 
 function runsOf(points) {
@@ -44,6 +44,7 @@ export function chart({ title, series, format, least, hint }) {
   const top = ceiling(Math.max(least, peak));
   const x = (point) => Math.round(WIDTH * (1 - (now.at - point.at) / span));
   const picked = (pointer !== null && points.find((point) => x(point) >= pointer * WIDTH)) || now;
+  const acted = live.timeline.filter((e) => e.severity === "action" && x(e) >= 0 && e.at <= now.at);
   const curve = (field, i) =>
     runsOf(points).map((run) => {
       const d = `M${run.map((point) => `${x(point)} ${HEIGHT * (1 - point[field] / top)}`).join("L")}`;
@@ -73,6 +74,7 @@ export function chart({ title, series, format, least, hint }) {
         onpointerleave,
       },
       h("path.grid", { d: [0, HEIGHT / 2, HEIGHT].map((y) => `M0 ${y}H${WIDTH}`).join("") }),
+      h("path.acted", { d: acted.map((event) => `M${x(event)} 0V${HEIGHT}`).join("") }),
       fields.map(curve).reverse(),
       picked !== now && h("path.cursor", { d: `M${x(picked)} 0V${HEIGHT}` }),
     ),

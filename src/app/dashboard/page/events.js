@@ -19,9 +19,9 @@ function finding({ severity, node, keyspace, what, next }) {
 export function findingsCard(most) {
   if (!live.findings)
     return card("Why", null, empty("No answer yet", "The nodes are being asked."));
-  const all = SEVERITIES.flatMap((severity) =>
-    live.findings.filter((f) => f.severity === severity),
-  );
+  // A finding about a whole node is usually the cause of those about its keyspaces.
+  const rank = (f) => 2 * SEVERITIES.indexOf(f.severity) + (f.keyspace ? 1 : 0);
+  const all = live.findings.toSorted((a, b) => rank(a) - rank(b));
   return card(
     "Why",
     all.length > most && h("a", { href: "#events" }, `All ${plural(all.length, "finding")}`),

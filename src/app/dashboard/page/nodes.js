@@ -14,18 +14,27 @@ export const pairsOf = (list) => list.flatMap((a, i) => list.slice(i + 1).map((b
 export const isCut = (a, b) =>
   !!live.dev?.cuts.some((cut) => cut.includes(a.node) && cut.includes(b.node));
 
+const isApart = (a, b) =>
+  isCut(a, b) || (a.unreached.includes(b.node) && b.unreached.includes(a.node));
+
 // A tone and a word.
 function conditionOf(node) {
   if (live.dev?.nodes.some((n) => n.node === node.node && n.process === "frozen"))
     return ["warning", "frozen"];
   if (node.health === "down") return ["critical", "down"];
   if (node.health === "silent") return ["warning", "silent"];
+  const others = live.sample.nodes.filter((n) => n.node !== node.node && n.health === "up");
+  if (others.length > 0 && others.every((other) => isApart(node, other)))
+    return ["warning", "cut off"];
   return node.state === "draining" ? ["warning", "draining"] : ["good", "up"];
 }
 
 function roleOf(node) {
   const names = ledBy(node);
-  if (names.length === 0) return "follows";
+  if (names.length === 0)
+    return live.sample.keyspaces.some((k) => k.leader && k.nodes.includes(node.node))
+      ? "follows"
+      : "up";
   const all = names.join(", ");
   return `leads ${all.length > 16 ? plural(names.length, "keyspace") : all}`;
 }
@@ -50,7 +59,7 @@ function disc(node, radius) {
   const y = node.above ? -radius - 32 : radius + 26;
   const detail = [
     node.zone,
-    node.health === "up" && `${count(node.commands_per_second)} commands/s`,
+    node.health === "up" ? `${count(node.commands_per_second)} commands/s` : "no answer",
   ];
   return h(
     `g.node.${conditionOf(node)[0]}.${leads ? "leads" : ""}`,

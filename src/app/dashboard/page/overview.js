@@ -12,7 +12,7 @@ import { live } from "./stream.js";
 const CHARTS = [
   {
     title: "Commands per second",
-    series: { commands_per_second: "answered", errors_per_second: "timed out" },
+    series: { commands_per_second: "in all", errors_per_second: "timed out" },
     format: count,
     least: 10,
     hint: "Commands on keys, through all nodes.",
