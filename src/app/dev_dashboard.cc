@@ -84,10 +84,17 @@ void DevDashboard::stop() {
 }
 
 port::Task<dashboard::Source::Plan> DevDashboard::plan(bool) {
-    Plan plan;
-    for (size_t i = 0; i < cluster_.size(); ++i)
-        if (faults_.process(i) != "frozen") plan.ask.push_back(cluster_.peer(i));
-    co_return plan;
+    std::set<port::Address> peers;
+    // A node may have joined that this process did not start.
+    for (const auto& [number, node] : sampler_.latest().nodes)
+        if (const auto peer = port::Address::parse(node.member.peer)) peers.insert(*peer);
+    for (size_t i = 0; i < cluster_.size(); ++i) {
+        if (faults_.process(i) == "frozen")
+            peers.erase(cluster_.peer(i));
+        else
+            peers.insert(cluster_.peer(i));
+    }
+    co_return Plan{{}, {peers.begin(), peers.end()}};
 }
 
 port::Task<Result<std::string>> DevDashboard::why() {
