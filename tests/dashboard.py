@@ -29,12 +29,15 @@ def users_file(directory):
     return str(file)
 
 
+def port_flags(ports):
+    doors = ("resp", "http", "peer", "dashboard")
+    return [f"--{door}-port={port}" for door, port in zip(doors, ports)]
+
+
 def main():
     with tempfile.TemporaryDirectory(prefix="asterias-test-") as directory:
         ports = free_ports(10)[::3]
-        doors = ("resp", "http", "peer", "dashboard")
-        flags = [f"--{door}-port={port}" for door, port in zip(doors, ports)]
-        command = [ASTERIAS, "dev", "--nodes=3", f"--data={directory}/dev", *flags]
+        command = [ASTERIAS, "dev", "--nodes=3", f"--data={directory}/dev", *port_flags(ports)]
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as dev:
             try:
                 first = next(line for line in dev.stdout if "127.0.0.1" in line)
@@ -43,6 +46,8 @@ def main():
                         "dev": first.split()[1],
                         "nodes": [f"http://127.0.0.1:{ports[1] + i}/" for i in range(3)],
                         "locked": "http://{}:{}/".format(*locked.nodes[0].http),
+                        "join": [ASTERIAS, "serve", f"--data={directory}/joined", "--zone=east",
+                                 f"--join=127.0.0.1:{ports[2]}", *port_flags(free_ports(3))],
                         "password": PASSWORD,
                     }
                     script = ROOT / "tests/browser/run.js"

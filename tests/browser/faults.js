@@ -21,6 +21,7 @@ await claim("a node that is cut off or frozen serves nothing, and no write is lo
   await see(/^[\d.]+ s$/, card("Gap").locator("p"));
   assert.equal((await fetch(`${places.nodes[0]}readyz`)).status, 503);
   await see("cut off", card("Map"));
+  await see("Press Heal 1–2", card("Why"));
   await press("Heal 1–2");
   await press("Heal 1–3");
   await writes(1, "Writes succeed");

@@ -1,5 +1,6 @@
 // Runs the claims in turn, in one tab. tests/dashboard.py starts this.
 import { browser } from "./harness.js";
 
-for (const name of ["story", "pages", "data", "access", "faults"]) await import(`./${name}.js`);
+for (const name of ["story", "pages", "data", "access", "faults", "joining"])
+  await import(`./${name}.js`);
 await browser.close();

@@ -43,11 +43,12 @@ export function chart({ title, series, format, least, hint }) {
   const peak = Math.max(0, ...points.flatMap((point) => fields.map((field) => point[field])));
   const top = ceiling(Math.max(least, peak));
   const x = (point) => Math.round(WIDTH * (1 - (now.at - point.at) / span));
+  const y = (value) => HEIGHT * (1 - value / top);
   const picked = (pointer !== null && points.find((point) => x(point) >= pointer * WIDTH)) || now;
   const acted = live.timeline.filter((e) => e.severity === "action" && x(e) >= 0 && e.at <= now.at);
   const curve = (field, i) =>
     runsOf(points).map((run) => {
-      const d = `M${run.map((point) => `${x(point)} ${HEIGHT * (1 - point[field] / top)}`).join("L")}`;
+      const d = `M${run.map((point) => `${x(point)} ${y(point[field])}`).join("L")}`;
       return h(
         `g.series-${i}`,
         h("path.area", { d: `${d}V${HEIGHT}H${x(run[0])}z` }),
@@ -73,9 +74,12 @@ export function chart({ title, series, format, least, hint }) {
         onpointermove,
         onpointerleave,
       },
-      h("path.grid", { d: [0, HEIGHT / 2, HEIGHT].map((y) => `M0 ${y}H${WIDTH}`).join("") }),
+      h("path.grid", { d: [0, HEIGHT / 2, HEIGHT].map((at) => `M0 ${at}H${WIDTH}`).join("") }),
       h("path.acted", { d: acted.map((event) => `M${x(event)} 0V${HEIGHT}`).join("") }),
       fields.map(curve).reverse(),
+      fields.map((field, i) =>
+        h(`path.tip.series-${i}`, { d: `M${x(picked)} ${y(picked[field])}h0` }),
+      ),
       picked !== now && h("path.cursor", { d: `M${x(picked)} 0V${HEIGHT}` }),
     ),
     h(

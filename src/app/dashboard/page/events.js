@@ -1,27 +1,45 @@
 // What `asterias why` finds, and the timeline.
 import { h } from "./dom.js";
 import { clock, plural, sentence } from "./format.js";
+import { brokenLinks, isCut } from "./nodes.js";
 import { badge, card, empty, heading } from "./parts.js";
 import { live } from "./stream.js";
 
 const SEVERITIES = ["critical", "warning", "note", "advice"];
 
-function finding({ severity, node, keyspace, what, next }) {
-  const about = [node && `Node ${node}`, keyspace && `keyspace ${keyspace}`].filter(Boolean);
+// The same words about several keyspaces are shown once.
+function finding(alike) {
+  const [{ severity, node, what, next }] = alike;
+  const names = alike.map((f) => f.keyspace).filter(Boolean);
+  const about = [
+    node && `Node ${node}`,
+    names.length > 5 ? plural(names.length, "keyspace") : names.join(", "),
+  ].filter(Boolean);
   return h(
     "li",
-    h("h3", badge(severity, severity), about.join(", ")),
+    h("h3", badge(severity, severity), about.join(" · ")),
     h("p", sentence(what)),
     !!next && h("p.next", h("b", "Next step "), next),
   );
 }
+
+// A node cannot tell a broken link from a dead peer. The sample, which has both ends, can.
+const ofLink = ([a, b]) => ({
+  severity: "warning",
+  node: a.node,
+  what: `Nodes ${a.node} and ${b.node} are both up, but cannot reach each other`,
+  next: isCut(a, b)
+    ? `Press Heal ${a.node}–${b.node} on the overview.`
+    : "Check the network and the firewall between their peer ports.",
+});
 
 export function findingsCard(most) {
   if (!live.findings)
     return card("Why", null, empty("No answer yet", "The nodes are being asked."));
   // A finding about a whole node is usually the cause of those about its keyspaces.
   const rank = (f) => 2 * SEVERITIES.indexOf(f.severity) + (f.keyspace ? 1 : 0);
-  const all = live.findings.toSorted((a, b) => rank(a) - rank(b));
+  const sorted = [...brokenLinks().map(ofLink), ...live.findings].sort((a, b) => rank(a) - rank(b));
+  const all = [...Map.groupBy(sorted, (f) => [f.node, f.what, f.next].join()).values()];
   return card(
     "Why",
     all.length > most && h("a", { href: "#events" }, `All ${plural(all.length, "finding")}`),

@@ -1,7 +1,8 @@
+import { order } from "./api.js";
 // The nodes as a map and as a table.
 import { h } from "./dom.js";
 import { count, micros, millis, plural } from "./format.js";
-import { badge, card, heading, table } from "./parts.js";
+import { actions, badge, button, card, dialog, heading, table } from "./parts.js";
 import { live } from "./stream.js";
 
 const RING_MAX = 7; // more nodes are drawn as tiles
@@ -16,6 +17,11 @@ export const isCut = (a, b) =>
 
 const isApart = (a, b) =>
   isCut(a, b) || (a.unreached.includes(b.node) && b.unreached.includes(a.node));
+
+export const brokenLinks = () =>
+  pairsOf(live.sample.nodes.filter((node) => node.health === "up")).filter(([a, b]) =>
+    isApart(a, b),
+  );
 
 // A tone and a word.
 function conditionOf(node) {
@@ -47,7 +53,7 @@ function captionOf(node) {
 function link([a, b]) {
   const ends = { x1: a.x, y1: a.y, x2: b.x, y2: b.y };
   const both = a.health === "up" && b.health === "up";
-  if (isCut(a, b) || (both && (a.unreached.includes(b.node) || b.unreached.includes(a.node)))) {
+  if (isApart(a, b)) {
     const d = `M${(a.x + b.x) / 2 - 6} ${(a.y + b.y) / 2 - 6}l12 12m0-12l-12 12`;
     return h("g.link.cut", h("line", ends), h("path", { d }));
   }
@@ -122,15 +128,47 @@ export function mapCard() {
 
 export const linkTo = (node, text) => h("a", { href: `${location.protocol}//${node.http}/` }, text);
 
+function drain(node) {
+  dialog({
+    title: `Drain node ${node}`,
+    body: h("p", "Its copies move to other nodes while they serve. It stays in the cluster."),
+    verb: "Drain",
+    submit: () => order("node", { op: "drain", node }).then(() => `Node ${node} is draining.`),
+  });
+}
+
+const drainButton = ({ node, state }) =>
+  state === "draining"
+    ? button("Use again", () => order("node", { op: "cancel", node }), {
+        kind: "small",
+        label: `Use again node ${node}`,
+      })
+    : button("Drain", () => drain(node), { kind: "small", label: `Drain node ${node}` });
+
+function copiesCard({ nodes, keyspaces }) {
+  const names = (tone, list) =>
+    list.length > 0 ? actions(list.map((k) => badge(tone, k.name))) : "–";
+  const rows = nodes.map(({ node }) => [
+    h("b", `Node ${node}`),
+    names(
+      "accent",
+      keyspaces.filter((k) => k.leader === node),
+    ),
+    names(
+      "note",
+      keyspaces.filter((k) => k.leader !== node && k.nodes.includes(node)),
+    ),
+  ]);
+  return card("Where the copies are", null, table("Copies", ["Node", "Leads", "Also holds"], rows));
+}
+
 export function nodesPage() {
-  const { nodes, keyspaces } = live.sample;
+  const { nodes } = live.sample;
   const measured = (format, field) => (node) => (node.health === "up" ? format(node[field]) : "–");
   const columns = {
     Node: (node) => h("b", `Node ${node.node}`),
     State: (node) => badge(...conditionOf(node)),
     ...(nodes.some((node) => node.zone) && { Zone: (node) => node.zone }),
-    Role: (node) => (node.health === "up" ? roleOf(node) : "–"),
-    Copies: (node) => keyspaces.filter((k) => k.nodes.includes(node.node)).length,
     "Commands/s": measured(count, "commands_per_second"),
     "Latency p99": measured(micros, "p99_us"),
     "Sync p99": measured(micros, "sync_p99_us"),
@@ -138,10 +176,12 @@ export function nodesPage() {
     "Cannot reach": (node) => node.unreached.join(", ") || "–",
     Redis: (node) => h("code", node.redis),
     Dashboard: (node) => (node.http ? linkTo(node, h("code", node.http)) : "–"),
+    Actions: drainButton,
   };
   const rows = nodes.map((node) => Object.values(columns).map((cell) => cell(node)));
   return [
     heading("Nodes", "Every node takes every command and passes it to the leader of its keyspace."),
     card(plural(nodes.length, "node"), null, table("Nodes", Object.keys(columns), rows)),
+    copiesCard(live.sample),
   ];
 }

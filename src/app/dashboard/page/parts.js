@@ -49,7 +49,7 @@ export function table(label, columns, rows) {
   const body = rows.map((cells) =>
     h(
       "tr",
-      cells.map((cell) => h("td", cell)),
+      cells.map((cell, i) => h("td", { "data-label": columns[i] }, cell)),
     ),
   );
   return h(
