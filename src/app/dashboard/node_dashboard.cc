@@ -26,7 +26,7 @@ NodeDashboard::NodeDashboard(node::Node& node, Registry& registry, edge_http::Do
       probe_(home_.shard(), home_.router()),
       sampler_(home_.shard(), *this, door.events()) {
     serve_files(door);
-    node_.on_report([this](const Bytes& payload) { return report(payload.view() == kWatched); });
+    node_.on_sample([this](const Bytes& payload) { return report(payload.view() == kWatched); });
     sampler_.note({"note", "Node " + std::to_string(self()) + " started, and its timeline begins"});
 }
 

@@ -1,5 +1,5 @@
 // app/dashboard/node_dashboard.h: the dashboard of one node. It serves the page, answers the call
-// `report`, and is the source of the node's sampler. Threading: shard 0.
+// `sample`, and is the source of the node's sampler. Threading: shard 0.
 #pragma once
 
 #include "app/dashboard/gap_probe.h"

@@ -86,7 +86,7 @@ port::Task<> Sampler::sample_loop() {
 
 // The caller keeps `into` until this has completed.
 port::Task<> Sampler::gather(port::Address peer, Reports* into) {
-    rpc::CallBody call{std::string(node::kReport), Bytes::copy(watched() ? kWatched : "")};
+    rpc::CallBody call{std::string(node::kSample), Bytes::copy(watched() ? kWatched : "")};
     const auto answer = co_await rpc::call_once(shard_, peer, std::move(call), kAnswerTime);
     if (!answer) co_return;
     if (auto report = decode_report(*answer)) {

@@ -18,7 +18,7 @@
 
 namespace asterias::dashboard {
 
-// The payload of the call `report` if the node is to measure its gap.
+// The payload of the call `sample` if the node is to measure its gap.
 inline constexpr std::string_view kWatched = "watched";
 
 // Where a sampler runs: in a node, or in `asterias dev`.

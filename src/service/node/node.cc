@@ -586,7 +586,7 @@ port::Task<> Node::answer_call(rpc::CallBody call, std::function<void(Result<Byt
         answer(co_await on_place(call.payload));
     } else if (call.name == kWhy) {
         answer(Bytes::copy(co_await findings_json(call.payload.str())));
-    } else if (call.name == kReport && reporter_) {
+    } else if (call.name == kSample && reporter_) {
         answer(co_await reporter_(call.payload));
     } else if (call.name == kReplica) {
         const auto order = decode_order(call.payload);

@@ -80,9 +80,9 @@ public:
     void on_cursor(std::function<void(uint64_t cursor, CursorFound found)> source) {
         cursors_ = std::move(source);
     }
-    // On shard 0: what answers the call `report`, which dashboards send.
+    // On shard 0: what answers the call `sample`, which dashboards send.
     using Reporter = std::function<port::Task<Bytes>(const Bytes& payload)>;
-    void on_report(Reporter reporter) { reporter_ = std::move(reporter); }
+    void on_sample(Reporter reporter) { reporter_ = std::move(reporter); }
     // On shard 0, at any time: what the Redis port presents from now on.
     void set_certificate(Certificate certificate) { certificate_ = std::move(certificate); }
     // On shard 0: of a cursor that another node gave, one whose number ends in these `bits` bits.
