@@ -43,6 +43,33 @@ Order order_of(const Move& move) {
     return order;
 }
 
+// The number of a copy that was made together with its keyspace does not tell its life.
+bool is_of_lost_directory(const catalogue::Catalogue& known, GroupId group, raft::Member copy) {
+    uint64_t life = raft::life_of(copy.replica);
+    if (const catalogue::Keyspace* keyspace = known.of(group))
+        for (const catalogue::Birth& birth : keyspace->members)
+            if (birth.node == copy.node) life = std::max<uint64_t>(life, birth.life);
+    const catalogue::Member* member = known.find(copy.node);
+    return member && life < member->life;
+}
+
+// A keyspace or a copy that is made while an empty directory takes a place may still name the lost
+// one. That copy never answers, though its node is up, so each leader removes it.
+port::Task<> remove_lost_copies(ClusterAccess& access, CataloguePtr known) {
+    if (std::ranges::none_of(known->nodes, &catalogue::Member::life)) co_return;
+    const auto shards = co_await access.status();
+    for (const ShardStatus& shard : shards)
+        for (const replica::Status& g : shard.groups) {
+            if (g.raft.role != raft::Role::Leader) continue;
+            for (const auto& peer : g.raft.peers)
+                if (!access.closing() && g.raft.membership.find(peer.member.replica) &&
+                    is_of_lost_directory(*known, g.group, peer.member))
+                    (void)co_await access.first().change(g.group,
+                                                         raft::RemoveReplica{peer.member.node},
+                                                         true, g.raft.membership_index);
+        }
+}
+
 }  // namespace
 
 port::Task<Result<void>> carry_out(ClusterAccess& access, const ClusterView& seen, Move move) {
@@ -71,6 +98,7 @@ port::Task<> Balancer::run() {
     while (!access_.closing()) {
         const CataloguePtr known = access_.catalogue();
         Duration pause = kNotLeading;
+        if (options_.repairs()) co_await remove_lost_copies(access_, known);
         if (options_.repairs() && check_changeable(*known) && co_await access_.leads_system()) {
             pause = co_await round() ? kAtWork : kAtRest;
         } else {

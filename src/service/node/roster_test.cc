@@ -142,6 +142,23 @@ TEST(Roster, ALostDiskDoesNotBecomeANewNodeButOneCommandReplacesIt) {
     EXPECT_EQ(c.count(2), 2);
 }
 
+// As if the keyspace had been created after the copies of that node were looked for.
+TEST(Roster, ACopyThatStillNamesALostDirectoryIsRemoved) {
+    Growing c(3);
+    c.found();
+    c.crash(2);
+    c.world.run_for(seconds(5));
+    ASSERT_EQ(c.holders(0), "123");
+    const auto next_life = [](const catalogue::Catalogue& now) {
+        catalogue::Member member = *now.find(NodeId(3));
+        member.life = 1;
+        return with(now, member);
+    };
+    ASSERT_TRUE(c.await(0, c.processes[0]->node->access().change_catalogue(next_life)));
+    c.world.run_for(seconds(5));
+    EXPECT_EQ(c.holders(0), "12");
+}
+
 TEST(Roster, AStoppedNodeMovesToAnotherAddress) {
     Growing c(3);
     c.found();
