@@ -72,6 +72,7 @@ public:
     void clog(NodeIndex from, NodeIndex to, Duration duration);
     void break_streams(NodeIndex a, NodeIndex b, Farewell farewell);
     void set_identity_hook(IdentityHook hook) { identity_hook_ = std::move(hook); }
+    void set_tap(Tap tap) { tap_ = std::move(tap); }
 
     // For the port objects of this room.
     Result<std::unique_ptr<port::Listener>> listen(SimShard& shard, const port::Address& address,
@@ -154,6 +155,7 @@ private:
     uint64_t next_id_ = 1;
     uint16_t next_port_ = 40'000;
     IdentityHook identity_hook_;
+    Tap tap_;
 };
 
 std::unique_ptr<port::Net> make_net(Network& network, SimShard& shard);

@@ -84,4 +84,12 @@ LinkProfile draw_link_profile(Prng& prng);
 using IdentityHook = std::function<std::optional<port::PeerIdentity>(
     NodeIndex presenter, NodeIndex viewer, const port::PeerIdentity& honest)>;
 
+// Bytes that a connection puts on the wire, in their order.
+struct Tapped {
+    uint64_t connection;
+    NodeIndex from, to;
+    std::string_view bytes;
+};
+using Tap = std::function<void(const Tapped&)>;
+
 }  // namespace asterias::sim

@@ -109,6 +109,7 @@ void Network::schedule_packet(Stream& stream, int side) {
 void Network::send(Stream& stream, int side, Packet::Kind kind, Bytes data) {
     End& end = stream.ends[side];
     Link& l = link(end.node, stream.ends[1 - side].node);
+    if (tap_ && !data.empty()) tap_({stream.id, end.node, stream.ends[1 - side].node, data.view()});
     const Instant at = std::max(transit(l, data.size() + 64), end.last_arrival);
     end.last_arrival = at;
     end.bytes_in_flight += data.size();

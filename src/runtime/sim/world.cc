@@ -94,6 +94,11 @@ port::Shard& World::shard(NodeIndex node, size_t index) {
     return *at(node).shards.at(index);
 }
 
+void World::set_shards(NodeIndex node, size_t shards) {
+    CHECK(!at(node).up && shards > 0, "a process keeps its shards");
+    at(node).options.shards = shards;
+}
+
 void World::boot(NodeIndex index, const Start& start) {
     Node& node = at(index);
     CHECK(!node.up, "one process per node");
@@ -247,6 +252,8 @@ void World::break_connections(NodeIndex a, NodeIndex b, Farewell farewell) {
     bury_the_dying();
 }
 void World::set_identity_hook(IdentityHook hook) { network_->set_identity_hook(std::move(hook)); }
+
+void World::set_tap(Tap tap) { network_->set_tap(std::move(tap)); }
 size_t World::connection_count() const { return network_->stream_count(); }
 
 // --- time --------------------------------------------------------------------------------------

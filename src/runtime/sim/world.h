@@ -54,6 +54,8 @@ public:
     using Start = std::function<std::shared_ptr<void>(const std::vector<port::Shard*>& shards)>;
     void boot(NodeIndex node, const Start& start);
     bool up(NodeIndex node) const;
+    // For its next process. The node must be down.
+    void set_shards(NodeIndex node, size_t shards);
     // Shard `index` of the present process.
     port::Shard& shard(NodeIndex node, size_t index = 0);
 
@@ -98,6 +100,8 @@ public:
     // Breaks all connections between two nodes. Silent: one end does not notice until it sends.
     void break_connections(NodeIndex a, NodeIndex b, Farewell farewell = Farewell::Reset);
     void set_identity_hook(IdentityHook hook);
+    // Does not change the run.
+    void set_tap(Tap tap);
 
     // --- time ----------------------------------------------------------------------------------
     Instant now() const;
