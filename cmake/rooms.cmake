@@ -229,6 +229,9 @@ if(NOT ASTERIAS_SANITIZE AND NOT ASTERIAS_FUZZ)
   target_link_libraries(asterias-sim PRIVATE ${ASTERIAS_JEMALLOC})
 endif()
 
+add_executable(sim-traffic sim/world/main.cc)
+target_link_libraries(sim-traffic PRIVATE asterias_sim_world)
+
 add_executable(raft-explore sim/explore/main.cc)
 target_link_libraries(raft-explore PRIVATE asterias_sim_explore)
 

@@ -108,7 +108,7 @@ private:
         if (next != best_.scenario) simpler |= try_one(next);
         next = best_.scenario;
         next.world.nodes = {3, 3};
-        if (next != best_.scenario) simpler |= try_one(next);
+        if (next != best_.scenario && next.world.roster == "fixed") simpler |= try_one(next);
         return simpler;
     }
 

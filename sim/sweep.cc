@@ -169,6 +169,7 @@ constexpr Figure kFigures[] = {
     {"partitions", &SeedStats::partitions},
     {"snapshots", &SeedStats::snapshots},
     {"members", &SeedStats::members},
+    {"stages", &SeedStats::stages},
     {"fault_hits", &SeedStats::fault_hits},
 };
 

@@ -28,6 +28,7 @@ struct SeedStats {
     uint64_t partitions = 0;
     uint64_t snapshots = 0;   // installed
     uint64_t members = 0;     // changes of who votes in a group, done
+    uint64_t stages = 0;      // of nodes that come and go, reached while faults happened
     uint64_t fault_hits = 0;  // over all sites
     double simulated_seconds = 0;
     double cpu_seconds = 0;                 // measured by the caller; never decides anything

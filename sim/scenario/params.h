@@ -22,6 +22,7 @@ namespace asterias::sim {
 using Words = std::span<const std::string_view>;
 
 inline constexpr std::string_view kCores[] = {"all", "majority"};
+inline constexpr std::string_view kRosters[] = {"fixed", "changing"};
 // `none`, and the words after `fault`, in the order of FaultSpec.
 inline constexpr std::string_view kFaultWords[] = {
     "none",    "partition", "crash",     "pause",   "disk",     "slow",   "full",
@@ -49,6 +50,7 @@ void visit_params(WorldSpec& w, Visitor& v) {
     v.fixed("liveness", w.liveness, kShortest, kLongest);
     v.choice("core", w.core, kCores);
     v.count("keyspaces", w.keyspaces, 0, 64);
+    v.choice("roster", w.roster, kRosters);
 }
 
 template <typename Visitor>

@@ -201,6 +201,10 @@ public:
         if (!seen_world_) return bad("there is no world line");
         if (scenario.workloads.empty()) return bad("there is no workload line");
         if (scenario.checks.empty()) return bad("there is no check line");
+        const WorldSpec& world = scenario.world;
+        if (world.roster == "changing" && (world.nodes.low < 5 || world.core != "all"))
+            return bad(
+                "roster=changing takes two nodes away, so it needs nodes=5 or more, and core=all");
         return std::move(scenario);
     }
 

@@ -52,6 +52,9 @@ struct WorldSpec {
     std::string core = "all";  // who heals: all, or a majority drawn by seed while the rest stays
                                // down
     Counts keyspaces{0, 0};    // beside `default`; per seed; 0: few, drawn with the cluster
+    // fixed: all nodes found the cluster, and no balancer runs; changing: one node founds it, and
+    // an operator adds and removes nodes (sim/world/node_operator.h)
+    std::string roster = "fixed";
 
     bool operator==(const WorldSpec&) const = default;
 };

@@ -64,6 +64,12 @@ Cluster::Cluster(const Profile& profile, ProcessFactory factory, Story story)
       world_(profile.seed),
       prng_(world_.split_prng()) {
     sizes_ = draw_sizes(prng_);
+    if (profile.nodes_change()) {
+        sizes_.nodes_change = true;
+        sizes_.balance_after = milliseconds(prng_.between(200, 3000));
+        sizes_.replace_after = milliseconds(prng_.between(1500, 8000));
+        may_harm_ = false;
+    }
     const auto name_of = [](uint64_t i) {
         return std::string(1, static_cast<char>('a' + i % 26)) +
                (i < 26 ? "" : std::to_string(i / 26));
@@ -156,9 +162,26 @@ void Cluster::tell(std::string_view line) const {
 // ------------------------------------------------------------------------------- processes
 
 void Cluster::boot_all() {
+    for (size_t i = founders().size(); i < machines_.size(); ++i)
+        troubles_[i].banned = true;
     for (auto& m : machines_)
         boot(*m);
     watch();
+}
+
+std::vector<uint32_t> Cluster::founders() const {
+    std::vector<uint32_t> all(sizes_.nodes_change ? 1 : machines_.size());
+    std::iota(all.begin(), all.end(), 0u);
+    return all;
+}
+
+void Cluster::switch_on(uint32_t i) {
+    if (std::exchange(troubles_[i].banned, false)) boot(*machines_[i]);
+}
+
+void Cluster::switch_off(uint32_t i) {
+    troubles_[i].banned = true;
+    world_.crash(machines_[i]->index, CrashKind::PowerCut);
 }
 
 Process* Cluster::process(size_t machine) const { return processes_[machine].lock().get(); }
@@ -207,6 +230,10 @@ void Cluster::on_crash(NodeIndex node, std::string_view reason) {
     if (!i) return;
     Machine& m = *machines_[*i];
     ++m.crashes;
+    // It may have told the balancer of a commit since the last look.
+    if (sizes_.nodes_change)
+        for (const ReplicaView& replica : std::exchange(m.last_replicas, {}))
+            look_at_members(*i, replica);
     say(m.name + " is down" + (reason.empty() ? "" : ": " + std::string(reason)));
     if (!reason.empty() && m.last_reason.empty()) m.last_reason = reason;
     const bool starting = m.ready_boot != m.boots;
@@ -247,11 +274,8 @@ void Cluster::watch() {
             }
             if (p->ready()) look_at_catalogue(static_cast<uint32_t>(i), p->catalogue());
         }
-    if (!all_were_ready_) {
-        std::vector<uint32_t> all(machines_.size());
-        std::iota(all.begin(), all.end(), 0u);
-        all_were_ready_ = ready(all);
-    }
+    if (!all_were_ready_) all_were_ready_ = ready(founders());
+    if (after_look_) after_look_();
     if (faults_on_) clog_some();
     for (uint32_t i = 0; i < machines_.size(); ++i)
         look_at_lie(i);

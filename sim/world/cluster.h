@@ -42,6 +42,8 @@ public:
     // None of them is there at birth.
     bool keyspaces_come_and_go() const { return founded_.empty() && !keyspaces_.empty(); }
     const Sizes& sizes() const { return sizes_; }
+    // Instead of those that were drawn; before boot_all().
+    void set_sizes(const Sizes& sizes) { sizes_ = sizes; }
     // Into the story, and into the fingerprint of the run.
     void say(std::string_view line);
     // Into the story only.
@@ -52,8 +54,10 @@ public:
     Duration now() const { return world_.now().time_since_epoch(); }
     Prng& prng() { return prng_; }
 
-    // Starts every node. Begins to watch.
+    // Starts the founders. Begins to watch.
     void boot_all();
+    // All machines, or only the first one if the nodes change.
+    std::vector<uint32_t> founders() const;
     bool ready(const std::vector<uint32_t>& nodes) const;
     // Called when somebody orders to drop a keyspace with its keys; what it answers is called when
     // it is known that this was refused, or that it may have happened.
@@ -81,6 +85,19 @@ public:
     // Who led, which terms there were and what was cut, for expectations.
     const Timeline& timeline() const { return timeline_; }
 
+    // For an operator of nodes. A machine that is switched off stays down, also through heal().
+    void switch_on(uint32_t machine);
+    void switch_off(uint32_t machine);
+    // Where the nodes change, no fault ends one for good before this.
+    void allow_harm() { may_harm_ = true; }
+    bool faults_on() const { return faults_on_; }
+    void after_each_look(std::function<void()> then) { after_look_ = std::move(then); }
+    Process* process(size_t machine) const;  // null while it is down
+    NodeId node_of(uint32_t machine) const { return node_ids_[machine]; }
+    // The newest membership that a replica was seen to know as committed.
+    raft::Membership committed(GroupId group) const;
+    void breach(std::string text);
+
     void add_stats(SeedStats& stats) const;
 
 private:
@@ -91,7 +108,6 @@ private:
     void watch();
     void look(const Machine& machine, const ReplicaView& replica);
     void note_lead(const Machine& machine, const ReplicaView& replica);
-    void breach(std::string text);
 
     // Members (members.cc).
     struct Group {
@@ -127,7 +143,6 @@ private:
     void clog_some();
     std::optional<uint32_t> leader() const;
     std::optional<uint32_t> index_of(NodeIndex node) const;
-    Process* process(size_t machine) const;
 
     // What is wrong with a machine at the moment, beside what its Machine says.
     enum class Harm : uint8_t { None, TakeBackup, Lost, Old, Copied };
@@ -204,6 +219,8 @@ private:
     std::weak_ptr<Stranger> stranger_;
     bool all_were_ready_ = false;
     bool faults_on_ = false;
+    bool may_harm_ = true;
+    std::function<void()> after_look_;
     uint64_t partitions_ = 0;
     uint64_t generation_ = 0;  // of heal(): events of before are void
     std::map<std::pair<GroupId, Term>, NodeIndex> leaders_;

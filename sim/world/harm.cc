@@ -42,7 +42,7 @@ engine::MemImage copy_of(engine::MemImage& image) {
 
 void Cluster::rot(const FaultEvent& event) {
     // A cluster is born on good disks.
-    if (!all_were_ready_) return;
+    if (!all_were_ready_ || !may_harm_) return;
     for (const uint32_t i : event.victims) {
         Machine& m = *machines_[i];
         Trouble& t = troubles_[i];
@@ -97,6 +97,7 @@ void Cluster::harm_directory(const FaultEvent& event) {
             if (world_.up(m.index) && p && p->ready()) start_twin(i, m.image);
             continue;
         }
+        if (!may_harm_) continue;
         t.doomed = true;
         if (event.what == "lost")
             t.next = Harm::Lost;

@@ -10,8 +10,8 @@ void Cluster::change_keyspaces(const FaultEvent& event) {
     if (!all_were_ready_ || !world_.up(machines_[at]->index) || !p || !p->ready()) return;
     const bool create = event.what == "create", force = event.what == "force";
     const std::string name = keyspaces_[prng_.below(keyspaces_.size())];
-    // 0: as many as is usual.
-    const auto copies = static_cast<uint32_t>(create ? prng_.below(4) : 0);
+    // 0: as many as is usual. Fewer would not outlast a node that is killed for good.
+    const auto copies = static_cast<uint32_t>(create && !sizes_.nodes_change ? prng_.below(4) : 0);
     const std::string text = (create  ? "create "
                               : force ? "drop with its keys "
                                       : "drop ") +

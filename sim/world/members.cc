@@ -46,6 +46,11 @@ std::string Cluster::name_of(NodeId node) const {
     return "node " + to_string(node);
 }
 
+raft::Membership Cluster::committed(GroupId group) const {
+    const auto it = groups_.find(group);
+    return it == groups_.end() ? raft::Membership() : it->second.committed;
+}
+
 // What it sees of its group: the newest membership that anybody knows to be committed.
 void Cluster::look_at_members(uint32_t i, const ReplicaView& r) {
     if (r.membership.voters.empty()) return;

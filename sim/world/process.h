@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "core/catalogue/catalogue.h"
 #include "core/raft/types.h"
 #include "engine/mem/mem.h"
 #include "port/net.h"
@@ -37,13 +38,20 @@ struct Sizes {
     Duration command_timeout = seconds(2);  // of the doors
     Duration sync_latency_max = microseconds(1500);
     bool faults_from_birth = false;
+    bool nodes_change = false;  // one node founds the cluster, and the balancer is on
+    Duration balance_after = seconds(30), replace_after = seconds(15 * 60);
 };
+
+struct ReplicaView;
 
 // One machine: what lies on its disk, and how its disk behaves now.
 struct Machine {
     NodeIndex index{};
     std::string name;
     port::Address peer, door;  // where nodes and clients reach it
+    port::Address join;        // --join; without a host, the first machine
+    NodeId replace;            // --replace
+    std::string zone;
     bool founder = false;
     bool founded = false;  // the founder's `init` has succeeded once
     DiskImage image;
@@ -58,6 +66,7 @@ struct Machine {
     std::map<std::string, uint64_t> counted;  // sites that processes counted, of those that ended
     std::function<void()> on_snapshot_piece;  // one came
     std::function<void(NodeId from, rpc::FrameType type, bool dropped)> on_frame;  // one came
+    std::vector<ReplicaView> last_replicas;  // as they were when its last process ended
     Prng prng{0};
 };
 
@@ -110,12 +119,21 @@ struct Operation {
     bool direct = false;   // of this node alone; else by way of whoever leads
 };
 
-// Which groups there are, as a node knows.
+// What an operator asks about a node.
+struct NodeWish {
+    enum class What : uint8_t { Drain, Remove, Cancel, Move };
+    What what = What::Drain;
+    NodeId node;
+    port::Address to;  // Move
+};
+
+// Which groups and nodes there are, as a node knows.
 struct CatalogueView {
     uint64_t generation = 0;  // 0: the strategy has none
     uint32_t digest = 0;      // of all that is in it
     bool unsettled = false;   // some keyspace is on its way in or out
     std::vector<GroupId> groups;
+    std::vector<catalogue::Member> nodes;
 };
 
 class Process {
@@ -136,6 +154,7 @@ public:
     // its keys.
     virtual void change_keyspace(bool /*create*/, bool /*force*/, std::string /*name*/,
                                  uint32_t /*copies*/, std::function<void(std::string)>) {}
+    virtual void change_node(const NodeWish&, std::function<void(std::string)>) {}
     // Sites that this process counted so far.
     virtual std::map<std::string, uint64_t> counted() const { return {}; }
     // For people who ask why nothing moves; lines.

@@ -50,6 +50,7 @@ RaftProcess::~RaftProcess() {
     for (const auto& [site, hits] : counted())
         birth_.machine.counted[site] += hits;
     if (!ready() || !birth_.shards[0]->crashed()) return;
+    birth_.machine.last_replicas = replicas();
     static constexpr const char* kSites[] = {"crash.snapshot_staging", "crash.snapshot_beginning",
                                              "crash.snapshot_replacing", "crash.snapshot_loading"};
     for (size_t i = 0; i < doors_.size(); ++i)
@@ -69,6 +70,9 @@ node::Options RaftProcess::options() const {
     o.peer_address = birth_.machine.peer;
     o.door_address = birth_.machine.door;
     if (!birth_.machine.founder) o.join = birth_.machines.front()->peer;
+    if (!birth_.machine.join.host.empty()) o.join = birth_.machine.join;
+    o.replace = birth_.machine.replace;
+    o.zone = birth_.machine.zone;
     o.journal_segment_bytes = sizes.segment_bytes;
     o.journal_slice_bytes = sizes.slice_bytes;
     o.journal_flush_bytes = sizes.flush_bytes;
@@ -76,13 +80,16 @@ node::Options RaftProcess::options() const {
     o.log_retained_bytes_max = sizes.log_retained_bytes;
     o.snapshot_pace = sizes.snapshot_pace;
     o.change_timeout = sizes.change_timeout;
-    o.balance.mode = "off";
+    o.balance.mode = sizes.nodes_change ? "on" : "off";
+    o.balance.after = sizes.balance_after;
+    o.balance.replace_after = sizes.replace_after;
     return o;
 }
 
 port::Task<Result<void>> RaftProcess::found() {
+    const size_t founders = birth_.sizes.nodes_change ? 1 : birth_.machines.size();
     auto made = co_await node::init(*birth_.shards[0], std::string(kDirectory),
-                                    static_cast<uint32_t>(birth_.machines.size()), birth_.keyspaces,
+                                    static_cast<uint32_t>(founders), birth_.keyspaces,
                                     static_cast<uint32_t>(birth_.shards.size()));
     if (!made && made.error().code == Errc::AlreadyExists) made = Result<void>{};
     if (made) birth_.machine.founded = true;
@@ -192,7 +199,8 @@ std::string RaftProcess::describe() const {
                    (g.raft.role == raft::Role::Leader ? " leads" : " follows") + " term " +
                    to_string(g.raft.term) + " commit " + to_string(g.raft.commit) + " applied " +
                    to_string(g.raft.applied) + " last " + to_string(g.raft.last) + " queued " +
-                   std::to_string(g.queued) + " proposed " + std::to_string(g.proposed) + "\n";
+                   std::to_string(g.queued) + " proposed " + std::to_string(g.proposed) + "; " +
+                   raft::describe(g.raft.membership) + "\n";
             for (const auto& peer : g.raft.peers)
                 out += "      node " + to_string(peer.member.node) + " match " +
                        to_string(peer.match) + " next " + to_string(peer.next) + " in flight " +
@@ -328,7 +336,7 @@ port::Task<> RaftProcess::operate_task(Operation op, std::function<void(std::str
 CatalogueView RaftProcess::catalogue() const {
     const auto known = node_->member(ShardId(0)).known_catalogue();
     const uint32_t digest = crc32c(catalogue::encode(*known).view());
-    return {known->generation, digest, known->unsettled(), node::groups_of(*known)};
+    return {known->generation, digest, known->unsettled(), node::groups_of(*known), known->nodes};
 }
 
 void RaftProcess::change_keyspace(bool create, bool force, std::string name, uint32_t copies,
@@ -349,6 +357,20 @@ port::Task<> RaftProcess::keyspace_task(node::KeyspaceOrder order,
     auto answer = co_await node_->order_keyspace(std::move(order));
     done(answer ? *answer
                 : std::string(to_string(answer.error().code)) + ": " + answer.error().context);
+}
+
+void RaftProcess::change_node(const NodeWish& wish, std::function<void(std::string)> done) {
+    using What = node::NodeOrder::What;
+    static constexpr What kWhat[] = {What::Drain, What::Remove, What::Cancel, What::Move};
+    const node::NodeOrder order{kWhat[static_cast<size_t>(wish.what)], wish.node, wish.to};
+    birth_.shards[0]->post([this, order, done = std::move(done)]() mutable {
+        scope_->spawn("sim.node", node_task(order, std::move(done)));
+    });
+}
+
+port::Task<> RaftProcess::node_task(node::NodeOrder order, std::function<void(std::string)> done) {
+    const auto answer = co_await node_->roster().order(std::move(order));
+    done(answer ? *answer : answer.error().describe());
 }
 
 // The labels are those of service/replica.

@@ -25,6 +25,7 @@ public:
     void operate(const Operation& operation, std::function<void(std::string)> done) override;
     void change_keyspace(bool create, bool force, std::string name, uint32_t copies,
                          std::function<void(std::string)> done) override;
+    void change_node(const NodeWish& wish, std::function<void(std::string)> done) override;
     std::map<std::string, uint64_t> counted() const override;
     std::string describe() const override;
 
@@ -38,6 +39,7 @@ private:
     void give_up(const Error& error);
     port::Task<> operate_task(Operation operation, std::function<void(std::string)> done);
     port::Task<> keyspace_task(node::KeyspaceOrder order, std::function<void(std::string)> done);
+    port::Task<> node_task(node::NodeOrder order, std::function<void(std::string)> done);
     ReplicaView view_of(const replica::Status& status) const;
     ContentView content_of(port::EngineSnapshot& snapshot, GroupId group) const;
     node::Options options() const;

@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <array>
-#include <numeric>
 #include <utility>
 
 #include "base/check.h"
 #include "sim/check/checks.h"
 #include "sim/scenario/params.h"
 #include "sim/world/client.h"
+#include "sim/world/node_operator.h"
 #include "sim/world/raft_process.h"
 
 namespace asterias::sim {
@@ -81,8 +81,7 @@ private:
     }
 
     std::optional<Schedule> safety() {
-        std::vector<uint32_t> all(cluster_.machines().size());
-        std::iota(all.begin(), all.end(), 0u);
+        const std::vector<uint32_t> all = cluster_.founders();
         const Schedule schedule = draw_schedule(profile_, cluster_.world());
         cluster_.boot_all();
         // Faults may strike the founding, too; else it has to succeed first.
@@ -94,6 +93,7 @@ private:
         cluster_.say("faults begin");
         begin_ = cluster_.now();
         cluster_.begin_faults(schedule);
+        if (profile_.nodes_change()) operator_.emplace(cluster_, schedule.doomed);
         if (const auto* replies = profile_.fault<ReplyFault>())
             seen_.lose_reply = replies->lost.low;
         cluster_.world().run_for(schedule.safety_end);
@@ -108,6 +108,11 @@ private:
         const Duration bound = profile_.world.liveness;
         seen_.lose_reply = 0;
         cluster_.heal(schedule.core);
+        if (operator_) {
+            if (!within(bound, [&] { return operator_->waits_for().empty(); }))
+                return failed(operator_->waits_for());
+            schedule.core = operator_->machines();
+        }
         const Duration healed = cluster_.now();
         cluster_.world().run_for(kAfterHealing);
         const auto served = [&] {
@@ -128,6 +133,7 @@ private:
         std::string missing;
         const auto settled = [&] { return (missing = cluster_.settled(schedule.core)).empty(); };
         if (!within(bound, settled)) return failed("" + missing);
+        if (operator_ && !operator_->waits_for().empty()) return failed(operator_->waits_for());
         cluster_.compare_contents(schedule.core);
         return true;
     }
@@ -319,6 +325,7 @@ private:
         stats.verdict = report_.verdict();
         count_operations(history, stats);
         cluster_.add_stats(stats);
+        if (operator_) stats.stages = operator_->stages_under_faults();
         if (seen_.timeouts > 0) stats.sites["client.timeout"] += seen_.timeouts;
         if (seen_.replies_lost > 0) stats.sites["client.reply_lost"] += seen_.replies_lost;
         if (const uint64_t seen = expirations_seen(history)) stats.sites["key.expired"] += seen;
@@ -349,6 +356,7 @@ private:
     RunResult result_;
     CheckReport report_;
     Cluster cluster_;
+    std::optional<NodeOperator> operator_;
     std::vector<std::weak_ptr<Client>> clients_;
 };
 

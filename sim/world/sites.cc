@@ -133,6 +133,10 @@ std::vector<std::string> expected_sites(const Scenario& scenario) {
     std::vector<std::string> sites;
     for (const Workload& workload : scenario.workloads)
         if (workload.expire.high > 0) sites.emplace_back("key.expired");
+    if (scenario.world.roster == "changing")
+        add_sites(sites, {"nodes.three", "nodes.all", "nodes.disk_replaced", "nodes.moved",
+                          "nodes.shards_changed", "nodes.cancelled", "nodes.drained",
+                          "nodes.removed", "nodes.dead_replaced", "nodes.dead_removed"});
     for (const FaultSpec& fault : scenario.faults)
         std::visit(SitesOf{sites}, fault);
     for (const Step& step : scenario.script.steps)

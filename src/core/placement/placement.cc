@@ -4,6 +4,8 @@
 #include <map>
 #include <tuple>
 
+#include "base/mutant.h"
+
 namespace asterias::placement {
 namespace {
 
@@ -269,7 +271,8 @@ std::vector<const Group*> stuck_on(const View& view, NodeId node) {
 bool is_empty(const View& view, NodeId node) {
     // Without a learner, the change is joint or not committed: it may still need the old voters.
     return std::ranges::all_of(view.groups, [node](const Group& g) {
-        return g.leader && !g.holds(node) && (!g.changing || g.learner);
+        if (!g.leader && !MUTANT(placement_empty_without_leader)) return false;
+        return !g.holds(node) && (!g.changing || g.learner || MUTANT(placement_empty_while_joint));
     });
 }
 

@@ -1,0 +1,131 @@
+// sim-traffic: what nodes send to each other, for each write and at rest, as the cluster grows.
+// Prints the table of docs/performance.md, which also has the method.
+#include <cstdio>
+#include <numeric>
+
+#include "base/check.h"
+#include "sim/world/client.h"
+#include "sim/world/node_operator.h"
+#include "sim/world/raft_process.h"
+
+namespace asterias::sim {
+namespace {
+
+constexpr Duration kSettle = seconds(90), kRest = seconds(60), kWarmUp = seconds(1);
+
+struct Traffic {
+    double messages = 0, bytes = 0, connections = 0;
+};
+
+Profile profile_of(uint64_t nodes) {
+    Profile profile{.seed = 1};
+    profile.world.nodes = {nodes, nodes};
+    profile.world.keyspaces = {7, 7};
+    return profile;
+}
+
+class Measurement {
+public:
+    explicit Measurement(uint32_t nodes)
+        : profile_(profile_of(nodes)), cluster_(profile_, RaftProcess::make, {}), all_(nodes) {
+        std::iota(all_.begin(), all_.end(), 0u);
+        seen_.now = [this] { return cluster_.now(); };
+        cluster_.set_sizes({.segment_bytes = 1 << 20,
+                            .slice_bytes = 1 << 18,
+                            .flush_bytes = 1 << 22,
+                            .nodes_change = true});
+        cluster_.world().set_tap([this](const Tapped& sent) { count(sent); });
+        cluster_.boot_all();
+        for (const uint32_t i : all_)
+            cluster_.switch_on(i);
+        cluster_.world().run_for(kSettle);
+        CHECK(cluster_.ready(all_) &&
+                  missing_copies(cluster_, cluster_.process(0)->catalogue(), all_).empty(),
+              "all nodes have joined, and all copies are made");
+    }
+
+    // For each second.
+    Traffic during(Duration time) {
+        counted_ = {};
+        cluster_.world().run_for(time);
+        const double s = std::chrono::duration<double>(time).count();
+        return {counted_.messages / s, counted_.bytes / s, counted_.connections / s};
+    }
+
+    // For each acknowledged write, beyond the traffic at rest.
+    Traffic writing(uint64_t pipeline, Duration gap, Duration time, const Traffic& rest) {
+        for (int i = 0; i < 64; ++i)
+            add_client(pipeline, gap);
+        cluster_.world().run_for(kWarmUp);
+        seen_.asked.clear();
+        const Traffic all = during(time);
+        const auto done = std::ranges::count(seen_.asked, Fate::Ok, &Question::fate);
+        CHECK(done > 0 && done == std::ssize(seen_.asked), "every write succeeds");
+        for (const NodeIndex client : clients_)
+            cluster_.world().crash(client);
+        const double rate = static_cast<double>(done) / std::chrono::duration<double>(time).count();
+        return {(all.messages - rest.messages) / rate, (all.bytes - rest.bytes) / rate};
+    }
+
+private:
+    void add_client(uint64_t pipeline, Duration gap) {
+        Client::Plan plan{.id = clients_.size() + 1,
+                          .pipeline = pipeline,
+                          .gap = gap,
+                          .timeout = workload_.timeout,
+                          .reconnect = 0.2};
+        for (const uint32_t i : all_)
+            plan.doors.push_back({i, cluster_.machines()[i]->door});
+        Prng& prng = cluster_.prng();
+        plan.source.emplace(workload_, 0, plan.id, cluster_.keyspaces(), false, prng.split());
+        World& world = cluster_.world();
+        clients_.push_back(world.add_node("c" + std::to_string(plan.id), {}));
+        world.boot(clients_.back(), [&](const std::vector<port::Shard*>& shards) {
+            return std::make_shared<Client>(*shards[0], std::move(plan), seen_, prng.split());
+        });
+    }
+
+    void count(const Tapped& sent) {
+        if (std::max(sent.from, sent.to) > cluster_.machines().back()->index) return;  // a client
+        const auto [it, fresh] = unread_.try_emplace({sent.connection, sent.from});
+        if (fresh && !unread_.contains({sent.connection, sent.to})) ++counted_.connections;
+        counted_.bytes += static_cast<double>(sent.bytes.size());
+        Bytes rest = Bytes::copy(it->second.append(sent.bytes));
+        for (size_t used = 0;
+             std::holds_alternative<rpc::Frame>(rpc::read_frame(rest, used).value());
+             rest = rest.suffix(used))
+            ++counted_.messages;
+        it->second = rest.str();
+    }
+
+    const Profile profile_;
+    const Workload workload_{.kind = "order", .value_bytes = {256, 256}, .reads = {0, 0}};
+    Observations seen_;
+    Traffic counted_;
+    std::map<std::pair<uint64_t, NodeIndex>, std::string> unread_;  // by connection and sender
+    Cluster cluster_;
+    std::vector<uint32_t> all_;
+    std::vector<NodeIndex> clients_;
+};
+
+void print_row(uint32_t nodes) {
+    Measurement measurement(nodes);
+    const Traffic rest = measurement.during(kRest);
+    const Traffic single = measurement.writing(1, milliseconds(64), seconds(10), rest);
+    const Traffic piped = measurement.writing(16, milliseconds(8), seconds(4), rest);
+    std::printf("| %u | %.1f, %.0f B | %.1f, %.0f B | %.1f, %.0f B, %.1f | %.0f, %.1f kB, %.0f |\n",
+                nodes, single.messages, single.bytes, piped.messages, piped.bytes,
+                rest.messages / nodes, rest.bytes / nodes, rest.connections / nodes, rest.messages,
+                rest.bytes / 1000, rest.connections);
+}
+
+}  // namespace
+}  // namespace asterias::sim
+
+int main() {
+    std::puts(
+        "| nodes | a single write: messages, bytes | a pipelined write | a second at rest, for "
+        "each node: messages, bytes, new connections | for all nodes |\n|---|---|---|---|---|");
+    for (const uint32_t nodes : {3, 5, 8, 16, 32})
+        asterias::sim::print_row(nodes);
+}
