@@ -201,11 +201,12 @@ target_sources(asterias_sim PRIVATE ${CMAKE_BINARY_DIR}/house_scenarios.cc)
 room(app/config      DEPS base core/kv port proto/resp service/execute service/router service/rpc
                      service/replica service/node edge/resp edge/http runtime/epoll)
 room(app/tls         DEPS base               HEAVY OpenSSL::SSL)
+room(app/archive     DEPS base wire core/kv  HEAVY OpenSSL::Crypto zstd)
 room(app/load        DEPS base proto/resp app/tls)
 room(app             DEPS base core/kv port proto/resp runtime/epoll engine/rocks service/execute
                      service/router service/rpc service/pubsub service/replica service/node
                      edge/resp edge/http sim sim/lab sim/replay app/config app/tls app/load
-                     wire wire/rdb
+                     wire wire/rdb core/catalogue app/archive
                      HEAVY fmt::fmt spdlog::spdlog CLI11::CLI11 Threads::Threads)
 # So is the map.
 embed_text(asterias_app docs/map.md app/concepts.h app::map_text)

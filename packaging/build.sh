@@ -34,6 +34,7 @@ Architecture: $(dpkg --print-architecture)
 Maintainer: The Asterias project
 Installed-Size: $(du -sk "$root" | cut -f 1)
 Depends: $libraries, passwd, procps
+Suggests: rclone
 Section: database
 Priority: optional
 Description: many machines, one computer

@@ -20,7 +20,8 @@ from dataclasses import dataclass, field
 HEAVY = {
     "boost/": set(),
     "rocksdb/": {"engine/rocks"},
-    "openssl/": {"runtime/epoll", "app/tls"},
+    "openssl/": {"runtime/epoll", "app/tls", "app/archive"},
+    "zstd.h": {"app/archive"},
     "nghttp2/": {"edge/etcd"},
     "google/": {"edge/etcd"},
     "grpcpp/": set(),

@@ -36,6 +36,7 @@ public:
     void pass_on() { at_ = (at_ + 1) % addresses_.size(); }
 
     const std::vector<port::Address>& addresses() const { return addresses_; }
+    const port::Address& present() const { return addresses_[at_]; }
     const Access& access() const { return access_; }
 
 private:

@@ -145,6 +145,15 @@ void UserCommands::declare_kv(CLI::App& app) {
         "--json prints one\nobject per line.\nExample: asterias kv watch cart: --prefix");
 }
 
+void declare_link(CLI::App& command, TransferOptions& options) {
+    command
+        .add_option("--timeout", options.timeout_s,
+                    "Seconds to keep trying while the cluster does not serve")
+        ->capture_default_str()
+        ->check(seconds_from(0, 1e6));
+    declare_door(command, options.access);
+}
+
 void UserCommands::declare_transfers(CLI::App& app) {
     const auto add = [&](const char* name, const char* what) {
         auto* command = app.add_subcommand(name, what);
@@ -158,13 +167,8 @@ void UserCommands::declare_transfers(CLI::App& app) {
         command->add_flag(
             "--resume", transfer_.resume,
             "Continue an interrupted run, if there is one, instead of starting again");
-        command
-            ->add_option("--timeout", transfer_.timeout_s,
-                         "Seconds to keep trying while the cluster does not serve")
-            ->capture_default_str()
-            ->check(seconds_from(0, 1e6));
         command->add_flag("--json", transfer_.json, "Print JSON");
-        declare_door(*command, transfer_.access);
+        declare_link(*command, transfer_);
         command->callback([this, name] { asked_ = name; });
         return command;
     };

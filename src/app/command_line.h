@@ -49,6 +49,9 @@ private:
 // The option that names the nodes whose HTTP door is asked; `numbers`: --node is a node's number.
 void declare_http_door(CLI::App& command, std::string& address, bool numbers = false);
 
+// The options of a Link: --timeout, and those of the Redis port.
+void declare_link(CLI::App& command, TransferOptions& options);
+
 // What is wrong with a command line that CLI11 refuses: its own words, the nearest names to those
 // that there are not, and the commands that could have stood there.
 std::string explain(const CLI::App& app, const std::string& what);

@@ -6,6 +6,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "app/backup.h"
 #include "app/command_line.h"
 #include "app/commands.h"
 #include "app/config/settings.h"
@@ -449,6 +450,8 @@ int run(int argc, char** argv) {
     add_keyspace(app, keyspace);
     UpgradeOptions upgrade;
     add_upgrade(app, upgrade);
+    BackupOptions backup;
+    declare_backups(app, backup);
     DemoOptions demo;
     add_demo(app, demo);
     UserCommands users;
@@ -485,6 +488,7 @@ int run(int argc, char** argv) {
     if (const auto code = users.run(app)) return *code;
     if (!keyspace.op.empty()) return run_keyspace(keyspace);
     if (!upgrade.op.empty()) return run_upgrade(upgrade);
+    if (!backup.op.empty()) return run_backups(backup);
     return run_demo(demo);
 }
 

@@ -108,6 +108,10 @@ Result<> TransferFile::rename(const std::string& path) {
     TRY(sync());
     if (::rename(path_.c_str(), path.c_str()) != 0) return failed("renamed");
     path_ = path;
+    return sync_name(path);
+}
+
+Result<> TransferFile::sync_name(const std::string& path) {
     const std::string parent = std::filesystem::path(path).parent_path() / ".";
     const TransferFile directory(::open(parent.c_str(), O_RDONLY | O_CLOEXEC), parent);
     if (directory.fd_ < 0 || ::fsync(directory.fd_) != 0) return directory.failed("synced");

@@ -33,6 +33,8 @@ public:
     // When it returns, the content and the new name are on the disk.
     Result<> rename(const std::string& path);
     void remove();
+    // Makes it durable that this path was created, renamed or deleted.
+    static Result<> sync_name(const std::string& path);
 
 private:
     TransferFile(int fd, std::string path) : fd_(fd), path_(std::move(path)) {}

@@ -35,7 +35,8 @@ bool is_lost_cursor(const resp::Value& reply) {
     return reply.is_error() && reply.text.view().ends_with("again with cursor 0");
 }
 
-Link::Link(RedisDoors doors, RespClient client, const Caller& caller, double timeout_s)
+Link::Link(RedisDoors doors, std::optional<RespClient> client, const Caller& caller,
+           double timeout_s)
     : doors_(std::move(doors)), client_(std::move(client)), caller_(caller), timeout_(timeout_s) {
     std::random_device random;
     client_id_ = "transfer-" + std::to_string(uint64_t{random()} << 32 | random());
@@ -120,11 +121,11 @@ Result<std::vector<resp::Value>> Link::ask_all(std::vector<Command> commands, si
             if (open.size() < groups.size()) succeeded = Clock::now();
         }
         if (replies && open.empty()) return answers;
-        if (Clock::now() - succeeded > timeout_) return std::unexpected(std::move(trouble));
-        if (!told) caller_.tell("trying again until --timeout has passed: " + trouble.context);
         client_.reset();
         ++connections_lost_;
         doors_.pass_on();
+        if (Clock::now() - succeeded > timeout_) return std::unexpected(std::move(trouble));
+        if (!told) caller_.tell("trying again until --timeout has passed: " + trouble.context);
         std::this_thread::sleep_for(kBetweenAttempts);
     }
 }

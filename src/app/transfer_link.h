@@ -22,6 +22,9 @@ public:
     static std::expected<Link, int> open(const TransferOptions& options, const Caller& caller);
     const Cluster& cluster() const { return cluster_; }
     int64_t now_ms() const;  // by the clock of the cluster
+    const port::Address& address() const { return doors_.present(); }
+    // A link for another thread, which tries each command once, and prints nothing.
+    Link impatient_twin() const { return {doors_, std::nullopt, caller_, 0}; }
     // For the commands that follow.
     void select(uint64_t database) { database_ = database; }
 
@@ -37,7 +40,8 @@ public:
     uint64_t connections_lost() const { return connections_lost_; }
 
 private:
-    Link(RedisDoors doors, RespClient client, const Caller& caller, double timeout_s);
+    Link(RedisDoors doors, std::optional<RespClient> client, const Caller& caller,
+         double timeout_s);
     Result<> learn();
     Result<std::vector<resp::Value>> send(const std::vector<Command>& commands);
 

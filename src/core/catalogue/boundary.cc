@@ -4,13 +4,14 @@
 
 #include "base/mutant.h"
 #include "core/catalogue/catalogue.h"
+#include "core/catalogue/restore.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
 namespace asterias::catalogue {
 namespace {
 
-constexpr uint8_t kFormat = 1;
+constexpr uint8_t kFormat = 1, kRestoringFormat = 2;
 constexpr size_t kKeyspaceAt = 1;  // of an engine key: behind its space
 
 bool is_data(const Bytes& key) {
@@ -95,7 +96,7 @@ bool Boundary::fences(std::string_view user_key) const {
 }
 
 bool Boundary::refuses(const kv::Command& command) const {
-    if ((!closed && !since) || command.op == kv::Op::Boundary) return false;
+    if ((!closed && !since) || command.for_group()) return false;
     bool beyond = closed || (command.spans() && command.generation <= since);
     command.for_each_key([&](const Bytes& key) { beyond |= fences(key.view()); });
     return beyond;
@@ -103,16 +104,19 @@ bool Boundary::refuses(const kv::Command& command) const {
 
 Bytes encode(const Boundary& b) {
     wire::Writer out(32);
-    out.u8(kFormat).varint(b.generation).varint(b.since).u8(b.closed).varint(b.fenced.size());
+    out.u8(b.restoring ? kRestoringFormat : kFormat);
+    out.varint(b.generation).varint(b.since).u8(b.closed).varint(b.fenced.size());
     for (const auto& name : b.fenced)
         out.bytes(name);
+    if (const Restoring& r = b.restoring)
+        out.bytes(r.label).varint(r.position).bytes(r.collection).u8(r.sealed);
     return out.take();
 }
 
 Result<Boundary> decode_boundary(const Bytes& bytes) {
     wire::Reader in(bytes);
     const uint8_t format = in.u8();
-    if (in.ok() && format != kFormat)
+    if (in.ok() && format != kFormat && format != kRestoringFormat)
         return fail(Errc::Unsupported, "boundary format " + std::to_string(format));
     Boundary b;
     b.generation = in.varint();
@@ -123,6 +127,10 @@ Result<Boundary> decode_boundary(const Bytes& bytes) {
         b.fenced.push_back(in.bytes().str());
         const size_t size = b.fenced.size();
         if (size > 1 && b.fenced[size - 1] <= b.fenced[size - 2]) in.set_failed();
+    }
+    if (format == kRestoringFormat) {
+        b.restoring = {in.bytes().str(), in.varint(), in.bytes().str(), in.u8() != 0};
+        if (!b.restoring) in.set_failed();
     }
     const bool odd = b.since > b.generation || (!b.fenced.empty() && !b.since);
     if (!in.ok() || !in.at_end() || closed > 1 || odd) return fail(Errc::Corrupt, "boundary");
@@ -187,6 +195,8 @@ Decided evaluate(const Boundary& now, const kv::Command& command, Place place,
         case Order::What::Fence:
             if (!check_name(order->name)) return refusal(kNoOrder);
             if (there) break;
+            // A half-restored key must not move out. The order is sent again until it is taken.
+            if (now.restoring.position) return refusal(kRestoring);
             next.fenced.insert(at, order->name);
             next.since = next.generation;
             break;

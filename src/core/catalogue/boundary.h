@@ -20,17 +20,32 @@
 
 namespace asterias::catalogue {
 
+// How far an unfinished restore is (restore.h).
+struct Restoring {
+    std::string label;       // empty if there is none
+    uint64_t position = 0;   // items that are loaded
+    std::string collection;  // the element prefix of the last key, or empty if it has no elements
+    bool sealed = false;
+    bool operator==(const Restoring&) const = default;
+    explicit operator bool() const { return !label.empty(); }
+};
+
 struct Boundary {
     uint64_t generation = 0;          // of the newest catalogue that was acted upon here
     uint64_t since = 0;               // of the order that changed `fenced` last
     bool closed = false;              // serves nobody
     std::vector<std::string> fenced;  // names, ascending: their keys are refused
+    Restoring restoring{};
     bool operator==(const Boundary&) const = default;
 
     bool fences(std::string_view user_key) const;
     // Is any key of the command beyond it? Of one on all keys: does it go by a catalogue that may
     // not know who holds what is fenced here? (B4)
     bool refuses(const kv::Command& command) const;
+    // That, or a restore is unfinished.
+    bool withholds(const kv::Command& command) const {
+        return refuses(command) || (restoring && !command.for_group());
+    }
 };
 Bytes encode(const Boundary& boundary);
 // Errors: Corrupt, Unsupported.

@@ -4,6 +4,7 @@
 
 #include "core/catalogue/boundary.h"
 #include "core/catalogue/catalogue.h"
+#include "core/catalogue/restore.h"
 
 using namespace asterias;
 using namespace asterias::catalogue;
@@ -29,6 +30,10 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
             break;
         }
         default: {
+            const auto restored =
+                evaluate_restore({.restoring = {.label = "a"}}, data, {GroupId(2), kDefault},
+                                 {1, HybridTime(1), kv::Revision(1)});
+            if (restored.boundary) require(decode_boundary(encode(*restored.boundary)).has_value());
             const auto order = decode_order(data);
             if (!order) break;
             require(decode_order(encode(*order)).value() == *order);
@@ -37,7 +42,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
             now.fenced.push_back("cart");
             const Place place{GroupId(2), KeyspaceId(1)};
             const auto decided = evaluate(now, command_of(*order, place.keyspace), place,
-                                          {1, HybridTime(1), LogIndex(1)});
+                                          {1, HybridTime(1), kv::Revision(1)});
             require(decided.boundary.has_value() == !decided.evaluation.writes.empty());
             if (decided.boundary)
                 require(decode_boundary(encode(*decided.boundary)).value() == *decided.boundary);

@@ -48,6 +48,8 @@ constexpr OpTraits kTraits[] = {
     {0, 0,       0,     false, false, false, true, false},  // RandomKey
     {0, 0,       1,     true,  true,  false, false, false},  // Boundary
     {0, kMany,   kMany, false, false, false, false, false},  // Call: its row says more
+    {0, 0,       1,     false, false, false, true, false},  // Backup
+    {0, 0,       1,     true,  true,  false, false, false},  // Restore
 };
 // clang-format on
 static_assert(std::size(kTraits) == kLastOp + 1);
@@ -159,7 +161,7 @@ Command decode_command(wire::Reader& in, int depth) {
     const bool inner = depth > 0;
     if (inner && (!c.request.client.empty() || c.keyspace != KeyspaceId() || c.generation))
         in.set_failed();
-    if ((c.op == Op::IfVersion) > inner || (c.op == Op::Boundary && inner) || !in.ok() || !fits(c))
+    if ((c.op == Op::IfVersion) > inner || (c.for_group() && inner) || !in.ok() || !fits(c))
         in.set_failed();
     if (inner && in.ok() && traits(c.op).span) in.set_failed();
     return c;

@@ -60,8 +60,11 @@ enum class Op : uint8_t {
     // A row of wire/data_commands.def, named by `number`; values: its arguments that are no keys,
     // as the client sent them. The row's function parses them.
     Call = 33,
+    // These two go to the group of `keyspace`, also while keys move.
+    Backup = 34,   // reads a frozen view; see ViewStep in items.h
+    Restore = 35,  // value: a step of core/catalogue/restore.h, which evaluates it
 };
-inline constexpr uint8_t kLastOp = 33;
+inline constexpr uint8_t kLastOp = 35;
 
 // What is fixed about an operation.
 struct OpTraits {
@@ -136,6 +139,8 @@ struct Command {
     bool on_all_keys() const;
     // That, or a batch that flushes.
     bool spans() const { return on_all_keys() || flushes(); }
+    // Addresses a group as a whole, whichever keys it serves. Never part of a batch.
+    bool for_group() const { return op == Op::Boundary || op == Op::Backup || op == Op::Restore; }
     // Keys, of a batch those of all its commands.
     template <typename Visit>
     void for_each_key(Visit visit) const {

@@ -386,7 +386,7 @@ Evaluation evaluate(const Command& command, const std::vector<Bytes>& keys,
         if (count_keys(command) > kKeysMax) return {Reply::error(kTooManyKeys), {}};
         return BatchRun(command, keys, records, context).run();
     }
-    CHECK(command.op != Op::Boundary, "orders of boundaries are evaluated by core/catalogue");
+    CHECK(!command.for_group(), "orders of boundaries are evaluated by core/catalogue");
     if (command.keys.size() > kKeysMax) return {Reply::error(kTooManyKeys), {}};
     for (const Record* record : records)
         if (has_fields_due(record, context)) return BatchRun(command, keys, records, context).run();

@@ -7,6 +7,7 @@
 #include "base/mutant.h"
 #include "core/kv/span.h"
 #include "edge/resp/admin.h"
+#include "edge/resp/backup.h"
 #include "edge/resp/client.h"
 #include "proto/resp/errors.h"
 
@@ -81,6 +82,9 @@ std::variant<SpanAsked, Refused> translate_span(const resp::CommandSpec& spec,
     kv::Command command;
     command.database = database;
     switch (spec.id) {
+        case CommandId::AsteriasBackup:
+        case CommandId::AsteriasRestore:
+            return translate_backup(spec, request);
         case CommandId::Scan:
             return scan(request, std::move(command));
         case CommandId::FlushAll:
@@ -145,6 +149,8 @@ bool SpanProgress::take(kv::Reply reply, const execute::Listing* listing, uint64
             }
             std::ranges::move(reply.items, std::back_inserter(found.items));
             return last;
+        case kv::Op::Backup:
+        case kv::Op::Restore:
         case kv::Op::Scan:
             found = std::move(reply);
             return true;

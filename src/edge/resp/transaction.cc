@@ -295,7 +295,8 @@ void Transaction::run(const resp::CommandSpec& spec, const resp::Request& reques
 void Transaction::queue(const resp::CommandSpec& spec, const resp::Request& request) {
     const bool reads_all =
         spec.by == CommandClass::Span && !(spec.flags & resp::CommandFlags::kWrite);
-    if (reads_all || spec.id == CommandId::AsteriasRequest || spec.id == CommandId::ClientReply)
+    if (reads_all || spec.id == CommandId::AsteriasRequest ||
+        spec.id == CommandId::AsteriasRestore || spec.id == CommandId::ClientReply)
         return refuse("ERR '" + std::string(spec.name) + "' cannot be used inside MULTI");
     const size_t content = request.content_bytes();
     auto& t = state_;

@@ -17,7 +17,9 @@ struct Syntax {
 };
 constexpr Syntax kSyntaxes[] = {
     {CommandId::Append, "key value"},
+    {CommandId::AsteriasBackup, "keyspace generation step view [cursor...]"},
     {CommandId::AsteriasRequest, "client sequence command [argument...]"},
+    {CommandId::AsteriasRestore, "keyspace generation step..."},
     {CommandId::ClientKill, "address-or-filter [value...]"},
     {CommandId::ClientList, "[TYPE client-type] [ID client-id]"},
     {CommandId::ClientNoEvict, "on-or-off"},

@@ -32,7 +32,9 @@ constexpr uint32_t kEarly = kSession | kFast | kNoAuth | kAllowBusy;
 // clang-format off
 constexpr std::array<CommandSpec, kCommandCount> kTable = {{
     {Append, "append", 3, kWrite | kDenyOom | kFast, 1, 1, 1, kString, kKeyed, "Adds a string to the end of the string at a key, or creates the key with it", Append},
+    {AsteriasBackup, "asterias.backup", -5, kReadOnly | kNoScript | kDangerous, 0, 0, 0, kServer, kSpan, "Reads a frozen view of a keyspace; only for the command asterias backup", AsteriasBackup},
     {AsteriasRequest, "asterias.request", -4, kNoScript | kFast, 0, 0, 0, kConn, kLocal, "Runs a command with a client ID and a sequence number, so that a repeated request takes effect only once", AsteriasRequest},
+    {AsteriasRestore, "asterias.restore", -4, kWrite | kAdmin | kNoScript, 0, 0, 0, kServer, kSpan, "Fills a keyspace from a backup; only for the command asterias restore", AsteriasRestore},
     {Auth, "auth", -2, kEarly, 0, 0, 0, kConn, kLocal, "Authenticates the connection with a user name and a password, or with a password alone", Auth},
     {Client, "client", -2, 0, 0, 0, 0, kConn, kLocal, "Groups commands about client connections", Client},
     {ClientGetName, "client|getname", 2, kSession, 0, 0, 0, kConn, kLocal, "Returns the name given to this connection, if it has one", Client},

@@ -18,7 +18,9 @@ namespace asterias::resp {
 
 enum class CommandId : uint16_t {
     Append,
+    AsteriasBackup,
     AsteriasRequest,
+    AsteriasRestore,
     Auth,
     Client,
     ClientGetName,

@@ -56,6 +56,11 @@ public:
                 "dropped log entries that another copy lacked at the last write",
                 "Start the node whose copy is behind, or replace that copy (asterias replica "
                 "replace).");
+        if (!g.restoring.empty() && g.raft.role == raft::Role::Leader)
+            say(g.group, Severity::Critical,
+                "commands are refused, because the restore of backup " + g.restoring +
+                    " is not finished",
+                "If asterias restore was interrupted, run it again, or take it back with --cancel.");
         if (g.over_quota)
             say(g.group, Severity::Critical,
                 "writes are refused, because the keyspace has reached its maximum size",

@@ -2,6 +2,8 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "core/catalogue/restore.h"
+#include "core/kv/items.h"
 #include "service/execute/execute.h"
 #include "service/replica/evaluator.h"
 
@@ -85,7 +87,7 @@ Evaluator::Evaluator(Group& group, Applier& applier, const DiskSpace& space)
       elsewhere_(group, answers_, std::bind_front(&Queue::answer_expired, &queue_)),
       removals_(group, applier,
                 [this](const Bytes& key) {
-                    return overlay_.find(key) ||
+                    return overlay_.find(key) || bounds().restoring ||
                            bounds().fences(key.view().substr(kv::kDataPrefixBytes));
                 }),
       spans_(group, applier, removals_, std::bind_front(&Queue::answer_expired, &queue_)) {}
@@ -113,6 +115,7 @@ void Evaluator::tick() {
         elsewhere_.advance();
     }
     spans_.start();
+    spans_.backup_views().expire();
 }
 
 void Evaluator::lose_leadership() {
@@ -267,6 +270,11 @@ bool Evaluator::has_room(size_t bytes, const Round& round) const {
 
 // At its place in the queue: what comes behind it does not wait for it.
 bool Evaluator::hold_span(const Incoming& request, Round& round) {
+    if (request.command.op == kv::Op::Backup &&
+        static_cast<kv::ViewStep>(request.command.number) != kv::ViewStep::Open) {
+        spans_.backup_views().serve(request);  // what is frozen needs no heartbeat round
+        return true;
+    }
     const bool free = MUTANT(replica_span_before_own_writes);
     const LogIndex stands_on = free ? LogIndex() : queue_.gateway(request).stands_on;
     const auto& clock = group_.parts.shard.clock();
@@ -306,7 +314,7 @@ bool Evaluator::evaluate_one(Incoming& request, Round& round) {
     const kv::Command& command = request.command;
     // Its answer is one like any other: logged, if it is a write, so that no copy of it is done
     // later, and told when the fence is committed.
-    const bool moved = bounds().refuses(command) && !MUTANT(replica_fence_not_checked);
+    const bool moved = bounds().withholds(command) && !MUTANT(replica_fence_not_checked);
     const bool named = !command.request.client.empty() && !moved;
     if (!moved && !lookups_.look_up(command, round)) return false;
     const auto& found = lookups_.head().found;
@@ -332,7 +340,7 @@ bool Evaluator::evaluate_one(Incoming& request, Round& round) {
         evaluation.reply = std::move(*answered_before);
     } else {
         try {
-            evaluation = moved ? kv::Evaluation{kv::Reply::error(execute::kMoved), {}}
+            evaluation = moved ? kv::Evaluation{withheld(bounds(), command), {}}
                                : evaluate_head(request, pointers, round, depends_on);
         } catch (const kv::MustWait&) {
             return evaluate_elsewhere(request, std::move(records), depends_on, round);
@@ -395,6 +403,11 @@ kv::Evaluation Evaluator::evaluate_head(const Incoming& request,
     const kv::Command& command = request.command;
     if (elsewhere_.evaluated()) return std::move(*elsewhere_.evaluated());
     if (lookups_.head().too_long) return {kv::Reply::error(kv::kReplyTooLong), {}};
+    if (command.op == kv::Op::Restore)
+        return catalogue::evaluate_restore(bounds(), command.values[0],
+                                           {group_.id(), group_.keyspace},
+                                           context_of(request, round))
+            .evaluation;
     if (removals_.refuses(request.bytes) && command.grows()) return {keyspace_full(group_), {}};
     kv::Context context = context_of(request, round);
     LiveView view(overlay_, group_.parts.engine, served_keys(command));

@@ -10,6 +10,7 @@ void Removals::reset() {
 
 void Removals::search() {
     if (!group_.keyspace || !group_.core->ready_to_lead()) return;
+    if (applier_.boundary().restoring) return;  // a collection may still lack elements
     if (sweeper_.is_due(group_.parts.shard.clock().wall().millis(), group_.now()))
         group_.scope.spawn("replica.sweep", sweep_pass(sweeper_.begin()));
     evictor_.wrote(applier_.applied_bytes() -

@@ -258,6 +258,7 @@ Status Replica::status() const {
              stored_log_->dropped() > applier_->applied().matched_by_all && group_->core &&
                  applier_->is_witness()};
     s.over_quota = evaluator_->removals().refuses(0);
+    s.restoring = applier_->boundary().restoring.label;
     if (!group_->core) s.raft.membership = applier_->applied().membership;
     if (group_->stopped()) {  // its core stands still where it was, which may be in the lead
         s.raft.role = raft::Role::Follower;

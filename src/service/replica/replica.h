@@ -58,6 +58,7 @@ struct Status {
     // the others lost, it could not bring that one up to date (rule 46).
     bool tail_dropped = false;
     bool over_quota = false;  // it leads, and refuses writes because its keyspace is too large
+    std::string restoring{};  // the label of an unfinished restore
 };
 
 class Replica {

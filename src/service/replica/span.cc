@@ -7,6 +7,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "core/catalogue/restore.h"
 #include "port/sync.h"
 #include "service/execute/execute.h"
 #include "service/replica/scan_pace.h"
@@ -26,6 +27,11 @@ constexpr uint64_t kStepsInTurn = 1024 * 1024;
 constexpr Duration kSweepPatience = milliseconds(50);  // an estimate has none
 constexpr int kDrawsMax = 16;
 }  // namespace
+
+kv::Reply withheld(const catalogue::Boundary& boundary, const kv::Command& command) {
+    return boundary.refuses(command) ? kv::Reply::error(execute::kMoved)
+                                     : catalogue::while_restoring(command);
+}
 
 void Spans::confirm(uint64_t context) {
     auto node = spans_.extract(context);
@@ -63,6 +69,7 @@ void Spans::lose(const Answer& lost) {
     std::ranges::for_each(std::exchange(counts_, {}), lose);
     for (const auto& [number, span] : std::exchange(reading_spans_, {}))
         lose(span);
+    backup_views_.clear();
 }
 
 // nullopt: it is no count, or the census does not know.
@@ -96,7 +103,7 @@ void Spans::answer_counts() {
             std::max(span.depends_on, removals_.swept_through()) > applier_.applied().index)
             return false;
         auto counted = count(span.request.command);
-        if (!counted || applier_.boundary().refuses(span.request.command))
+        if (!counted || applier_.boundary().withholds(span.request.command))
             confirmed_spans_.push_back(std::move(span));
         else
             group_.answer(span.request.origin,
@@ -118,9 +125,16 @@ void Spans::start() {
         if (confirmed_spans_.front().depends_on > applier_.applied().index) return;
         if (!MUTANT(replica_span_before_own_writes) && !applier_.write_to_engine()) return;
         // The boundary is that of the view.
-        if (applier_.boundary().refuses(confirmed_spans_.front().request.command)) {
-            group_.answer(confirmed_spans_.front().request.origin,
-                          group_.done(kv::Reply::error(execute::kMoved), applier_.applied().index));
+        const Incoming& request = confirmed_spans_.front().request;
+        if (applier_.boundary().withholds(request.command)) {
+            group_.answer(request.origin,
+                          group_.done(withheld(applier_.boundary(), request.command),
+                                      applier_.applied().index));
+            confirmed_spans_.pop_front();
+            continue;
+        }
+        if (request.command.op == kv::Op::Backup) {
+            backup_views_.serve(request);
             confirmed_spans_.pop_front();
             continue;
         }

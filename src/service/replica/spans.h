@@ -8,10 +8,14 @@
 #include <deque>
 #include <map>
 
+#include "service/replica/backup_views.h"
 #include "service/replica/removals.h"
 #include "service/replica/round.h"
 
 namespace asterias::replica {
+
+// The answer to a command that the boundary withholds.
+kv::Reply withheld(const catalogue::Boundary& boundary, const kv::Command& command);
 
 class Spans {
 public:
@@ -28,6 +32,7 @@ public:
     void refuse(uint64_t context);
     void start();
     void lose(const Answer& lost);
+    BackupViews& backup_views() { return backup_views_; }
 
 private:
     void answer_counts();
@@ -47,6 +52,7 @@ private:
     std::vector<PendingSpan> counts_;  // confirmed, too: the census answers them
     std::map<uint64_t, PendingSpan> reading_spans_;
     uint64_t next_span_ = 1;
+    BackupViews backup_views_{group_, applier_};
 };
 
 }  // namespace asterias::replica

@@ -5,6 +5,8 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "core/catalogue/catalogue.h"
+#include "core/kv/items.h"
 
 namespace asterias::router {
 
@@ -67,6 +69,12 @@ void Router::fail_later(execute::Completion done, Bytes error) {
 }
 
 void Router::execute(execute::Request request, execute::Completion done) {
+    if (request.command.for_group()) {
+        const GroupId group = catalogue::Keyspace{.id = request.command.keyspace}.group();
+        if (!groups_.contains(group) && catalogue_.generation >= request.command.generation)
+            return fail_later(std::move(done), kv::kNoKeyspace);
+        return execute_in(group, std::move(request), std::move(done));
+    }
     commands_.add();
     const uint64_t serial = next_serial_++;
     Parked what{shard_.clock().now() + request.remaining,

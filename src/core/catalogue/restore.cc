@@ -1,0 +1,135 @@
+#include "core/catalogue/restore.h"
+
+#include "core/catalogue/catalogue.h"
+#include "core/kv/items.h"
+#include "core/kv/span.h"
+
+namespace asterias::catalogue {
+namespace {
+
+using What = RestoreStep::What;
+constexpr size_t kLabelBytesMax = 128;
+
+std::unexpected<Error> malformed() { return fail(Errc::Corrupt, "this is no step of a restore"); }
+
+Result<RestoreStep> decode_step(const Bytes& bytes) {
+    wire::Reader in(bytes);
+    RestoreStep step{static_cast<What>(in.u8()), in.bytes().str(), in.varint(), in.bytes()};
+    if (!in.ok() || !in.at_end() || step.what < What::Look || step.what > What::Cancel ||
+        step.label.size() > kLabelBytesMax || (step.label.empty() && step.what != What::Look))
+        return malformed();
+    return step;
+}
+
+struct Restorer {
+    Boundary boundary;
+    const Place place;
+    const kv::Context& context;
+    std::vector<kv::Write> writes{};
+    uint16_t collections = 0;
+
+    Result<> take(const RestoreStep& step) {
+        Restoring& state = boundary.restoring;
+        if (step.what == What::Begin && !state) state.label = step.label;
+        if (step.label != state.label) return {};
+        if (step.what == What::Cancel) cancel();
+        if (step.position != state.position) return {};
+        if (step.what == What::Seal) state.sealed = true;
+        if (step.what == What::Finish) state = {};
+        return step.what == What::Load ? load(step.items) : Result<>();
+    }
+
+    void cancel() {
+        // Before the first Load, any keys are those of clients.
+        if (std::exchange(boundary.restoring, {}).position == 0) return;
+        auto prefixes = kv::flushed_prefixes(place.keyspace, std::nullopt);
+        prefixes.push_back(kv::request_key(place.keyspace, ""));
+        for (const Bytes& prefix : prefixes)
+            writes.push_back({prefix, {}, kv::after_prefix(prefix)});
+    }
+
+    Result<> load(const Bytes& encoded) {
+        const auto items = TRY(kv::decode_items(encoded));
+        if (items.size() > kLoadItemsMax) return malformed();
+        for (const kv::Item& item : items) {
+            if (item.space == kv::Space::Data) {
+                TRY(load_key(item));
+            } else if (item.space == kv::Space::Requests) {
+                if (!kv::decode_request_result(item.value)) return malformed();
+                writes.push_back({kv::request_key(place.keyspace, item.key.view()), item.value});
+            } else {
+                std::string key = boundary.restoring.collection;
+                if (key.empty()) return malformed();
+                key[0] = static_cast<char>(item.space);
+                writes.push_back({Bytes::copy(key.append(item.key.view())), item.value});
+            }
+        }
+        boundary.restoring.position += items.size();
+        return {};
+    }
+
+    Result<> load_key(const kv::Item& item) {
+        if (item.user_key().size() > kv::kKeyBytesMax)
+            return fail(Errc::Limit, "a key is longer than key-bytes-max; choose a shorter name");
+        if (boundary.fences(item.user_key()))
+            return fail(Errc::Conflict, "a key belongs to a keyspace that was created meanwhile");
+        kv::Record record = TRY(kv::decode_record(item.value));
+        if (context.level < kv::Level::Collections &&
+            (record.type != kv::Type::String || record.in_pieces))
+            return fail(Errc::Conflict,
+                        "the backup has newer formats than this cluster may write. Run asterias "
+                        "upgrade finalize first");
+        record.commit_time = context.commit_time;
+        record.version = context.revision;
+        const Bytes key = kv::data_key(place.keyspace, item.database(), item.user_key());
+        boundary.restoring.collection.clear();
+        if (!kv::spread_id(record).empty()) {
+            const Bytes id = kv::collection_id(place.group, context.revision, collections++);
+            kv::set_spread_id(record, id.view());
+            const Bytes root = kv::element_prefix(kv::Space::Elements, key, id.view());
+            writes.push_back({root, kv::root_of(key)});
+            boundary.restoring.collection = root.str();
+        }
+        writes.push_back({key, kv::encode(record)});
+        return {};
+    }
+};
+
+}  // namespace
+
+Bytes encode(const RestoreStep& step) {
+    wire::Writer out(step.items.size() + 2 * kLabelBytesMax);
+    out.u8(static_cast<uint8_t>(step.what)).bytes(step.label).varint(step.position);
+    return out.bytes(step.items).take();
+}
+
+Decided evaluate_restore(const Boundary& now, const Bytes& encoded, Place place,
+                         const kv::Context& context) {
+    Restorer restorer{now, place, context};
+    const auto step = decode_step(encoded);
+    const Result<> taken = step ? restorer.take(*step) : std::unexpected(step.error());
+    Decided decided;
+    kv::Reply& reply = decided.evaluation.reply;
+    if (!taken) {
+        reply.kind = kv::Reply::Kind::Error;
+        reply.text = Bytes::copy("ERR nothing was done: " + taken.error().context);
+        return decided;
+    }
+    const Restoring& state = restorer.boundary.restoring;
+    reply = kv::Reply::list();
+    reply.items = {kv::Reply::bulk(Bytes::copy(state.label)),
+                   kv::Reply::number(static_cast<int64_t>(state.position)),
+                   kv::Reply::number(state.sealed)};
+    if (restorer.boundary == now) return decided;
+    restorer.writes.push_back({boundary_key(place.group), encode(restorer.boundary)});
+    decided.evaluation.writes = std::move(restorer.writes);
+    decided.boundary = std::move(restorer.boundary);
+    return decided;
+}
+
+kv::Reply while_restoring(const kv::Command& command) {
+    if (command.on_all_keys() && command.keyspace != kDefault) return kv::nothing_there(command.op);
+    return kv::Reply::error(kRestoring);
+}
+
+}  // namespace asterias::catalogue

@@ -1,0 +1,44 @@
+// core/catalogue/restore.h: the steps by which `asterias restore` fills a group. The leader decides
+// them in log order, and the progress is part of the group's boundary.
+//
+// 1. From Begin to Finish or Cancel the group serves no client.
+// 2. A Load takes effect only at the position that it names, and moves the position in the same
+//    entry. So every step may be sent twice, and a later run continues where an earlier one ended.
+// 3. A step with another label than that of Begin does nothing.
+// 4. Keys get the revision of their Load, and collections get new ids.
+#pragma once
+
+#include "core/catalogue/boundary.h"
+
+namespace asterias::catalogue {
+
+struct RestoreStep {
+    enum class What : uint8_t {
+        Look = 1,
+        Begin = 2,  // the caller checks afterwards that the keyspace is empty
+        Load = 3,
+        Seal = 4,  // notes that all keyspaces of this restore are loaded
+        Finish = 5,
+        Cancel = 6,  // deletes what was loaded
+    };
+    What what = What::Look;
+    std::string label;      // names the backup and its keyspace
+    uint64_t position = 0;  // Load, Seal, Finish: the number of items that were loaded before
+    Bytes items{};          // Load: see core/kv/items.h
+};
+inline constexpr size_t kLoadItemsMax = 8192;
+
+// The value of a kv::Command of Op::Restore.
+Bytes encode(const RestoreStep& step);
+// The reply is an error, or the state afterwards: [label, position, 1 if sealed].
+Decided evaluate_restore(const Boundary& now, const Bytes& encoded, Place place,
+                         const kv::Context& context);
+
+// What a client's command is answered while the keyspace is restored. To commands on all keys a
+// keyspace other than `default` looks empty, so that they keep working for the rest of the cluster.
+kv::Reply while_restoring(const kv::Command& command);
+inline constexpr std::string_view kRestoring =
+    "LOADING nothing was done: this keyspace is being restored from a backup. If asterias restore "
+    "was interrupted, run it again";
+
+}  // namespace asterias::catalogue

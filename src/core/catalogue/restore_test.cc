@@ -1,0 +1,88 @@
+#include "core/catalogue/restore.h"
+
+#include <gtest/gtest.h>
+
+#include "core/kv/items.h"
+
+namespace asterias::catalogue {
+namespace {
+
+using What = RestoreStep::What;
+constexpr Place kPlace{GroupId(2), KeyspaceId(1)};
+
+Bytes encoded(const kv::Item& item) {
+    wire::Writer out;
+    kv::encode(out, item);
+    return out.take();
+}
+
+class RestoreTest : public testing::Test {
+protected:
+    // What the step writes beside the boundary, which is read back as after a restart.
+    std::vector<kv::Write> take(const RestoreStep& step) {
+        context.revision = context.revision.next();
+        auto writes = evaluate_restore(boundary, encode(step), kPlace, context).evaluation.writes;
+        if (writes.empty()) return writes;
+        boundary = decode_boundary(writes.back().record).value();
+        writes.pop_back();
+        return writes;
+    }
+
+    Boundary boundary{.restoring = {.label = "a"}};
+    kv::Context context{};
+    const Bytes set =
+        encoded({kv::Space::Data, Bytes::literal({"\0\0k", 3}),
+                 kv::encode(kv::Record{.type = kv::Type::Set,
+                                       .value = Bytes::copy(std::string(16, '\1'))})});
+    const Bytes member = encoded({kv::Space::Elements, Bytes::literal("m"), kv::kPresent});
+};
+
+TEST_F(RestoreTest, AnElementJoinsTheNewIdOfAKeyFromAnEarlierLoad) {
+    EXPECT_TRUE(take({What::Load, "a", 0, member}).empty());
+    const kv::Write head = take({What::Load, "a", 0, set}).at(1);
+    const Bytes id = kv::collection_id(kPlace.group, context.revision, 0);
+    EXPECT_EQ(kv::collection_of(head.record.view()), id.view());
+    EXPECT_EQ(take({What::Load, "a", 1, member}).at(0).key,
+              kv::element_key(kv::element_prefix(kv::Space::Elements, head.key, id.view()), "m"));
+}
+
+TEST_F(RestoreTest, RepeatedLateAndForeignStepsDoNothing) {
+    take({What::Load, "a", 0, set});
+    const Boundary before = boundary;
+    for (const RestoreStep& step : std::vector<RestoreStep>{{What::Load, "a", 0, set},
+                                                            {What::Load, "b", 1, set},
+                                                            {What::Begin, "a"},
+                                                            {What::Begin, "b"},
+                                                            {What::Finish, "a", 0},
+                                                            {What::Cancel, "b"}}) {
+        EXPECT_TRUE(take(step).empty());
+        EXPECT_EQ(boundary, before);
+    }
+    take({What::Finish, "a", 1});
+    EXPECT_TRUE(take({What::Load, "a", 0, set}).empty());
+    EXPECT_TRUE(take({What::Cancel, "a"}).empty());
+    EXPECT_EQ(boundary, Boundary());
+}
+
+TEST_F(RestoreTest, CancelBeforeTheFirstLoadDeletesNothing) {
+    EXPECT_TRUE(take({What::Cancel, "a"}).empty());
+    EXPECT_FALSE(boundary.restoring);
+}
+
+TEST_F(RestoreTest, NoKeysMoveOutOfAHalfRestoredKeyspace) {
+    const kv::Command fence = command_of({Order::What::Fence, 1, "cart", {}}, kPlace.keyspace);
+    EXPECT_TRUE(evaluate(boundary, fence, kPlace, context).boundary);
+    take({What::Load, "a", 0, set});
+    EXPECT_FALSE(evaluate(boundary, fence, kPlace, context).boundary);
+}
+
+TEST(Items, EverySpaceOfAGroupIsBackedUpOrFollowsFromTheOthers) {
+    using enum kv::Space;
+    std::vector<kv::Space> known = kv::element_spaces();
+    known.insert(known.end(), {Data, Requests, Garbage, Census, Deadlines});
+    for (const Bytes& prefix : kv::content_prefixes(kPlace.group, kPlace.keyspace))
+        EXPECT_EQ(std::ranges::count(known, static_cast<kv::Space>(prefix[0])), 1) << prefix[0];
+}
+
+}  // namespace
+}  // namespace asterias::catalogue
