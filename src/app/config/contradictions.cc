@@ -6,7 +6,9 @@
 
 #include "app/config/ports.h"
 #include "base/check.h"
+#include "proto/http/request.h"
 #include "runtime/epoll/host.h"
+#include "service/node/join.h"
 
 namespace asterias::config {
 namespace {
@@ -29,6 +31,7 @@ public:
     std::vector<std::string> run() {
         addresses();
         tls();
+        users();
         limits();
         return std::move(found_);
     }
@@ -43,6 +46,7 @@ private:
     std::string said(const char* name) const {
         const auto& from = origin(name);
         if (from.source == Source::File) return std::string(name) + " (" + from.where + ")";
+        if (from.source == Source::Cluster) return name;
         return from.source == Source::Environment ? from.where : "--" + std::string(name);
     }
     std::string with_value(const char* name) const {
@@ -76,8 +80,10 @@ private:
                                " is not an address at which other nodes can reach this one. Give "
                                "the address that they will use.");
         if (!s.join.empty())
-            if (auto address = port::Address::parse(s.join); !address)
+            if (auto address = node::peer_address_of(s.join, kUsualPeerPort); !address)
                 find({"join"}, said("join") + ": " + address.error().context);
+        if (const auto fine = catalogue::check_zone(s.node.zone); !fine)
+            find({"zone"}, said("zone") + ": " + fine.error().context);
         if (s.replace && s.join.empty())
             find({"replace", "join"},
                  said("replace") +
@@ -107,8 +113,8 @@ private:
              with_value("host") +
                  " is not a loopback address, so other machines can reach this node. There are "
                  "three ways out: keep to 127.0.0.1; or accept every client with --insecure; or "
-                 "use TLS and users for the Redis port, and for the HTTP and the peer port, which "
-                 "have neither, a network that only nodes and operators reach. For the last one "
+                 "use TLS and users, and for the peer port and the open routes of the HTTP port "
+                 "a network that only nodes and operators reach. For the last one "
                  "you still have to set" +
                  missing);
     }
@@ -125,6 +131,19 @@ private:
             find({"tls-client-ca", "tls-cert"},
                  said("tls-client-ca") + " works only with TLS, but " + said("tls-cert") +
                      " is missing. Set it and tls-key, or leave tls-client-ca out.");
+    }
+
+    void users() {
+        if (doubted("users")) return;
+        for (const std::string_view name : http::items_of(settings_.read_only_users))
+            if (!settings_.users.contains(std::string(name)))
+                find({"read-only-users"}, said("read-only-users") + " names '" + std::string(name) +
+                                              "', but [users] has no such user.");
+        if (settings_.http.open != "orders" && settings_.users.empty() &&
+            settings_.tls_client_ca.empty())
+            find({"http-open"}, with_value("http-open") +
+                                    " protects nothing without [users] or tls-client-ca. Set one "
+                                    "of them.");
     }
 
     // `holder` has room for one of the others, at least.
