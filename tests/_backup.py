@@ -39,10 +39,10 @@ class Running(subprocess.Popen):
         self.kill()
         super().__exit__(*error)
 
-    def finish(self, seconds=120):
+    def finish(self, code=0):
         """Its JSON, and its standard error."""
-        out, errors = self.communicate(timeout=seconds)
-        equal(self.returncode, 0, f"exit code ({errors})")
+        out, errors = self.communicate(timeout=120)
+        equal(self.returncode, code, f"exit code ({errors})")
         return json.loads(out), errors
 
 

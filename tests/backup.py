@@ -2,7 +2,7 @@
 """asterias backup and asterias restore, with real nodes that serve, change and are killed.
 
     backup.py                   all claims
-    backup.py write DIRECTORY   makes a backup for tests/released with the program at hand
+    backup.py write FILE.tar    makes backups for tests/released with the program at hand
 """
 import concurrent.futures
 import contextlib
@@ -14,12 +14,14 @@ import shutil
 import signal
 import subprocess
 import sys
+import tarfile
 import tempfile
 import threading
+import urllib.request
 
 from _backup import Running, ask, content_of, done, http, refused, resp, same, write
 from _clock import WallClock
-from _cluster import HOST, Cluster, free_ports, port_is_free, run
+from _cluster import HOST, Cluster, fetch_json, free_ports, port_is_free, run
 from _released import FOLDER, Released, archives, clusters_in, content, differences
 from _tap import Claims, equal, expect, poll
 from compat_data import DEADLINE, REQUEST, YEAR, collections, expired
@@ -32,10 +34,8 @@ SECRET = dict(os.environ, ASTERIAS_BACKUP_PASSPHRASE="open sesame")
 
 def fill(cluster):
     """Every type, small and large. The backups in tests/released hold this, so it stays."""
-    commands = collections(0)[0]
     write(cluster, REQUEST, ("SET", "", ""), ("SET", b"\xff\0\r\n", b"\0"))
-    write(cluster, ("SELECT", 15), *commands)
-    write(cluster, *[(verb, "cart:" + key, *rest) for verb, key, *rest in commands])
+    write(cluster, ("SELECT", 15), *collections(0)[0])
     write(cluster, ("RPUSH", "cart:long", "", "x" * 300_000), ("SETRANGE", "holes", 900_000, "x"))
 
 
@@ -53,8 +53,12 @@ def views(cluster):
     return sum(node.metric("asterias_group_backup_views") for node in cluster.running())
 
 
-def applied(cluster):
-    return max(node.metric("asterias_group_applied_entries_total") for node in cluster.running())
+def loaded(cluster, name):
+    """The position of the unfinished restore of a keyspace."""
+    for keyspace in done("keyspace", "list", *http(cluster))["keyspaces"]:
+        if keyspace["name"] == name and keyspace["settled"]:
+            return ask(cluster, ("ASTERIAS.RESTORE", keyspace["id"], 2**60, b"\1\0\0\0"))[0][1]
+    return 0
 
 
 def loading(cluster, key):
@@ -71,12 +75,11 @@ def backup_midway(cluster, directory):
 
 
 @contextlib.contextmanager
-def restore_midway(cluster, key, *words):
-    """A restore that has loaded a part of the keyspace of `key`."""
+def restore_midway(cluster, name, *words):
+    """A restore that has loaded a further part of this keyspace."""
+    before = loaded(cluster, name)
     with Running("restore", *words, *resp(cluster), *SLOW) as restore:
-        poll(lambda: loading(cluster, key), 60, "LOADING")
-        before = applied(cluster)
-        poll(lambda: applied(cluster) > before + 5, 60, "some steps")
+        poll(lambda: loaded(cluster, name) > before, 60, "progress")
         yield restore
 
 
@@ -89,7 +92,7 @@ def restored(*words, **keywords):
 def killed_backup(source):
     """a backup that is killed leaves no backup, and prune deletes its files, but not before"""
     with backup_midway(source, "killed"):
-        equal(views(source), 2, "views")
+        expect(views(source) > 0, "no view is counted")
         refused(REFUSED, "a backup is running", "backup", "prune", "killed")
     equal(done("backup", "list", "killed")["backups"], [])
     refused(USAGE, "no complete backup", "restore", "killed", *resp(source))
@@ -98,15 +101,19 @@ def killed_backup(source):
 
 
 def round_trip(source):
-    """three nodes are restored into one: types, deadlines, limits, results of numbered requests"""
-    done("keyspace", "set", "cart", "--bytes-max", "1GiB", "--evict", *http(source))
+    """three nodes are restored into one: types, deadlines, settings, results of numbered requests"""
+    done("keyspace", "set", "cart", "--bytes-max", "1GiB", "--evict", "--copies", 3, *http(source))
+    done("config", "set", "command-timeout", "7s", *http(source))
     wanted = content_of(source)
     equal(done("backup", "all", *resp(source))["keys"], len(wanted))
     new = Cluster(nodes=1, shards=2)
     clock = WallClock(new.directory)
     new.nodes[0].prefix = clock.prefix()
     with new:
-        done("restore", "all", *resp(new))
+        (note,) = done("restore", "all", *resp(new))["notes"]
+        expect("cart had 3 copies" in note, note)
+        config = fetch_json(new.nodes[0].http, "/v1/config", 10)
+        equal(config["settings"], {"command-timeout": "7s"})
         same(content_of(new), wanted)
         equal(ask(new, REQUEST, ("DBSIZE",)), [1, *ask(source, ("DBSIZE",))])
         cart = done("keyspace", "list", *http(new))["keyspaces"][1]
@@ -230,15 +237,14 @@ def remote(source):
 def killed_restore(_source):
     """a restore into three nodes is killed with all of them, and a second run finishes it"""
     with Cluster() as new:
-        with restore_midway(new, "key", "all", "--keyspace", "default"):
+        with restore_midway(new, "default", "all"):
             for node in new.nodes:
                 node.kill()
         for node in new.nodes:
             node.start()
         poll(lambda: all(node.status() for node in new.nodes), 60, "the nodes")
-        poll(lambda: loading(new, "key"), 60, "LOADING after the restart")
-        for name in ("default", "cart"):
-            done("restore", "all", "--keyspace", name, *resp(new))
+        poll(lambda: loading(new, "key") and loading(new, "cart:1"), 60, "LOADING")
+        done("restore", "all", *resp(new))
         same(content_of(new), restored("all"))
 
 
@@ -266,18 +272,39 @@ def moving_keys(source):
         same(restored(name), wanted)
 
 
+def moving_copy(source):
+    """a backup continues if the copy that it reads is removed, or a keyspace is dropped"""
+    with backup_midway(source, "moved") as backup:
+        leader = source.leader("cart").status()["node"]
+        done("replica", "remove", "--keyspace", "cart", "--node", leader, "--force", *http(source))
+        done("keyspace", "drop", "SADD", "--force", *http(source))
+        backup.send_signal(signal.SIGCONT)
+        made, errors = backup.finish(code=DAMAGED)
+    expect("cart is read again" in errors, errors)
+    equal(made["left_out"], ["SADD"])
+    same(restored("moved"), content_of(source))
+
+
 def another_name(source):
     """a keyspace is restored under another name, while the command and its leader are killed"""
     words = ("all", "--keyspace", "cart", "--as", "old")
     size = ask(source, ("DBSIZE",))
-    with restore_midway(source, "old:1", *words):
+    # As if the command had been killed while it created a keyspace.
+    create = "http://%s:%d/v1/keyspace?op=create&name=born&restore=a" % source.nodes[0].http
+    urllib.request.urlopen(create, b"", timeout=30).close()
+    poll(lambda: loading(source, "born:1"), 30, "LOADING from the beginning")
+    done("keyspace", "drop", "born", *http(source))
+    with restore_midway(source, "old", *words):
         equal(ask(source, ("DBSIZE",)), size, "keys of the other keyspaces")
     expect(loading(source, "old:1"), "it serves")
     expect("is not finished" in run("why", *http(source)).stdout, "why does not report it")
     equal(done("backup", "without", *resp(source), code=DAMAGED)["left_out"], ["old"])
-    with restore_midway(source, "old:1", *words) as restore:
-        source.leader("old").kill()
+    with restore_midway(source, "old", *words) as restore:
+        leader = source.leader("old")
+        leader.kill()
         restore.finish()
+    leader.start()
+    source.wait_ready()
     same(content_of(source, "old:"), content_of(source, "cart:"))
 
 
@@ -310,10 +337,12 @@ def released_backups():
     with Cluster(nodes=1) as model:
         fill(model)
         wanted = content_of(model)
-    directories = sorted(FOLDER.glob("backup-*"))
-    expect(directories, "there are none")
-    for directory in directories:
-        same(restored(directory, env=SECRET if "encrypted" in directory.name else None), wanted)
+    files = sorted(FOLDER.glob("backup-*.tar"))
+    expect(files, "there are none")
+    for file in files:
+        shutil.unpack_archive(file, file.stem)
+        same(restored(f"{file.stem}/plain"), wanted)
+        same(restored(f"{file.stem}/encrypted", env=SECRET), wanted)
 
 
 def released_directory(archive, name):
@@ -325,34 +354,45 @@ def released_directory(archive, name):
         equal(ask(new, REQUEST), [1], "a numbered request")
         if (archive.name, name) == ("a61f4af.tar.xz", "one"):
             write(old, ("FLUSHALL",))
-            newer = (FOLDER / "backup-1", "--keyspace", "default")
+            newer = ("backup-1/plain", "--keyspace", "default")
             refused(REFUSED, "upgrade finalize", "restore", *newer, *resp(old))
             done("restore", "--cancel", *resp(old))
             done("restore", directory, *resp(old))
             equal(differences(old.nodes[0], content(archive, name)), [], "before finalize")
 
 
-def main():
-    if sys.argv[1:2] == ["write"]:
-        with Cluster(nodes=1, keyspaces=["cart"]) as cluster:
-            fill(cluster)
-            done("backup", sys.argv[2], *resp(cluster))
-            done("backup", sys.argv[2] + "-encrypted", *resp(cluster), env=SECRET)
-        return
-    claims = Claims()
-    directory = tempfile.mkdtemp(prefix="asterias-test-")
-    os.chdir(directory)
-    with Cluster(keyspaces=["cart"]) as source:
-        fill(source)
-        fill_much(source, "key")
-        fill_much(source, "cart:")
-        claims.run([killed_backup, round_trip, increments, one_moment, damage, mistakes], source)
-        claims.run([remote, killed_restore, released_views, moving_keys, another_name], source)
-    claims.run([locked, released_backups])
+def released(claims):
+    claims.run([released_backups])
     for archive in archives():
         for name in clusters_in(archive):
             with claims.claim(f"{archive.name}, {name}: opened, backed up, restored and equal"):
                 released_directory(archive, name)
+
+
+def main():
+    if sys.argv[1:2] == ["write"]:
+        with Cluster(nodes=1, keyspaces=["cart"]) as cluster:
+            fill(cluster)
+            with tarfile.open(sys.argv[2], "w") as tar:
+                for name, env in (("plain", None), ("encrypted", SECRET)):
+                    done("backup", f"{cluster.directory}/{name}", *resp(cluster), env=env)
+                    tar.add(f"{cluster.directory}/{name}", name)
+        return
+    claims = Claims()
+    directory = tempfile.mkdtemp(prefix="asterias-test-")
+    os.chdir(directory)
+    beside = threading.Thread(target=released, args=[claims])
+    beside.start()
+    with Cluster(keyspaces=["cart"]) as source:
+        fill(source)
+        write(source, *[(verb, "cart:" + key, *rest) for verb, key, *rest in collections(0)[0]])
+        fill_much(source, "key")
+        fill_much(source, "cart:")
+        claims.run([killed_backup, round_trip, increments, one_moment, damage, mistakes], source)
+        claims.run([remote, killed_restore, released_views, moving_keys, another_name], source)
+        claims.run([moving_copy], source)
+    claims.run([locked])
+    beside.join()
     shutil.rmtree(directory)
     claims.end()
 

@@ -93,7 +93,7 @@ private:
     }
 
     // Keys move only between `default` and a keyspace that is created. So each key is in exactly
-    // one view if `default` is frozen while no keyspace is on its way. Returns those of that moment.
+    // one view if `default` is frozen while no keyspace is on its way. Returns the keyspaces.
     Result<std::vector<LiveKeyspace>> freeze_default() {
         std::string told;
         for (const Patience patience(options_);;) {

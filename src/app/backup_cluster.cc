@@ -1,20 +1,19 @@
 #include "app/backup_cluster.h"
 
-#include <iomanip>
 #include <random>
-#include <sstream>
 #include <thread>
-
-#include "app/local_cluster.h"
-#include "app/view.h"
 
 namespace asterias::app {
 namespace {
 using Clock = std::chrono::steady_clock;
 constexpr int kHttpAttempts = 5;  // while the Redis port of the same node answers
 
-uint64_t number_in(const std::string& json, const char* name) {
-    return std::strtoull(json_field(json, name).c_str(), nullptr, 10);
+uint64_t number_of(const std::string& text) { return std::strtoull(text.c_str(), nullptr, 10); }
+
+const json::Value& member(const json::Value& object, std::string_view name) {
+    static const json::Value kAbsent;
+    const json::Value* found = object.find(name);
+    return found ? *found : kAbsent;
 }
 }  // namespace
 
@@ -46,8 +45,7 @@ Result<HttpAnswer> BackupCluster::ask_http(const char* method, const std::string
         // This also moves the link to a node that is up.
         const auto port = TRY(demand({"CONFIG", "GET", "http-port"}, 2));
         port::Address address = link_.address();
-        address.port =
-            static_cast<uint16_t>(std::strtoul(port.items[1].text.str().c_str(), nullptr, 10));
+        address.port = static_cast<uint16_t>(number_of(port.items[1].text.str()));
         if (!options_.http.empty()) address = TRY(port::Address::parse(options_.http));
         auto answer = http_ask(address, method, path, seconds(20));
         if (answer && answer->code < 500) return answer;
@@ -63,10 +61,10 @@ Result<HttpAnswer> BackupCluster::ask_http(const char* method, const std::string
     }
 }
 
-Result<std::string> BackupCluster::get(const std::string& path) {
-    HttpAnswer answer = TRY(ask_http("GET", path));
-    if (answer.code == 200) return std::move(answer.body);
-    return fail(answer.code == 404 ? Errc::NotFound : Errc::Conflict, error_in(answer));
+Result<json::Value> BackupCluster::get(const std::string& path) {
+    const HttpAnswer answer = TRY(ask_http("GET", path));
+    if (answer.code == 200) return json::parse(Bytes::copy(answer.body));
+    return fail(Errc::Conflict, error_in(answer));
 }
 
 Result<std::string> BackupCluster::order(const std::string& path) {
@@ -75,49 +73,39 @@ Result<std::string> BackupCluster::order(const std::string& path) {
 }
 
 Result<uint64_t> BackupCluster::nodes() {
-    const View view = view_of(TRY(get("/status")));
-    if (view.cluster != id())
+    const json::Value status = TRY(get("/status"));
+    if (member(status, "cluster").text.view() != id())
         return fail(
             Errc::InvalidArgument,
-            "the HTTP port belongs to another cluster than the Redis port; name the right one with --http HOST:PORT");
-    return view.members.size();
+            "the HTTP port belongs to another cluster than the Redis port; name the right one "
+            "with --http HOST:PORT");
+    return member(status, "members").items.size();
 }
 
 Result<std::vector<LiveKeyspace>> BackupCluster::keyspaces() {
-    constexpr std::string_view kEach = "{\"name\":";
-    const uint64_t usual_copies = std::min<uint64_t>(3, TRY(nodes()));
-    const std::string json = TRY(get("/v1/keyspace"));
+    TRY(nodes());  // checks that it is the right cluster
+    const json::Value page = TRY(get("/v1/keyspace"));
     std::vector<LiveKeyspace> all;
-    for (size_t at = json.find(kEach), end = json.find("\"refusals\":"); at < end;) {
-        const size_t next = json.find(kEach, at + 1);
-        const std::string one = json.substr(at, next - at);
-        const uint64_t copies = number_in(one, "copies");
-        const std::string said = json_field(one, "copies_chosen");
-        const bool chosen = said.empty() ? copies != usual_copies : said == "true";
-        all.push_back({{json_field(one, "name"), chosen ? copies : 0, number_in(one, "bytes_max"),
-                        json_field(one, "evict") == "true"},
-                       json_field(one, "id"),
-                       json_field(json, "generation"),
-                       json_field(one, "state"),
-                       json_field(one, "settled") == "true",
-                       copies});
-        at = next;
+    for (const json::Value& one : member(page, "keyspaces").items) {
+        const auto text = [&](const char* name) { return member(one, name).text.str(); };
+        const uint64_t copies = text("copies_chosen") == "true" ? number_of(text("copies")) : 0;
+        all.push_back(
+            {{text("name"), copies, number_of(text("bytes_max")), text("evict") == "true"},
+             text("id"),
+             member(page, "generation").text.str(),
+             text("state"),
+             text("settled") == "true"});
     }
     if (all.empty()) return fail(Errc::Io, "the node lists no keyspaces");
     return all;
 }
 
 Result<std::map<std::string, std::string>> BackupCluster::settings() {
-    constexpr std::string_view kBegin = "\"settings\":{";
-    const auto json = get("/v1/config");
+    const json::Value page = TRY(get("/v1/config"));
+    const auto& items = member(page, "settings").items;
     std::map<std::string, std::string> all;
-    if (!json && json.error().code != Errc::NotFound) return std::unexpected(json.error());
-    if (!json || !json->contains(kBegin)) return all;
-    std::istringstream in(json->substr(json->find(kBegin) + kBegin.size()));
-    std::string name, value;
-    for (char mark = ','; mark == ',' && in.peek() == '"' &&
-                          in >> std::quoted(name) >> mark >> std::quoted(value) >> mark;)
-        all[name] = value;
+    for (size_t i = 0; i + 1 < items.size(); i += 2)
+        all[items[i].text.str()] = items[i + 1].text.str();
     return all;
 }
 
@@ -157,7 +145,8 @@ Result<BackupCluster::Slice> BackupCluster::read(const FrozenView& view,
     if (!items)
         return fail(
             Errc::Unsupported,
-            "the cluster sends data that this version of asterias does not know; use the version of the nodes");
+            "the cluster sends data that this version of asterias does not know; use the version "
+            "of the nodes");
     return Slice{reply.items[0].text.str(), std::move(*items), reply.items[1].text.size(),
                  microseconds(reply.items[2].integer)};
 }

@@ -10,6 +10,7 @@
 #include "app/transfer_link.h"
 #include "core/catalogue/restore.h"
 #include "core/kv/items.h"
+#include "proto/json/json.h"
 
 namespace asterias::app {
 
@@ -17,7 +18,6 @@ struct LiveKeyspace {
     archive::Keyspace settings;  // with its name, and without content
     std::string id, generation, state;
     bool settled = false;
-    uint64_t copies = 0;  // chosen or not
 };
 
 // A frozen view at the leader of a keyspace.
@@ -60,7 +60,7 @@ public:
 
 private:
     Result<HttpAnswer> ask_http(const char* method, const std::string& path);
-    Result<std::string> get(const std::string& path);
+    Result<json::Value> get(const std::string& path);
     Result<resp::Value> demand(Link::Command command, size_t items);
 
     Link link_;

@@ -24,9 +24,9 @@ CLI::App* add(CLI::App& parent, BackupOptions& options, const std::string& name,
                      "Directory of the backups, or rclone:REMOTE:PATH for S3 and the like")
         ->required(name != "backup");
     command
-        ->add_option(
-            "--passphrase-file", options.passphrase_file,
-            "File whose first line is the passphrase of encrypted backups; by default, ASTERIAS_BACKUP_PASSPHRASE is used, or you are asked on the terminal")
+        ->add_option("--passphrase-file", options.passphrase_file,
+                     "File whose first line is the passphrase of encrypted backups; by default, "
+                     "ASTERIAS_BACKUP_PASSPHRASE is used, or you are asked on the terminal")
         ->check(not_empty);
     command->add_flag_callback("--json", [&options] { options.link.json = true; }, "Print JSON");
     command->callback([&options, name] {
@@ -59,11 +59,13 @@ void add_cluster(CLI::App& command, BackupOptions& options, uint64_t& rate) {
 void add_upkeep(CLI::App& backup, BackupOptions& options) {
     add(backup, options, "list", "List the backups in a directory, the newest one last")
         ->footer(
-            "Exit code 4 if the description of a backup cannot be read.\nExample: asterias backup list /mnt/backups");
+            "Exit code 4 if the description of a backup cannot be read.\n"
+            "Example: asterias backup list /mnt/backups");
     auto* op = add(backup, options, "verify", "Read all files of the backups, and check them");
     op->add_option("--id", options.id, "Check only this backup, or `latest`")->check(not_empty);
     op->footer(
-        "Exit code 4 if a file is missing or damaged.\nExample: asterias backup verify /mnt/backups");
+        "Exit code 4 if a file is missing or damaged.\n"
+        "Example: asterias backup verify /mnt/backups");
     op = add(backup, options, "prune", "Delete old backups, and the files that no backup needs");
     auto* id = op->add_option("--id", options.id, "Delete this backup")->check(not_empty);
     op->add_option("--keep", options.keep, "Keep this number of the newest backups of each cluster")

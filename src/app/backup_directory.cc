@@ -53,9 +53,9 @@ Result<std::string> passphrase_of(const BackupOptions& options, bool needed, boo
             return fail(Errc::InvalidArgument, "the two passphrases differ");
     }
     if (!words)
-        return fail(
-            Errc::Conflict,
-            "encrypted backups need a passphrase. Use --passphrase-file FILE, or set ASTERIAS_BACKUP_PASSPHRASE");
+        return fail(Errc::Conflict,
+                    "encrypted backups need a passphrase. Use --passphrase-file FILE, or set "
+                    "ASTERIAS_BACKUP_PASSPHRASE");
     if (words->empty()) return fail(Errc::InvalidArgument, "the passphrase is empty");
     return *words;
 }

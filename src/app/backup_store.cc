@@ -105,15 +105,15 @@ Result<std::unique_ptr<Store>> open_store(const std::string& target) {
     if (target.starts_with(kRclone) && target.find(':', kRclone.size()) != std::string::npos)
         return rclone_store(target.substr(kRclone.size()));
     if (target.find(':') < target.find('/'))
-        return fail(
-            Errc::InvalidArgument,
-            "for S3 and other services, set up a remote with rclone config, and write rclone:REMOTE:PATH. For a directory with a colon in its name, write ./" +
-                target);
+        return fail(Errc::InvalidArgument,
+                    "for S3 and other services, set up a remote with rclone config, and write "
+                    "rclone:REMOTE:PATH. For a directory with a colon in its name, write ./" +
+                        target);
     if (std::error_code error; fs::is_regular_file(target, error))
-        return fail(
-            Errc::InvalidArgument,
-            target +
-                " is a file, but backups lie in a directory. For an RDB file, use asterias import or export");
+        return fail(Errc::InvalidArgument,
+                    target +
+                        " is a file, but backups lie in a directory. For an RDB file, use asterias "
+                        "import or export");
     return directory_store(target, true);
 }
 

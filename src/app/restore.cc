@@ -26,6 +26,12 @@ struct Part {
     std::optional<LiveKeyspace> live{};
     catalogue::Restoring state{};
 
+    // 0 lets the cluster choose, so that the copies of a small one grow with it.
+    uint64_t copies(uint64_t nodes) const {
+        if (saved->copies <= nodes) return saved->copies;
+        return nodes > catalogue::kUsualCopies ? nodes : 0;
+    }
+
     kv::Item renamed(kv::Item item) const {
         if (item.space != kv::Space::Data || name == saved->name) return item;
         const size_t prefix = saved->name == "default" ? 0 : saved->name.size() + 1;
@@ -52,16 +58,17 @@ Result<std::vector<Part>> parts_of(const archive::Manifest& manifest,
     if (!parts.empty()) return parts;
     return fail(
         Errc::InvalidArgument,
-        fmt::format(
-            "backup {} has no keyspace '{}', but {}. Choose an earlier backup with --id (asterias backup list)",
-            manifest.id, options.keyspace, fmt::join(names, ", ")));
+        fmt::format("backup {} has no keyspace '{}', but {}. Choose an earlier backup with --id "
+                    "(asterias backup list)",
+                    manifest.id, options.keyspace, fmt::join(names, ", ")));
 }
 
 std::unexpected<Error> not_empty(const Part& part) {
     return fail(
         Errc::Conflict,
         "keyspace " + part.name +
-            " holds keys, and a restore overwrites none. Use a new cluster, delete the keys, or restore beside them with --keyspace " +
+            " holds keys, and a restore overwrites none. Use a new cluster, delete the keys, or "
+            "restore beside them with --keyspace " +
             part.saved->name + " --as NEW_NAME");
 }
 
@@ -121,7 +128,9 @@ public:
                     return fail(
                         Errc::Conflict,
                         fmt::format(
-                            "the backup has keys {0}:... in default, which keyspace {0} of this cluster would hide. Drop it, and create it again with --move after the restore",
+                            "the backup has keys {0}:... in default, which keyspace {0} of this "
+                            "cluster would hide. Drop it, and create it again with --move after "
+                            "the restore",
                             *name));
             }
         }
@@ -168,6 +177,7 @@ private:
         // A refusal may mean that an earlier attempt has created it.
         const std::string refusal =
             TRY(cluster_.order("/v1/keyspace?op=create&name=" + percent_encoded(part.name) +
+                               "&restore=" + percent_encoded(part.label) +
                                (copies ? "&copies=" + std::to_string(copies) : "")));
         for (const Patience patience(options_);;) {
             const auto all = TRY(cluster_.keyspaces());
@@ -189,7 +199,7 @@ private:
     Result<> begin(Part& part) {
         if (!part.live) {
             const uint64_t nodes = TRY(cluster_.nodes());
-            TRY(create(part, std::min(part.saved->copies, nodes)));
+            TRY(create(part, part.copies(nodes)));
         }
         TRY(step(part, What::Begin));
         if (part.state.label != part.label) return taken(part);
@@ -250,11 +260,11 @@ private:
                 TRY(set(
                     "the size limit of " + part.name,
                     fmt::format("{}&bytes_max={}&evict={:d}", path, saved.bytes_max, saved.evict)));
-            const uint64_t copies = std::min(saved.copies, nodes);
+            const uint64_t copies = part.copies(nodes);
             if (copies < saved.copies)
                 note(fmt::format("keyspace {} had {} copies, but this cluster has only {}",
                                  part.name, saved.copies, count_text(nodes, "node")));
-            if (copies && copies != part.live->copies)
+            if (copies && copies != now.copies)
                 TRY(set("the number of copies of " + part.name,
                         fmt::format("{}&copies={}", path, copies)));
         }
@@ -312,7 +322,8 @@ Result<int> restore_backup(const BackupOptions& options, const Caller& caller) {
     if (auto done = restore.run(manifest); !done) {
         if (restore.is_unfinished())
             done.error().context +=
-                "\nThe restore is not finished, and its keyspaces do not serve. Repeat the command to continue, or add --cancel.";
+                "\nThe restore is not finished, and its keyspaces do not serve. Repeat the "
+                "command to continue, or add --cancel.";
         return std::unexpected(done.error());
     }
     std::vector<std::string> names;

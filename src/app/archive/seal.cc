@@ -117,7 +117,8 @@ Result<Seal> Seal::of(const Bytes& header, const std::string& passphrase) {
     if (salt.empty())
         return fail(
             Errc::Conflict,
-            "a passphrase was given, but these backups are not encrypted. Leave it out, or use a new directory for encrypted backups");
+            "a passphrase was given, but these backups are not encrypted. Leave it out, or use a "
+            "new directory for encrypted backups");
     seal.keys_ = derive(passphrase, salt);
     if (!std::ranges::equal(seal.keys_->check, check.span()))
         return fail(Errc::Conflict, "the passphrase is wrong");

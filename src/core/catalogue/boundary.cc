@@ -155,7 +155,7 @@ Result<Order> decode_order(const Bytes& bytes) {
     wire::Reader in(bytes);
     Order order;
     const uint8_t what = in.u8();
-    if (what < 1 || what > 6) in.set_failed();
+    if (what < 1 || what > 7) in.set_failed();
     order.what = static_cast<Order::What>(what);
     order.generation = in.varint();
     order.name = in.bytes().str();
@@ -215,6 +215,9 @@ Decided evaluate(const Boundary& now, const kv::Command& command, Place place,
             if (!take_in(*order, place, context, writes)) return refusal(kNoOrder);
             // Until it is opened: elements arrive before their key, and must not pass for garbage.
             next.closed = true;
+            break;
+        case Order::What::Await:
+            next.restoring.label = order->name;
             break;
         case Order::What::Clear:
             if (!clear(*order, now, place, writes)) return refusal(kNoOrder);

@@ -65,6 +65,7 @@ struct Order {
         // `items`: engine keys that a fence hides are deleted. Each has the first bytes of its
         // record (kv::kHeadBytes), which name the collection that goes with it.
         Clear = 6,
+        Await = 7,  // serve no client until the restore with the label `name` is finished
     };
     What what = What::Fence;
     uint64_t generation = 0;  // of the catalogue that it follows from

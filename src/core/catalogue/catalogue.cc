@@ -118,6 +118,7 @@ Result<Catalogue> with(const Catalogue& catalogue, const Wish& wish) {
                   wish.move, false,     wish.members,    false};
     made.copies_chosen = wish.copies_chosen;
     made.pinned = wish.pinned;
+    if (catalogue.level >= kv::Level::Collections) made.settings.restore = wish.restore;
     std::ranges::sort(made.members, {}, &Birth::node);
     for (size_t i = 1; i < made.members.size(); ++i)
         if (made.members[i].node == made.members[i - 1].node)
@@ -137,7 +138,7 @@ Result<Catalogue> with(const Catalogue& catalogue, std::string_view name, Settin
                     "keyspaces. Run asterias upgrade finalize first; after that, the earlier "
                     "version can no longer be started");
     Catalogue next = changed(catalogue);
-    in(next, there->id).settings = settings;
+    in(next, there->id).settings = std::move(settings);
     return next;
 }
 
@@ -203,6 +204,7 @@ Catalogue advanced(const Catalogue& catalogue, KeyspaceId id) {
     const auto state = next_of(k.state);
     CHECK(state.has_value(), "what serves or goes has no next state");
     k.state = *state;
+    if (k.state == State::Opening) k.settings.restore.clear();
     return next;
 }
 

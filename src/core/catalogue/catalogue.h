@@ -55,6 +55,8 @@ struct Settings {
     // Beyond the limit keys are deleted, those first that were written longest ago. Without it
     // writes are refused.
     bool evict = false;
+    // Only while it is created: the label of the restore that it waits for (restore.h).
+    std::string restore{};
     bool operator==(const Settings&) const = default;
 };
 
@@ -163,6 +165,7 @@ struct Wish {
     bool move = false;
     std::vector<Birth> members;  // as many as copies
     bool copies_chosen = false, pinned = false;
+    std::string restore{};
 };
 // Changes that somebody orders. Errors: InvalidArgument, NotFound, Conflict (there is one already,
 // or it is on its way), Limit (kKeyspacesMax), each with the way out.

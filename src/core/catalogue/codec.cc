@@ -9,7 +9,7 @@ namespace {
 // be started again. Format 2 has no address book.
 constexpr uint8_t kFirstFormat = 1, kFormat = 3;
 // Tagged fields of a keyspace, and of the catalogue.
-constexpr uint32_t kBytesMax = 1, kEvict = 2;
+constexpr uint32_t kBytesMax = 1, kEvict = 2, kRestore = 8;
 constexpr uint32_t kLevel = 1;
 constexpr uint8_t kMove = 1, kForce = 2, kServed = 4, kChosen = 8, kPinned = 16;
 
@@ -35,6 +35,7 @@ Bytes encode(const Settings& settings) {
     wire::Writer out;
     if (settings.bytes_max) wire::field(out, kBytesMax, settings.bytes_max);
     if (settings.evict) wire::field(out, kEvict, uint64_t{1});
+    if (!settings.restore.empty()) wire::field(out, kRestore, settings.restore);
     return out.take();
 }
 
@@ -46,6 +47,8 @@ bool read_settings(wire::Reader& reader, Settings& settings) {
             settings.bytes_max = fields.number();
         else if (fields.id() == kEvict)
             settings.evict = fields.number() == 1;
+        else if (fields.id() == kRestore)
+            settings.restore = fields.body().str();
         else
             return false;
     }

@@ -8,7 +8,6 @@ namespace asterias::catalogue {
 namespace {
 
 using What = RestoreStep::What;
-constexpr size_t kLabelBytesMax = 128;
 
 std::unexpected<Error> malformed() { return fail(Errc::Corrupt, "this is no step of a restore"); }
 

@@ -26,7 +26,7 @@ struct RestoreStep {
     uint64_t position = 0;  // Load, Seal, Finish: the number of items that were loaded before
     Bytes items{};          // Load: see core/kv/items.h
 };
-inline constexpr size_t kLoadItemsMax = 8192;
+inline constexpr size_t kLoadItemsMax = 8192, kLabelBytesMax = 128;
 
 // The value of a kv::Command of Op::Restore.
 Bytes encode(const RestoreStep& step);

@@ -59,7 +59,8 @@ public:
             say(g.group, Severity::Critical,
                 "commands are refused, because the restore of backup " + g.restoring +
                     " is not finished",
-                "If asterias restore was interrupted, run it again, or take it back with --cancel.");
+                "If asterias restore was interrupted, run it again, or take it back with "
+                "--cancel.");
         if (g.over_quota)
             say(g.group, Severity::Critical,
                 "writes are refused, because the keyspace has reached its maximum size",
@@ -354,7 +355,8 @@ Finding finding_of_silent(const catalogue::Member& member, const Error& error,
         "(--peer-port " +
         std::to_string(member.peer.port) +
         "). If it ends with exit code 5, the last lines of its log say why its directory cannot "
-        "take part. If its directory is lost, see docs/operations.md, A directory is lost. If the machine is gone for good, run asterias node remove " +
+        "take part. If its directory is lost, see docs/operations.md, A directory is lost. If "
+        "the machine is gone for good, run asterias node remove " +
         to_string(member.node) + ".";
     return f;
 }

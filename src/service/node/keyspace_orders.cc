@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "core/catalogue/restore.h"
 #include "port/sync.h"
 #include "service/node/findings.h"
 #include "service/node/json.h"
@@ -55,6 +56,8 @@ Result<KeyspaceOrder> keyspace_order_of(std::map<std::string, std::string> query
     order.name = query["name"];
     order.move = query["move"] == "1";
     order.force = query["force"] == "1";
+    order.restore = query["restore"];
+    if (order.restore.size() > catalogue::kLabelBytesMax) return refuse("restore: it is too long");
     if (!change) {
         order.what = order.name.empty() ? KeyspaceOrder::What::List : KeyspaceOrder::What::Describe;
         return order;
@@ -150,6 +153,7 @@ Result<Catalogue> Node::wished(const KeyspaceOrder& order, const Catalogue& now,
     catalogue::Wish wish;
     wish.name = order.name;
     wish.move = order.move;
+    wish.restore = order.restore;
     wish.copies = order.copies        ? order.copies
                   : !order.on.empty() ? static_cast<uint32_t>(order.on.size())
                                       : std::min(catalogue::kUsualCopies, all);

@@ -22,6 +22,7 @@ struct KeyspaceOrder {
     std::optional<uint64_t> bytes_max{};
     std::optional<bool> evict{};
     bool auto_copies = false;  // their number follows the number of nodes again
+    std::string restore{};     // Create: the label of a restore that it waits for
     bool operator==(const KeyspaceOrder&) const = default;
 };
 

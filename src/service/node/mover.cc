@@ -190,6 +190,8 @@ port::Task<std::optional<catalogue::Catalogue>> KeyspaceMover::step(catalogue::C
             co_return catalogue::advanced(now, k.id);
         }
         case State::Copying: {
+            const catalogue::Order await{What::Await, generation, k.settings.restore, {}};
+            if (!await.name.empty() && !co_await tell(k.group(), await)) break;
             const auto fenced = co_await tell(kDefaultGroup, fence);
             if (!fenced || !co_await copy_all(k, generation, *fenced)) break;
             co_return catalogue::advanced(now, k.id);
