@@ -101,7 +101,7 @@ def killed_backup(source):
 
 
 def round_trip(source):
-    """three nodes are restored into one: types, deadlines, settings, results of numbered requests"""
+    """three nodes are restored into one: types, deadlines, settings, numbered requests"""
     done("keyspace", "set", "cart", "--bytes-max", "1GiB", "--evict", "--copies", 3, *http(source))
     done("config", "set", "command-timeout", "7s", *http(source))
     wanted = content_of(source)
@@ -291,7 +291,8 @@ def another_name(source):
     size = ask(source, ("DBSIZE",))
     # As if the command had been killed while it created a keyspace.
     create = "http://%s:%d/v1/keyspace?op=create&name=born&restore=a" % source.nodes[0].http
-    urllib.request.urlopen(create, b"", timeout=30).close()
+    order = urllib.request.Request(create, b"", {"Asterias-Command": "test"})
+    urllib.request.urlopen(order, timeout=30).close()
     poll(lambda: loading(source, "born:1"), 30, "LOADING from the beginning")
     done("keyspace", "drop", "born", *http(source))
     with restore_midway(source, "old", *words):

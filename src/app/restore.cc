@@ -12,6 +12,7 @@
 #include "app/text.h"
 #include "app/transfer_report.h"
 #include "core/catalogue/catalogue.h"
+#include "core/catalogue/nodes.h"
 
 namespace asterias::app {
 namespace {
