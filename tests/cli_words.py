@@ -75,6 +75,11 @@ def ways(cluster):
         ("kv", "watch"): ([[*redis, "k", "--seconds", 0.1, "--interval", 20]], DONE),
         ("export",): ([[*redis, f"{d}/all.rdb"]], DONE),
         ("import",): ([[*redis, f"{d}/all.rdb"]], DONE),
+        ("backup",): ([[*redis, f"{d}/backups"]], DONE),
+        ("backup", "list"): ([[f"{d}/backups"]], DONE),
+        ("backup", "verify"): ([[f"{d}/backups"]], DONE),
+        ("backup", "prune"): ([[f"{d}/backups"]], DONE),
+        ("restore",): ([[*redis, f"{d}/backups", "--keyspace", "default", "--as", "old"]], DONE),
         ("kv", "del"): ([[*redis, "k"]], DONE),
         ("bench",): ([[*redis, "--seconds", 0.2, "--keys", 10]], DONE),
         ("lab",): ([[], ["2pc"]], DONE),
@@ -96,7 +101,7 @@ def json_everywhere(_):
         known = ways(cluster)
         equal(set(there) - NO_JSON - {("dev",)}, set(known) & set(there), "commands to be called")
         for path, (calls, code) in known.items():  # in this order: put comes before get
-            for arguments in calls if path in there else []:
+            for arguments in calls if path in there or path == ("backup",) else []:
                 told = run(*path, *arguments, "--json", input="secret\n")
                 equal(told.returncode, code, f"{path} {told.stdout} {told.stderr}")
                 documents = [told.stdout]
