@@ -51,6 +51,9 @@ void declare_http_door(CLI::App& command, std::string& address, bool numbers = f
 // Adds --user, --tls and their like to every command below this one that asks a node.
 void declare_login(CLI::App& command, AccessOptions& access);
 
+// The options of a Link: --timeout, and those of the Redis port.
+void declare_link(CLI::App& command, TransferOptions& options);
+
 // What is wrong with a command line that CLI11 refuses: its own words, the nearest names to those
 // that there are not, and the commands that could have stood there.
 std::string explain(const CLI::App& app, const std::string& what);
