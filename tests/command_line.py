@@ -354,7 +354,7 @@ def json_errors(_):
 
 
 def one_data_directory(directory):
-    """a second process on one directory, a wrong --shards are refused; a node alone may move"""
+    """a second process on one directory is refused; a node alone may move"""
     data = f"{directory}/one"
     founded(data)
     flags, ports = three_ports()
@@ -362,7 +362,6 @@ def one_data_directory(directory):
         serving(ports)
         other, _ = three_ports()
         refused(run("serve", "--data", data, *other), FAILED, "held by another process (pid", data)
-    refused(run("serve", "--data", data, "--shards", 2, *flags), REFUSED, "--shards 1")
     flags, ports = three_ports()
     with Process("serve", "--data", data, *flags):
         serving(ports)

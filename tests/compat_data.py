@@ -149,7 +149,9 @@ def write(archive):
                         expect(not isinstance(reply, Error), f"{command[:2]}: {reply}")
                 keys.update(left)
             if part == 0:
-                equal(node.terminate(), 0, "exit code")
+                done = run("config", "set", "replace-after", "1h", "--node", "%s:%d" % node.http)
+                equal((done.returncode, node.terminate()), (0, 0), "exit codes")
+                node.options = ["--shards", "2", "--zone", "a"]
                 node.start()
                 cluster.wait_ready()
         with node.resp_client() as client:

@@ -142,9 +142,9 @@ def old_copy(patient):
 
 
 def lost_directory(patient):
-    """an empty disk in the place of a member: refused, the cluster is told to be complete"""
+    """an empty disk in the place of a member: refused, with the way to take that place"""
     shutil.rmtree(patient.node.data)
-    patient.refuses("founding members")
+    patient.refuses("--replace 3")
 
 
 CASES = [
@@ -165,7 +165,7 @@ CASES = [
 
 
 def replaced(cluster, patient):
-    """an empty disk takes the place of the lost one, once nobody counts on it; the old stays out"""
+    """an empty disk takes a lost place by the steps of the first release; the old stays out"""
     node, door = patient.node, f"{HOST}:{cluster.nodes[0].http[1]}"
     number = ""
     for member in cluster.nodes[0].status()["members"]:
@@ -183,9 +183,7 @@ def replaced(cluster, patient):
             equal(done.returncode, 0, f"{what} {keyspace}: {done.stderr}")
 
     node.first_peer = cluster.nodes[0].peer[1]
-    patient.refuses(f"node {number} still holds a copy of system, default. First remove")
     change("remove")
-    shutil.rmtree(node.data)
     node.start()
     poll(lambda: cluster.answers(node), 30, "it serves")
     change("add")

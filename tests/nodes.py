@@ -4,7 +4,7 @@ settings for all nodes, a new address, and another number of shards."""
 import json
 import os
 
-from _cluster import free_ports, run
+from _cluster import fetch, free_ports, run
 from _growth import Growing, command, listed
 from _load import History, Load, judge, read_all
 from _tap import Claims, equal, expect, poll
@@ -93,6 +93,19 @@ def shards(cluster):
     equal(list(map(len, journals)), [1, 3, 2, 1])
 
 
+def given_up(cluster):
+    """A keyspace whose only copy is lost is reported, and can be given up with its node."""
+    asked = cluster.nodes[4]
+    command(asked, "keyspace", "create", "lonely", "--on", 6)
+    cluster.nodes[5].kill()
+    said = command(asked, "node", "remove", 6, code=REFUSED)
+    expect("keyspace lonely has no leader" in said, said)
+    poll(lambda: '"lonely","severity":"critical"' in fetch(asked.http, "/v1/why"), 30, "a finding")
+    command(asked, "node", "remove", 6, "--force", "--no-wait")
+    command(asked, "keyspace", "drop", "lonely", "--force", "--timeout", 60)
+    poll(lambda: len(listed(asked)["nodes"]) == 3, 60, "its removal")
+
+
 def main():
     claims, history = Claims(), History()
     with Growing() as cluster:
@@ -102,7 +115,7 @@ def main():
                 claims.run([step])
                 if claims.failed:
                     raise SystemExit(1)  # keeps the data
-        claims.run([refusals, copies, settings, new_address, shards], cluster)
+        claims.run([refusals, copies, settings, new_address, shards, given_up], cluster)
         with claims.claim("nothing acknowledged was lost, no read was stale"):
             load.end()
             read_all(cluster.running(), history, load.all_keys(), 0)

@@ -23,10 +23,12 @@ void print_card(const LocalCluster& cluster, const DevOptions& options,
                 version().c_str(), cluster.size(), cluster.size() == 1 ? "" : "s", seconds_taken);
     std::printf("  Dashboard  %s    # watch it, and kill its leader\n\n", dashboard.c_str());
     for (size_t i = 0; i < cluster.size(); ++i)
-        std::printf("  node %s    redis %s   http %s   pid %d%s\n",
-                    std::to_string(cluster.number(i)).c_str(), cluster.resp(i).describe().c_str(),
-                    cluster.http(i).describe().c_str(), cluster.pid(i),
-                    cluster.number(i) == i + 1 ? "" : ("   in " + cluster.directory(i)).c_str());
+        if (cluster.running(i))
+            std::printf(
+                "  node %s    redis %s   http %s   pid %d%s\n",
+                std::to_string(cluster.number(i)).c_str(), cluster.resp(i).describe().c_str(),
+                cluster.http(i).describe().c_str(), cluster.pid(i),
+                cluster.number(i) == i + 1 ? "" : ("   in " + cluster.directory(i)).c_str());
     std::printf("\n  Redis      redis-cli -p %s set hello world\n", resp.c_str());
     if (cluster.size() > 1)
         std::printf("             redis-cli -p %u get hello        # any node, same answer\n",
@@ -54,10 +56,12 @@ void print_json(const LocalCluster& cluster, const DevOptions& options,
                 const std::string& dashboard, double seconds_taken) {
     std::string nodes;
     for (size_t i = 0; i < cluster.size(); ++i)
-        nodes += std::string(i ? "," : "") + "{\"node\":" + std::to_string(cluster.number(i)) +
-                 ",\"directory\":" + json_string(cluster.directory(i)) + ",\"redis\":\"" +
-                 cluster.resp(i).describe() + "\",\"http\":\"" + cluster.http(i).describe() +
-                 "\",\"pid\":" + std::to_string(cluster.pid(i)) + "}";
+        if (cluster.running(i))
+            nodes += std::string(nodes.empty() ? "" : ",") +
+                     "{\"node\":" + std::to_string(cluster.number(i)) +
+                     ",\"directory\":" + json_string(cluster.directory(i)) + ",\"redis\":\"" +
+                     cluster.resp(i).describe() + "\",\"http\":\"" + cluster.http(i).describe() +
+                     "\",\"pid\":" + std::to_string(cluster.pid(i)) + "}";
     std::printf("{\"ready_seconds\":%.3f,\"dashboard\":\"%s\",\"data\":%s,\"nodes\":[%s]}\n",
                 seconds_taken, dashboard.c_str(), json_string(options.data).c_str(), nodes.c_str());
     std::fflush(stdout);

@@ -26,7 +26,7 @@
 #include "app/configure.h"
 #include "app/memory.h"
 #include "runtime/epoll/disk.h"
-#include "service/node/identity.h"
+#include "service/node/keyspaces.h"
 
 namespace asterias::app {
 namespace {
@@ -218,6 +218,17 @@ uint64_t LocalCluster::number(size_t node) const {
     return identity && identity->node ? identity->node.value : node + 1;
 }
 
+// By `asterias node remove`. Its own directory may have been deleted since.
+static bool was_removed(const LocalCluster& cluster, size_t node) {
+    for (size_t i = 0; i < cluster.size(); ++i) {
+        const auto identity = identity_in(cluster.directory(i));
+        if (!identity || identity->catalogue.empty()) continue;
+        const auto known = node::catalogue_in(*identity);
+        if (known && known->has_removed(NodeId(cluster.number(node)))) return true;
+    }
+    return false;
+}
+
 // What a cluster was born with stays: other wishes are told at once, not waited for or passed over.
 Result<void> LocalCluster::check_same() const {
     const auto identity = identity_in(directory(0));
@@ -242,6 +253,7 @@ Result<void> LocalCluster::check_same() const {
 Result<void> LocalCluster::start_nodes(Duration timeout) {
     std::error_code ec;
     for (size_t i = 0; i < pids_.size(); ++i) {
+        if (was_removed(*this, i)) continue;
         std::filesystem::create_directories(directory(i), ec);
         std::filesystem::remove(cut_links_file(i), ec);
         if (i == 0 && !std::filesystem::exists(directory(0) + "/identity"))
@@ -372,6 +384,7 @@ std::string LocalCluster::ended_child(size_t node) {
     pids_[node] = 0;
     const int code = WIFEXITED(status) ? WEXITSTATUS(status) : kDone;
     last_exit_ = code;
+    if (was_removed(*this, node)) return node::was_removed(NodeId(number(node)));
     return "node " + std::to_string(number(node)) + " ended " +
            (WIFEXITED(status) ? "with exit code " + std::to_string(code)
                               : "by signal " + std::to_string(WTERMSIG(status))) +
@@ -385,8 +398,8 @@ bool LocalCluster::wait_ready(Duration timeout) {
     for (size_t i = 0; i < pids_.size();) {
         if (SteadyClock::now() > deadline) return false;
         auto status = http_get(http(i), "/status", seconds(1));
-        bool ready = status.has_value() && status->find("\"leader\":") != std::string::npos &&
-                     status->find("\"leader\":0") == std::string::npos;
+        bool ready = status ? status->contains("\"groups\":") && !status->contains("\"leader\":0")
+                            : !running(i) && was_removed(*this, i);
         if (ready) {
             ++i;
             continue;

@@ -287,10 +287,16 @@ void add_cluster_config(CLI::App& command, ClusterConfigOptions& config) {
     const auto add = [&](const std::string& name, const char* what, const char* example) {
         auto* op = command.add_subcommand(name, what);
         if (name != "list") op->add_option("name", config.name, "Name of the setting")->required();
-        if (name == "set") op->add_option("value", config.value, "Its value")->required();
+        if (name == "set") op->add_option("value", config.value, "Its value");
         declare_http_door(*op, config.address);
         op->add_flag("--json", config.json, "Print JSON");
-        op->callback([&config, name] { config.op = name; });
+        op->callback([&config, name] {
+            config.op = name;
+            if (const size_t at = config.name.find('='); at != name.npos && config.value.empty()) {
+                config.value = config.name.substr(at + 1);
+                config.name.resize(at);
+            }
+        });
         op->footer("Example: asterias config " + name + example);
     };
     add("set", "Store a setting for all nodes; a flag, variable or file of a node still wins",

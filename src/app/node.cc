@@ -150,7 +150,10 @@ private:
     void tell_progress(const json::Value& node) {
         const uint64_t left = number_in(node, "bytes_left");
         bytes_ = std::max(bytes_, left);
-        if (Clock::now() < next_told_) return;
+        // A keyspace has no leader for a moment whenever its lead moves.
+        if (!node.find("stuck")) moved_ = Clock::now();
+        if (Clock::now() < next_told_ || (node.find("stuck") && Clock::now() < moved_ + kTellEvery))
+            return;
         uint64_t time = number_in(node, "seconds_left");
         if (left < bytes_ - bytes_ / 20) {
             const auto passed = static_cast<uint64_t>((Clock::now() - began_) / seconds(1));
@@ -181,7 +184,7 @@ private:
     Doors doors_;
     const std::string number_;
     const Clock::time_point began_ = Clock::now();
-    Clock::time_point next_told_;
+    Clock::time_point next_told_, moved_ = began_;
     uint64_t generation_ = 1, bytes_ = 0;
     std::string told_;
 };

@@ -87,7 +87,9 @@ Result<catalogue::ClusterSettings> changed(catalogue::ClusterSettings settings,
     if (value) {
         Settings parsed;
         if (auto done = set(*row, parsed, *value); !done)
-            return refuse(name + " " + done.error().context);
+            return refuse(
+                name + " " + done.error().context +
+                (row->kind == Kind::Time ? ". A time needs its unit: ms, s, min or h" : ""));
         settings[name] = get(*row, parsed);
     }
     for (const auto& [other, why] : at_start(load({}), settings).unused)

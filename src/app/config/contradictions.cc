@@ -155,6 +155,9 @@ private:
     }
 
     void limits() {
+        if (const uint64_t rate = settings_.node.balance.rate; rate && rate < 1024)
+            find({"balance-rate"},
+                 with_value("balance-rate") + " is in bytes per second: give a unit, as in 32MiB");
         const auto& s = settings_;
         if (s.cache > 0 && s.cache < kCacheBytesLeast)
             find({"cache"}, with_value("cache") +

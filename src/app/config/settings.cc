@@ -165,6 +165,7 @@ bool parse_number(Kind kind, std::string_view text, uint64_t& value) {
     std::string_view unit = text.substr(digits);
     while (unit.starts_with(' '))
         unit.remove_prefix(1);
+    if (kind == Kind::Bytes && unit.size() > 2 && unit.ends_with("/s")) unit.remove_suffix(2);
     if (unit.empty()) return !point && (kind != Kind::Time || value == 0);  // 5 of what?
     for (const Unit& u : units_of(kind))
         if (is_unit(kind, u, unit)) {

@@ -14,6 +14,7 @@ using placement::Reason;
 constexpr Duration kAtRest = seconds(2), kAtWork = milliseconds(200),
                    kNotLeading = milliseconds(500);
 constexpr Duration kOrderTime = seconds(6);
+constexpr Duration kElections = seconds(5);  // time for several
 constexpr Duration kAfterRefusal = seconds(1);
 // An operator who moves a lead wants to work on that machine.
 constexpr Duration kAfterTransfer = seconds(15 * 60);
@@ -70,6 +71,32 @@ port::Task<> remove_lost_copies(ClusterAccess& access, CataloguePtr known) {
         }
 }
 
+// False unless the catalogue of the view was still the newest.
+port::Task<bool> store_on_top(ClusterAccess& access, const ClusterView& seen,
+                              catalogue::Catalogue next) {
+    const auto now = co_await access.read_record();
+    if (!now || now->catalogue.generation != seen.catalogue->generation) co_return false;
+    co_return (co_await access.store_record(now->version, std::move(next))).value_or(false);
+}
+
+// A keyspace is closed before it is dropped, and that needs its leader. The step is left out if an
+// operator has given up both the keys (drop --force) and every node that is down (node remove).
+port::Task<> give_up_lost_keyspace(ClusterAccess& access, const ClusterView& seen, Log log) {
+    const auto is_given_up = [&seen](const auto& away) {
+        return seen.catalogue->find(away.first)->state == catalogue::NodeState::Leaving;
+    };
+    if (seen.away.empty() || !std::ranges::all_of(seen.away, is_given_up)) co_return;
+    for (const placement::Group& g : seen.view.groups) {
+        const catalogue::Keyspace* k = seen.catalogue->of(g.id);
+        if (g.leader || !k || k->state != catalogue::State::Closing || !k->force) continue;
+        // If it is only holding an election, it is closed meanwhile.
+        co_await access.pause(kElections, seen.catalogue->generation);
+        if (co_await store_on_top(access, seen, advanced(*seen.catalogue, k->id)))
+            log.warn("keyspace " + g.name + " is given up, because its nodes are gone");
+        co_return;
+    }
+}
+
 }  // namespace
 
 port::Task<Result<void>> carry_out(ClusterAccess& access, const ClusterView& seen, Move move) {
@@ -120,8 +147,10 @@ port::Task<bool> Balancer::round() {
     const auto move = next_move(seen.view);
     if (!move) {
         co_await remove_empty(seen);
+        co_await give_up_lost_keyspace(access_, seen, log_);
         co_return !seen.agreed || !refused_until_.empty() ||
-            std::ranges::any_of(seen.view.groups, &placement::Group::changing);
+            std::ranges::any_of(seen.view.groups,
+                                [](const auto& g) { return g.changing || !g.leader; });
     }
     const std::string words = describe(seen.view, *move);
     if (const auto begun = co_await carry_out(access_, seen, *move); !begun) {
@@ -166,6 +195,16 @@ void Balancer::note_findings(const ClusterView& seen) {
             findings_.push_back({g.leader, g.id, g.name,
                                  "the balancer is " + describe(seen.view, *move), follow,
                                  Severity::Note});
+    // If all of its copies are down, no other node would report it.
+    const auto down =
+        std::ranges::find_if(seen.away, [](const auto& away) { return away.second > kElections; });
+    for (const placement::Group& g : seen.view.groups)
+        if (!g.leader && down != seen.away.end())
+            findings_.push_back(
+                {down->first, g.id, g.name,
+                 "nothing is served, because no node that is up leads this keyspace",
+                 "Start the nodes that are down. If they are lost, see docs/operations.md, A majority is lost for good.",
+                 Severity::Critical});
     for (const placement::Node& node : seen.view.nodes) {
         if (node.active && node.presence != placement::Presence::Lost) continue;
         const std::string n = to_string(node.id);
@@ -190,13 +229,8 @@ port::Task<> Balancer::remove_empty(const ClusterView& seen) {
     for (const catalogue::Member& member : seen.catalogue->nodes) {
         if (member.state != catalogue::NodeState::Leaving || !is_empty(seen.view, member.node))
             continue;
-        const auto stored = co_await access_.change_catalogue(
-            [&](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
-                if (now.generation == seen.catalogue->generation) return removed(now, member.node);
-                return fail(Errc::Unavailable, "the catalogue has changed");
-            },
-            ClusterAccess::kAsk);
-        if (stored) log_.info("node " + to_string(member.node) + " was removed from the cluster");
+        if (co_await store_on_top(access_, seen, removed(*seen.catalogue, member.node).value()))
+            log_.info("node " + to_string(member.node) + " was removed from the cluster");
         co_return;
     }
 }

@@ -9,8 +9,10 @@
 namespace asterias::node {
 
 Result<port::Address> peer_address_of(std::string_view text, uint16_t usual_port) {
+    if (text.contains('/'))
+        return fail(Errc::InvalidArgument, "'" + std::string(text) + "' is not HOST or HOST:PORT");
     const bool has_port = std::ranges::count(text, ':') == 1 || text.contains("]:");
-    if (has_port || text.empty() || text.contains('/')) return port::Address::parse(text);
+    if (has_port || text.empty()) return port::Address::parse(text);
     return port::Address::parse(std::string(text) + ":" + std::to_string(usual_port));
 }
 

@@ -180,9 +180,20 @@ Result<Catalogue> Roster::with_own_entry(const Catalogue& now) const {
 
 port::Task<> Roster::keep_own_entry(catalogue::Member own) {
     own_ = std::move(own);
-    while (!access_.closing()) {
+    if (const auto* e = access_.catalogue()->find(own_.node);
+        e && !e->zone.empty() && e->zone != own_.zone)
+        log_.warn("this node was in zone " + e->zone + ", and was now started " +
+                  (own_.zone.empty() ? "without --zone" : "in zone " + own_.zone));
+    for (bool was_there = false; !access_.closing();) {
         const CataloguePtr known = access_.catalogue();
         const auto wanted = with_own_entry(*known);
+        if (const catalogue::Member* entry = known->find(own_.node)) {
+            const bool there = entry->peer == own_.peer;
+            if (std::exchange(was_there, there) && !there)
+                log_.error("this node was moved to " + entry->peer.describe() +
+                           ", and the others do not reach it at " + own_.peer.describe() +
+                           ". Restart it at the new address (--host, --peer-port)");
+        }
         if (wanted && wanted->generation != known->generation) {
             (void)co_await store([this](const Catalogue& now) { return with_own_entry(now); });
             co_await access_.pause(kRetry);

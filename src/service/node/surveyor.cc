@@ -13,8 +13,9 @@ namespace {
 constexpr Duration kInterval = seconds(1);
 constexpr Duration kAnswerTime = seconds(1);
 constexpr Duration kWeighEvery = seconds(5);  // a group that has changed
-constexpr int kWeighingPart = 200;            // of the time, at most, is spent on weighing
-constexpr double kLoadSeconds = 30;           // over which the load is averaged
+constexpr int kWeighingPart = 200;            // of the time is spent on weighing
+constexpr Duration kRestMax = seconds(30);
+constexpr double kLoadSeconds = 30;  // over which the load is averaged
 constexpr Duration kGiveUpAfter = seconds(30);
 constexpr Duration kTransferTold = seconds(10);  // longer than the balancer pauses
 
@@ -56,21 +57,28 @@ void Surveyor::count_commands(const std::vector<ShardStatus>& shards, Duration p
 
 // Followers do it, too, so that a new leader knows the size at once. The longest wait goes first.
 port::Task<> Surveyor::weigh(std::vector<ShardStatus> shards) {
+    // A new or quickly growing copy does not wait: its size would be far off.
+    const auto is_urgent = [this](const replica::Status& g) {
+        return g.in_engine.value > 2 * measured_[g.group].weighed_at.value;
+    };
     std::multimap<Instant, const replica::Status*> due;
     for (const ShardStatus& shard : shards)
         for (const replica::Status& g : shard.groups)
             if (const Measured& m = measured_[g.group];
-                !g.stopped && g.in_engine != m.weighed_at && m.next_weighing <= access_.now())
+                !g.stopped && g.in_engine != m.weighed_at &&
+                (m.next_weighing <= access_.now() || is_urgent(g)))
                 due.emplace(m.next_weighing, &g);
     for (const auto& [since, g] : due) {
         const Instant began = access_.now();
-        if (access_.closing() || began + kInterval < next_weighing_) break;
+        if (access_.closing()) break;
+        if (began + kInterval < next_weighing_ && !is_urgent(*g)) continue;
         const auto survey = std::make_shared<replica::Survey>(
             replica::Survey{g->group, catalogue::keyspace_of(g->group), {}, Prng(g->group.value)});
         co_await engine_.visit(access_.shard(), engine_.snapshot(),
                                [survey](port::EngineSnapshot& view) { survey->look(view); });
         const Duration rest = (access_.now() - began) * kWeighingPart;
-        next_weighing_ = std::max(next_weighing_, began) + std::min<Duration>(rest, seconds(60));
+        next_weighing_ =
+            std::min<Instant>(std::max(next_weighing_, began) + rest, began + kRestMax);
         Measured& m = measured_[g->group];
         m.next_weighing = began + kWeighEvery;
         m.weighed_at = g->in_engine;
