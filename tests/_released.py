@@ -4,6 +4,7 @@ the list of its content: {database: {key: [value, deadline in Unix milliseconds 
 values in base64, a long value as {"repeat": text, "times": count}. The value of a collection is the
 text that value_of() makes of it."""
 import base64
+import fcntl
 import json
 import os
 import pathlib
@@ -15,7 +16,7 @@ from _cluster import HOST, ROOT, Cluster, port_is_free
 from _resp import Error, encode
 from _tap import poll
 
-# A node cannot move to another address, and those of three nodes know each other's.
+# The directories of three nodes have each other's addresses.
 PEER_PORT = 27400
 FOLDER = ROOT / "tests/released"
 
@@ -65,6 +66,10 @@ class Released(Cluster):
 
     def found(self):
         """It was founded by the released version; another run of this test may have its ports."""
+        if len(self.nodes) > 1:
+            turn = os.open(FOLDER, os.O_RDONLY)
+            self.when_ended.append(lambda: os.close(turn))
+            fcntl.flock(turn, fcntl.LOCK_EX)
         ports = [node.peer[1] for node in self.nodes]
         poll(lambda: all(map(port_is_free, ports)), 300, f"free ports {ports}")
 

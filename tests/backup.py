@@ -362,12 +362,28 @@ def released_directory(archive, name):
             equal(differences(old.nodes[0], content(archive, name)), [], "before finalize")
 
 
+def released_grows(archive, name):
+    """Node 1 is drained, so that the backup also reads what the new nodes have received."""
+    with Released(archive, name) as old, Cluster(nodes=1) as new:
+        done("upgrade", "finalize", *http(old))
+        while len(old.nodes) < 4:
+            old.add_node()
+        done("node", "drain", 1, *http(old))
+        done("replica", "transfer", "--keyspace", "default", "--node", 4, *http(old))
+        done("backup", f"{old.directory}/backups", *resp(old))
+        done("restore", f"{old.directory}/backups", *resp(new))
+        equal(differences(new.nodes[0], content(archive, name)), [], "differences")
+
+
 def released(claims):
     claims.run([released_backups])
     for archive in archives():
         for name in clusters_in(archive):
             with claims.claim(f"{archive.name}, {name}: opened, backed up, restored and equal"):
                 released_directory(archive, name)
+            if archive.name == "a61f4af.tar.xz":
+                with claims.claim(f"{archive.name}, {name}: the same after growing to four nodes"):
+                    released_grows(archive, name)
 
 
 def main():

@@ -21,7 +21,7 @@ Any other fence is a failure. HTML comments before a fence say more:
 
 What a text says and what is run differ in this, and in nothing else:
 
-    6379 to 6382, 8080 to 8083, 7400 to 7403     free ports, also where the program's defaults are
+    6379 to 6383, 8080 to 8084, 7400 to 7404     free ports, also where the program's defaults are
     10.0.0.1 to 10.0.0.3                         127.0.0.1 to 127.0.0.3
     /var/lib/asterias, /etc/asterias             directories of the session; /var/lib of a machine
     redis-cli                                    redis-cli --no-raw: as it prints on a terminal
@@ -50,7 +50,7 @@ from _tap import Claims, Failure, expect, poll
 SECONDS_MAX = 60  # of one command: only a hang meets it
 UNTIL_SECONDS_MAX = 30
 FIRST_PORTS = (6379, 8080, 7400)
-PORTS_EACH = 4
+PORTS_EACH = 5
 RUN = ("sh", "console", "python")
 DATA = ("toml", "ini", "text")
 SAYS = re.compile(r"not run: .+|goes on|ended|until|machine [123]")
@@ -68,7 +68,8 @@ case "$1" in
             export ASTERIAS_RESP_PORT=%(resp)s ASTERIAS_HTTP_PORT=%(http)s
             export ASTERIAS_PEER_PORT=%(peer)s
         fi ;;
-    why | status) names --node "$@" || flags=(--node 127.0.0.1:%(http)s) ;;
+    config) [[ "$2" != set ]] || flags=(--node 127.0.0.1:%(http)s) ;;
+    why | status | node) names --node "$@" || flags=(--node 127.0.0.1:%(http)s) ;;
     replica | keyspace)
         names --node-address "$@" || flags=(--node-address 127.0.0.1:%(http)s) ;;
 esac
@@ -144,6 +145,7 @@ CHANGES = {
     "id": r"\b[0-9a-f]{12,}\b",
     # The node that leads a keyspace, or that answers first.
     "node": r'(?<=led by node )\d|(?<=\bnode )\d(?=, keyspace | refused | saw )|(?<="leader": )\d',
+    "leader": r"\d(?= leads it)",
     # The term and log positions, in `asterias status` with the role and the leader.
     "raft": r'(?:Leader|Follower)(?: +\d+){4}|(?<=voter) +\d+ of \d+|(?<="(?:term|last)": )\d+',
     "evidence": r'"leader":\d+,"term":\d+,"revision":\d+',
