@@ -28,6 +28,9 @@ if(NOT ASTERIAS_FUZZ)
   house_test(python_lint tools/lint_python.py)
   add_test(NAME cpp_lint COMMAND ${CMAKE_SOURCE_DIR}/tools/lint.sh)
   set_tests_properties(cpp_lint PROPERTIES LABELS house PROCESSORS 2)
+  add_test(NAME js_lint COMMAND npm run --silent lint
+           WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}/tests/browser)
+  set_tests_properties(js_lint PROPERTIES LABELS house)
   add_test(NAME format COMMAND ${CMAKE_SOURCE_DIR}/dev fmt --check)
   set_tests_properties(format PROPERTIES LABELS house)
 
@@ -59,7 +62,7 @@ if(NOT ASTERIAS_FUZZ)
           slow_disk members keyspaces keyspaces_all_keys keyspaces_drops spans
           hashes sets sorted_sets queues
           snapshots rollbacks slow_links figure8 aba stranded oneway bridge
-          unsynced
+          unsynced nodes
           wrong_clocks rot_votes witness removed_leader snapshot_compaction joint
           loss cut crash_loop oneway_long bridge_long expiry expiry_clocks)
     sim_test(${scenario} --seeds 2 --scenario sim/scenarios/${scenario}.txt)

@@ -6,6 +6,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "app/backup.h"
 #include "app/cluster_commands.h"
 #include "app/command_line.h"
 #include "app/commands.h"
@@ -149,6 +150,8 @@ CLI::App* add_dev(CLI::App& app, DevOptions& dev) {
         ->capture_default_str();
     command->add_option("--peer-port", dev.peer_port, "Peer port of the first node")
         ->capture_default_str();
+    command->add_option("--dashboard-port", dev.dashboard_port,
+                        "Port of the dashboard; by default 8079, or a free one if that is taken");
     command->add_option("--keyspace", dev.keyspaces,
                         "Create this keyspace besides `default` (repeatable)");
     command->add_option(
@@ -284,10 +287,16 @@ void add_cluster_config(CLI::App& command, ClusterConfigOptions& config) {
     const auto add = [&](const std::string& name, const char* what, const char* example) {
         auto* op = command.add_subcommand(name, what);
         if (name != "list") op->add_option("name", config.name, "Name of the setting")->required();
-        if (name == "set") op->add_option("value", config.value, "Its value")->required();
+        if (name == "set") op->add_option("value", config.value, "Its value");
         declare_http_door(*op, config.address);
         op->add_flag("--json", config.json, "Print JSON");
-        op->callback([&config, name] { config.op = name; });
+        op->callback([&config, name] {
+            config.op = name;
+            if (const size_t at = config.name.find('='); at != name.npos && config.value.empty()) {
+                config.value = config.name.substr(at + 1);
+                config.name.resize(at);
+            }
+        });
         op->footer("Example: asterias config " + name + example);
     };
     add("set", "Store a setting for all nodes; a flag, variable or file of a node still wins",
@@ -509,6 +518,8 @@ int run(int argc, char** argv) {
     add_keyspace(app, keyspace);
     UpgradeOptions upgrade;
     add_upgrade(app, upgrade);
+    BackupOptions backup;
+    declare_backups(app, backup);
     DemoOptions demo;
     add_demo(app, demo);
     UserCommands users;
@@ -549,6 +560,7 @@ int run(int argc, char** argv) {
     if (const auto code = users.run(app)) return *code;
     if (!keyspace.op.empty()) return run_keyspace(keyspace);
     if (!upgrade.op.empty()) return run_upgrade(upgrade);
+    if (!backup.op.empty()) return run_backups(backup);
     return run_demo(demo);
 }
 

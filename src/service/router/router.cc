@@ -5,6 +5,8 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "core/catalogue/catalogue.h"
+#include "core/kv/items.h"
 
 namespace asterias::router {
 
@@ -28,6 +30,7 @@ Router::Router(port::Shard& shard, NodeId self, Catalogue catalogue,
       catalogue_(std::move(catalogue)),
       outlet_(outlet),
       options_(options),
+      registry_(registry),
       log_(log.named("router")),
       commands_(registry.counter("asterias_router_commands_total",
                                  "Commands routed to the leader of their keyspace.")),
@@ -67,6 +70,12 @@ void Router::fail_later(execute::Completion done, Bytes error) {
 }
 
 void Router::execute(execute::Request request, execute::Completion done) {
+    if (request.command.for_group()) {
+        const GroupId group = catalogue::Keyspace{.id = request.command.keyspace}.group();
+        if (!groups_.contains(group) && catalogue_.generation >= request.command.generation)
+            return fail_later(std::move(done), kv::kNoKeyspace);
+        return execute_in(group, std::move(request), std::move(done));
+    }
     commands_.add();
     const uint64_t serial = next_serial_++;
     Parked what{shard_.clock().now() + request.remaining,
@@ -213,6 +222,9 @@ void Router::drop_resolved(Group& g) {
 
 void Router::resolve(Group& g, size_t index, Outcome outcome) {
     Flight& f = g.flights[index];
+    if (g.durations && !f.internal)
+        g.durations->record_micros(
+            static_cast<uint64_t>((shard_.clock().now() - f.begun) / microseconds(1)));
     f.resolved = true;
     f.command = {};
     auto done = std::move(f.done);
