@@ -7,6 +7,7 @@
 src/app/dashboard/page instead of the program, which saves building it.
 """
 import json
+import os
 import pathlib
 import subprocess
 import sys
@@ -38,7 +39,8 @@ def main():
     with tempfile.TemporaryDirectory(prefix="asterias-test-") as directory:
         ports = free_ports(10)[::3]
         command = [ASTERIAS, "dev", "--nodes=3", f"--data={directory}/dev", *port_flags(ports)]
-        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as dev:
+        steady = {**os.environ, "ASTERIAS_BALANCE": "repair"}  # only the claims move leaders
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=steady) as dev:
             try:
                 first = next(line for line in dev.stdout if "127.0.0.1" in line)
                 with Locked(1, options=["--config", users_file(directory)]) as locked:

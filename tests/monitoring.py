@@ -67,7 +67,7 @@ def troubles(cluster):
 
 def main():
     claims = Claims()
-    with Cluster(keyspaces=["cart"]) as cluster:
+    with Cluster(keyspaces=["cart"], options=["--balance=repair"]) as cluster:
         claims.run([alerts, panels, names, troubles], cluster)
     claims.end()
 

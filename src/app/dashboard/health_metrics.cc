@@ -23,7 +23,7 @@ HealthMetrics::Keyspace::Keyspace(Registry& registry, const std::string& labels)
                                  "New leaders that this node has seen.", labels)),
       lag(registry.histogram(
           "asterias_keyspace_lag_seconds",
-          "Age of the oldest committed entry that a follower lacks. The leader samples it once a second.",
+          "Age of the oldest committed entry that a follower lacks, sampled each second.",
           labels)) {}
 
 void HealthMetrics::Keyspace::observe(const Copy& copy, const Report& report) {
