@@ -19,7 +19,7 @@ import {
 
 const PAGES = {
   Overview: "Break it",
-  Nodes: "Sync p99",
+  Nodes: "Where the copies are",
   Keyspaces: "on the disks of 2 of 3",
   Data: "Choose a key",
   Events: "The cluster started",
