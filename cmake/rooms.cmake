@@ -209,6 +209,7 @@ room(app/config      DEPS base core/kv port proto/resp service/execute service/r
                      service/replica service/node edge/resp edge/http runtime/epoll proto/http
                      core/catalogue)
 room(app/tls         DEPS base               HEAVY OpenSSL::SSL)
+room(app/archive     DEPS base wire core/kv  HEAVY OpenSSL::Crypto zstd)
 room(app/load        DEPS base proto/resp app/tls)
 room(app/dashboard   DEPS base port proto/json service/rpc service/router service/node edge/http)
 file(GLOB page CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/app/dashboard/page/*)
@@ -220,7 +221,8 @@ target_sources(asterias_app_dashboard PRIVATE ${CMAKE_BINARY_DIR}/dashboard_page
 room(app             DEPS base core/kv port proto/resp runtime/epoll engine/rocks service/execute
                      service/router service/rpc service/pubsub service/replica service/node
                      edge/resp edge/http sim sim/lab sim/replay app/config app/tls app/load
-                     wire wire/rdb edge/shared proto/http proto/json app/dashboard
+                     wire wire/rdb edge/shared proto/http proto/json app/dashboard core/catalogue
+                     app/archive
                      HEAVY fmt::fmt spdlog::spdlog CLI11::CLI11 Threads::Threads)
 # So is the map.
 embed_text(asterias_app docs/map.md app/concepts.h app::map_text)
@@ -237,6 +239,9 @@ if(NOT ASTERIAS_SANITIZE AND NOT ASTERIAS_FUZZ)
   target_link_libraries(asterias PRIVATE ${ASTERIAS_JEMALLOC})
   target_link_libraries(asterias-sim PRIVATE ${ASTERIAS_JEMALLOC})
 endif()
+
+add_executable(sim-traffic sim/world/main.cc)
+target_link_libraries(sim-traffic PRIVATE asterias_sim_world)
 
 add_executable(raft-explore sim/explore/main.cc)
 target_link_libraries(raft-explore PRIVATE asterias_sim_explore)
