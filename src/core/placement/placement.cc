@@ -272,7 +272,7 @@ bool is_empty(const View& view, NodeId node) {
     // Without a learner, the change is joint or not committed: it may still need the old voters.
     return std::ranges::all_of(view.groups, [node](const Group& g) {
         if (!g.leader && !MUTANT(placement_empty_without_leader)) return false;
-        return !g.holds(node) && (!g.changing || g.learner || MUTANT(placement_empty_while_joint));
+        return !g.holds(node) && (!g.changing || g.learner);
     });
 }
 
