@@ -72,9 +72,9 @@ private:
     std::string place(uint32_t line) const { return said_.file->path + ":" + std::to_string(line); }
 
     static bool is_known(const std::string& variable) {
-        return variable == "ASTERIAS_PASSWORD" || std::ranges::any_of(rows(), [&](const Row& r) {
-                   return environment_of(r) == variable;
-               });
+        return variable == "ASTERIAS_PASSWORD" || variable == "ASTERIAS_BACKUP_PASSPHRASE" ||
+               std::ranges::any_of(rows(),
+                                   [&](const Row& r) { return environment_of(r) == variable; });
     }
     void unknown_variable(const std::string& variable) {
         const Row* meant = find_row(nearest(variable.substr(kVariables.size())));
@@ -351,9 +351,9 @@ std::string document() {
         "\n"
         "The table `[users]` of the file has the name of each user, and the hash that\n"
         "`asterias user hash` prints for the password. A node reads it again on SIGHUP.\n"
-        "`AUTH password` without a name logs in as `default`. If there are no users, the Redis\n"
-        "port asks for no password. A connection stays logged in when its user is changed or\n"
-        "removed.\n"
+        "`AUTH password` without a name logs in as `default`. If there are no users, no port\n"
+        "asks for a password. A Redis connection and an event stream keep their user and rights\n"
+        "when the user is changed or removed. `read-only-users` names those who may only read.\n"
         "\n"
         "```toml\n"
         "[users]\n"

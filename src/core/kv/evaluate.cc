@@ -20,7 +20,16 @@ namespace {
 // A plain SET and an MSET overwrite whatever there is; their keys are made where they are written.
 bool is_blind(const Command& c) {
     if (c.op == Op::MSet) return true;
+    // A long string takes the place of the old one's pieces, if it knows them.
+    if (c.op == Op::Set && c.values[0].size() > kPieceBytes) return false;
     return c.op == Op::Set && !(c.flags & (flag::kNx | flag::kXx | flag::kGet | flag::kKeepTtl));
+}
+
+// A PUT over HTTP: a SET that cannot fail, and the version that it gives its key.
+bool is_blind_with_version(const std::vector<Command>& batch) {
+    return batch.size() == 2 && batch[1].op == Op::Version && is_blind(batch[0]) &&
+           batch[0].flags == 0 && batch[0].keys == batch[1].keys &&
+           batch[0].database == batch[1].database;
 }
 
 // clang-format off
@@ -364,14 +373,12 @@ bool reads_unnamed_keys(const Command& command) {
 std::vector<Bytes> keys_read(const Command& command) {
     std::vector<Bytes> keys;
     if (command.op != Op::Batch) {
-        // A long string takes the place of the old one's pieces, if it knows them.
-        const bool is_long = command.op == Op::Set && command.values[0].size() > kPieceBytes;
-        if (command.keys.size() > kKeysMax || (is_blind(command) && !is_long)) return keys;
+        if (command.keys.size() > kKeysMax || is_blind(command)) return keys;
         keys.reserve(command.keys.size());
         append_keys(command, command.keyspace, keys);
         return keys;
     }
-    if (count_keys(command) > kKeysMax) return keys;
+    if (count_keys(command) > kKeysMax || is_blind_with_version(command.batch)) return keys;
     for (const auto& one : command.batch)
         if (!is_blind(one)) append_keys(one, command.keyspace, keys);
     std::ranges::sort(keys);
@@ -386,7 +393,7 @@ Evaluation evaluate(const Command& command, const std::vector<Bytes>& keys,
         if (count_keys(command) > kKeysMax) return {Reply::error(kTooManyKeys), {}};
         return BatchRun(command, keys, records, context).run();
     }
-    CHECK(command.op != Op::Boundary, "orders of boundaries are evaluated by core/catalogue");
+    CHECK(!command.for_group(), "orders of boundaries are evaluated by core/catalogue");
     if (command.keys.size() > kKeysMax) return {Reply::error(kTooManyKeys), {}};
     for (const Record* record : records)
         if (has_fields_due(record, context)) return BatchRun(command, keys, records, context).run();

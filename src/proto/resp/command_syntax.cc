@@ -17,7 +17,9 @@ struct Syntax {
 };
 constexpr Syntax kSyntaxes[] = {
     {CommandId::Append, "key value"},
+    {CommandId::AsteriasBackup, "keyspace generation step view [cursor...]"},
     {CommandId::AsteriasRequest, "client sequence command [argument...]"},
+    {CommandId::AsteriasRestore, "keyspace generation step..."},
     {CommandId::ClientKill, "address-or-filter [value...]"},
     {CommandId::ClientList, "[TYPE client-type] [ID client-id]"},
     {CommandId::ClientNoEvict, "on-or-off"},
@@ -118,12 +120,6 @@ constexpr Syntax kSyntaxes[] = {
 #include "wire/data_commands.def"
 #undef DATA_COMMAND
 };
-
-std::string_view syntax_text(CommandId id) {
-    for (const auto& syntax : kSyntaxes)
-        if (syntax.id == id) return syntax.text;
-    return "";
-}
 
 std::string_view type_of(std::string_view name) {
     constexpr std::array kIntegers{
@@ -253,6 +249,12 @@ void write_part(ReplyWriter& out, const SyntaxPart& p) {
 }
 
 }  // namespace
+
+std::string_view syntax_text(CommandId id) {
+    for (const auto& syntax : kSyntaxes)
+        if (syntax.id == id) return syntax.text;
+    return "";
+}
 
 std::vector<SyntaxPart> command_syntax(CommandId id) { return Parser(syntax_text(id)).sequence(); }
 
