@@ -1,4 +1,4 @@
-// sim/world/node_operator.h: the operator of a cluster whose nodes change (`world roster=changing`).
+// sim/world/node_operator.h: operates a cluster whose nodes change (`world roster=changing`).
 // It grows one node to three and then to all machines, drains and removes one node, and kills
 // another one for good. By seed it also replaces a lost disk, moves a node to another address,
 // changes a number of shards, and cancels a drain. It repeats each order until it sees the effect,
