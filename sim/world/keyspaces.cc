@@ -23,7 +23,7 @@ void Cluster::change_keyspaces(const FaultEvent& event) {
                            say("operator: " + text + ": " + fate);
                            if (judged) judged(fate.starts_with("Conflict"));
                            const bool done = fate.ends_with("\"done\":true}");
-                           const bool kept = fate.find("delete them first") != std::string::npos;
+                           const bool kept = fate.contains("Delete the keys first");
                            const std::string what = done   ? (create  ? "created"
                                                               : force ? "forced"
                                                                       : "dropped")
