@@ -82,7 +82,7 @@ TEST(Scenario, EveryErrorNamesFileLineAndWord) {
          "expect, require"},
         {"\nworld node=3\n",
          "f.txt:2: unknown parameter 'node' of world; known: nodes, shards, duration, liveness, "
-         "core, keyspaces"},
+         "core, keyspaces, roster"},
         {"world nodes=0\n", "f.txt:1: nodes=0 of world is not a number or range within 1..64"},
         {"world nodes=5..3\n",
          "f.txt:1: nodes=5..3 of world is not a number or range within 1..64"},
