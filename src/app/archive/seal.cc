@@ -33,7 +33,7 @@ Result<Header> decode_header(const Bytes& bytes) {
     if (const uint8_t format = in.u8(); in.ok() && format != kFormat)
         return fail(Errc::Unsupported, "it has format " + std::to_string(format) +
                                            "; use a newer version of asterias");
-    const Header header{in.bytes(), in.bytes()};
+    Header header{in.bytes(), in.bytes()};
     const uint32_t sum = crc32c(bytes.view().substr(0, in.position()));
     if (in.u32() != sum || !in.ok() || !in.at_end()) return damaged();
     return header;
