@@ -38,10 +38,11 @@ private:
         while (
             !timer.wait_for(lock, stop, kBetweenRenewals, [&] { return stop.stop_requested(); })) {
             std::vector<Link::Command> commands;
+            commands.reserve(renewals_.size());
             for (const auto& [keyspace, command] : renewals_)
                 commands.push_back(command);
             lock.unlock();
-            (void)link_.ask_all(std::move(commands));  // the reader notices a lost view
+            std::ignore = link_.ask_all(std::move(commands));  // the reader notices a lost view
             lock.lock();
         }
     }

@@ -84,7 +84,7 @@ Result<std::unique_ptr<BackupDirectory>> BackupDirectory::open(const BackupOptio
 }
 
 BackupDirectory::~BackupDirectory() {
-    if (!lock_.empty()) (void)store_->remove({lock_});  // or it becomes stale
+    if (!lock_.empty()) std::ignore = store_->remove({lock_});  // or it becomes stale
 }
 
 std::unexpected<Error> BackupDirectory::about(const std::string& file, const Error& error) const {

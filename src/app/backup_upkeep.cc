@@ -18,6 +18,7 @@ using Use = BackupDirectory::Use;
 
 std::string json_of(const archive::Manifest& m) {
     std::vector<std::string> keyspaces;
+    keyspaces.reserve(m.keyspaces.size());
     for (const archive::Keyspace& k : m.keyspaces)
         keyspaces.push_back(fmt::format(R"({{"name":{},"keys":{},"bytes":{},"index":{}}})",
                                         json_string(k.name), k.keys, k.bytes, k.index));
@@ -29,6 +30,7 @@ std::string json_of(const archive::Manifest& m) {
 
 std::string line_of(const archive::Manifest& m) {
     std::vector<std::string> names;
+    names.reserve(m.keyspaces.size());
     for (const archive::Keyspace& k : m.keyspaces)
         names.push_back(shown(k.name));
     return fmt::format("{}  {}, {}  {}", m.id, keys_text(m.keys()), size_text(m.bytes()),
