@@ -48,6 +48,8 @@ private:
 
 // The option that names the nodes whose HTTP door is asked; `numbers`: --node is a node's number.
 void declare_http_door(CLI::App& command, std::string& address, bool numbers = false);
+// Adds --user, --tls and their like to every command below this one that asks a node.
+void declare_login(CLI::App& command, AccessOptions& access);
 
 // The options of a Link: --timeout, and those of the Redis port.
 void declare_link(CLI::App& command, TransferOptions& options);

@@ -12,6 +12,8 @@
 #include "app/commands.h"
 #include "app/config/cluster.h"
 #include "app/configure.h"
+#include "app/cut_links.h"
+#include "app/dashboard/node_dashboard.h"
 #include "app/disk_size.h"
 #include "app/guard.h"
 #include "app/log_sink.h"
@@ -137,6 +139,9 @@ public:
         std::vector<port::Shard*> shards;
         for (size_t i = 0; i < runtime.shard_count(); ++i)
             shards.push_back(&runtime.shard(ShardId(i)));
+        if (!options.cut_links_file.empty())
+            for (port::Shard*& shard : shards)
+                shard = cutting_.emplace_back(with_cut_links(*shard, options.cut_links_file)).get();
         node::Options node_options = options.node;
         node_options.directory = options.data;
         node_options.peer_address = {options.host, options.peer_port};
@@ -171,7 +176,6 @@ public:
             if (!stopping_) on_signal(SIGTERM);
         });
         node_->on_settings([this](const auto& settings) { take_from_cluster(settings); });
-        guard_.set_readers(options.read_only_users);
         doors_.resize(runtime.shard_count());
     }
 
@@ -205,8 +209,7 @@ private:
         for (const auto& waiting : said.waiting)
             log_.warn("SIGHUP: " + waiting);
         running_ = std::move(said.loaded);
-        guard_.set_readers(running_.settings.read_only_users);
-        users_.replace(running_.settings.users);
+        guard_.replace(running_.settings.users, running_.settings.read_only_users);
         parameters_.replace(running_.settings);
         if (node_->started()) node_->tune(running_.settings.node.balance);
         log_.info("SIGHUP: " + std::to_string(running_.settings.users.size()) + " users" +
@@ -253,6 +256,8 @@ private:
             co_return fail(started.error(), "--peer-port");
         }
         open_http(shard);
+        dashboard_ = std::make_unique<dashboard::NodeDashboard>(
+            *node_, registry_, *http_, port::Address{options_.host, options_.http_port});
         if (auto listening = http_->listen(); !listening)
             co_return fail(listening.error(), "--http-port");
         for (size_t i = 0; i < doors_.size(); ++i) {
@@ -303,6 +308,9 @@ private:
     void open_http(port::Shard& shard) {
         http_ = std::make_unique<edge_http::Door>(shard, http_options(), log_);
         const auto run = [this](edge::Call call, edge::Answered done) -> edge::GiveUp {
+            // A node of the first release cannot read a command with a trace.
+            if (node_->member(ShardId(0)).known_catalogue()->level < kv::Level::Collections)
+                call.trace = {};
             if (doors_[0]) return doors_[0]->run(std::move(call), std::move(done));
             done(edge::Answer::error(edge::kNotServing));
             return nullptr;
@@ -312,7 +320,8 @@ private:
             to_string(founding.cluster) + "." + to_string(founding.cluster_incarnation);
         if (guard_.required() && options_.http.open == "orders")
             log_.info(
-                "copies and keyspaces can be changed over HTTP without a user; to prevent that, set http-open");
+                "copies and keyspaces can be changed over HTTP without a user; "
+                "to prevent that, set http-open");
         edge_http::add_api(*http_, {run, cluster, version()}, log_);
         add_config_route(*http_, *node_, running_);
         add_operator_routes(*http_, *node_, [this] {
@@ -452,6 +461,7 @@ private:
         co_await closed.wait();
         while (cursors_sought_ > 0)
             co_await port::sleep(runtime_.shard(ShardId(0)), milliseconds(10));
+        if (dashboard_) co_await dashboard_->close();
         if (http_) co_await http_->close();
         http_.reset();
         co_await node_->close();
@@ -512,12 +522,14 @@ private:
         "End of the certificate of the Redis port, in seconds since 1970, or 0 without TLS.");
     Log log_;
     runtime::Users users_;
-    Guard guard_{users_};
+    Guard guard_{users_, options_.read_only_users};
     SharedRecords records_;
     Parameters parameters_;
+    std::vector<std::unique_ptr<port::Shard>> cutting_;  // only with cut-links-file
     std::unique_ptr<node::Node> node_;
     std::vector<std::unique_ptr<edge_resp::Door>> doors_;
     std::unique_ptr<edge_http::Door> http_;
+    std::unique_ptr<dashboard::NodeDashboard> dashboard_;
     std::unique_ptr<port::Scope> scope_;
     size_t cursors_sought_ = 0;  // at other nodes; shard 0
     bool stopping_ = false, closed_ = false;
