@@ -62,6 +62,11 @@ install_without_starting() {
         export DEBIAN_FRONTEND=noninteractive
         apt-get update -qq
         apt-get install -q -y --no-install-recommends -o DPkg::Lock::Timeout=300 "$@" 9>&-
+        # Nor at the next boot. These packages were missing, so no service of theirs was in use.
+        for package in "$@"; do
+            [ ! -e "/lib/systemd/system/$package.service" ] ||
+                systemctl disable "$package.service" || true
+        done
     ' install-guard "$@"
 }
 

@@ -157,7 +157,8 @@ private:
                          " and of other keyspaces is refused (CROSSKEYSPACE)");
         if (options_.op == "set" && !options_.copies.empty())
             caller_.tell(
-                "the balancer adds or removes copies as needed, and asterias node list shows the progress");
+                "the balancer adds or removes copies as needed, and asterias node list shows the "
+                "progress");
         return say("done");
     }
     static std::string look() { return ". To see the progress, run asterias keyspace list"; }

@@ -52,7 +52,8 @@ std::string obstacle(const View& view, NodeId node) {
         if (!g.leader)
             return "keyspace " + g.name + " has no leader, and may need a copy on " +
                    name_of(node) +
-                   ". Start the nodes that hold it, or see docs/operations.md, A majority is lost for good";
+                   ". Start the nodes that hold it, or see docs/operations.md, A majority is "
+                   "lost for good";
     const auto stuck = stuck_on(view, node);
     if (stuck.empty()) return {};
     return "no node can take the copy of " + stuck.front()->name + " from " + name_of(node) +

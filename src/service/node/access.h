@@ -1,4 +1,4 @@
-// service/node/access.h: how the parts of a node reach the cluster: its own shards, other nodes, the
+// service/node/access.h: how the parts of a node reach the cluster: its shards, other nodes, the
 // leaders of groups, and the record of the catalogue. Threading: shard 0, once the shards are open.
 #pragma once
 

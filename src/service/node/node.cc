@@ -262,14 +262,16 @@ void Node::keep_catalogue(Bytes catalogue, std::function<void(Result<void>)> not
 std::string Node::fenced_text() const {
     if (identity_.fenced == was_removed(identity_.node))
         return identity_.fenced +
-               ", and its data is on other nodes. This directory can be deleted. To use the machine "
+               ", and its data is on other nodes. This directory can be deleted. To use the "
+               "machine "
                "again, start it on an empty directory with --join HOST.";
     const std::string node = to_string(identity_.node);
     return identity_.fenced +
            "\nThis directory must not take part again, and restarting it does not help. If node " +
            node +
            " has another directory that it used last, start the node on that one. Otherwise, end "
-           "every process that uses a copy of this directory. Then start the node on an empty directory with --join HOST:PORT --replace " +
+           "every process that uses a copy of this directory. Then start the node on an empty "
+           "directory with --join HOST:PORT --replace " +
            node + ".";
 }
 
@@ -314,7 +316,8 @@ port::Task<Result<void>> Node::fit_journals(kv::Level level) {
         co_return fail(
             Errc::Conflict,
             options_.directory + " was created with --shards " + std::to_string(identity_.shards) +
-                ". Start the node with that number. It can be changed after asterias upgrade finalize.");
+                ". Start the node with that number. It can be changed after asterias upgrade "
+                "finalize.");
     auto changed = co_await reshard(*shards_[0], options_, identity_,
                                     static_cast<uint32_t>(shards_.size()), log_);
     if (!changed) co_return std::unexpected(changed.error());

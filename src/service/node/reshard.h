@@ -1,5 +1,5 @@
 // service/node/reshard.h: starts a directory with another number of shards. The engine is shared,
-// but the log of a group is in the journal of shard (group mod shards). So the logs are written into
+// but the log of a group is in the journal of shard (group mod shards). So the logs are copied into
 // a new set of journals, which is read back and compared. Storing the identity then switches to
 // that set in one step, and the other set is deleted. A crash leaves one whole set.
 #pragma once
