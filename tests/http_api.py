@@ -191,6 +191,7 @@ def conditions(cluster):
         equal(done.returncode, 0, done.stderr)
 
     api.ask("PUT", path, "v", if_match="*").refused(412)
+    api.ask("PUT", path, "v", content_range="bytes 3-3/9").refused(400, "SETRANGE")
     made = api.ask("PUT", path + "?ttl=1000", "v", if_none_match="*").ok()
     api.ask("PUT", path, "v", if_none_match="*").refused(412)
     expect(0 < api.call("TTL", "cart:1") <= 1000, "ttl")
@@ -243,6 +244,7 @@ def pages(cluster):
         found, cursor = found + page["keys"], page["cursor"]
     equal(found, keys[::5])
     equal(apis[0].ask("GET", "/v1/kv?db=5&type=hash")["keys"], [])
+    apis[0].ask("GET", "/v1/kv?type=map").refused(400, "type takes")
 
 
 def waiting(cluster):
@@ -261,10 +263,12 @@ def waiting(cluster):
     blocked(1)
     api.call("CLIENT", "KILL", "%s:%d" % waiter.link.sock.getsockname())
     waiter.answer().refused(504, "CLIENT KILL")
-    waiter.send("POST", "/v1/command", ["BLPOP", "jobs", 0])
-    blocked(1)
-    waiter.link.close()
-    blocked(0)
+    for last_bytes in (b"", b"\r\n", b"GET /livez HTTP/1.0\r\n\r\n"):
+        waiter.send("POST", "/v1/command", ["BLPOP", "jobs", 0])
+        blocked(1)
+        waiter.link.sock.sendall(last_bytes)
+        waiter.link.close()
+        blocked(0)
 
 
 def traces(cluster):

@@ -319,8 +319,8 @@ private:
         const std::string cluster =
             to_string(founding.cluster) + "." + to_string(founding.cluster_incarnation);
         if (guard_.required() && options_.http.open == "orders")
-            log_.info(
-                "copies and keyspaces can be changed over HTTP without a user; "
+            log_.warn(
+                "keyspaces can be changed and dropped over HTTP without a user; "
                 "to prevent that, set http-open");
         edge_http::add_api(*http_, {run, cluster, version()}, log_);
         add_config_route(*http_, *node_, running_);

@@ -88,6 +88,8 @@ port::Task<Response> serve_key(Calls& calls, Request& request) {
     const bool put = request.method == "PUT", deletes = request.method == "DELETE";
     auto refusal = put ? check_query(request, {"db", "ttl"}) : check_query(request, {"db"});
     if (refusal) co_return std::move(*refusal);
+    if (put && request.header("content-range"))
+        co_return problem(400, "ERR PUT replaces the whole value; to change a part, use SETRANGE");
     const auto key = http::percent_decoded(std::string_view(request.path).substr(kPrefix.size()));
     if (!key)
         co_return problem(400, "ERR the key has a broken escape; write a percent sign as %25");
@@ -126,6 +128,9 @@ port::Task<Response> list_keys(Calls& calls, Request& request) {
         query["limit"].empty() ? kPageKeys : http::number_of(query["limit"]).value_or(0);
     if (limit == 0 || limit > kPageKeysMax)
         co_return problem(400, "ERR limit takes a number from 1 to 10000 (http-page-keys-max)");
+    constexpr std::string_view kTypes[] = {"", "string", "hash", "list", "set", "zset"};
+    if (std::ranges::count(kTypes, http::lower(query["type"])) == 0)
+        co_return problem(400, "ERR type takes string, hash, list, set or zset");
     const std::string pattern = pattern_of(query["prefix"], query["match"]);
     std::string cursor = query["cursor"].empty() ? "0" : query["cursor"];
     std::string out = "{\"keys\":[";

@@ -72,6 +72,11 @@ port::Consumed Session::on_data(const Bytes& available) {
     while (at < available.size() && stage_ <= Stage::Body)
         if (!(stage_ == Stage::Head ? read_head(available, at) : read_body(available, at)))
             return {at, 0};
+    if (request_.give_up) {
+        at = std::min(available.view().find_first_not_of("\r\n", at), available.size());
+        // Otherwise a waiting BLPOP could take an element for a client that has gone unnoticed.
+        if (at < available.size()) request_.give_up();
+    }
     if (at < available.size() && stage_ != Stage::Ended) connection_->pause_reading(true);
     return {at, 0};
 }

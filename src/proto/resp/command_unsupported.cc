@@ -17,7 +17,7 @@ constexpr std::string_view kReplication =
     "replication is managed with the command asterias replica, not by clients";
 constexpr std::string_view kSaved = "a write is already on disk when it is answered";
 constexpr std::string_view kUsers =
-    "users are defined in the configuration, and every user may run every command";
+    "users are defined in the configuration, and may do everything or can only read";
 constexpr std::string_view kModules = "there are no modules";
 constexpr std::string_view kSwap =
     "databases cannot be swapped, because each stored key contains the number of its database";
