@@ -221,7 +221,7 @@ void NodeOperator::order(What what, uint32_t i) {
     cluster_.say(text);
     cluster_.process(asked)->change_node(
         {what, cluster_.node_of(i), at(i).peer},
-        [&cluster = cluster_, text](std::string fate) { cluster.say(text + ": " + fate); });
+        [&cluster = cluster_, text](const std::string& fate) { cluster.say(text + ": " + fate); });
 }
 
 std::string NodeOperator::until_state(NodeState state, What what, uint32_t i) {
