@@ -282,7 +282,8 @@ def moving_copy(source):
         made, errors = backup.finish(code=DAMAGED)
     expect("cart is read again" in errors, errors)
     equal(made["left_out"], ["SADD"])
-    same(restored("moved"), content_of(source))
+    refused(REFUSED, "lacks keyspace SADD", "restore", "moved", *resp(source))
+    same(restored("moved", "--id", made["id"]), content_of(source))
 
 
 def another_name(source):
@@ -353,6 +354,9 @@ def released_directory(archive, name):
         done("restore", directory, *resp(new))
         equal(differences(new.nodes[0], content(archive, name)), [], "differences")
         equal(ask(new, REQUEST), [1], "a numbered request")
+        if archive.name == "nodes.tar.xz":
+            done("backup", directory, *resp(new))
+            refused(REFUSED, "several clusters", "restore", directory, *resp(new))
         if (archive.name, name) == ("a61f4af.tar.xz", "one"):
             write(old, ("FLUSHALL",))
             newer = ("backup-1/plain", "--keyspace", "default")

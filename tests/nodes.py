@@ -94,10 +94,17 @@ def shards(cluster):
 
 
 def given_up(cluster):
-    """A keyspace whose only copy is lost is reported, and can be given up with its node."""
+    """A keyspace whose only copy is lost is reported, left out of a backup, and given up."""
     asked = cluster.nodes[4]
     command(asked, "keyspace", "create", "lonely", "--on", 6)
+    cluster.wait_ready()
+    backups, door = f"{cluster.directory}/backups", ("--node", "{}:{}".format(*asked.resp))
+    equal(run("backup", backups, *door).returncode, 0)
     cluster.nodes[5].kill()
+    made = run("backup", backups, *door, "--timeout", 8, "--json")
+    equal(json.loads(made.stdout).get("left_out"), ["lonely"], made.stderr)
+    pruned = json.loads(run("backup", "prune", backups, "--keep", 1, "--json").stdout)
+    equal(pruned["deleted"], [], "pruned beside a backup that lacks a keyspace")
     said = command(asked, "node", "remove", 6, code=REFUSED)
     expect("keyspace lonely has no leader" in said, said)
     poll(lambda: '"lonely","severity":"critical"' in fetch(asked.http, "/v1/why"), 30, "a finding")

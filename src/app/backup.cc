@@ -30,6 +30,10 @@ public:
         const std::scoped_lock lock(mutex_);
         renewals_[view.keyspace.id] = view.command(kv::ViewStep::Keep);
     }
+    void drop(const LiveKeyspace& keyspace) {
+        const std::scoped_lock lock(mutex_);
+        renewals_.erase(keyspace.id);
+    }
 
 private:
     void renew(const std::stop_token& stop) {
@@ -72,15 +76,18 @@ public:
         progress_.reset();
         return std::move(manifest_);
     }
-    const std::vector<std::string>& left_out() const { return left_out_; }
 
 private:
     Result<> leave_out(const LiveKeyspace& keyspace, const Error& why) {
         const std::string& name = keyspace.settings.name;
-        if ((why.code != Errc::NotFound && why.code != Errc::AlreadyExists) || name == "default")
+        // The others are needed most when one keyspace has lost its majority.
+        const bool own = why.code == Errc::NotFound || why.code == Errc::AlreadyExists ||
+                         why.context.contains("CLUSTERDOWN");
+        if (!own || name == "default")
             return fail(why.code, "keyspace " + name + ": " + why.context);
         caller_.tell("keyspace " + name + " is left out: " + why.context);
-        left_out_.push_back(name);
+        leases_.drop(keyspace);
+        manifest_.left_out.push_back(name);
         return {};
     }
 
@@ -120,9 +127,11 @@ private:
     }
 
     Result<> freeze_all() {
-        for (const FrozenView& view : views_)
-            TRY(cluster_.close(view));
-        left_out_.clear();
+        for (const FrozenView& view : views_) {
+            leases_.drop(view.keyspace);
+            std::ignore = cluster_.close(view);  // or its lease ends
+        }
+        manifest_.left_out.clear();
         const auto all = TRY(freeze_default());
         for (const LiveKeyspace& keyspace : std::span(all).subspan(1)) {
             if (auto view = freeze(keyspace))
@@ -180,7 +189,9 @@ private:
         } while (!cursor.empty());
         TRY(cut());
         manifest_.keyspaces.push_back(std::move(saved));
-        return cluster_.close(view);
+        leases_.drop(view.keyspace);
+        std::ignore = cluster_.close(view);
+        return {};
     }
 
     const BackupOptions& options_;
@@ -192,7 +203,6 @@ private:
     std::vector<FrozenView> views_;  // the first one is of `default`
     std::optional<Progress> progress_;
     archive::Manifest manifest_;
-    std::vector<std::string> left_out_;
 };
 
 }  // namespace
@@ -212,13 +222,13 @@ Result<int> take_backup(const BackupOptions& options, const Caller& caller) {
                           R"("written_bytes":{},"encrypted":{},"left_out":{}}})",
                           made->id, made->keyspaces.size(), made->keys(), made->bytes(),
                           directory->written_bytes(), directory->is_encrypted(),
-                          json_strings(backup.left_out()))
+                          json_strings(made->left_out))
             : fmt::format("Backup {} has {} of {} ({}). Wrote {}{}.", made->id,
                           keys_text(made->keys()), count_text(made->keyspaces.size(), "keyspace"),
                           size_text(made->bytes()), size_text(directory->written_bytes()),
                           directory->is_encrypted() ? ", encrypted" : "");
     std::puts(text.c_str());
-    return backup.left_out().empty() ? kDone : kCheckFailed;
+    return made->left_out.empty() ? kDone : kCheckFailed;
 }
 
 }  // namespace asterias::app

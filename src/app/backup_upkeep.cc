@@ -23,9 +23,10 @@ std::string json_of(const archive::Manifest& m) {
         keyspaces.push_back(fmt::format(R"({{"name":{},"keys":{},"bytes":{},"index":{}}})",
                                         json_string(k.name), k.keys, k.bytes, k.index));
     return fmt::format(R"({{"id":{},"began_ms":{},"cluster":{},"version":{},"keys":{},)"
-                       R"("bytes":{},"keyspaces":[{}]}})",
+                       R"("bytes":{},"keyspaces":[{}],"left_out":{}}})",
                        json_string(m.id), m.began_ms, json_string(m.cluster),
-                       json_string(m.version), m.keys(), m.bytes(), fmt::join(keyspaces, ","));
+                       json_string(m.version), m.keys(), m.bytes(), fmt::join(keyspaces, ","),
+                       json_strings(m.left_out));
 }
 
 std::string line_of(const archive::Manifest& m) {
@@ -33,8 +34,10 @@ std::string line_of(const archive::Manifest& m) {
     names.reserve(m.keyspaces.size());
     for (const archive::Keyspace& k : m.keyspaces)
         names.push_back(shown(k.name));
-    return fmt::format("{}  {}, {}  {}", m.id, keys_text(m.keys()), size_text(m.bytes()),
-                       fmt::join(names, ", "));
+    for (const std::string& name : m.left_out)
+        names.push_back("WITHOUT " + shown(name));
+    return fmt::format("{}  cluster {}  {}, {}  {}", m.id, shown(m.cluster), keys_text(m.keys()),
+                       size_text(m.bytes()), fmt::join(names, ", "));
 }
 
 // Reads each chunk once, however many backups share it.
@@ -78,6 +81,7 @@ private:
 };
 
 // Backups count for each cluster, so that those of a new, empty one do not push out the old data.
+// For the same reason, one that lacks a keyspace does not count.
 Result<std::vector<std::string>> too_old(BackupDirectory& directory, const BackupOptions& options) {
     const int64_t since_ms = (std::time(nullptr) - int64_t{options.keep_days} * 24 * 3600) * 1000;
     std::map<std::string, uint32_t> newer;
@@ -90,7 +94,8 @@ Result<std::vector<std::string>> too_old(BackupDirectory& directory, const Backu
                             ". Nothing was deleted. To delete this backup, use --id " + *id);
         const bool recent = options.keep_days ? static_cast<int64_t>(manifest->began_ms) >= since_ms
                                               : !options.keep;
-        if (newer[manifest->cluster]++ >= std::max(options.keep, 1u) && !recent) old.push_back(*id);
+        if (newer[manifest->cluster] >= std::max(options.keep, 1u) && !recent) old.push_back(*id);
+        newer[manifest->cluster] += manifest->left_out.empty();
     }
     std::ranges::reverse(old);
     return old;

@@ -286,6 +286,24 @@ private:
     std::vector<std::string> notes_;
 };
 
+// Without --id it is the newest one, unless that may not be what the operator expects.
+Result<archive::Manifest> choose(BackupDirectory& directory, const BackupOptions& options) {
+    const std::string way = ". Choose a backup with --id (asterias backup list)";
+    auto manifest = directory.manifest(TRY(directory.find(options.id)));
+    if (!manifest) return fail(manifest.error().code, manifest.error().context + way);
+    if (!options.id.empty()) return manifest;
+    if (options.keyspace.empty() && !manifest->left_out.empty())
+        return fail(Errc::Conflict, "the newest backup, " + manifest->id + ", lacks keyspace " +
+                                        shown(manifest->left_out.front()) + way);
+    TRY(directory.fetch_manifests());
+    for (const std::string& id : directory.ids())
+        if (const auto other = directory.manifest(id); other && other->cluster != manifest->cluster)
+            return fail(
+                Errc::Conflict,
+                "there are backups of several clusters, and the newest is " + manifest->id + way);
+    return manifest;
+}
+
 Result<int> cancel(const BackupOptions& options, const Caller& caller) {
     auto link = Link::open(options.link, caller);
     if (!link) return link.error();
@@ -312,8 +330,8 @@ Result<int> cancel(const BackupOptions& options, const Caller& caller) {
 Result<int> restore_backup(const BackupOptions& options, const Caller& caller) {
     if (options.cancel) return cancel(options, caller);
     const auto directory = TRY(BackupDirectory::open(options, BackupDirectory::Use::Read));
-    const std::string id = TRY(directory->find(options.id));
-    const auto manifest = TRY(directory->manifest(id));
+    const auto manifest = TRY(choose(*directory, options));
+    const std::string& id = manifest.id;
     const auto parts = TRY(parts_of(manifest, options));
     auto link = Link::open(options.link, caller);
     if (!link) return link.error();
@@ -323,8 +341,10 @@ Result<int> restore_backup(const BackupOptions& options, const Caller& caller) {
     if (auto done = restore.run(manifest); !done) {
         if (restore.is_unfinished())
             done.error().context +=
-                "\nThe restore is not finished, and its keyspaces do not serve. Repeat the "
-                "command to continue, or add --cancel.";
+                std::string("\nThe restore is not finished, and its keyspaces do not serve. ") +
+                (done.error().code == Errc::Corrupt
+                     ? "Run it with --cancel, and choose another backup with --id."
+                     : "Repeat the command to continue, or add --cancel.");
         return std::unexpected(done.error());
     }
     std::vector<std::string> names;

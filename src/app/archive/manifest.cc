@@ -59,6 +59,8 @@ Bytes encode(const Manifest& manifest) {
             out.varint(chunk.stored_bytes).varint(chunk.items);
         }
     }
+    for (const std::string& name : manifest.left_out)
+        out.bytes(name);
     return out.take();
 }
 
@@ -72,8 +74,9 @@ Result<Manifest> decode_manifest(const Bytes& bytes) {
         manifest.settings.insert({in.bytes().str(), in.bytes().str()});
     for (uint64_t n = in.varint(); n > 0 && in.ok(); --n)
         manifest.keyspaces.push_back(read_keyspace(in));
-    if (!in.ok() || !in.at_end() || manifest.keyspaces.empty() ||
-        manifest.keyspaces.front().name != "default")
+    while (in.ok() && !in.at_end())
+        manifest.left_out.push_back(in.bytes().str());
+    if (!in.ok() || manifest.keyspaces.empty() || manifest.keyspaces.front().name != "default")
         return fail(Errc::Corrupt, "it is malformed");
     return manifest;
 }

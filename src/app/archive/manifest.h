@@ -42,6 +42,7 @@ struct Manifest {
     uint64_t began_ms = 0;
     std::map<std::string, std::string> settings{};  // of the cluster
     std::vector<Keyspace> keyspaces{};              // the first one is `default`
+    std::vector<std::string> left_out{};            // keyspaces that could not be read
     bool operator==(const Manifest&) const = default;
 
     uint64_t keys() const;
