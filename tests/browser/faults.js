@@ -19,7 +19,9 @@ await claim("a node that is cut off or frozen serves nothing, and no write is lo
   await writes(1, "Writes fail");
   await writes(2, "Writes succeed");
   await see(/^[\d.]+ s$/, card("Gap").locator("p"));
-  assert.equal((await fetch(`${places.nodes[0]}readyz`)).status, 503);
+  // Until the node gives its silent connections up, a slow leader and a lost one look the same.
+  for (let asked = 0; (await fetch(`${places.nodes[0]}readyz`)).status !== 503; asked++)
+    assert.ok(asked < 60, "the node stays ready");
   await see("cut off", card("Map"));
   await see("Press Heal 1–2", card("Why"));
   await press("Heal 1–2");
