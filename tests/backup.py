@@ -358,12 +358,8 @@ def released_directory(archive, name):
             done("backup", directory, *resp(new))
             refused(REFUSED, "several clusters", "restore", directory, *resp(new))
         if (archive.name, name) == ("a61f4af.tar.xz", "one"):
-            write(old, ("FLUSHALL",))
-            newer = ("backup-1/plain", "--keyspace", "default")
-            refused(REFUSED, "upgrade finalize", "restore", *newer, *resp(old))
-            done("restore", "--cancel", *resp(old))
-            done("restore", directory, *resp(old))
-            equal(differences(old.nodes[0], content(archive, name)), [], "before finalize")
+            for words in ((), ("--keyspace", "default", "--as", "beside")):
+                refused(REFUSED, "upgrade finalize", "restore", directory, *words, *resp(old))
 
 
 def released_grows(archive, name):

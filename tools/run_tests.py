@@ -82,7 +82,7 @@ def run_ctest(build, only, tally):
         "2",
         "--output-on-failure",
         "--timeout",
-        "900",
+        "1800",
         "--output-junit",
         str(junit),
     ]

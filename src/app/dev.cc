@@ -18,9 +18,15 @@ constexpr uint16_t kDashboardPort = 8079;
 
 void print_card(const LocalCluster& cluster, const DevOptions& options,
                 const std::string& dashboard, double seconds_taken) {
-    const std::string resp = std::to_string(cluster.resp(0).port);
+    size_t first = 0, last = cluster.size() - 1;  // nodes may have been removed
+    while (first < last && !cluster.running(first))
+        ++first;
+    while (first < last && !cluster.running(last))
+        --last;
+    const size_t nodes = cluster.running_count();
+    const std::string resp = std::to_string(cluster.resp(first).port);
     std::printf("\n  Asterias %s: %zu node%s, one computer.   (ready in %.1f s)\n\n",
-                version().c_str(), cluster.size(), cluster.size() == 1 ? "" : "s", seconds_taken);
+                version().c_str(), nodes, nodes == 1 ? "" : "s", seconds_taken);
     std::printf("  Dashboard  %s    # watch it, and kill its leader\n\n", dashboard.c_str());
     for (size_t i = 0; i < cluster.size(); ++i)
         if (cluster.running(i))
@@ -30,16 +36,16 @@ void print_card(const LocalCluster& cluster, const DevOptions& options,
                 cluster.http(i).describe().c_str(), cluster.pid(i),
                 cluster.number(i) == i + 1 ? "" : ("   in " + cluster.directory(i)).c_str());
     std::printf("\n  Redis      redis-cli -p %s set hello world\n", resp.c_str());
-    if (cluster.size() > 1)
+    if (nodes > 1)
         std::printf("             redis-cli -p %u get hello        # any node, same answer\n",
-                    cluster.resp(cluster.size() - 1).port);
-    std::printf("  Metrics    curl http://%s/metrics\n", cluster.http(0).describe().c_str());
+                    cluster.resp(last).port);
+    std::printf("  Metrics    curl http://%s/metrics\n", cluster.http(first).describe().c_str());
     std::printf("  Status     %s status --node %s\n", options.program.c_str(),
-                cluster.http(0).describe().c_str());
+                cluster.http(first).describe().c_str());
     std::printf("  Live       %s top --node %s\n", options.program.c_str(),
-                cluster.http(0).describe().c_str());
+                cluster.http(first).describe().c_str());
     std::printf("  Data       %s\n", options.data.c_str());
-    if (cluster.size() > 2)
+    if (nodes > 2)
         std::printf(
             "  Promise    linearizable; an acknowledged write is on disk on two of the three\n"
             "             nodes that hold its keyspace\n");

@@ -5,6 +5,7 @@
 #include <tuple>
 
 #include "base/check.h"
+#include "core/catalogue/nodes.h"
 #include "core/kv/record.h"
 
 namespace asterias::catalogue {
@@ -118,7 +119,8 @@ Result<Catalogue> with(const Catalogue& catalogue, const Wish& wish) {
                   wish.move, false,     wish.members,    false};
     made.copies_chosen = wish.copies_chosen;
     made.pinned = wish.pinned;
-    if (catalogue.level >= kv::Level::Collections) made.settings.restore = wish.restore;
+    if (!wish.restore.empty()) TRY(check_changeable(catalogue));
+    made.settings.restore = wish.restore;
     std::ranges::sort(made.members, {}, &Birth::node);
     for (size_t i = 1; i < made.members.size(); ++i)
         if (made.members[i].node == made.members[i - 1].node)

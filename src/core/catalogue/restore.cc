@@ -28,6 +28,11 @@ struct Restorer {
     uint16_t collections = 0;
 
     Result<> take(const RestoreStep& step) {
+        // The first release stops at such a boundary in its log, even after the restore has ended.
+        if (context.level == kv::Level::Strings)
+            return fail(Errc::Conflict,
+                        "the earlier version cannot read a restore. Run asterias "
+                        "upgrade finalize first, or restore into a new cluster");
         Restoring& state = boundary.restoring;
         if (step.what == What::Begin && !state) state.label = step.label;
         if (step.label != state.label) return {};
@@ -73,11 +78,6 @@ struct Restorer {
         if (boundary.fences(item.user_key()))
             return fail(Errc::Conflict, "a key belongs to a keyspace that was created meanwhile");
         kv::Record record = TRY(kv::decode_record(item.value));
-        if (context.level < kv::Level::Collections &&
-            (record.type != kv::Type::String || record.in_pieces))
-            return fail(Errc::Conflict,
-                        "the backup has newer formats than this cluster may write. Run asterias "
-                        "upgrade finalize first");
         record.commit_time = context.commit_time;
         record.version = context.revision;
         const Bytes key = kv::data_key(place.keyspace, item.database(), item.user_key());

@@ -98,9 +98,9 @@ std::string way_to_more(const std::string& keyspace, const std::vector<NodeId>& 
     if (!could.empty())
         return "asterias replica add --keyspace " + keyspace + " --node " +
                to_string(could.front());
-    return "Start a node that has no copy, a new one (asterias serve --join), or an empty directory "
-           "in the place of a lost one (asterias serve --replace). If the balancer then adds no "
-           "copy, run asterias replica add --keyspace " +
+    return "Start a node that has no copy, a new one (asterias serve --join), or an empty "
+           "directory in the place of a lost one (asterias serve --replace). If the balancer then "
+           "adds no copy, run asterias replica add --keyspace " +
            keyspace + " --node N";
 }
 
