@@ -1,6 +1,7 @@
 #include "app/config/cluster.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "app/config/contradictions.h"
 
@@ -37,7 +38,7 @@ Loaded at_start(Loaded loaded, const catalogue::ClusterSettings& settings) {
     loaded.unused.clear();
     for (const Row& row : rows())
         if (origin_of(loaded, row).source == Source::Cluster) {
-            (void)set(row, loaded.settings, get(row, {}));
+            std::ignore = set(row, loaded.settings, get(row, {}));
             origin_of(loaded, row) = {};
         }
     // Twice, because a value may need one that comes later.
@@ -103,7 +104,7 @@ Loaded with_cluster(Loaded loaded, const catalogue::ClusterSettings& settings, M
     for (const Row& row : rows()) {
         const std::string now = get(row, loaded.settings);
         if (row.change != Change::Restart || now == get(row, next.settings)) continue;
-        (void)set(row, next.settings, now);
+        std::ignore = set(row, next.settings, now);
         origin_of(next, row) = origin_of(loaded, row);
         next.unused[row.name] = "it stays " + now + " until the node is restarted";
     }

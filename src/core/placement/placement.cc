@@ -131,6 +131,7 @@ private:
                 ranked.emplace_back(in_zone_of(g, n.id, without), copies_[n.id], n.id);
         std::ranges::sort(ranked);
         std::vector<NodeId> nodes;
+        nodes.reserve(ranked.size());
         for (const auto& rank : ranked)
             nodes.push_back(std::get<NodeId>(rank));
         return nodes;

@@ -13,7 +13,7 @@ std::string name(uint64_t i) { return std::to_string(i * 7919 % 10'007) + "key";
 
 class Cache {
 public:
-    explicit Cache(catalogue::Settings settings) : bench(1) {
+    explicit Cache(const catalogue::Settings& settings) : bench(1) {
         bench.chosen = settings;
         bench.elect();
     }
