@@ -85,7 +85,7 @@ def usage(directory):
         (["serve", "--nonsense"], "--nonsense"),
         (
             ["nonsense"],
-            "The subcommands are: init serve config check-config user dev status why replica "
+            "The subcommands are: init serve config check-config user dev status why node replica "
             "keyspace",
         ),
         ([], "subcommand"),
@@ -284,11 +284,12 @@ def dev_fails(directory):
     refused(size, REFUSED, "was created with --nodes 1")
     keyspace = run("dev", "--data", data, "--keyspace", "late", *flags)
     refused(keyspace, REFUSED, "without keyspace 'late'")
-    shards = run("dev", "--data", data, "--shards", 2, *flags)
-    refused(shards, REFUSED, "node 1 ended with exit code 5", "was created with --shards 1")
     unknown = run("dev", "--data", data, *flags, env={"ASTERIAS_SHRADS": "2"})
     refused(unknown, USAGE, "ASTERIAS_SHRADS")
     expect(os.path.exists(f"{data}/node-1/identity"), "a node lives there")
+    os.truncate(f"{data}/node-1/identity", 30)
+    damaged = run("dev", "--data", data, *flags)
+    refused(damaged, REFUSED, "node 1 ended with exit code 5", "the checksum is wrong")
 
 
 def demo_stops(directory):
