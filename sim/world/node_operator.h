@@ -11,8 +11,8 @@
 
 namespace asterias::sim {
 
-// What is still missing until every group of `catalogue` has the copies that it should have, all of
-// them on `machines`. Empty if nothing is.
+// Returns an empty text if every group of `catalogue` has its wanted copies, all of them on
+// `machines`. Otherwise the text names what is missing.
 std::string missing_copies(const Cluster& cluster, const CatalogueView& catalogue,
                            const std::vector<uint32_t>& machines);
 
@@ -27,7 +27,7 @@ public:
     std::string waits_for() const;
     // The machines that it started and has not given up, ascending.
     const std::vector<uint32_t>& machines() const { return running_; }
-    // Of the six stages that every seed has.
+    // Every seed has six stages.
     uint64_t stages_under_faults() const { return under_faults_; }
 
 private:

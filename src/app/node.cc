@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <thread>
 
+#include "app/backup.h"
 #include "app/cluster_commands.h"
 #include "app/commands.h"
 #include "app/doors.h"
@@ -16,17 +17,6 @@ using Clock = std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds kLook{250};
 constexpr std::chrono::seconds kTellEvery{2}, kSilence{30};
-
-std::string size_text(uint64_t bytes) {
-    constexpr const char* kUnits[] = {"B", "KiB", "MiB", "GiB", "TiB"};
-    auto size = static_cast<double>(bytes);
-    size_t unit = 0;
-    for (; size >= 1000 && unit + 1 < std::size(kUnits); ++unit)
-        size /= 1024;
-    char text[32];
-    std::snprintf(text, sizeof text, unit && size < 10 ? "%.1f %s" : "%.0f %s", size, kUnits[unit]);
-    return text;
-}
 
 std::string time_text(uint64_t s) {
     if (s < 120) return std::to_string(s) + " s";

@@ -42,7 +42,7 @@ struct Loaded {
     // Names that a problem is about: what they should be is not known, so nothing is said of what
     // their defaults contradict. "users": the table [users].
     std::set<std::string, std::less<>> doubted;
-    // What is stored in the cluster (cluster.h), and why this node does not use some of it.
+    // The settings of the cluster (cluster.h), and why this node does not use some of them.
     catalogue::ClusterSettings cluster;
     std::map<std::string, std::string> unused;
 };

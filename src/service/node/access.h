@@ -16,7 +16,7 @@ class ClusterAccess {
 public:
     static constexpr Duration kAsk = seconds(2);  // a group, or a node about one
 
-    // What is passed by reference outlives this. `scope` is closed before this is destroyed.
+    // The referenced objects outlive this. `scope` is closed before this is destroyed.
     ClusterAccess(port::Shard& shard, port::Scope& scope, const Identity& identity,
                   const std::vector<std::unique_ptr<NodeShard>>& shards, CallHandler& own_calls)
         : shard_(shard), scope_(scope), identity_(identity), shards_(shards), own_(own_calls) {}

@@ -15,13 +15,13 @@ port::Task<Result<void>> carry_out(ClusterAccess& access, const ClusterView& see
 
 class Balancer {
 public:
-    // What is passed by reference outlives this.
+    // The referenced objects outlive this.
     Balancer(ClusterAccess& access, Surveyor& surveyor, const BalanceOptions& options,
              Registry& registry, Log log);
 
     // Until the node closes.
     port::Task<> run();
-    // What is under way or stuck, as of the last round. Empty unless this balancer works.
+    // The moves and obstacles of the last round. Empty unless this balancer works.
     const std::vector<Finding>& findings() const { return findings_; }
 
 private:

@@ -136,7 +136,7 @@ port::Task<std::vector<Check>> Node::ready() {
                                  : own && own->active()
                                      ? ""
                                      : "this node is drained, or being drained"});
-    if (access_.closing()) co_return checks;  // and asks nobody any more
+    if (access_.closing()) co_return checks;  // a node that stops asks no leader
     checks.push_back(disk_check(shards));
     checks.push_back(copies_check(shards, keyspaces()));
     checks.push_back(

@@ -23,7 +23,7 @@ std::string nodes_json(const ClusterView& seen, const BalanceOptions& options);
 
 class Roster {
 public:
-    // What is passed by reference outlives this.
+    // The referenced objects outlive this.
     Roster(ClusterAccess& access, Surveyor& surveyor, const BalanceOptions& options, Log log)
         : access_(access), surveyor_(surveyor), options_(options), log_(log) {}
 

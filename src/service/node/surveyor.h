@@ -19,7 +19,7 @@ struct ClusterView {
 
 class Surveyor {
 public:
-    // What is passed by reference outlives this.
+    // The referenced objects outlive this.
     Surveyor(ClusterAccess& access, port::Engine& engine, std::string directory,
              const BalanceOptions& options, const Clocks& clocks)
         : access_(access),
