@@ -106,7 +106,7 @@ def usage(directory):
         (["replica", "transfer", "--keyspace", "default", "--force"], "--force"),
         (["replica", "remove", "--node", "3"], "--keyspace"),
         (["replica", "list", "--node-address", "nowhere"], "--node-address"),
-        (["serve", "--data", directory, "--join", "nowhere"], "--join"),
+        (["serve", "--data", directory, "--join", "127.0.0.1:port"], "--join"),
         (["serve", "--resp-port", "70000"], "--resp-port"),
         (["serve", "--insecure", "--host", "0.0.0.0"], "Give the address that they will use"),
         (["dev", "--shards", "0"], "--shards"),

@@ -90,7 +90,7 @@ SCRIPTS = {
         set i 123 | object encoding i | set s short | object encoding s | object refcount s
         set l aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa | object encoding l
         object encoding absent | object freq s | object freq absent | object idletime absent
-        object idletime s | object refcount absent | set i 9223372036854775808 | object encoding i
+        object refcount absent | set i 9223372036854775808 | object encoding i
         set i -5 | object encoding i | set i 007 | object encoding i | object foo s
         object encoding | memory usage absent | memory usage s samples x
         memory usage s samples -1 | memory usage s foo | memory usage
@@ -396,6 +396,18 @@ def dumps(cluster, server):
                 equal(other.call("get", "dumped"), value)
 
 
+def idle(cluster, server):
+    """OBJECT IDLETIME is a number of seconds; each server has its own clock, so they may differ"""
+    for address in (cluster.nodes[0].resp, (HOST, server)):
+        with Resp(address) as client:
+            before = int(client.call("time")[0])
+            client.call("set", "idle", "v")
+            seconds = client.call("object", "idletime", "idle")
+            passed = int(client.call("time")[0]) - before
+            # Redis stamps a key with a cached clock, which may still be in the second before.
+            expect(0 <= seconds <= passed + 1, f"idle for {seconds} s of {passed} s")
+
+
 def told(cluster, server):
     """COMMAND INFO: arity, flags, keys and categories are those of Redis"""
 
@@ -471,7 +483,7 @@ def main():
             print("ok # SKIP there is no redis-server 7.0 to compare with")
             return sys.exit(0)
         with Cluster(options=DEBUG) as cluster:
-            claims.run([scripts, silences, drawn, dumps, told, refused], cluster, server.port)
+            claims.run([scripts, silences, drawn, dumps, idle, told, refused], cluster, server.port)
     claims.end()
 
 
