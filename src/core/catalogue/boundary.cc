@@ -5,6 +5,7 @@
 #include "base/mutant.h"
 #include "core/catalogue/catalogue.h"
 #include "core/catalogue/restore.h"
+#include "core/kv/request_result.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 

@@ -5,6 +5,8 @@
 
 #include <gtest/gtest.h>
 
+#include "core/kv/request_result.h"
+
 namespace asterias::catalogue {
 namespace {
 

@@ -2,6 +2,7 @@
 
 #include "core/catalogue/catalogue.h"
 #include "core/kv/items.h"
+#include "core/kv/request_result.h"
 #include "core/kv/span.h"
 
 namespace asterias::catalogue {

@@ -406,19 +406,4 @@ Evaluation evaluate(const Command& command, const std::vector<Bytes>& keys,
     return {std::move(reply), std::move(run.writes), work_of(allowance), allowance.expired};
 }
 
-Bytes encode_request_result(uint64_t sequence, const Reply& reply) {
-    wire::Writer out;
-    out.u8(1).varint(sequence);
-    encode(out, reply);
-    return out.take();
-}
-
-Result<RequestResult> decode_request_result(const Bytes& bytes) {
-    wire::Reader in(bytes);
-    if (in.u8() != 1) return fail(Errc::Unsupported, "request result format");
-    RequestResult r{in.varint(), decode_reply(in)};
-    if (!in.ok() || !in.at_end()) return fail(Errc::Corrupt, "request result");
-    return r;
-}
-
 }  // namespace asterias::kv

@@ -57,14 +57,6 @@ Part part_read(const Command& command, uint64_t value_bytes);
 Evaluation evaluate(const Command& command, const std::vector<Bytes>& keys,
                     const std::vector<const Record*>& records, const Context& context);
 
-// The stored answer of a client's request: encoded next to the data it changed, in the same entry.
-Bytes encode_request_result(uint64_t sequence, const Reply& reply);
-struct RequestResult {
-    uint64_t sequence;
-    Reply reply;
-};
-Result<RequestResult> decode_request_result(const Bytes& bytes);
-
 // What would need a newer level than that of the cluster.
 inline constexpr std::string_view kNotReleased =
     "ERR this cluster was upgraded, and stores only strings until asterias upgrade finalize is "

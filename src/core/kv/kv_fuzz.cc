@@ -3,6 +3,7 @@
 #include <cstdlib>
 
 #include "core/kv/evaluate.h"
+#include "core/kv/request_result.h"
 
 using namespace asterias;
 using namespace asterias::kv;
@@ -49,8 +50,10 @@ void records(const Bytes& data) {
     }
     (void)has_expiry(data);
     if (auto r = decode_request_result(data)) {
-        auto same = decode_request_result(encode_request_result(r->sequence, r->reply));
+        auto same =
+            decode_request_result(encode_request_result(r->sequence, r->reply, r->deadline_ms));
         require(same && same->sequence == r->sequence && same->reply == r->reply);
+        require(same->deadline_ms == r->deadline_ms && r->deadline_ms == deadline_of_result(data));
     }
 }
 }  // namespace

@@ -69,7 +69,10 @@ public:
     void fatal(const char* why) override { fatal_ = why; }
 
     Instant now() const override { return now_; }
-    WallTime wall() const override { return {now_.time_since_epoch().count() / 1000}; }
+    WallTime wall() const override {
+        return {(now_.time_since_epoch() + wall_offset_).count() / 1000};
+    }
+    void step_wall(Duration by) { wall_offset_ += by; }
     port::TimerId after(Duration delay, port::Callback fn) override {
         const port::TimerId id(++last_timer_);
         timers_.emplace(std::pair(now_ + delay, id), std::move(fn));
@@ -84,6 +87,7 @@ private:
     Prng prng_;
     port::Disk* disk_ = nullptr;
     Instant now_{};
+    Duration wall_offset_{};
     uint64_t last_timer_ = 0;
     std::map<std::pair<Instant, port::TimerId>, port::Callback> timers_;
     std::deque<port::Callback> ready_;

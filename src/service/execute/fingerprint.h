@@ -9,6 +9,8 @@
 namespace asterias::execute {
 
 inline constexpr uint64_t kFingerprint = uint64_t{1} << 63;
+// How long the result of such a request is kept at least.
+inline constexpr int64_t kKeyLifeMs = int64_t{24} * 3600 * 1000;
 inline constexpr std::string_view kKeyReused =
     "REUSED nothing was done: this Idempotency-Key was used for a different request. Give each "
     "request its own key";

@@ -4,6 +4,7 @@
 #include "base/mutant.h"
 #include "core/catalogue/restore.h"
 #include "core/kv/items.h"
+#include "core/kv/request_result.h"
 #include "service/execute/execute.h"
 #include "service/execute/fingerprint.h"
 #include "service/replica/evaluator.h"
@@ -65,6 +66,12 @@ void log_trace(const Group& group, const Incoming& request, const Round& round) 
 
 bool is_chance_needed(const kv::Command& command) {
     return command.op == kv::Op::Call || command.op == kv::Op::Batch;
+}
+
+// A numbered request replaces the result before it, but each Idempotency-Key leaves its own.
+int64_t result_deadline(const kv::Command& command, const kv::Context& context) {
+    const bool keyed = command.request.sequence & execute::kFingerprint;
+    return keyed && context.level != kv::Level::Strings ? context.now_ms + execute::kKeyLifeMs : 0;
 }
 
 size_t logged_bytes(const std::vector<kv::Write>& writes) {
@@ -346,7 +353,8 @@ bool Evaluator::evaluate_one(Incoming& request, Round& round) {
         if (!named) return;
         evaluation.writes.push_back(
             {lookups_.head().request_key,
-             kv::encode_request_result(command.request.sequence, evaluation.reply)});
+             kv::encode_request_result(command.request.sequence, evaluation.reply,
+                                       result_deadline(command, context_of(request, round)))});
     };
     if (answered_before) {
         evaluation.reply = std::move(*answered_before);
@@ -527,6 +535,7 @@ void Evaluator::log_effects(std::vector<kv::Write>& writes, Round& round) {
             continue;
         }
         if (space == kv::Space::Data) removals_.touch(write);
+        if (space == kv::Space::Requests) removals_.touch_result(write.key);
         if (write.key == boundary_key_) {
             auto next = catalogue::decode_boundary(write.record).value();
             // Keys that come back were elsewhere: there they may have been written, and deleted.

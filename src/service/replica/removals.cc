@@ -5,6 +5,7 @@ namespace asterias::replica {
 void Removals::reset() {
     sweeper_.reset();
     evictor_.reset();
+    results_.reset();
     swept_through_ = evicted_through_ = {};
 }
 
@@ -13,6 +14,7 @@ void Removals::search() {
     if (applier_.boundary().restoring) return;  // a collection may still lack elements
     if (sweeper_.is_due(group_.parts.shard.clock().wall().millis(), group_.now()))
         group_.scope.spawn("replica.sweep", sweep_pass(sweeper_.begin()));
+    results_.search();
     evictor_.wrote(applier_.applied_bytes() -
                    std::exchange(applied_bytes_, applier_.applied_bytes()));
     const catalogue::Settings settings = group_.parts.surroundings.settings(group_.id());
@@ -96,6 +98,7 @@ Removal Removals::front() {
     };
     if (const auto* next = evictor_.front())
         return whole(next->first, next->second.deadline_entry, next->second.collection);
+    if (!sweeper_.front()) return {*results_.front(), {{*results_.front(), {}}}};
     const auto& [key, due] = *sweeper_.front();
     if (due.expired) return whole(key, due.entry, due.collection);
     return due.fields ? Removal{key, {}, due.at_ms} : Removal{key, {{due.entry, {}}}};
@@ -107,6 +110,7 @@ void Removals::pop(LogIndex entry) {
         evicted_through_ = entry;
         return evictor_.pop();
     }
+    if (!sweeper_.front()) return results_.pop();
     const Sweeper::Due& due = sweeper_.front()->second;
     note_expired(due.expired);
     // The command that expires fields takes the entry of the index along, unless it is dropped.

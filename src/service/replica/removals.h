@@ -1,11 +1,12 @@
 // service/replica/removals.h: what a leader deletes although no client asked for it: keys and
-// fields past their deadline (sweeper.h), and the oldest keys of a keyspace that is too large
-// (evictor.h). They are found off the shard, and each round of evaluation takes a few hundred of
-// them.
+// fields past their deadline (sweeper.h), the oldest keys of a keyspace that is too large
+// (evictor.h), and old results of requests (result_sweeper.h). They are found off the shard, and
+// each round of evaluation takes a few hundred of them.
 #pragma once
 
 #include "service/replica/applier.h"
 #include "service/replica/evictor.h"
+#include "service/replica/result_sweeper.h"
 #include "service/replica/sweeper.h"
 
 namespace asterias::replica {
@@ -35,8 +36,9 @@ public:
     void search();
     // The leader proposes this write of a record, or of a range of them.
     void touch(const kv::Write& write);
+    void touch_result(const Bytes& key) { results_.touch(key); }
 
-    bool empty() { return !sweeper_.front() && !evictor_.front(); }
+    bool empty() { return !sweeper_.front() && !evictor_.front() && !results_.front(); }
     Removal front();
     // The front goes into this entry.
     void pop(LogIndex entry);
@@ -58,6 +60,7 @@ private:
     const std::function<bool(const Bytes&)> spares_;
     Sweeper sweeper_;
     Evictor evictor_;
+    ResultSweeper results_{group_, applier_};
     LogIndex swept_through_, evicted_through_;
     uint64_t applied_bytes_ = 0;  // that the evictor knows of
     Counter& expired_ = group_.parts.registry.counter(
