@@ -83,7 +83,10 @@ TEST(Placement, ADrainMovesTheLeadFirstAndWaitsForRoom) {
     view.nodes[0].active = false;
     EXPECT_TRUE(step(view).starts_with("moving the lead of a from node 1"));
     EXPECT_EQ(step(view), "");
-    EXPECT_TRUE(obstacle(view, NodeId(1)).contains("lacks room"));
+    EXPECT_TRUE(obstacle(view, NodeId(1))
+                    .contains("node 4 has room for 1024 MiB, and needs more than 2048 MiB"));
+    view.nodes[3].room = 0;
+    EXPECT_TRUE(obstacle(view, NodeId(1)).contains("the disk of node 4 is full"));
     view.nodes[3].room = 3 * kGiB;
     EXPECT_TRUE(step(view).starts_with("moving the copy of a from node 1 to node 4"));
     EXPECT_TRUE(is_empty(view, NodeId(1)));

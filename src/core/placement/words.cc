@@ -34,6 +34,13 @@ std::string because(const Group& group, const Move& move) {
     return "an operator ordered it";
 }
 
+std::string lack_of_room(const Node& node, const Group& group) {
+    if (node.room == 0) return "the disk of " + name_of(node.id) + " is full or damaged";
+    return name_of(node.id) + " has room for " + std::to_string(node.room >> 20) +
+           " MiB, and needs more than " + std::to_string(2 * group.bytes >> 20) +
+           " MiB, twice the size of the copy";
+}
+
 }  // namespace
 
 std::string describe(const View& view, const Move& move) {
@@ -56,9 +63,16 @@ std::string obstacle(const View& view, NodeId node) {
                    "lost for good";
     const auto stuck = stuck_on(view, node);
     if (stuck.empty()) return {};
-    return "no node can take the copy of " + stuck.front()->name + " from " + name_of(node) +
-           ": each other node has a copy already, is down, is being drained, or lacks room for "
-           "twice its size. Start or add a node (asterias serve --join HOST)";
+    const Group& g = *stuck.front();
+    const Node* roomiest = nullptr;
+    for (const Node& n : view.nodes)
+        if (n.active && n.up() && !g.holds(n.id) && (!roomiest || n.room > roomiest->room))
+            roomiest = &n;
+    return "no node can take the copy of " + g.name + " from " + name_of(node) + ": " +
+           (roomiest
+                ? lack_of_room(*roomiest, g) + ". Make room there, or"
+                : "each other node has a copy already, is down or is being drained. Start or") +
+           " add a node (asterias serve --join HOST)";
 }
 
 std::vector<std::string> explain(const View& view, const Group& g) {
