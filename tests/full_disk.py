@@ -9,10 +9,11 @@ Where that cannot be had it is skipped, and says so."""
 import argparse
 import contextlib
 import os
+import subprocess
 import time
 import urllib.error
 
-from _cluster import Cluster, fetch, run
+from _cluster import ASTERIAS, Cluster, fetch, run
 from _resp import Error
 from _sandbox import MIB, Unavailable, Volume, enter
 from _tap import Claims, equal, expect, poll
@@ -131,6 +132,35 @@ def flush(disk):
     poll(lambda: disk.volume.free() > 300 * MIB, SECONDS, "space is free")
 
 
+def restore(disk):
+    """a restore that has stopped at a full disk can be cancelled there"""
+    source = [f"{disk.cluster.directory}/backups", "--node", "{}:{}".format(*disk.node.resp)]
+    with disk.node.resp_client(30) as client:
+        for at in range(100):
+            client.call("SET", f"r{at}", value(at))
+    equal(run("backup", *source, "--rate", 0).returncode, 0)
+    with disk.node.resp_client(30) as client:
+        client.call("FLUSHALL")
+    command = [ASTERIAS, "restore", *source, "--rate", "4MiB", "--timeout", "3"]
+    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as restoring:
+        restoring.stderr.readline()  # its progress: a part is loaded
+
+        def stopped():
+            disk.volume.fill(LEFT)  # also what a compaction frees meanwhile
+            return restoring.poll() is not None
+
+        poll(stopped, 60, "the restore gives up")
+        told = restoring.stderr.read()
+    expect("disk of the leader is full" in told and "--cancel" in told, told)
+    disk.volume.fill(LEFT)
+    cancelled = run("restore", *source, "--cancel", "--timeout", SECONDS)
+    equal((cancelled.stdout, cancelled.stderr), ("Cancelled the restore of default.\n", ""))
+    with disk.node.resp_client(30) as client:
+        equal(client.call("KEYS", "*"), [])
+    disk.volume.clear()
+    disk.goes_on("the cancelled restore")
+
+
 def crash_loop(disk):
     """a node killed fifteen times as soon as it serves takes no more of its full disk each time"""
     disk.fill("e")
@@ -239,7 +269,8 @@ def main():
     with on_volumes(1, options.mib) as (cluster, volumes):
         print(f"  data on {volumes[0].kind}", flush=True)
         claims.run([small], cluster.directory)
-        claims.run([deletions, kills, expiry, flush, crash_loop], Disk(cluster, volumes[0]))
+        disk = Disk(cluster, volumes[0])
+        claims.run([deletions, kills, expiry, flush, restore, crash_loop], disk)
         if claims.failed:
             raise SystemExit(1)  # keeps the logs
     with on_volumes(3, options.mib) as (cluster, volumes):

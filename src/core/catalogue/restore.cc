@@ -103,6 +103,12 @@ Bytes encode(const RestoreStep& step) {
     return out.bytes(step.items).take();
 }
 
+bool needs_space(const kv::Command& command) {
+    if (command.op != kv::Op::Restore) return command.grows();
+    const auto step = decode_step(command.values[0]);
+    return step && (step->what == What::Begin || step->what == What::Load);
+}
+
 Decided evaluate_restore(const Boundary& now, const Bytes& encoded, Place place,
                          const kv::Context& context) {
     Restorer restorer{now, place, context};

@@ -14,6 +14,9 @@ public:
     void look_at_space();
     // Here, or on so many replicas that no quorum has space.
     bool full() const;
+    // Writes wait before they are refused: followers also stall for a moment while their engines
+    // flush, and do not say why.
+    bool holds_back() const;
     bool journal_full() const { return journal_full_; }
     bool journal_has(size_t bytes) const;
     // While it is full: before a command is evaluated, and afterwards.
@@ -25,6 +28,7 @@ public:
 private:
     Group& group_;
     const Applier& applier_;
+    Instant quorum_well_at_;
     bool journal_full_ = false;
     bool told_stalled_ = false;  // the core knows that journal or engine takes nothing
 };

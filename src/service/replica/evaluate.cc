@@ -175,6 +175,7 @@ void Evaluator::evaluate_queue() {
     if (std::exchange(deletions_of_, group_.core->term()) != group_.core->term())
         deletions_.begin(last_revision(group_.core->last_index()));
     const Instant now = group_.now();
+    const bool stalls = space_.holds_back();
     bool waits = false;
     const auto worked = [](const Round& r) { return r.work >= kRoundWorkMax; };
     log_removals(round);
@@ -182,8 +183,8 @@ void Evaluator::evaluate_queue() {
     while (!queue_.empty() && !waits_for_disk && round.bytes < kEntryBytesMax &&
            round.commands + 1 < kv::kRevisionsMax && !replies_full(round) && !worked(round)) {
         Incoming& head = queue_.front();
-        waits =
-            !queue_.answer_can_leave(head) || (removals_.holds_back(now) && head.command.grows());
+        waits = !queue_.answer_can_leave(head) ||
+                ((stalls || removals_.holds_back(now)) && head.command.grows());
         if (waits) break;
         if (queue_.admit(head, round) && !(fence(head, round) && evaluate_one(head, round))) break;
         if (!head.command.trace.empty()) [[unlikely]]

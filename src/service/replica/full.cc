@@ -2,6 +2,7 @@
 // follower takes no more than fits, the lead goes to whoever has space, if anybody has, and all of
 // that ends by itself. The journal keeps segments for that time; the engine, which takes nothing
 // then, is stood in for by memory, up to Parts::unwritten_bytes_max.
+#include "core/catalogue/restore.h"
 #include "service/replica/disk_space.h"
 
 namespace asterias::replica {
@@ -9,10 +10,12 @@ namespace {
 
 // More than the head of an entry and of its records.
 constexpr uint64_t kEntryMargin = 4096;
+constexpr Duration kQuorumPatience = seconds(1);
 
 }  // namespace
 
 void DiskSpace::look_at_space() {
+    if (!group_.core->quorum_stalls()) quorum_well_at_ = group_.now();
     const bool full = group_.parts.journal.usage().no_space;
     if (std::exchange(journal_full_, full) != full) {
         group_.log.warn(
@@ -36,12 +39,17 @@ bool DiskSpace::full() const {
            group_.now() - applier_.stalled_since() >= group_.parts.stall_patience;
 }
 
+bool DiskSpace::holds_back() const {
+    return !journal_full_ && group_.core->quorum_stalls() &&
+           group_.now() - quorum_well_at_ < kQuorumPatience;
+}
+
 bool DiskSpace::journal_has(size_t bytes) const {
     return !journal_full_ || bytes + kEntryMargin <= group_.parts.journal.usage().bytes_left;
 }
 
 bool DiskSpace::refuses(const Incoming& request, const Round& round) const {
-    if (request.command.grows()) return true;
+    if (catalogue::needs_space(request.command)) return true;
     return request.sequence && !journal_has(round.bytes + 2 * request.bytes);
 }
 

@@ -102,6 +102,23 @@ TEST(Trouble, WhileTheJournalsDiskIsFullWhatGrowsIsRefusedAndTheRestGoesOn) {
     EXPECT_EQ(b.read("k").text.view(), "x");
 }
 
+TEST(Trouble, AWriteWaitsOutAShortStallOfTheFollowersAndIsRefusedInALongOne) {
+    Bench b(3);
+    b.elect();
+    b.peers_stalled = true;
+    b.submit(1, 1, set("k", "v"));
+    b.run_for(milliseconds(300));
+    b.submit(2, 2, set("k", "w"));
+    b.run_for(milliseconds(300));
+    EXPECT_EQ(b.answered(2), 0u);
+    b.peers_stalled = false;
+    EXPECT_EQ(b.await(2).kind, Kind::Done);
+    b.peers_stalled = true;
+    b.run_for(milliseconds(300));
+    b.submit(3, 3, set("k", "x"));
+    EXPECT_EQ(b.await(3).kind, Kind::Full);
+}
+
 // A new deadline brings the value with it: the journal may have no room for that, and a node
 // without room for what it has admitted ends. Mutant replica_full_takes_rewrites.
 TEST(Trouble, WhileADiskIsFullALargeValueGetsNoNewDeadlineAndASmallOneDoes) {
