@@ -7,13 +7,16 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
+static int (*real)(clockid_t, struct timespec*);
 static const int64_t nothing;
 static const int64_t* ahead_seconds = &nothing;
 
 __attribute__((constructor)) static void begin(void) {
+    *(void**)&real = dlsym(RTLD_NEXT, "clock_gettime");
     const char* path = getenv("CLOCK_CONTROL");
     const int fd = path ? open(path, O_RDONLY | O_CLOEXEC) : -1;
     if (fd < 0) return;
@@ -23,9 +26,8 @@ __attribute__((constructor)) static void begin(void) {
 }
 
 int clock_gettime(clockid_t clock, struct timespec* now) {
-    static int (*real)(clockid_t, struct timespec*);
-    if (!real) *(void**)&real = dlsym(RTLD_NEXT, "clock_gettime");
-    const int result = real(clock, now);
+    // The allocator of a sanitizer asks before begin(), at a moment when dlsym must not run.
+    const int result = real ? real(clock, now) : (int)syscall(SYS_clock_gettime, clock, now);
     if (result == 0 && clock == CLOCK_REALTIME)
         now->tv_sec += __atomic_load_n(ahead_seconds, __ATOMIC_RELAXED);
     return result;
