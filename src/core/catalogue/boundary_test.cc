@@ -18,7 +18,7 @@ kv::Context context() { return {1000, HybridTime(9), kv::Revision(70)}; }
 Decided decide(const Boundary& now, const Order& order, Place place = kPlace) {
     return evaluate(now, command_of(order, place.keyspace), place, context());
 }
-kv::Command get(std::string key) {
+kv::Command get(std::string_view key) {
     kv::Command c;
     c.keys.push_back(Bytes::copy(key));
     return c;
