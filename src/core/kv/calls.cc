@@ -27,22 +27,18 @@ constexpr CallSize least_size(int words, int first, int last, int step, int coun
     return {static_cast<size_t>(keys), static_cast<size_t>(values)};
 }
 
-// The first release has these two, for strings.
-constexpr Level level_of(std::string_view name) {
-    return name == "dump" || name == "restore" ? Level::Strings : Level::Collections;
-}
-
 constexpr std::array<CallRow, kNumbersMax> kRows = [] {
     std::array<CallRow, kNumbersMax> rows{};
-#define DATA_COMMAND(number, function, id, name, arity, flags, first, last, step, count_at, ...) \
-    if (rows[number].evaluate) throw "a number is given once";                                   \
-    rows[number] = {number,                                                                      \
-                    name,                                                                        \
-                    ((flags) & kWrite) != 0,                                                     \
-                    ((flags) & kDenyOom) != 0,                                                   \
-                    ((flags) & kUnnamedKeys) != 0,                                               \
-                    level_of(name),                                                              \
-                    least_size((arity) < 0 ? -(arity) : (arity), first, last, step, count_at),   \
+#define DATA_COMMAND(number, function, id, name, arity, flags, first, last, step, count_at, level, \
+                     ...)                                                                          \
+    if (rows[number].evaluate) throw "a number is given once";                                     \
+    rows[number] = {number,                                                                        \
+                    name,                                                                          \
+                    ((flags) & kWrite) != 0,                                                       \
+                    ((flags) & kDenyOom) != 0,                                                     \
+                    ((flags) & kUnnamedKeys) != 0,                                                 \
+                    Level::level,                                                                  \
+                    least_size((arity) < 0 ? -(arity) : (arity), first, last, step, count_at),     \
                     &function};
 #include "wire/data_commands.def"
 #undef DATA_COMMAND

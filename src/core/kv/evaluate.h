@@ -59,8 +59,8 @@ Evaluation evaluate(const Command& command, const std::vector<Bytes>& keys,
 
 // What would need a newer level than that of the cluster.
 inline constexpr std::string_view kNotReleased =
-    "ERR this cluster was upgraded, and stores only strings until asterias upgrade finalize is "
-    "run; after that, the earlier version can no longer be started";
+    "ERR this cluster was upgraded, and stores only what the earlier version can read until "
+    "asterias upgrade finalize is run; after that, the earlier version can no longer be started";
 
 inline constexpr size_t kKeyBytesMax = 64 * 1024;  // also of a field or member: member-bytes-max
 inline constexpr size_t kValueBytesMax = 16 * 1024 * 1024;

@@ -114,8 +114,8 @@ constexpr Syntax kSyntaxes[] = {
     {CommandId::Unlink, "key..."},
     {CommandId::Unsubscribe, "[channel...]"},
     {CommandId::Watch, "key..."},
-#define DATA_COMMAND(number, function, id, name, arity, flags, first, last, step, count_at, group, \
-                     syntax, summary)                                                              \
+#define DATA_COMMAND(number, function, id, name, arity, flags, first, last, step, count_at, level, \
+                     group, syntax, summary)                                                       \
     {CommandId::id, syntax},
 #include "wire/data_commands.def"
 #undef DATA_COMMAND

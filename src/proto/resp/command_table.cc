@@ -162,8 +162,8 @@ constexpr std::array<CommandSpec, kCommandCount> kTable = {{
     {Unsubscribe, "unsubscribe", -1, kSubscribing, 0, 0, 0, kMessaging, kMessage, "Ends the subscriptions to the given channels, or to all channels", Unsubscribe},
     {Unwatch, "unwatch", 1, kSession | kFast | kAllowBusy, 0, 0, 0, kTransactions, kBatch, "Stops watching all keys", Unwatch},
     {Watch, "watch", -2, kSession | kFast | kAllowBusy, 1, -1, 1, kTransactions, kBatch, "Makes the next EXEC run only if the given keys have not changed", Watch},
-#define DATA_COMMAND(number, function, id, name, arity, flags, first, last, step, count_at, group, \
-                     syntax, summary)                                                              \
+#define DATA_COMMAND(number, function, id, name, arity, flags, first, last, step, count_at, level, \
+                     group, syntax, summary)                                                       \
     {id, name, arity, flags, first, last, step, CommandGroup::group, kKeyed, summary, id, count_at, number},
 #include "wire/data_commands.def"
 #undef DATA_COMMAND
