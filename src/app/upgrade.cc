@@ -1,4 +1,5 @@
 // asterias upgrade: whether what a new version stores was released, and the order that releases it.
+#include <charconv>
 #include <cstdio>
 
 #include "app/commands.h"
@@ -10,6 +11,14 @@ namespace {
 
 // Nodes of a cluster ask each other, 2 s each at most.
 constexpr Duration kAnswerTime = seconds(30);
+
+// 0 if the field is absent.
+int level_in(const std::string& json, const char* field) {
+    const std::string text = json_field(json, field);
+    int level = 0;
+    std::from_chars(text.data(), text.data() + text.size(), level);
+    return level;
+}
 
 int print(const std::string& json) {
     if (json_field(json, "finalized") == "true") {
@@ -23,10 +32,12 @@ int print(const std::string& json) {
          at = json.find("{\"node\":", at + 1)) {
         const std::string one = json.substr(at, json.find('}', at) - at + 1);
         const std::string error = json_field(one, "error");
-        const bool knows = error.empty() && json_field(one, "knows") == json_field(json, "newest");
+        const int ahead = level_in(one, "knows") - level_in(json, "newest");
+        const bool knows = error.empty() && ahead >= 0;
         ready = ready && knows;
         std::printf("  node %s: %s\n", json_field(one, "node").c_str(),
-                    knows            ? "runs this version"
+                    ahead > 0        ? "runs a later version"
+                    : knows          ? "runs this version"
                     : !error.empty() ? error.c_str()
                                      : "runs an earlier version");
     }

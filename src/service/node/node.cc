@@ -50,6 +50,14 @@ bool has_place(const Identity& identity, NodeId replace) {
     return member && (replace ? member->node == replace : member->nonce == identity.nonce);
 }
 
+// A node that got a place and then failed to read the answer would stay in the address book.
+Result<void> check_joiner(uint64_t knows, kv::Level level) {
+    if (knows >= std::to_underlying(level)) return {};
+    return fail(Errc::Conflict,
+                "this node runs an earlier version of asterias, which cannot read what the "
+                "cluster stores. Start it with the version that the cluster runs.");
+}
+
 // Could the other members reach one more of them there?
 Result<void> reachable_at(const port::Address& address, const Founding& founding) {
     for (const auto& m : founding.members)
@@ -77,8 +85,11 @@ public:
         if (frame.header.type != rpc::FrameType::Call || !endpoint) return;
         auto call = rpc::read_call(frame.body);
         Result<Bytes> answer = fail(Errc::Unavailable, "this cluster is still being founded");
+        const auto readable = check_joiner(from.level, node_.identity_.founding.level);
         if (!call)
             answer = std::unexpected(call.error());
+        else if (call->name == kJoin && !readable)
+            answer = std::unexpected(readable.error());
         else if (call->name == kJoin)
             answer = node_.on_join(call->payload);
         const auto header = endpoint->header(rpc::FrameType::CallReply, frame.header.request);
@@ -526,8 +537,8 @@ port::Task<Result<void>> Node::join() {
                            options_.replace, options_.zone});
     Duration timeout = options_.replace ? kJoinTimeoutMax : kJoinTimeout;
     for (std::string told;;) {
-        auto answer = co_await rpc::call_once(*shards_[0], options_.join,
-                                              {std::string(kJoin), request}, timeout);
+        const rpc::CallBody call{std::string(kJoin), request, std::to_underlying(options_.knows)};
+        auto answer = co_await rpc::call_once(*shards_[0], options_.join, call, timeout);
         if (answer) {
             auto joined = decode_joined(*answer);
             if (!joined) co_return std::unexpected(joined.error());
@@ -558,6 +569,9 @@ port::Task<Result<void>> Node::join() {
 
 void Node::on_call(rpc::CallBody call, std::function<void(Result<Bytes>)> answer) {
     if (call.name == kJoin) {
+        const kv::Level level = started_ ? keyspaces().level : identity_.founding.level;
+        if (const auto readable = check_joiner(call.level, level); !readable)
+            return answer(std::unexpected(readable.error()));
         const auto request = decode_join(call.payload);
         if (!request ||
             (!request->replace && std::ranges::count(identity_.founding.members, request->nonce,
@@ -613,7 +627,7 @@ port::Task<> Node::answer_call(rpc::CallBody call, std::function<void(Result<Byt
         answer(out.take());
     } else if (call.name == kLevel) {
         wire::Writer out(1);
-        out.u8(static_cast<uint8_t>(kv::kNewestLevel));
+        out.u8(std::to_underlying(options_.knows));
         answer(out.take());
     } else if (call.name == kHttp) {
         const bool any = !options_.http_address.host.empty();

@@ -48,11 +48,15 @@ NodeShard::NodeShard(port::Shard& shard, const Identity& identity, CataloguePtr 
                                                members_of(identity.founding, *known_), *this,
                                                options.router, registry, log);
     rpc::Options rpc = options.rpc;
-    endpoint_ = std::make_unique<rpc::Endpoint>(
-        shard,
-        rpc::Identity{identity.founding.cluster, identity.founding.cluster_incarnation,
-                      identity.node, identity.incarnation, identity.earlier},
-        rpc, *this, registry, log);
+    endpoint_ =
+        std::make_unique<rpc::Endpoint>(shard,
+                                        rpc::Identity{identity.founding.cluster,
+                                                      identity.founding.cluster_incarnation,
+                                                      identity.node,
+                                                      identity.incarnation,
+                                                      identity.earlier,
+                                                      {.level = std::to_underlying(options.knows)}},
+                                        rpc, *this, registry, log);
     pubsub::Options pubsub;
     pubsub.self = identity.node;
     pubsub.incarnation = identity.incarnation;

@@ -48,6 +48,7 @@ struct Options {
     port::Address join;          // a node of the cluster to join; empty host: none
     NodeId replace;  // joining: in the place of this one, whose directory is lost; 0: no
     std::string zone;
+    kv::Level knows = kv::kNewestLevel;  // tests lower it to play an earlier version
     BalanceOptions balance;
     Duration tick = milliseconds(20);
     Duration election_timeout_min = milliseconds(600);
@@ -189,6 +190,7 @@ private:
     // rpc::Receiver
     Result<void> admit(const rpc::Peer& peer) override;
     Result<void> recognise(const rpc::Peer& peer, const std::vector<Incarnation>& earlier) override;
+    uint64_t released_level() const override { return std::to_underlying(known_->level); }
     void on_disowned(NodeId by, std::string why) override;
     void on_frame(const rpc::Peer& from, rpc::Frame frame) override;
     void on_peer_up(const rpc::Peer& peer, bool outgoing) override;

@@ -141,9 +141,8 @@ TEST(Node, AFounderTakesNobodyWhomTheOthersCouldNotReach) {
     sim::Host* guest = sim::boot_host(c.world, c.machines[3]->index);
     const auto ask = [](port::Shard* shard, uint64_t nonce, port::Address peer,
                         std::shared_ptr<Result<Bytes>> out) -> port::Task<> {
-        *out = co_await rpc::call_once(
-            *shard, {"n0", 7}, {std::string(kJoin), encode(JoinRequest{nonce, peer, {}, {}})},
-            seconds(1));
+        *out = co_await rpc::call_once(*shard, {"n0", 7}, join_call({nonce, peer, {}, {}}),
+                                       seconds(1));
     };
     for (const port::Address& peer : {port::Address{"n0", 7}, {"127.0.0.1", 7}, {"localhost", 9}}) {
         const auto answer = std::make_shared<Result<Bytes>>();
@@ -534,12 +533,12 @@ TEST(Node, ThousandsOfCallsAtATimeAreRefused) {
     const auto node = c.processes[0]->node.get();
     // Each looks for a leader, for seconds.
     const auto& lost = c.founding(0).members[1];
-    const Bytes question = encode(JoinRequest{1, lost.peer_address, {}, lost.node});
+    const rpc::CallBody question = join_call({1, lost.peer_address, {}, lost.node});
     const auto refused = std::make_shared<size_t>(0);
     c.processes[0]->shards[0]->post([node, question, refused] {
         for (int i = 0; i < 1000; ++i)
             static_cast<CallHandler*>(node)->on_call(
-                {std::string(kJoin), question}, [refused](Result<Bytes> a) { *refused += !a; });
+                question, [refused](Result<Bytes> a) { *refused += !a; });
     });
     c.world.run_for(milliseconds(200));
     EXPECT_GE(*refused, 900u);
@@ -712,10 +711,15 @@ TEST(Node, OnlyWhomTheFoundingRecordNamesIsTalkedTo) {
     for (const auto& [number, let_in] :
          {std::pair{NodeId(77), false}, {NodeId(1), false}, {absent, true}}) {
         sim::Host* host = sim::boot_host(c.world, extra);
-        auto& pretender = host->own<Pretender>(
-            host->shard(),
-            rpc::Identity{founding.cluster, founding.cluster_incarnation, number, last_start},
-            c.world.log(extra));
+        auto& pretender =
+            host->own<Pretender>(host->shard(),
+                                 rpc::Identity{founding.cluster,
+                                               founding.cluster_incarnation,
+                                               number,
+                                               last_start,
+                                               {},
+                                               {.level = std::to_underlying(kv::kNewestLevel)}},
+                                 c.world.log(extra));
         pretender.endpoint.add_peer(NodeId(1), {"n0", 7});
         c.world.run_for(seconds(2));
         EXPECT_EQ(pretender.ups, let_in ? 2 : 0) << to_string(number);

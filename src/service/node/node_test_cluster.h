@@ -12,6 +12,8 @@
 #include "engine/mem/mem.h"
 #include "runtime/sim/disk.h"
 #include "runtime/sim/test_support.h"
+#include "service/node/calls.h"
+#include "service/node/join.h"
 #include "service/node/node.h"
 
 namespace asterias::node {
@@ -48,18 +50,18 @@ struct Process {
                 started = made;
                 co_return;
             }
-            if (first_release) co_await found_by_first_release();
+            if (founded_at != kv::kNewestLevel) co_await found_by_earlier_release();
         }
         started = co_await node->start();
     }
-    port::Task<> found_by_first_release() {
+    port::Task<> found_by_earlier_release() {
         auto identity = co_await load_identity(shards[0]->disk(), options.directory);
         CHECK(identity.has_value(), "it was written a moment ago");
-        identity->founding.level = kv::Level::Strings;
+        identity->founding.level = founded_at;
         (void)co_await store_identity(shards[0]->disk(), options.directory, std::move(*identity));
     }
     std::vector<port::Shard*> shards;
-    bool first_release = false;
+    kv::Level founded_at = kv::kNewestLevel;
     Options options;
     Registry registry;
     std::unique_ptr<Node> node;
@@ -108,7 +110,8 @@ public:
     const bool* refuse_engine = nullptr;  // true: every engine fails to open
     std::string directory = "data";
     uint16_t peer_port = 7;
-    bool first_release = false;  // the cluster was founded by that version
+    kv::Level founded_at = kv::kNewestLevel;
+    kv::Level knows = kv::kNewestLevel;
 
     void boot(size_t i, bool join = true) {
         world.boot(machines[i]->index, [&](const std::vector<port::Shard*>& shards) {
@@ -119,6 +122,7 @@ public:
             if (i > 0 && join) options.join = {"n0", 7};
             options.balance = balance;
             options.zone = zone;
+            options.knows = knows;
             options.replace = replace;
             options.journal_segment_bytes = segment_bytes;
             options.journal_slice_bytes = segment_bytes / 4;
@@ -129,7 +133,7 @@ public:
                 std::make_shared<Process>(shards, options, machines[i]->engine, seed_ + i,
                                           world.log(machines[i]->index), refuse_engine, read_delay);
             processes[i] = p.get();
-            p->first_release = first_release;
+            p->founded_at = founded_at;
             p->scope.spawn("run", p->run(i == 0 ? size : 0));
             return p;
         });
@@ -179,6 +183,10 @@ inline kv::Command command(kv::Op op, std::vector<std::string> keys,
         c.keys.push_back(Bytes::copy(k));
     c.values = std::move(values);
     return c;
+}
+
+inline rpc::CallBody join_call(const JoinRequest& request) {
+    return {std::string(kJoin), encode(request), std::to_underlying(kv::kNewestLevel)};
 }
 
 // Its node was told to end.

@@ -103,7 +103,7 @@ TEST(Place, TwoWhoAskForOnePlaceAtATimeAreAnsweredAndNotGivenOneLife) {
         p->shards[0]->post([=] {
             for (uint64_t nonce : nonces)
                 static_cast<CallHandler*>(p->node.get())
-                    ->on_call({std::string(kJoin), encode(JoinRequest{nonce, at, {}, lost})},
+                    ->on_call(join_call({nonce, at, {}, lost}),
                               [answers](Result<Bytes> a) { answers->push_back(std::move(a)); });
         });
         c.world.run_for(seconds(30));

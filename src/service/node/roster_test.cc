@@ -241,7 +241,7 @@ TEST(Balancer, AMoveThatWasPlannedForOtherMembersIsRefused) {
 
 TEST(Roster, AnUpgradedClusterTakesNodesOnceItIsFinalized) {
     Growing c(3);
-    c.first_release = true;
+    c.founded_at = kv::Level::Strings;
     c.found();
     EXPECT_TRUE(c.start(3).contains("asterias upgrade finalize"));
     c.crash(3);

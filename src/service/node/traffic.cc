@@ -159,6 +159,7 @@ void NodeShard::receive_call(const rpc::Peer& from, const rpc::Frame& frame) {
     };
     auto call = rpc::read_call(frame.body);
     if (!call) return answer(std::unexpected(call.error()));
+    call->level = from.level;
     if (shard_.id() == ShardId(0)) return calls_.on_call(std::move(*call), answer);
     shard_.submit(ShardId(0), [this, c = std::move(*call), answer]() mutable {
         calls_.on_call(std::move(c), [this, answer](Result<Bytes> a) {

@@ -22,6 +22,20 @@ Result<kv::Level> read_level(const Bytes& answer) {
     return static_cast<kv::Level>(answer.view()[0]);
 }
 
+// A node that joined, or took the place of a lost one, after `asked` had answered may run any
+// version.
+Result<catalogue::Catalogue> release(const catalogue::Catalogue& now,
+                                     const std::vector<catalogue::Member>& asked) {
+    for (const catalogue::Member& member : now.nodes)
+        if (std::ranges::none_of(asked, [&member](const catalogue::Member& other) {
+                return other.node == member.node && other.life == member.life;
+            }))
+            return fail(Errc::Conflict, "node " + to_string(member.node) +
+                                            " has just joined, so nothing was changed. Run "
+                                            "asterias upgrade finalize again");
+    return released(now, kv::kNewestLevel);
+}
+
 }  // namespace
 
 // Replicas keep counts and samples of their keys beside the records. The first release does not
@@ -73,7 +87,7 @@ port::Task<Result<std::string>> Node::upgrade(bool finalize) {
                                                ". Every node has to run this version first, so "
                                                "nothing was changed");
         const auto changed = co_await access_.change_catalogue(
-            [](const catalogue::Catalogue& now) { return released(now, kv::kNewestLevel); });
+            [&members](const catalogue::Catalogue& now) { return release(now, members); });
         if (!changed) co_return std::unexpected(changed.error());
         level = changed->level;
         log_.info("the formats of this version are released (level " + number_of(level) + ")");

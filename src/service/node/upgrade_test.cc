@@ -1,4 +1,5 @@
 // A cluster that another version founded, and the release of what is new.
+#include "core/kv/calls.h"
 #include "core/kv/evaluate.h"
 #include "service/node/node_test_cluster.h"
 
@@ -12,8 +13,8 @@ port::Task<> note(port::Task<Result<std::string>> what, Heard heard) {
 }
 
 struct Upgraded : Cluster {
-    Upgraded() : Cluster(3) {
-        first_release = true;
+    explicit Upgraded(kv::Level level = kv::Level::Strings) : Cluster(3) {
+        founded_at = level;
         for (size_t i = 0; i < 3; ++i)
             boot(i);
         EXPECT_TRUE(started());
@@ -23,6 +24,15 @@ struct Upgraded : Cluster {
         processes[1]->scope.spawn("upgrade", note(processes[1]->node->upgrade(finalize), heard));
         world.run_until([&] { return heard->has_value(); }, seconds(30));
         return heard->value_or(fail(Errc::Timeout, "no answer"));
+    }
+    // Empty if the node is up, or else the reason.
+    std::string start(size_t i, kv::Level level) {
+        if (processes[i]) crash(i);
+        knows = level;
+        boot(i);
+        if (!world.run_until([&] { return processes[i]->started.has_value(); }, seconds(30)))
+            return "it waits";
+        return up(i) ? "" : processes[i]->started->error().context;
     }
     kv::Reply add_to_set(const std::string& key) {
         constexpr int64_t kSAdd = 90;
@@ -35,7 +45,9 @@ struct Upgraded : Cluster {
 TEST(Upgrade, WhatIsNewIsStoredOnceEveryNodeKnowsItAndTheOperatorAgrees) {
     Upgraded c;
     EXPECT_EQ(c.add_to_set("s"), kv::Reply::error(kv::kNotReleased));
-    EXPECT_TRUE(c.upgrade(false)->starts_with("{\"level\":1,\"newest\":2,\"finalized\":false"));
+    EXPECT_TRUE(c.upgrade(false)->starts_with(
+        "{\"level\":1,\"newest\":" + std::to_string(static_cast<int>(kv::kNewestLevel)) +
+        ",\"finalized\":false"));
 
     c.crash(0);
     c.world.run_for(seconds(3));
@@ -60,6 +72,62 @@ TEST(Upgrade, WhatIsNewIsStoredOnceEveryNodeKnowsItAndTheOperatorAgrees) {
         c.boot(i);
     ASSERT_TRUE(c.started());
     EXPECT_EQ(c.add_to_set("t"), kv::Reply::number(1));
+}
+
+constexpr auto kEarlierLevel = static_cast<kv::Level>(static_cast<int>(kv::kNewestLevel) - 1);
+
+TEST(Upgrade, NodesGoForwardAndBackOneAtATimeUntilItIsFinalized) {
+    Upgraded c(kEarlierLevel);
+    ASSERT_EQ(c.start(2, kEarlierLevel), "");
+    EXPECT_EQ(c.execute(2, command(kv::Op::IncrBy, {"n"})), kv::Reply::number(1));
+    const auto early = c.upgrade(true);
+    ASSERT_FALSE(early);
+    EXPECT_TRUE(early.error().context.starts_with("node 3 runs an earlier version"));
+
+    ASSERT_EQ(c.start(2, kv::kNewestLevel), "");
+    ASSERT_TRUE(c.upgrade(true));
+    c.world.run_for(seconds(1));
+    ASSERT_EQ(c.start(2, kEarlierLevel), "");
+    EXPECT_EQ(c.execute(2, command(kv::Op::Get, {"n"})).kind, kv::Reply::Kind::Error);
+    EXPECT_EQ(c.execute(0, command(kv::Op::IncrBy, {"n"})), kv::Reply::number(2));
+    ASSERT_EQ(c.start(2, kv::kNewestLevel), "");
+    EXPECT_EQ(c.execute(2, command(kv::Op::IncrBy, {"n"})), kv::Reply::number(3));
+}
+
+TEST(Upgrade, AClusterAtTheLevelOfCollectionsStoresThemAndTakesNodesOfThatLevel) {
+    Upgraded c(kv::Level::Collections);
+    EXPECT_EQ(c.add_to_set("s"), kv::Reply::number(1));
+    ASSERT_EQ(c.start(3, kv::Level::Collections), "");
+    EXPECT_EQ(c.execute(3, command(kv::Op::Exists, {"s"})), kv::Reply::number(1));
+}
+
+TEST(Upgrade, ANodeThatCannotReadTheReleasedLevelGetsNoPlace) {
+    Upgraded c(kEarlierLevel);
+    ASSERT_TRUE(c.upgrade(true));
+    c.world.run_for(seconds(1));
+    EXPECT_TRUE(c.start(3, kEarlierLevel).contains("runs an earlier version"));
+    EXPECT_FALSE(c.upgrade(false)->contains("\"node\":4"));
+    EXPECT_EQ(c.start(3, kv::kNewestLevel), "");
+}
+
+TEST(Upgrade, ANodeOfAnEarlierVersionGetsNoPlaceInANewCluster) {
+    Cluster c(2);
+    c.boot(0);
+    c.knows = kEarlierLevel;
+    c.boot(1);
+    ASSERT_TRUE(c.world.run_until([&] { return c.processes[1]->started.has_value(); }, seconds(9)));
+    ASSERT_FALSE(c.up(1));
+    EXPECT_TRUE(c.processes[1]->started->error().context.contains("runs an earlier version"));
+    EXPECT_EQ(c.founding(0).members.size(), 1u);
+}
+
+// A row that is added with a released level would be stored before `upgrade finalize`.
+TEST(Upgrade, ReleasedLevelsKeepTheirCommands) {
+    std::map<kv::Level, int> rows;
+    for (int64_t number = 0; number < 256; ++number)
+        if (const kv::CallRow* row = kv::find_call(number)) ++rows[row->level];
+    EXPECT_EQ(rows[kv::Level::Strings], 2);
+    EXPECT_EQ(rows[kv::Level::Collections], 104);
 }
 
 TEST(Upgrade, ANewClusterHasNothingToRelease) {

@@ -1,6 +1,7 @@
 #include "service/rpc/call.h"
 
 #include "port/sync.h"
+#include "service/rpc/hello.h"
 #include "wire/fields.h"
 
 namespace asterias::rpc {
@@ -13,8 +14,7 @@ public:
         : answer(shard), connection_(std::move(connection)) {}
 
     void ask(const CallBody& body) {
-        FrameBuilder hello;
-        connection_->out().append(hello.finish({FrameType::Hello, {}, {}, 0, 0, 0}));
+        connection_->out().append(hello_frame({}, {.versions = {.level = body.level}}));
         connection_->out().append(call_frame({FrameType::Call, {}, {}, 0, 1, 0}, body));
         connection_->start(*this);
     }

@@ -6,6 +6,7 @@
 #include "port/shard.h"
 #include "port/task.h"
 #include "service/rpc/frame.h"
+#include "service/rpc/versions.h"
 
 namespace asterias::rpc {
 
@@ -14,6 +15,7 @@ namespace asterias::rpc {
 struct CallBody {
     std::string name;
     Bytes payload;
+    uint64_t level = kUnstatedLevel;  // Versions::level of the caller, which travels in its Hello
 };
 // Whole frames, ready to be sent, of type Call or CallReply as `header` says; `header.request` of a
 // reply is that of its call. Reading takes a frame's body; errors: Corrupt, and read_reply() the

@@ -4,84 +4,11 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "service/rpc/hello.h"
 #include "service/rpc/relay.h"
-#include "wire/fields.h"
 
 namespace asterias::rpc {
 namespace {
-// Fields of a Hello body (docs/internals/formats/rpc.md).
-enum HelloField : uint32_t {
-    kNode = 1,
-    kNodeIncarnation = 2,
-    kShard = 3,
-    kLane = 4,
-    kExpected = 5,
-    kRefusal = 6,
-    kEarlier = 7,
-    kDisowned = 8,
-    kThrough = 9,
-    kProtocol = 10
-};
-// The first release names none. It cannot read all commands and replies of later versions.
-constexpr uint64_t kOwnProtocol = 3;
-
-struct HelloBody {
-    Peer peer;
-    NodeId meant, through;
-    Bytes refusal;
-    bool disowned = false;
-    uint64_t protocol = 1;
-    std::vector<Incarnation> earlier;
-};
-
-bool read_hello(const Bytes& body, HelloBody& out) {
-    wire::Fields fields(body);
-    while (fields.next()) {
-        switch (fields.id()) {
-            case kNode:
-                out.peer.node = NodeId(fields.number());
-                break;
-            case kNodeIncarnation:
-                out.peer.incarnation = Incarnation(fields.number());
-                break;
-            case kShard:
-                out.peer.shard = ShardId(fields.number());
-                break;
-            case kLane: {
-                const uint64_t number = fields.number();
-                if (number >= kLanes) fields.set_failed();
-                out.peer.lane = static_cast<Lane>(number);
-                break;
-            }
-            case kExpected:
-                out.meant = NodeId(fields.number());
-                break;
-            case kProtocol:
-                out.protocol = fields.number();
-                break;
-            case kRefusal:
-                out.refusal = fields.body();
-                break;
-            case kEarlier: {
-                wire::Reader starts(fields.body());
-                while (starts.ok() && !starts.at_end())
-                    out.earlier.push_back(Incarnation(starts.u64()));
-                if (!starts.ok()) fields.set_failed();
-                break;
-            }
-            case kDisowned:
-                out.disowned = fields.number() != 0;
-                break;
-            case kThrough:
-                out.through = NodeId(fields.number());
-                break;
-            default:
-                break;  // a newer peer says more
-        }
-    }
-    return fields.ok();
-}
-
 // Hello and Calls are short: who is not known to be a member is not lent more memory.
 constexpr size_t kStrangerFrameBytesMax = 1024 * 1024 + 64 * 1024;  // a Call may name a key
 constexpr size_t kStrangerUnsentMax = 1024 * 1024;                  // answers that it does not read
@@ -114,21 +41,18 @@ public:
     }
     void say_hello(NodeId expected, Lane lane, std::string_view refusal = {}, bool disowned = false,
                    NodeId through = {}) {
-        FrameBuilder b;
-        wire::field(b.body(), kNode, owner_.self_.node.value);
-        wire::field(b.body(), kNodeIncarnation, owner_.self_.incarnation.value);
-        wire::field(b.body(), kShard, owner_.shard_.id().value);
-        wire::field(b.body(), kLane, static_cast<uint64_t>(lane));
-        wire::field(b.body(), kExpected, expected.value);
-        wire::field(b.body(), kProtocol, kOwnProtocol);
-        if (!refusal.empty()) wire::field(b.body(), kRefusal, refusal);
-        if (disowned) wire::field(b.body(), kDisowned, uint64_t{1});
-        if (through) wire::field(b.body(), kThrough, through.value);
-        wire::Writer earlier;
-        for (Incarnation start : owner_.self_.earlier)
-            earlier.u64(start.value);
-        if (earlier.size() > 0) wire::field(b.body(), kEarlier, earlier.view());
-        connection_->out().append(b.finish(owner_.header(FrameType::Hello)));
+        const Identity& self = owner_.self_;
+        const Hello hello{.node = self.node,
+                          .incarnation = self.incarnation,
+                          .shard = owner_.shard_.id(),
+                          .lane = lane,
+                          .meant = expected,
+                          .through = through,
+                          .refusal = Bytes::copy(refusal),
+                          .disowned = disowned,
+                          .earlier = self.earlier,
+                          .versions = self.versions};
+        connection_->out().append(hello_frame(owner_.header(FrameType::Hello), hello));
         peer_.lane = lane;
         expected_ = expected;
     }
@@ -289,12 +213,14 @@ private:
     void on_hello(const Frame& frame) {
         if (frame.header.type != FrameType::Hello)
             return die({Errc::Corrupt, "the connection did not begin with Hello"});
-        HelloBody said;
-        if (!read_hello(frame.body, said)) return die({Errc::Corrupt, "Hello body"});
-        const Lane lane = said.peer.lane;
-        peer_.node = said.peer.node;
-        peer_.incarnation = said.peer.incarnation;
-        peer_.shard = said.peer.shard;
+        const auto hello = read_hello(frame.body);
+        if (!hello) return die(hello.error());
+        const Hello& said = *hello;
+        const Lane lane = said.lane;
+        peer_.node = said.node;
+        peer_.incarnation = said.incarnation;
+        peer_.shard = said.shard;
+        peer_.level = said.versions.level;
         if (peer_.node && frame.header.cluster.value == 0) {
             owner_.bad_frames_.add();
             return die({Errc::Conflict, "a Hello names a node, but not its cluster"});
@@ -320,14 +246,12 @@ private:
             auto admitted = owner_.receiver_.admit(peer_);
             if (!admitted) return refuse(std::move(admitted.error()), false);
         }
-        if (peer_.node && said.protocol < kOwnProtocol) {
-            Error why{Errc::Unsupported, "node " + to_string(peer_.node) +
-                                             " runs an earlier version of asterias than node " +
-                                             to_string(owner_.self_.node) +
-                                             ". Start the same version on all nodes"};
-            return outgoing_ ? die(std::move(why)) : refuse(std::move(why), false);
-        }
         if (peer_.node) {
+            auto agreed = agree({owner_.self_.node, owner_.self_.versions},
+                                {peer_.node, said.versions}, owner_.receiver_.released_level());
+            if (!agreed && outgoing_) return die(std::move(agreed.error()));
+            if (!agreed) return refuse(std::move(agreed.error()), false);
+            peer_.protocol = *agreed;
             auto recognised = owner_.receiver_.recognise(peer_, said.earlier);
             // Whoever was dialed hears it when it dials in turn.
             if (!recognised && outgoing_) return die(std::move(recognised.error()));
@@ -692,6 +616,10 @@ bool Endpoint::has_room(LinkId link) const {
 bool Endpoint::connected(NodeId to, Lane lane) const {
     const auto it = outgoing_.find({to, lane});
     return it != outgoing_.end() && it->second->link;
+}
+
+uint64_t Endpoint::protocol(NodeId to, Lane lane) const {
+    return connected(to, lane) ? outgoing_.at({to, lane})->link->peer_.protocol : 0;
 }
 
 // ------------------------------------------------------------------------------- ways around

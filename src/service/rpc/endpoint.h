@@ -35,6 +35,7 @@
 #include "port/scope.h"
 #include "port/shard.h"
 #include "service/rpc/frame.h"
+#include "service/rpc/versions.h"
 
 namespace asterias::rpc {
 
@@ -44,6 +45,7 @@ struct Identity {
     NodeId node;  // 0: not a member (a joining node, a tool); such a peer may only Call
     Incarnation incarnation;
     std::vector<Incarnation> earlier{};  // starts of this node before this one, as it tells others
+    Versions versions{};
 };
 
 // One connection, named for replies; never reused.
@@ -55,6 +57,8 @@ struct Peer {
     ShardId shard;
     Lane lane = Lane::Normal;
     LinkId link;
+    uint64_t protocol = 0;  // agreed for this connection, or 0 if the peer is not a member
+    uint64_t level = 0;     // Versions::level of the peer
 };
 
 // The interceptor chain: every frame that a caller sent passes through all of them, in both
@@ -87,6 +91,8 @@ public:
     virtual Result<void> recognise(const Peer&, const std::vector<Incarnation>& /*earlier*/) {
         return {};
     }
+    // A member that cannot read this level gets no new connection, in either direction.
+    virtual uint64_t released_level() const { return 0; }
     // Node `by` says that this start may never take part, and why.
     virtual void on_disowned(NodeId /*by*/, std::string /*why*/) {}
     virtual void on_frame(const Peer& from, Frame frame) = 0;
@@ -146,6 +152,8 @@ public:
     // the answers to what was accepted before.
     bool has_room(LinkId link) const;  // true also when it is gone: an answer goes nowhere then
     bool connected(NodeId to, Lane lane) const;
+    // The protocol that frames on this lane must keep to, or 0 if the lane is not connected.
+    uint64_t protocol(NodeId to, Lane lane) const;
     Header header(FrameType type, uint64_t request = 0, uint32_t remaining_ms = 0) const;
 
     port::Task<> close();

@@ -3,6 +3,7 @@
 
 #include "service/rpc/call.h"
 #include "service/rpc/frame.h"
+#include "service/rpc/hello.h"
 #include "wire/fields.h"
 
 using namespace asterias;
@@ -43,6 +44,7 @@ void bodies(const Bytes& body) {
         require(same && same->name == call->name && same->payload == call->payload);
     }
     (void)rpc::read_reply(body);
+    (void)rpc::read_hello(body);
     wire::Fields fields(body);
     uint64_t sum = 0;
     while (fields.next())

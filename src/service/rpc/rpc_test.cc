@@ -276,6 +276,62 @@ TEST(Endpoint, ANodeOfTheFirstReleaseIsRefused) {
     EXPECT_EQ(t.b->heard.size(), 1u);
 }
 
+Identity speaking(uint64_t node, Versions versions) {
+    Identity identity = member(node);
+    identity.versions = versions;
+    return identity;
+}
+
+TEST(Endpoint, TwoNodesAgreeOnTheNewestProtocolThatBothSpeakWhicheverDials) {
+    const std::tuple<Versions, Versions, uint64_t> cases[] = {
+        {{3, 3}, {3, 5}, 3}, {{3, 4}, {4, 6}, 4}, {{3, 6}, {4, 5}, 5}, {{3, 3}, {4, 5}, 0}};
+    for (auto [one, other, agreed] : cases)
+        for (int direction = 0; direction < 2; ++direction, std::swap(one, other)) {
+            Two t(1, speaking(1, one), speaking(2, other));
+            t.dial();
+            t.world.run_for(seconds(1));
+            EXPECT_EQ(t.a->endpoint->protocol(NodeId(2), Lane::Normal), agreed);
+            EXPECT_EQ(t.b->ups, agreed ? 2 : 0);
+            if (!agreed) continue;
+            t.a->send(NodeId(2), Lane::Normal, "x");
+            t.host_a->shard().post([] {});
+            t.world.run_for(milliseconds(200));
+            ASSERT_EQ(t.b->from.size(), 1u);
+            EXPECT_EQ(t.b->from[0].protocol, agreed);
+        }
+}
+
+TEST(Endpoint, ANodeThatStatesNoRangeSpeaksOnlyItsProtocolAndKnowsLevelTwo) {
+    Two t(1, member(1), speaking(2, {3, 5, 7}));
+    t.b->level = 2;
+    t.say(joined({hello(kCluster, 1), raft_frame(kCluster)}));
+    ASSERT_EQ(t.b->from.size(), 1u);
+    EXPECT_EQ(t.b->from[0].protocol, 3u);
+    t.b->level = 3;
+    t.say(joined({hello(kCluster, 1), raft_frame(kCluster)}));
+    EXPECT_EQ(t.b->from.size(), 1u);
+}
+
+TEST(Endpoint, NothingIsSentToANodeThatCannotReadTheReleasedLevel) {
+    Two t(1, speaking(1, {.level = 3}), speaking(2, {.level = 2}));
+    t.a->level = 3;
+    t.dial();
+    t.world.run_for(seconds(1));
+    EXPECT_EQ(t.a->outgoing_ups, 0);
+    t.a->level = 2;
+    EXPECT_TRUE(t.world.run_until([&] { return t.a->outgoing_ups == 2; }, seconds(2)));
+}
+
+TEST(Versions, ARefusalNamesTheEarlierNodeOnBothSides) {
+    const Party earlier{NodeId(1), {3, 3}};
+    const Party later{NodeId(2), {4, 5}};
+    const std::string text =
+        "node 1 runs an earlier version of asterias (protocol 3) than node 2 (protocols 4 to 5). "
+        "Start the same version on all nodes";
+    EXPECT_EQ(agree(earlier, later, 0).error().context, text);
+    EXPECT_EQ(agree(later, earlier, 0).error().context, text);
+}
+
 TEST(Endpoint, APeerThatAnswersForAnotherLaneIsRefused) {
     Two t(1, member(1), member(4));
     // A listener that answers every Hello with the lane of snapshots.

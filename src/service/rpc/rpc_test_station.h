@@ -27,6 +27,7 @@ struct Station : Receiver {
     Incarnation refused;   // this start of anybody is an old copy here
     int ups = 0, downs = 0, outgoing_ups = 0, outgoing_downs = 0;
     uint64_t highest_member = 10;
+    uint64_t level = 0;  // that the cluster has released
 
     void on_frame(const Peer& peer, Frame frame) override {
         heard.emplace_back(frame.header.type, frame.body.str());
@@ -40,6 +41,7 @@ struct Station : Receiver {
         if (peer.incarnation != refused) return {};
         return fail(Errc::Conflict, "an old copy");
     }
+    uint64_t released_level() const override { return level; }
     void on_disowned(NodeId, std::string why) override { disowned = std::move(why); }
     void on_peer_up(const Peer&, bool outgoing) override { ++(outgoing ? outgoing_ups : ups); }
     void on_peer_down(const Peer&, bool outgoing) override {
