@@ -2,7 +2,9 @@
 of tests/released holds one folder for each cluster (`three/node-1` ...) and beside it `three.json`,
 the list of its content: {database: {key: [value, deadline in Unix milliseconds or null]}}, keys and
 values in base64, a long value as {"repeat": text, "times": count}. The value of a collection is the
-text that value_of() makes of it."""
+text that value_of() makes of it. An archive may also hold `backups` of its cluster, and their
+`passphrase`."""
+import ast
 import base64
 import fcntl
 import json
@@ -16,8 +18,8 @@ from _cluster import HOST, ROOT, Cluster, port_is_free
 from _resp import Error, encode
 from _tap import poll
 
-# The directories of three nodes have each other's addresses.
-PEER_PORT = 27400
+# The directories of three nodes have each other's addresses. This is the peer port of the first.
+PEER_PORTS = {"three": 27400, "grown": 27591}
 FOLDER = ROOT / "tests/released"
 
 
@@ -49,6 +51,28 @@ def content(archive, name):
     }
 
 
+def content_at(wanted, now):
+    """What is left of `wanted` at this time: keys expire, and so do fields of hashes."""
+    left = {database: {} for database in wanted}
+    for database, keys in wanted.items():
+        for key, (value, deadline) in keys.items():
+            if value.startswith(b"[(b'"):  # as value_of() writes a hash
+                fields = [f for f in ast.literal_eval(value.decode()) if not 0 <= f[2] <= now]
+                value = repr(fields).encode() if fields else None
+            if value is not None and (not deadline or deadline > now):
+                left[database][key] = (value, deadline)
+    return left
+
+
+def unpack_backups(archive, directory):
+    """The words for `asterias restore` that name the backups of an archive, or None."""
+    with tarfile.open(archive) as tar:
+        members = [m for m in tar.getmembers() if m.name.split("/")[0] in ("backups", "passphrase")]
+        tar.extractall(directory, members)
+    words = (f"{directory}/backups", "--passphrase-file", f"{directory}/passphrase")
+    return words if members else None
+
+
 class Released(Cluster):
     """The cluster `name` of an archive, with a clock that can be moved."""
 
@@ -62,7 +86,7 @@ class Released(Cluster):
             node.data = f"{self.directory}/{name}/node-{node.index + 1}"
             node.prefix = self.clock.prefix()
             if len(self.nodes) > 1:
-                node.peer = (HOST, PEER_PORT + node.index)
+                node.peer = (HOST, PEER_PORTS[name] + node.index)
 
     def found(self):
         """It was founded by the released version; another run of this test may have its ports."""

@@ -10,8 +10,19 @@ import os
 import sys
 import time
 
-from _cluster import Cluster, run
-from _released import Released, archives, ask_all, clusters_in, content, differences, pack
+from _backup import done, http, resp
+from _cluster import Cluster
+from _released import (
+    Released,
+    archives,
+    ask_all,
+    clusters_in,
+    content,
+    content_at,
+    differences,
+    pack,
+    unpack_backups,
+)
 from _resp import Error
 from _tap import Claims, equal, expect, poll
 
@@ -36,9 +47,37 @@ def finalize(node):
         client.call("SELECT", 11)
         (refused,) = ask_all(client, [("SADD", "new", "member")])
         expect("asterias upgrade finalize" in str(refused), f"before: {refused}")
-        done = run("upgrade", "finalize", "--node", "%s:%d" % node.http)
-        equal(done.returncode, 0, done.stderr)
+        done("upgrade", "finalize", "--node", "%s:%d" % node.http)
         poll(lambda: ask_all(client, [("SADD", "new", "member")]) == [1], 10, "a new set")
+
+
+def restored_anew(backups, wanted):
+    with Cluster(nodes=1) as new:
+        done("restore", *backups, *resp(new))
+        expect_same(new, wanted)
+        with new.nodes[0].resp_client() as client:
+            equal(client.call(*REQUEST), 1, "the reply to a numbered request")
+
+
+def keeps_its_abilities(cluster, backups, wanted):
+    """The release had finalized this cluster, so none of this waits for the next finalize."""
+    expect("30min" in str(done("config", "list", *http(cluster))), "the stored setting is gone")
+    done("config", "set", "replace-after", "1h", *http(cluster))
+    keyspaces = done("keyspace", "list", *http(cluster))["keyspaces"]
+    equal([keyspace["name"] for keyspace in keyspaces if keyspace["evict"]], ["cache"], "caches")
+    done("keyspace", "set", "cache", "--bytes-max", "1GiB", "--evict", *http(cluster))
+    done("restore", *backups, "--keyspace", "cart", "--as", "beside", *resp(cluster))
+    with cluster.nodes[0].resp_client() as client:
+        equal(client.call("SADD", "beside:set-3000", "new"), 1)
+        equal(client.call("SCARD", "beside:set-3000"), 3001)
+    done("keyspace", "drop", "beside", "--force", *http(cluster))
+    node = cluster.add_node()
+    expect_same(cluster, wanted)
+    done("node", "remove", node.index + 1, *http(cluster))
+    cluster.nodes.pop().kill()
+    equal(done("upgrade", *http(cluster))["level"], 2, "level")
+    expect(done("upgrade", "finalize", *http(cluster))["finalized"], "it is not finalized")
+    expect_same(cluster, wanted)
 
 
 def check(claims, archive, name):
@@ -55,6 +94,11 @@ def check(claims, archive, name):
         if archive.name.startswith("a61f4af"):
             with claims.claim(f"{about}: new types are stored after asterias upgrade finalize"):
                 finalize(cluster.nodes[-1])
+        if backups := unpack_backups(archive, cluster.directory):
+            with claims.claim(f"{about}: its encrypted backup is restored into a new cluster"):
+                restored_anew(backups, wanted)
+            with claims.claim(f"{about}: it restores, grows and stores sets before a finalize"):
+                keeps_its_abilities(cluster, backups, wanted)
         for at in sorted(
             {DEADLINE + (deadline - DEADLINE) // YEAR * YEAR for deadline in deadlines}
         ):
@@ -63,11 +107,7 @@ def check(claims, archive, name):
             with claims.claim(f"{about}: {passed} keys are deleted after their deadline, unread"):
                 cluster.clock.set(now / 1000)
                 poll(lambda: expired(cluster) >= passed, 120, f"{passed} keys deleted")
-                left = {
-                    database: {k: v for k, v in keys.items() if not v[1] or v[1] > now}
-                    for database, keys in wanted.items()
-                }
-                expect_same(cluster, left)
+                expect_same(cluster, content_at(wanted, now))
                 equal(expired(cluster), passed, "deleted keys")
         cluster.expect_alive()
         if claims.failed:
@@ -149,8 +189,8 @@ def write(archive):
                         expect(not isinstance(reply, Error), f"{command[:2]}: {reply}")
                 keys.update(left)
             if part == 0:
-                done = run("config", "set", "replace-after", "1h", "--node", "%s:%d" % node.http)
-                equal((done.returncode, node.terminate()), (0, 0), "exit codes")
+                done("config", "set", "replace-after", "1h", "--node", "%s:%d" % node.http)
+                equal(node.terminate(), 0, "exit code")
                 node.options = ["--shards", "2", "--zone", "a"]
                 node.start()
                 cluster.wait_ready()

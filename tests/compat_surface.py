@@ -17,7 +17,8 @@ from _resp import Error
 from _tap import Claims, expect
 
 PAGES = (
-    "/livez /readyz /health /metrics /status /v1/why /v1/nodes /v1/keyspace /v1/replica"
+    "/livez /readyz /health /metrics /status /v1/why /v1/nodes /v1/keyspace /v1/replica "
+    "/v1/node /v1/config /v1/upgrade /v1/whoami /v1/kv"
 ).split()
 DEPTH = 2  # of subcommands
 
