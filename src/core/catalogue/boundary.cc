@@ -23,10 +23,7 @@ bool is_request(const Bytes& key) {
 }
 
 bool is_element(const Bytes& key) {
-    const auto space = static_cast<kv::Space>(key.empty() ? 0 : key[0]);
-    return key.size() >= kv::kElementPrefixBytes &&
-           (space == kv::Space::Elements || space == kv::Space::Order ||
-            space == kv::Space::Counts);
+    return key.size() >= kv::kElementPrefixBytes && kv::is_element(key.view());
 }
 
 // The same key in another keyspace.

@@ -79,6 +79,11 @@ struct Restorer {
         if (boundary.fences(item.user_key()))
             return fail(Errc::Conflict, "a key belongs to a keyspace that was created meanwhile");
         kv::Record record = TRY(kv::decode_record(item.value));
+        const bool has_leftovers = record.type == kv::Type::SortedSet && record.fields_due_ms;
+        if (has_leftovers && context.level < kv::Level::Overtaking)
+            return fail(Errc::Conflict,
+                        "the earlier version cannot read this backup. Run asterias upgrade "
+                        "finalize first");
         record.commit_time = context.commit_time;
         record.version = context.revision;
         const Bytes key = kv::data_key(place.keyspace, item.database(), item.user_key());
@@ -104,6 +109,10 @@ Bytes encode(const RestoreStep& step) {
 }
 
 bool needs_space(const kv::Command& command) {
+    if (command.op == kv::Op::Boundary) {
+        const std::string_view order = command.values[0].view();
+        return order.starts_with(static_cast<char>(Order::What::Import));
+    }
     if (command.op != kv::Op::Restore) return command.grows();
     const auto step = decode_step(command.values[0]);
     return step && (step->what == What::Begin || step->what == What::Load);

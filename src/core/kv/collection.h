@@ -15,6 +15,10 @@
 
 namespace asterias::kv {
 
+// From so many neighbouring elements on, one write removes their range. The engine reads more slowly
+// while it has many such writes.
+inline constexpr uint64_t kCutLeast = 8192;
+
 class Collection {
 public:
     enum class Deadline : bool { Dropped, Kept };
@@ -33,6 +37,10 @@ public:
     Layer& elements() const { return run_.elements; }
     // What the keys of its elements begin with in that space.
     Bytes prefix(Space space) const;
+    Type type() const { return type_; }
+    // True if the cluster may remove elements by ranges.
+    bool can_cut() const { return is_spread() && run_.context.level >= Level::Overtaking; }
+    int64_t now_ms() const { return run_.context.now_ms; }
     std::string_view id() const { return id_.view(); }
 
     // From here on it is spread. The type puts the elements.
@@ -54,6 +62,25 @@ private:
     Bytes id_;
     Bytes content_;
 };
+
+// For records with many small parts, where wire::Reader would take most of a command's time. Both
+// stop at the end of the bytes.
+inline uint64_t take_varint(std::string_view& bytes) {
+    uint64_t number = 0;
+    for (int shift = 0; !bytes.empty() && shift < 64; shift += 7) {
+        const auto byte = static_cast<uint8_t>(bytes.front());
+        bytes.remove_prefix(1);
+        number |= uint64_t{byte & 0x7Fu} << shift;
+        if (byte < 0x80) break;
+    }
+    return number;
+}
+inline std::string_view take_text(std::string_view& bytes) {
+    const uint64_t length = take_varint(bytes);
+    const std::string_view text = bytes.substr(0, length);
+    bytes.remove_prefix(text.size());
+    return text;
+}
 
 // Visits what is in the range, until the visitor returns false.
 template <typename Visit>

@@ -49,7 +49,7 @@ constexpr OpTraits kTraits[] = {
     {0, 0,       1,     false, false, false, true, false},  // Keys
     {0, 0,       2,     false, false, false, true, false},  // Scan
     {0, 0,       0,     false, false, false, true, false},  // RandomKey
-    {0, 0,       1,     true,  true,  false, false, false},  // Boundary
+    {0, 0,       1,     true,  false, false, false, false},  // Boundary: but see needs_space()
     {0, kMany,   kMany, false, false, false, false, false},  // Call: its row says more
     {0, 0,       1,     false, false, false, true, false},  // Backup
     {0, 0,       1,     true,  true,  false, false, false},  // Restore

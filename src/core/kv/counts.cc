@@ -8,18 +8,6 @@ namespace {
 constexpr size_t kChildrenMost = 64;
 constexpr size_t kKeyBytesMost = 2048;  // in a node, unless it has only a few children
 
-// Nodes are read so often that wire::Reader would take most of a command's time.
-uint64_t take_varint(std::string_view& bytes) {
-    uint64_t number = 0;
-    for (int shift = 0; !bytes.empty() && shift < 64; shift += 7) {
-        const auto byte = static_cast<uint8_t>(bytes.front());
-        bytes.remove_prefix(1);
-        number |= uint64_t{byte & 0x7Fu} << shift;
-        if (byte < 0x80) break;
-    }
-    return number;
-}
-
 }  // namespace
 
 Bytes Counts::key_of(uint64_t node) const {
@@ -41,9 +29,7 @@ Counts::Stretch Counts::descend(IsBehind is_behind) {
         children.reserve(kChildrenMost + 1);
         for (std::string_view left = step.record.view(); !left.empty();) {
             const uint64_t elements = take_varint(left), child = take_varint(left);
-            const uint64_t length = take_varint(left);
-            children.push_back({elements, child, left.substr(0, length)});
-            left.remove_prefix(children.back().first.size());
+            children.push_back({elements, child, take_text(left)});
         }
         size_t i = 0;
         while (i + 1 < children.size() &&

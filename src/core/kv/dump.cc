@@ -146,6 +146,8 @@ Reply restore(Run& run) {
     // The type sees an empty collection with the new deadline, whatever the key holds.
     const std::vector<const Record*> records = {&empty};
     Run filling(run.c, run.keyspace(), run.keys, records, run.context, run.allowance, run.elements);
+    constexpr uint64_t kByteWork = 64;  // a few bytes can be an element
+    run.elements.expect(run.c.values[0].size() * kByteWork);
     if (!run.is_past(empty) && !fill(filling, *dump)) return Reply::error(kBadData);
     if (exists && filling.writes.empty()) run.remove(0);
     std::ranges::move(filling.writes, std::back_inserter(run.writes));

@@ -12,6 +12,7 @@
 #include "core/kv/calls.h"
 #include "core/kv/evaluation.h"
 #include "core/kv/hash.h"
+#include "core/kv/sorted_set.h"
 #include "core/kv/text.h"
 
 namespace asterias::kv {
@@ -98,6 +99,12 @@ bool has_fields_due(const Record* record, const Context& context) {
 }
 
 Reply expire_fields(Run& run) {
+    if (run.stored(0)->type == Type::SortedSet) {
+        SortedSet set(run, 0);
+        if (set.size() > 0) set.sweep();
+        set.store();
+        return Reply::ok();
+    }
     Hash hash(run);
     run.allowance.fields -= hash.expire(run.context.now_ms, run.allowance.fields);
     hash.store();
@@ -244,6 +251,15 @@ constexpr Part kIntegerText{0, 21}, kFloatText{0, 5 * 1024};
 // The bytes that say which collection it is, and how many elements it has.
 constexpr size_t kCollectionPart = kCollectionHeadBytes + 10;
 
+// What its arguments alone cost, as View::expect() counts.
+uint64_t work_of(const Command& command) {
+    constexpr uint64_t kCommandWork = 512, kArgumentWork = 256;
+    uint64_t work = kCommandWork + kArgumentWork * (command.keys.size() + command.values.size());
+    for (const Command& one : command.batch)
+        work += work_of(one);
+    return work;
+}
+
 size_t count_keys(const Command& command) {
     size_t keys = 0;
     command.for_each_key([&keys](const Bytes&) { ++keys; });
@@ -389,6 +405,7 @@ std::vector<Bytes> keys_read(const Command& command) {
 Evaluation evaluate(const Command& command, const std::vector<Bytes>& keys,
                     const std::vector<const Record*>& records, const Context& context) {
     CHECK(keys.size() == records.size(), "one record, or its absence, per key read");
+    view_of(context).expect(work_of(command));
     if (command.op == Op::Batch) {
         if (count_keys(command) > kKeysMax) return {Reply::error(kTooManyKeys), {}};
         return BatchRun(command, keys, records, context).run();

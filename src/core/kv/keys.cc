@@ -56,22 +56,32 @@ bool copy_elements(Run& run, const Record& record, const Bytes& from, const Byte
     return bytes <= kEffectsBytesMax;
 }
 
-// What the elements of a collection take, by a few of them.
+// What the records of a collection take in one space. Of a very large one the first are read, and
+// each of the others counts as much as the median of these.
+uint64_t element_bytes(Run& run, const Record& record, Space space) {
+    constexpr size_t kReadMost = 100'000, kReadBytesMost = 32 * 1024 * 1024;
+    const Bytes prefix = element_prefix(space, run.keys[0], spread_id(record));
+    std::vector<uint64_t> sizes;
+    uint64_t all = 0, read = 0;
+    bool whole = true;
+    for_each(run.elements, next_key(prefix), after_prefix(prefix), [&](const Pair& pair) {
+        sizes.push_back(counted_bytes(pair.key.view(), pair.value.size()) +
+                        (record.type == Type::List ? bytes_apart(pair.value) : 0));
+        all += sizes.back();
+        read += pair.value.size();
+        return whole = sizes.size() < kReadMost && read < kReadBytesMost;
+    });
+    if (whole || sizes.size() >= spread_size(record)) return all;
+    const auto median = sizes.begin() + static_cast<std::ptrdiff_t>(sizes.size() / 2);
+    std::ranges::nth_element(sizes, median);
+    return all + *median * (spread_size(record) - sizes.size());
+}
+
 int64_t element_bytes(Run& run, const Record& record) {
-    const std::string_view id = spread_id(record);
-    if (id.empty()) return 0;
+    if (spread_id(record).empty()) return 0;
     if (record.in_pieces) return static_cast<int64_t>(spread_size(record));
-    const Bytes prefix = element_prefix(Space::Elements, run.keys[0], id);
-    constexpr size_t kSamples = 5;
-    size_t bytes = 0, seen = 0;
-    for (const Pair& pair :
-         run.elements.range(next_key(prefix), after_prefix(prefix), kSamples, Direction::Up)) {
-        bytes += pair.key.size() + pair.value.size();
-        if (record.type == Type::List) bytes += bytes_apart(pair.value);
-        ++seen;
-    }
-    const uint64_t count = spread_size(record);
-    return seen ? static_cast<int64_t>(bytes / seen * count) : 0;
+    const uint64_t order = record.type == Type::List ? 0 : element_bytes(run, record, Space::Order);
+    return static_cast<int64_t>(element_bytes(run, record, Space::Elements) + order);
 }
 
 }  // namespace

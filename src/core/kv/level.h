@@ -11,7 +11,9 @@ namespace asterias::kv {
 enum class Level : uint8_t {
     Strings = 1,      // what the first release knows
     Collections = 2,  // hashes, lists, sets, sorted sets; strings in pieces; limits of keyspaces
+    // Commands overtake a long one of another connection; elements are deleted by ranges.
+    Overtaking = 3,
 };
-inline constexpr Level kNewestLevel = Level::Collections;
+inline constexpr Level kNewestLevel = Level::Overtaking;
 
 }  // namespace asterias::kv

@@ -20,6 +20,8 @@ constexpr uint64_t kStepLeast = 32, kStepMost = 512;  // elements that are read 
 // What the deletion of an element adds to the effects of a command, at least.
 constexpr uint64_t kErasedBytes = kElementPrefixBytes + sizeof(uint64_t);
 constexpr uint64_t kErasedMost = kEffectsBytesMax / kErasedBytes;
+constexpr uint64_t kRebuiltMost = 100'000;      // elements that a trim writes again
+constexpr size_t kNeighboursMost = 256 * 1024;  // that are held in memory until they are erased
 
 Bytes first_number(uint64_t number) {
     BytesBuilder position(sizeof number);
@@ -82,7 +84,9 @@ List::List(Run& run, size_t key) : run_(run), key_(key) {
         order_.emplace(*collection_, Space::Elements, in);
         return;
     }
-    for (uint64_t left = in.varint(); left > 0 && in.ok(); --left)
+    const uint64_t count = in.varint();
+    inline_.reserve(std::min<uint64_t>(count, kInlineElementsMax) + 1);
+    for (uint64_t left = count; left > 0 && in.ok(); --left)
         inline_.push_back(in.bytes());
 }
 
@@ -121,11 +125,18 @@ void List::forget_long(const Pair& element) {
 
 // In the order in which next() finds them.
 void List::erase(Side from, std::vector<Pair> neighbours) {
+    if (from == Side::Right) std::ranges::reverse(neighbours);
+    if (cuts(neighbours.size()))
+        return cut(neighbours.front().key, next_key(neighbours.back().key));
     for (const Pair& element : neighbours)
         forget_long(element);
-    if (neighbours.size() == 1) return order_->erase(neighbours[0].key.view());
-    if (from == Side::Right) std::ranges::reverse(neighbours);
     order_->erase(neighbours);
+}
+
+// Removes the positions from `from` to before `to`.
+void List::cut(const Bytes& from, const Bytes& to) {
+    collection_->elements().remove_range(long_key(from), long_key(to));
+    order_->cut(from.view(), to.view());
 }
 
 // The next elements from one end on, behind a position if there is one. That many are there.
@@ -212,7 +223,8 @@ std::optional<std::vector<Bytes>> List::pop(Side side, uint64_t count) {
         return popped;
     }
     const bool all = count == size();  // then there is no need to erase each
-    if (!all && count > kErasedMost) return std::nullopt;
+    const bool at_once = all || cuts(count);
+    if (!at_once && count > kErasedMost) return std::nullopt;
     Bytes behind;
     size_t bytes = 0;
     while (popped.size() < count) {
@@ -223,13 +235,19 @@ std::optional<std::vector<Bytes>> List::pop(Side side, uint64_t count) {
             if (bytes > kReplyBytesMax) return std::nullopt;
         }
         behind = found.back().key;
-        if (!all) erase(side, std::move(found));
+        if (!at_once) erase(side, std::move(found));
     }
-    if (all) clear();
+    if (at_once) all ? clear() : drop(side, count);
     return popped;
 }
 
+// Requires: at least one element stays.
 void List::drop(Side side, uint64_t count) {
+    if (cuts(count)) {
+        const Bytes border = order_->at(side == Side::Left ? count : size() - count, 1).front().key;
+        return side == Side::Left ? cut(Bytes::copy(order_->low()), border)
+                                  : cut(border, Bytes::copy(order_->high()));
+    }
     while (count > 0) {
         auto found = next(side, {}, std::min(count, kStepMost));
         count -= found.size();
@@ -277,19 +295,23 @@ std::optional<uint64_t> List::remove(const Bytes& value, Side from, uint64_t mos
         return removed;
     }
     std::vector<Pair> neighbours;  // that go
+    uint64_t one_by_one = 0;
     const auto erase_found = [&] {
-        if (!neighbours.empty()) erase(from, std::exchange(neighbours, {}));
+        if (!cuts(neighbours.size())) one_by_one += neighbours.size();
+        if (one_by_one <= kErasedMost) erase(from, std::exchange(neighbours, {}));
     };
     walk(from, [&](const Pair& element) {
         if (holds(element, value)) {
             neighbours.push_back(element);
-            return ++removed < most && removed <= kErasedMost;
+            if (neighbours.size() == kNeighboursMost) erase_found();
+            ++removed;
+        } else if (!neighbours.empty()) {
+            erase_found();
         }
-        erase_found();
-        return true;
+        return removed < most && one_by_one <= kErasedMost;
     });
-    erase_found();
-    return removed <= kErasedMost ? std::optional(removed) : std::nullopt;
+    if (!neighbours.empty()) erase_found();
+    return one_by_one <= kErasedMost ? std::optional(removed) : std::nullopt;
 }
 
 bool List::keep(uint64_t first, uint64_t count) {
@@ -297,8 +319,10 @@ bool List::keep(uint64_t first, uint64_t count) {
     // To write what stays must not cost more than to delete what goes.
     const size_t bytes_most =
         order_ ? std::min<size_t>(gone * kErasedBytes, kEffectsBytesMax) : SIZE_MAX;
-    if ((!order_ || count < gone) && rebuild(first, count, bytes_most)) return true;
-    if (gone > kErasedMost) return false;
+    const uint64_t written_most = collection_->can_cut() ? kInlineElementsMax : kRebuiltMost;
+    const bool rebuilds = !order_ || (count < gone && count <= written_most);
+    if (rebuilds && rebuild(first, count, bytes_most)) return true;
+    if (gone > kErasedMost && !collection_->can_cut()) return false;
     drop(Side::Left, first);
     drop(Side::Right, gone - first);
     return true;

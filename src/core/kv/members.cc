@@ -11,6 +11,9 @@ namespace {
 constexpr size_t kPlaceBytes = 6;
 constexpr int kPlaceBits = 8 * kPlaceBytes;
 constexpr size_t kNameAt = kElementPrefixBytes + kPlaceBytes;
+// One sweep takes about a millisecond, and commands on the key start one only so often.
+constexpr size_t kSweptMost = 1024;
+constexpr int64_t kSweepPauseMs = 10;
 
 uint64_t place_in(const Bytes& key) {
     uint64_t place = 0;
@@ -25,16 +28,14 @@ Members::Members(Collection& collection, Values values) : collection_(collection
     wire::Reader in = collection.content();
     if (in.at_end()) return;
     size_ = in.varint();
-    if (collection.is_spread()) {
-        prefix_ = collection.prefix(Space::Elements);
-    } else {
-        inline_.reserve(std::min<uint64_t>(size_, kInlineElementsMax) + 1);
-        for (uint64_t i = 0; i < size_ && in.ok(); ++i) {
-            Bytes name = in.bytes();
-            inline_.push_back({std::move(name), values == Values::Some ? in.bytes() : kPresent});
-            inline_bytes_ += inline_.back().name.size() + inline_.back().value.size();
-        }
-        size_ = inline_.size();
+    if (!collection.is_spread()) {
+        packed_ = in.raw(in.remaining());
+        return;
+    }
+    prefix_ = collection.prefix(Space::Elements);
+    if (collection.type() == Type::SortedSet && collection.fields_due_ms()) {
+        leftovers_ = in.varint();
+        swept_ = in.varint();
     }
     rest_ = in.raw(in.remaining());
 }
@@ -54,42 +55,91 @@ Bytes Members::key_of(std::string_view name) const {
 
 Member Members::member_of(const Pair& pair) const { return {pair.key.suffix(kNameAt), pair.value}; }
 
-std::vector<Member>::const_iterator Members::find(std::string_view name) const {
-    return std::ranges::find_if(inline_, [&](const Member& m) { return m.name.view() == name; });
+Members::Packed Members::take_packed(std::string_view& left) const {
+    const std::string_view before = left;
+    const std::string_view name = take_text(left);
+    const std::string_view value = values_ == Values::Some ? take_text(left) : kPresent.view();
+    CHECK(!value.empty(), "a member has a value");
+    return {before.substr(0, before.size() - left.size()), name, value};
+}
+
+Bytes Members::slice(std::string_view part) const {
+    return packed_.slice(static_cast<size_t>(part.data() - packed_.view().data()), part.size());
+}
+
+Member Members::member_of(const Packed& packed) const {
+    return {slice(packed.name), values_ == Values::Some ? slice(packed.value) : kPresent};
+}
+
+std::vector<Member> Members::unpacked() const {
+    std::vector<Member> all;
+    all.reserve(std::min<uint64_t>(size_, kInlineElementsMax));
+    for (std::string_view left = packed_.view(); !left.empty();)
+        all.push_back(member_of(take_packed(left)));
+    return all;
+}
+
+std::optional<Members::Packed> Members::find(std::string_view name) const {
+    for (std::string_view left = packed_.view(); !left.empty();)
+        if (const Packed packed = take_packed(left); packed.name == name) return packed;
+    return std::nullopt;
+}
+
+void Members::splice(std::string_view old, const Member* member) {
+    const std::string_view all = packed_.view();
+    const auto at = static_cast<size_t>(old.data() - all.data());
+    wire::Writer out(all.size() + (member ? member->name.size() + member->value.size() + 8 : 0));
+    out.raw(all.substr(0, at));
+    if (member) out.bytes(member->name);
+    if (member && values_ == Values::Some) out.bytes(member->value);
+    packed_ = out.raw(all.substr(at + old.size())).take();
+    // Thousands may come with one command: none of them is to search and copy all others.
+    if (size_ > 2 * kInlineElementsMax || packed_.size() > 16 * kInlineBytesMax) spread();
 }
 
 std::optional<Bytes> Members::get(std::string_view name) const {
-    if (collection_.is_spread()) return collection_.elements().get(key_of(name));
-    const auto it = find(name);
-    return it == inline_.end() ? std::nullopt : std::optional(it->value);
+    if (collection_.is_spread()) {
+        auto value = collection_.elements().get(key_of(name));
+        return value && is_leftover(name, *value) ? std::nullopt : value;
+    }
+    const auto packed = find(name);
+    return packed ? std::optional(member_of(*packed).value) : std::nullopt;
 }
 
 bool Members::put(const Bytes& name, Bytes value) {
     if (collection_.is_spread()) {
+        CHECK(!leftovers_, "a sorted set knows whether a member is new");
         Bytes key = key_of(name.view());
         const bool is_new = !collection_.elements().get(key);
         collection_.elements().put(std::move(key), std::move(value));
         size_ += is_new;
         return is_new;
     }
-    const auto it = find(name.view());
-    if (it != inline_.end()) {
-        inline_bytes_ += value.size() - it->value.size();
-        inline_[static_cast<size_t>(it - inline_.begin())].value = std::move(value);
-        return false;
+    const auto old = find(name.view());
+    if (!old) {
+        insert(name, std::move(value));
+    } else if (old->value != value.view()) {
+        const Member member{name, std::move(value)};
+        splice(old->all, &member);
     }
-    insert(name, std::move(value));
-    return true;
+    return !old;
+}
+
+void Members::replace(const Bytes& name, Bytes value) {
+    if (collection_.is_spread())
+        return collection_.elements().put(key_of(name.view()), std::move(value));
+    put(name, std::move(value));
 }
 
 void Members::insert(const Bytes& name, Bytes value) {
     ++size_;
-    if (collection_.is_spread())
-        return collection_.elements().put(key_of(name.view()), std::move(value));
-    inline_bytes_ += name.size() + value.size();
-    inline_.push_back({name, std::move(value)});
-    // Thousands may come with one command: none of them is to search all others.
-    if (inline_.size() > 2 * kInlineElementsMax) spread();
+    if (!collection_.is_spread()) {
+        const Member member{name, std::move(value)};
+        return splice(packed_.view().substr(packed_.size()), &member);
+    }
+    Bytes key = key_of(name.view());
+    if (leftovers_ && collection_.elements().get(key)) --leftovers_;
+    collection_.elements().put(std::move(key), std::move(value));
 }
 
 bool Members::remove(std::string_view name) {
@@ -101,36 +151,56 @@ bool Members::remove(std::string_view name) {
 void Members::erase(std::string_view name) {
     --size_;
     if (collection_.is_spread()) return collection_.elements().remove(key_of(name));
-    const auto it = find(name);
-    CHECK(it != inline_.end(), "only a member that is there is erased");
-    inline_bytes_ -= it->name.size() + it->value.size();
-    inline_.erase(it);
+    const auto old = find(name);
+    CHECK(old.has_value(), "only a member that is there is erased");
+    splice(old->all, nullptr);
 }
 
-// Members that share a place are returned together, because a cursor cannot stand between them.
-std::vector<Member> Members::scan(uint64_t& cursor, size_t count) const {
-    std::vector<Member> found;
+void Members::leave_over(uint64_t count) {
+    size_ -= count;
+    leftovers_ += count;
+    collection_.set_fields_due_ms(collection_.now_ms() + kSweepPauseMs);
+}
+
+void Members::sweep() {
+    for (const Pair& record : records_from(swept_, kSweptMost)) {
+        if (!is_leftover(record.key.view().substr(kNameAt), record.value)) continue;
+        collection_.elements().remove(record.key);
+        --leftovers_;
+    }
+    collection_.set_fields_due_ms(collection_.now_ms() + kSweepPauseMs);
+}
+
+// Records that share a place are returned together, because a cursor cannot stand between them.
+std::vector<Pair> Members::records_from(uint64_t& cursor, size_t count) const {
     const uint64_t from = std::exchange(cursor, 0);
-    if (!collection_.is_spread()) return inline_;
-    if (from >> kPlaceBits) return found;
+    if (from >> kPlaceBits) return {};
     const Bytes end = after_prefix(prefix_);
     const Bytes begin = from ? key_at(from) : next_key(prefix_);
     std::vector<Pair> pairs = collection_.elements().range(begin, end, count + 1, Direction::Up);
-    if (pairs.size() > count) {
-        const uint64_t last = place_in(pairs.back().key);
-        if (last != place_in(pairs.front().key)) {
-            while (place_in(pairs.back().key) == last)
-                pairs.pop_back();
-            cursor = last;
-        } else {
-            const uint64_t next = last + 1;
-            const Bytes behind = next >> kPlaceBits ? end : key_at(next);
-            pairs = collection_.elements().range(begin, behind, SIZE_MAX / 2, Direction::Up);
-            cursor = next >> kPlaceBits ? 0 : next;
-        }
+    if (pairs.size() <= count) return pairs;
+    const uint64_t last = place_in(pairs.back().key);
+    if (last != place_in(pairs.front().key)) {
+        while (place_in(pairs.back().key) == last)
+            pairs.pop_back();
+        cursor = last;
+        return pairs;
     }
-    for (const Pair& pair : pairs)
-        found.push_back(member_of(pair));
+    const uint64_t next = last + 1;
+    cursor = next >> kPlaceBits ? 0 : next;
+    return collection_.elements().range(begin, cursor ? key_at(next) : end, SIZE_MAX / 2,
+                                        Direction::Up);
+}
+
+std::vector<Member> Members::scan(uint64_t& cursor, size_t count) const {
+    if (!collection_.is_spread()) {
+        cursor = 0;
+        return unpacked();
+    }
+    std::vector<Member> found;
+    for (const Pair& pair : records_from(cursor, count))
+        if (Member member = member_of(pair); !is_leftover(member.name.view(), member.value))
+            found.push_back(std::move(member));
     return found;
 }
 
@@ -155,7 +225,8 @@ Member Members::choose_spread(Prng& random) const {
 }
 
 std::vector<Member> Members::choose(size_t count, bool distinct, Prng& random) const {
-    constexpr uint64_t kDrawCost = 32;  // of choose_spread(), in members that are read
+    constexpr uint64_t kDrawCost = 32;     // of choose_spread(), in members that are read
+    constexpr uint64_t kChosenWork = 256;  // as View::expect() counts
     std::vector<Member> chosen;
     size_t bytes = 0;
     const auto wants_more = [&] { return chosen.size() < count && bytes <= kReplyBytesMax; };
@@ -164,10 +235,12 @@ std::vector<Member> Members::choose(size_t count, bool distinct, Prng& random) c
         chosen.push_back(std::move(member));
     };
     if (size_ == 0) return chosen;
+    collection_.elements().expect(kChosenWork * std::min(count, distinct ? size_ : count));
     if (!distinct) {
+        const std::vector<Member> small = unpacked();
         while (wants_more())
             take(collection_.is_spread() ? choose_spread(random)
-                                         : inline_[random.below(inline_.size())]);
+                                         : small.at(random.below(small.size())));
         return chosen;
     }
     if (!collection_.is_spread() || count > size_ / kDrawCost) {
@@ -187,28 +260,35 @@ std::vector<Member> Members::choose(size_t count, bool distinct, Prng& random) c
 }
 
 bool Members::must_spread() const {
-    return !collection_.is_spread() &&
-           (inline_.size() > kInlineElementsMax || inline_bytes_ > kInlineBytesMax);
+    if (collection_.is_spread()) return false;
+    if (size_ > kInlineElementsMax) return true;
+    if (packed_.size() <= kInlineBytesMax) return false;
+    size_t bytes = 0;
+    for (std::string_view left = packed_.view(); !left.empty();) {
+        const Packed packed = take_packed(left);
+        bytes += packed.name.size() + packed.value.size();
+    }
+    return bytes > kInlineBytesMax;
 }
 
 void Members::spread() {
     collection_.spread();
     prefix_ = collection_.prefix(Space::Elements);
-    for (Member& member : std::exchange(inline_, {}))
+    for (Member& member : unpacked())
         collection_.elements().put(key_of(member.name.view()), std::move(member.value));
+    packed_ = {};
 }
 
 void Members::store(std::string_view rest) {
     if (size_ == 0) return collection_.remove();
     if (must_spread()) spread();
-    wire::Writer out(inline_bytes_ + 3 * inline_.size() + 16);
+    wire::Writer out(packed_.size() + rest.size() + 32);
     out.varint(size_);
-    for (const Member& member : inline_) {
-        out.bytes(member.name);
-        if (values_ == Values::Some) out.bytes(member.value);
-    }
-    out.raw(rest);
-    collection_.store(out.view());
+    if (leftovers_)
+        out.varint(leftovers_).varint(swept_);
+    else if (collection_.type() == Type::SortedSet)
+        collection_.set_fields_due_ms(0);
+    collection_.store(out.raw(packed_.view()).raw(rest).view());
 }
 
 }  // namespace asterias::kv

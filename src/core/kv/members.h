@@ -6,6 +6,10 @@
 // chosen at random, almost evenly, without a count of what lies before it.
 //
 //     {e}{keyspace}{database}{id}{place, 6 bytes}{name} = value
+//
+// A sorted set removes a long range from its order by one write. The records of these members lie
+// anywhere, so they stay as leftovers: while there are any, a record counts only if the order has
+// it, too. The record of the key is due then (Record::fields_due_ms), and sweep() deletes some.
 #pragma once
 
 #include "base/prng.h"
@@ -17,6 +21,9 @@ struct Member {
     Bytes name;
     Bytes value;  // never empty; without values: one byte
 };
+
+// True if the order of a sorted set has this member with this value. In sorted_set.cc.
+bool is_ordered(Collection& set, std::string_view name, const Bytes& value);
 
 class Members {
 public:
@@ -36,6 +43,14 @@ public:
     bool remove(std::string_view name);
     // The member must be there. This is not checked in a spread collection.
     void erase(std::string_view name);
+    // The member must be there.
+    void replace(const Bytes& name, Bytes value);
+
+    // So many members have left the order, and their records stay.
+    void leave_over(uint64_t count);
+    bool has_leftovers() const { return leftovers_ > 0; }
+    // Looks at the next records, and deletes the leftovers among them.
+    void sweep();
 
     // All of them, until the visitor returns false.
     template <typename Visit>
@@ -43,7 +58,7 @@ public:
     // Some `count` of them from the cursor on, 0 for the beginning. `cursor` becomes that of the
     // next call, or 0.
     std::vector<Member> scan(uint64_t& cursor, size_t count) const;
-    // Chosen at random. `distinct`: none twice, and no more than there are. It stops
+    // Requires: no leftovers. Chosen at random. `distinct`: none twice, and no more than there are. It stops
     // behind the name with which they exceed kReplyBytesMax.
     std::vector<Member> choose(size_t count, bool distinct, Prng& random) const;
 
@@ -60,26 +75,45 @@ private:
     Bytes key_at(uint64_t place) const;
     Member member_of(const Pair& pair) const;
     Member choose_spread(Prng& random) const;
-    std::vector<Member>::const_iterator find(std::string_view name) const;
+    bool is_leftover(std::string_view name, const Bytes& value) const {
+        return leftovers_ && !is_ordered(collection_, name, value);
+    }
+    std::vector<Pair> records_from(uint64_t& cursor, size_t count) const;
+
+    // A member of a small collection, as it lies in packed_.
+    struct Packed {
+        std::string_view all, name, value;
+    };
+    Packed take_packed(std::string_view& left) const;
+    std::optional<Packed> find(std::string_view name) const;
+    Bytes slice(std::string_view part) const;
+    Member member_of(const Packed& packed) const;
+    std::vector<Member> unpacked() const;
+    // Puts the member, or nothing, in place of a part of packed_.
+    void splice(std::string_view old, const Member* member);
 
     Collection& collection_;
     const Values values_;
     uint64_t size_ = 0;
-    std::vector<Member> inline_;
-    size_t inline_bytes_ = 0;
+    Bytes packed_;  // the members of a small one, as they are stored
     Bytes prefix_;  // of a spread one
+    uint64_t leftovers_ = 0;
+    uint64_t swept_ = 0;  // the cursor at which sweep() goes on
     Bytes rest_;
 };
 
 template <typename Visit>
 void Members::visit(Visit visit) const {
     if (!collection_.is_spread()) {
-        for (const Member& member : inline_)
-            if (!visit(member)) return;
+        for (std::string_view left = packed_.view(); !left.empty();)
+            if (!visit(member_of(take_packed(left)))) return;
         return;
     }
     for_each(collection_.elements(), next_key(prefix_), after_prefix(prefix_),
-             [&](const Pair& pair) { return visit(member_of(pair)); });
+             [&](const Pair& pair) {
+                 const Member member = member_of(pair);
+                 return is_leftover(member.name.view(), member.value) || visit(member);
+             });
 }
 
 }  // namespace asterias::kv

@@ -5,6 +5,7 @@ namespace {
 
 constexpr uint64_t kStretchMost = 48;  // elements
 constexpr int64_t kUnsettledMost = 32;
+constexpr uint64_t kStretchWork = 4096;  // of a change of the counts, as View::expect() counts
 constexpr size_t kAll = SIZE_MAX / 2;
 constexpr size_t kBoundMost = 40;  // bytes of low_ and high_ that are stored
 
@@ -139,6 +140,32 @@ void Order::erase(const std::vector<Pair>& neighbours) {
         end ? void(--end->change) : recount(stretch, first - it);
     }
     if (!neighbours.empty()) narrow(neighbours.front().key.view(), neighbours.back().key.view());
+}
+
+// The first and the last stretch lose their elements one by one, and those between them as a whole.
+uint64_t Order::cut(std::string_view from, std::string_view to) {
+    const uint64_t size_before = size_;
+    const std::string end(to.empty() ? high_ : to);
+    const bool from_low = from <= low_, to_high = end >= high_;
+    const auto ends_inside = [&end](const Counts::Stretch& s) {
+        return !s.to.empty() && s.to < end;
+    };
+    Counts::Stretch stretch = stretch_at(from);
+    std::string at(from);
+    if (ends_inside(stretch)) {
+        erase(range(from, stretch.to, kAll, Direction::Up));
+        const Bytes first_whole = element_key(elements_, stretch.to);
+        for (at = stretch.to; ends_inside(stretch = stretch_at(at)); at = stretch.to) {
+            collection_.elements().expect(kStretchWork);
+            size_ -= stretch.elements;
+            recount(stretch, -static_cast<int64_t>(stretch.elements));
+        }
+        collection_.elements().remove_range(first_whole, element_key(elements_, at));
+    }
+    erase(range(at, end, kAll, Direction::Up));
+    if (from_low) low_ = std::max(low_, end);
+    if (to_high) high_ = std::min(high_, std::string(from));
+    return size_before - size_;
 }
 
 void Order::narrow(std::string_view first, std::string_view last) {

@@ -31,6 +31,10 @@ public:
     // These are there, ascend, and have no others between them.
     void erase(const std::vector<Pair>& neighbours);
 
+    // Erases those with from <= own key < to, where an empty `to` stands for the end, and reads only
+    // a few of them. Returns their number. Requires: Collection::can_cut().
+    uint64_t cut(std::string_view from, std::string_view to);
+
     // How many elements have a smaller key.
     uint64_t before(std::string_view own);
     // Elements from a place on, 0 for the first: own keys and values, ascending.

@@ -235,7 +235,7 @@ Result<Record> decode_record(const Bytes& bytes) {
     if (flags & kHasFieldsDue) r.fields_due_ms = static_cast<int64_t>(in.u64());
     r.in_pieces = flags & kInPieces;
     const int known = kHasExpiry | (r.type == Type::String ? kInPieces : 0) |
-                      (r.type == Type::Hash ? kHasFieldsDue : 0);
+                      (r.type == Type::Hash || r.type == Type::SortedSet ? kHasFieldsDue : 0);
     if (!in.ok() || (flags & ~known) || r.type < Type::String || r.type > kLastType)
         return fail(Errc::Corrupt, "record header");
     r.value = in.raw(in.remaining());

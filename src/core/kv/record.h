@@ -49,8 +49,9 @@ struct Record {
     int64_t expiry_ms = 0;  // absolute wall time; 0: never
     Bytes value;
     uint64_t before = 0, behind = 0;  // bytes of the value that were not read, beside `value`
-    int64_t fields_due_ms = 0;        // the earliest deadline of a field of a hash, or 0
-    bool in_pieces = false;           // a string whose value says where its bytes are (text.h)
+    // The earliest deadline of a field of a hash, or the next sweep of a sorted set, or 0.
+    int64_t fields_due_ms = 0;
+    bool in_pieces = false;  // a string whose value says where its bytes are (text.h)
     uint64_t value_bytes() const { return before + value.size() + behind; }
     bool operator==(const Record&) const = default;
 };
@@ -98,6 +99,16 @@ Bytes root_of(const Bytes& data_key);
 inline const Bytes kPresent = Bytes::literal({"\0", 1});
 // {g}{group u64}{database u16}{id}
 Bytes garbage_key(GroupId group, const Bytes& data_key, std::string_view id);
+
+// What the record of a key, or of an element, adds to the size of its keyspace.
+inline uint64_t counted_bytes(std::string_view key, size_t value_bytes) {
+    const bool is_data = key[0] == static_cast<char>(Space::Data);
+    return key.size() - (is_data ? kDataPrefixBytes : kElementPrefixBytes) + value_bytes;
+}
+inline bool is_element(std::string_view key) {
+    const auto space = static_cast<Space>(key[0]);
+    return space == Space::Elements || space == Space::Order || space == Space::Counts;
+}
 
 // How a collection begins in the value of its record.
 enum class Form : uint8_t {

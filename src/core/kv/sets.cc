@@ -49,7 +49,7 @@ void remove(Run& run, Members& members, const std::vector<Member>& gone) {
     if (members.is_spread() && left <= kInlineElementsMax && left < gone.size())
         return keep_others(run, members, gone);
     for (const Member& member : gone)
-        members.remove(member.name.view());
+        members.erase(member.name.view());
     members.store();
 }
 

@@ -3,11 +3,13 @@
 #include <bit>
 #include <cmath>
 #include <cstdlib>
+#include <unordered_map>
 
 namespace asterias::kv {
 namespace {
 
 constexpr size_t kScoreBytes = 8;
+constexpr size_t kCutBytesLeast = 1024 * 1024;  // of changes, if the names are long
 constexpr uint64_t kSign = uint64_t{1} << 63;
 
 // -0 and 0 are the same score, so both have the bits of 0.
@@ -33,8 +35,8 @@ struct Place {
         for (size_t i = 0; i < kScoreBytes; ++i)
             score = score << 8 | (i < position.size() ? position[i] : 0);
     }
-    explicit Place(const Scored& scored)
-        : score(sortable(scored.score)), member(scored.member.view()) {}
+    Place(double of, std::string_view name) : score(sortable(of)), member(name) {}
+    explicit Place(const Scored& scored) : Place(scored.score, scored.member.view()) {}
     auto operator<=>(const Place&) const = default;
 
     uint64_t score;
@@ -70,13 +72,22 @@ size_t change_bytes(const Bytes& member) {
 
 }  // namespace
 
-double score_of(const Bytes& value) { return std::bit_cast<double>(wire::Reader(value).u64()); }
+double score_of(const Bytes& value) {
+    double score = 0;
+    if (value.size() >= sizeof score) std::memcpy(&score, value.data(), sizeof score);
+    return score;
+}
 
 Bytes position(double score, std::string_view member) {
     BytesBuilder out(kScoreBytes + member.size());
     append_big_endian(out, sortable(score), kScoreBytes);
     out.append(member);
     return out.take();
+}
+
+bool is_ordered(Collection& set, std::string_view name, const Bytes& value) {
+    const Bytes key = element_key(set.prefix(Space::Order), position(score_of(value), name).view());
+    return set.elements().get(key).has_value();
 }
 
 SortedSet::SortedSet(Collection collection)
@@ -93,8 +104,7 @@ std::optional<double> SortedSet::score(const Bytes& member) const {
 
 void SortedSet::put(const Bytes& member, std::optional<double> old, double score) {
     sorted_.clear();
-    if (old) members_.erase(member.view());
-    members_.insert(member, value_of(score));
+    old ? members_.replace(member, value_of(score)) : members_.insert(member, value_of(score));
     changed_bytes_ += change_bytes(member);
     if (!order_) return;
     if (old) {
@@ -125,13 +135,66 @@ std::optional<std::vector<Scored>> SortedSet::take(const Interval& interval, Dir
         return !exceeds_effects();
     });
     if (exceeds_effects()) return std::nullopt;
-    if (taken.size() == size())
+    if (taken.size() == size()) {
         clear();
-    else
+    } else if (taken.size() >= kCutLeast && collection_.can_cut()) {
+        const Bytes first = position(taken.front()), last = position(taken.back());
+        cut({std::min(first, last), next_key(std::max(first, last))});
+    } else {
         erase(taken, direction);
+    }
     // Taking members from an end of the whole set moves the bound at that end.
     is_loose_ |= !interval.from.empty() || !interval.to.empty();
     return taken;
+}
+
+std::optional<uint64_t> SortedSet::remove(const Interval& interval, Direction direction,
+                                          uint64_t count) {
+    if (!collection_.can_cut())
+        return take(interval, direction, count).transform(std::ranges::size);
+    std::vector<Scored> found;
+    size_t bytes = 0;
+    visit(interval, direction, count, [&](const Scored& scored) {
+        found.push_back(scored);
+        bytes += change_bytes(scored.member);
+        return found.size() < kCutLeast && bytes < kCutBytesLeast;
+    });
+    is_loose_ = true;
+    if (found.size() < kCutLeast && bytes < kCutBytesLeast) {
+        found.size() == size() ? clear() : erase(found, direction);
+        return found.size();
+    }
+    if (count >= size()) return cut(interval);
+    const Interval rest = skip(interval, count, direction);
+    if (direction == Direction::Down) return cut({std::max(interval.from, rest.to), interval.to});
+    return cut({interval.from, interval.to.empty() ? rest.from : std::min(interval.to, rest.from)});
+}
+
+uint64_t SortedSet::cut(const Interval& interval) {
+    const uint64_t removed = order_->cut(interval.from.view(), interval.to.view());
+    members_.leave_over(removed);
+    is_loose_ = true;
+    return removed;
+}
+
+// Among leftovers a draw of records might never meet a member, so ranks are drawn then.
+std::vector<Scored> SortedSet::choose(size_t count, bool distinct, Prng& random) {
+    std::vector<Scored> chosen;
+    if (!members_.has_leftovers()) {
+        for (const Member& member : members_.choose(count, distinct, random))
+            chosen.push_back({member.name, score_of(member.value)});
+        return chosen;
+    }
+    std::unordered_map<uint64_t, uint64_t> swapped;  // a shuffle of the ranks, where it has begun
+    const auto at = [&swapped](uint64_t i) { return swapped.try_emplace(i, i).first->second; };
+    size_t bytes = 0;
+    for (uint64_t left = size(); left > 0 && chosen.size() < count && bytes <= kReplyBytesMax;) {
+        const uint64_t drawn = random.below(left);
+        chosen.push_back(scored_at(position_at(at(drawn))));
+        bytes += reply_bytes(chosen.back().member.size());
+        if (distinct) swapped[drawn] = at(--left);
+    }
+    return chosen;
 }
 
 void SortedSet::erase(const std::vector<Scored>& neighbours, Direction direction) {
@@ -193,8 +256,13 @@ std::vector<Scored> SortedSet::range(const Interval& interval, size_t limit, Dir
 
 uint64_t SortedSet::before(const Bytes& position) {
     if (order_) return order_->before(position.view());
-    const std::vector<Scored>& all = sorted();
-    return static_cast<uint64_t>(first_behind(all, position) - all.begin());
+    const Place bound(position);
+    uint64_t earlier = 0;
+    members_.visit([&](const Member& member) {
+        earlier += Place(score_of(member.value), member.name.view()) < bound;
+        return true;
+    });
+    return earlier;
 }
 
 Bytes SortedSet::position_at(uint64_t place) {

@@ -50,6 +50,11 @@ public:
     // changes would exceed kEffectsBytesMax.
     std::optional<std::vector<Scored>> take(const Interval& interval, Direction direction,
                                             uint64_t count);
+    // The same, but returns only their number.
+    std::optional<uint64_t> remove(const Interval& interval, Direction direction, uint64_t count);
+    // As in Members.
+    void sweep() { members_.sweep(); }
+    std::vector<Scored> choose(size_t count, bool distinct, Prng& random);
     // True if all members lie in that interval. False does not mean that one lies outside.
     bool surely_within(const Interval& interval) const;
     // Removes all members by deleting their key. Only store() may follow.
@@ -71,6 +76,8 @@ private:
     Bytes position_at(uint64_t place);
     // These members follow each other in that direction.
     void erase(const std::vector<Scored>& neighbours, Direction direction);
+    // Removes the members of the interval by a few writes, and returns their number.
+    uint64_t cut(const Interval& interval);
     const std::vector<Scored>& sorted();
 
     Collection collection_;

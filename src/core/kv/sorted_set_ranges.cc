@@ -235,9 +235,9 @@ Reply remove(Run& run, By by) {
     if (count >= removed && set.surely_within(interval)) {
         set.clear();
     } else {
-        const auto taken = set.take(interval, direction, count);
-        if (!taken) return Reply::error(kEffectsTooLong);
-        removed = taken->size();
+        const auto gone = set.remove(interval, direction, count);
+        if (!gone) return Reply::error(kEffectsTooLong);
+        removed = *gone;
     }
     if (removed) set.store();
     return Reply::number(static_cast<int64_t>(removed));

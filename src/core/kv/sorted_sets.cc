@@ -235,13 +235,13 @@ Reply zrandmember(Run& run) {
     Prng random(run.context.random);
     Chosen how;
     if (auto error = parse_chosen(run.c.values, "withscores", how)) return std::move(*error);
-    const SortedSet set(run, 0);
+    SortedSet set(run, 0);
     if (set.is_other_type()) return Reply::error(kWrongType);
-    const auto chosen = set.members().choose(how.count, how.distinct, random);
-    if (!how.list) return chosen.empty() ? Reply::nil() : Reply::bulk(chosen[0].name);
+    const auto chosen = set.choose(how.count, how.distinct, random);
+    if (!how.list) return chosen.empty() ? Reply::nil() : Reply::bulk(chosen[0].member);
     ScoredReply reply(how.values);
-    for (const Member& member : chosen)
-        if (!reply.add({member.name, score_of(member.value)})) break;
+    for (const Scored& scored : chosen)
+        if (!reply.add(scored)) break;
     return reply.take();
 }
 

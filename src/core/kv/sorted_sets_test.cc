@@ -295,12 +295,12 @@ TEST_F(SortedSets, RefuseTooMuchAtOnce) {
     const std::string too_much = "(error) " + std::string(kEffectsTooLong);
     EXPECT_EQ(say({"ZRANGE", "z", "0", "-1"}), "(error) " + std::string(kReplyTooLong));
     EXPECT_EQ(say({"ZPOPMIN", "z", "599"}), too_much);
-    EXPECT_EQ(say({"ZREMRANGEBYRANK", "z", "1", "-1"}), too_much);
     EXPECT_EQ(say({"ZUNIONSTORE", "y", "1", "z"}), too_much);
     EXPECT_EQ(say({"ZRANGESTORE", "z", "z", "1", "-1"}), too_much);
     EXPECT_EQ(say({"ZCARD", "z"}), "600");
     EXPECT_EQ(say({"ZLEXCOUNT", "z", "[1100", "(1200"}), "100");
-    EXPECT_EQ(say({"ZREMRANGEBYRANK", "z", "0", "-1"}), "600");
+    EXPECT_EQ(say({"ZREMRANGEBYRANK", "z", "1", "-1"}), "599");
+    EXPECT_EQ(say({"ZREMRANGEBYRANK", "z", "0", "-1"}), "1");
     EXPECT_EQ(say({"EXISTS", "z"}), "0");
 }
 

@@ -24,7 +24,9 @@ struct Pair {
 
 // A view throws this when it cannot answer at once. Evaluation has no side effects, so its caller
 // evaluates the command again, with a view that may wait.
-struct MustWait {};
+struct MustWait {
+    bool is_long = false;  // because of the amount of work, and not because of a file
+};
 
 class View {
 public:
@@ -35,7 +37,8 @@ public:
     // descending.
     virtual std::vector<Pair> range(const Bytes& from, const Bytes& to, size_t limit,
                                     Direction direction) = 0;
-    // So many bytes are about to be read. A view that would give up half-way may do so now.
+    // So many bytes are about to be read, or something else takes as long. A view that would give up
+    // half-way may do so now.
     virtual void expect(uint64_t /*bytes*/) {}
     // False if the key belongs to another keyspace.
     virtual bool serves(std::string_view /*user_key*/) { return true; }
@@ -100,7 +103,12 @@ public:
     // `value` is not empty.
     void put(Bytes key, Bytes value);
     void remove(Bytes key);
-    void clear() { changes_.clear(); }
+    // Removes all keys with from <= key < to, by one write.
+    void remove_range(Bytes from, Bytes to);
+    void clear() {
+        changes_.clear();
+        removed_.clear();
+    }
     size_t bytes() const;  // of its changes
     // Forgets what it has of from <= key < to, and goes on to show what is under it.
     void forget_range(const Bytes& from, const Bytes& to);
@@ -109,8 +117,12 @@ public:
     void move_to(std::vector<Write>& writes);
 
 private:
+    std::vector<Pair> range_under(Bytes from, Bytes to, size_t limit, Direction direction);
+
     View& under_;
     std::map<Bytes, Bytes> changes_;  // an empty value: deleted
+    // Ranges that were removed before the changes: the end of each by its beginning. None overlap.
+    std::map<Bytes, Bytes> removed_;
 };
 
 // The state as a map, for tests and simulations.

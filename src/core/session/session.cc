@@ -47,13 +47,16 @@ bool Table::apply(const Advance& advance) {
     if (advance.id.incarnation > w.incarnation) w = Window{advance.id.incarnation, 0, 0, {}, 0};
     w.low_water = std::max(w.low_water, advance.low_water);
     for (const Result& result : advance.results) {
-        CHECK(result.sequence > w.highest, "a session's numbers are evaluated in ascending order");
-        w.highest = result.sequence;
-        w.results.push_back(result);
-        w.reply_bytes += result.reply.content_bytes();
+        const auto at =
+            result.sequence > w.highest ? w.results.cend() : position(w.results, result.sequence);
+        CHECK(at == w.results.end() || at->sequence != result.sequence,
+              "a number of a session is evaluated once");
+        w.highest = std::max(w.highest, result.sequence);
+        kv::Reply& kept = w.results.insert(at, result)->reply;
+        w.reply_bytes += kept.content_bytes();
         // The reply may be a slice of the whole entry; the window must not keep that alive.
-        w.results.back().reply.text = Bytes::copy(result.reply.text.view());
-        for (auto& item : w.results.back().reply.items)
+        kept.text = Bytes::copy(kept.text.view());
+        for (auto& item : kept.items)
             item.text = Bytes::copy(item.text.view());
     }
     // What its gateway gave up is as good as evaluated: it will not be.

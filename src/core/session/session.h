@@ -35,7 +35,8 @@ struct Result {
 struct Advance {
     SessionId id;
     uint64_t low_water = 0;
-    std::vector<Result> results;  // ascending by sequence
+    // Ascending, except for commands that others have overtaken (kv::Level::Overtaking).
+    std::vector<Result> results;
     bool operator==(const Advance&) const = default;
 };
 
@@ -60,7 +61,7 @@ public:
 
     // Called for each Advance of an entry as it is applied. A newer incarnation of a node's shard
     // drops the older one's window for good. Returns false if the advance is of such a dropped
-    // start. CHECKs that results are above all earlier ones of the session (ascending).
+    // start. CHECKs that the window has none of these numbers yet.
     bool apply(const Advance& advance);
 
     // One encoded window per (node, shard), under a stable name, for the engine; and back
