@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <shared_mutex>
 
+#include <rocksdb/experimental.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/write_batch.h>
 
@@ -182,7 +183,8 @@ public:
     TryScan try_scan(std::string_view from, std::string_view to, port::ScanLimit limit,
                      port::Direction direction) override {
         if (!tables_open_) return port::WouldBlock{};  // look_up() has the reason
-        return scan_memory(*db_, from, to, limit, direction);
+        return scan_memory(*db_, from, to, limit, direction,
+                           std::bind_front(&RocksEngine::compact_soon, this));
     }
     port::Task<Result<std::optional<Bytes>>> get(port::Shard& shard, Bytes key) override;
     port::Task<Result<Heads>> heads(port::Shard& shard, std::vector<Bytes> keys,
@@ -237,6 +239,7 @@ private:
     // All of them can be open at the same time.
     bool tables_fit() const;
     void open_table(const rocksdb::LiveFileMetaData& table);
+    void compact_soon(std::string_view from, std::string_view to);
     std::optional<Error> refusal() const;
     Result<void> flush_all(bool may_stall_writers) const;
     Result<void> flush_unless_full();
@@ -263,6 +266,7 @@ private:
     std::atomic<bool> flush_queued_{false};
     std::atomic<SequenceNumber> flush_wanted_{0};
     std::atomic<uint64_t> stagings_{0};
+    std::atomic<std::chrono::steady_clock::time_point> next_compaction_{};  // of compact_soon()
     ReadCounts counts_;
     Workers readers_;
     Workers flusher_;
@@ -333,6 +337,22 @@ void RocksEngine::request_flush() {
         if (health_->flushed < flush_wanted_) (void)flush_all(false);  // Disk hears of errors
         if (tables_open_ && !tables_fit()) tables_open_ = false;
         disk_.tell();
+    });
+}
+
+// A flush drops the old versions in the memtable, and compactions take deletions down to what they
+// delete. Both cost more than a few slow scans, so they are asked for only so often.
+void RocksEngine::compact_soon(std::string_view from, std::string_view to) {
+    constexpr auto kPause = std::chrono::seconds(5);
+    const auto now = std::chrono::steady_clock::now();
+    auto next = next_compaction_.load();
+    if (now < next || !next_compaction_.compare_exchange_strong(next, now + kPause)) return;
+    request_flush();
+    flusher_.run([this, first = std::string(from), end = std::string(to)] {
+        const rocksdb::Slice lower = slice(first), upper = slice(end);
+        if (!closing_ && !refusal())
+            rocksdb::experimental::SuggestCompactRange(db_.get(), &lower, &upper)
+                .PermitUncheckedError();
     });
 }
 

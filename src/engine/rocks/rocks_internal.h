@@ -67,9 +67,12 @@ Error to_error(const rocksdb::Status& status, std::string_view what);
 std::unique_ptr<port::EngineSnapshot> make_snapshot(
     rocksdb::DB& db, const std::atomic<rocksdb::SequenceNumber>& flushed);
 
+// Is called with a range in which a scan gave up, because too many of its rows are deleted.
+using Littered = std::function<void(std::string_view from, std::string_view to)>;
 // As Engine::try_scan(), on a shard. All tables are open.
 port::Engine::TryScan scan_memory(rocksdb::DB& db, std::string_view from, std::string_view to,
-                                  const port::ScanLimit& limit, port::Direction direction);
+                                  const port::ScanLimit& limit, port::Direction direction,
+                                  const Littered& littered);
 
 inline constexpr std::string_view kInstallSuffix = ".install";
 

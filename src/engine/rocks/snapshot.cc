@@ -9,6 +9,14 @@ namespace {
 
 using port::Direction;
 
+// Deleted rows and old versions that a scan on a shard steps over: about a millisecond.
+constexpr uint64_t kSkippedMax = 500;
+
+uint64_t rows_skipped() {
+    const rocksdb::PerfContext& counts = *rocksdb::get_perf_context();
+    return counts.internal_key_skipped_count + counts.internal_delete_skipped_count;
+}
+
 // The rows of [from, to) in one direction. The bounds outlive it; an empty `to` is none.
 class Rows {
 public:
@@ -31,10 +39,12 @@ public:
             rows_->Prev();
     }
     void next_until(const rocksdb::Slice& key) {
-        for (; at_row(); next()) {
-            const int order = rows_->key().compare(key);
-            if (up_ ? order >= 0 : order <= 0) return;
-        }
+        while (at_row() && !has_reached(key))
+            next();
+    }
+    bool has_reached(const rocksdb::Slice& key) const {
+        const int order = rows_->key().compare(key);
+        return up_ ? order >= 0 : order <= 0;
     }
     void next_to_end() {
         while (at_row())
@@ -90,7 +100,8 @@ public:
         text_.append(value.data(), std::min(value.size(), limit_.value_bytes));
         ends_.push_back(text_.size());
     }
-    bool full() const { return limit_.reached(ends_.size() / 2, text_.size()); }
+    size_t size() const { return ends_.size() / 2; }
+    bool full() const { return limit_.reached(size(), text_.size()); }
     std::vector<port::KeyValue> take() {
         const Bytes all = text_.take();
         std::vector<port::KeyValue> pairs(ends_.size() / 2);
@@ -221,27 +232,39 @@ std::unique_ptr<port::EngineSnapshot> make_snapshot(
 }
 
 port::Engine::TryScan scan_memory(rocksdb::DB& db, std::string_view from, std::string_view to,
-                                  const port::ScanLimit& limit, Direction direction) {
+                                  const port::ScanLimit& limit, Direction direction,
+                                  const Littered& littered) {
     CHECK(!to.empty(), "a short range has an upper bound");
     if (from >= to) return std::vector<port::KeyValue>();
     const rocksdb::Slice lower = slice(from), upper = slice(to);
     const uint64_t blocks_before = blocks_read();
     const NoWait no_wait;
-    Rows rows(db, {}, lower, upper, direction);
+    rocksdb::ReadOptions how;
+    how.max_skippable_internal_keys = kSkippedMax;  // between two rows
+    const uint64_t skipped_before = rows_skipped();
+    Rows rows(db, how, lower, upper, direction);
     FoundTogether found(limit);
-    for (; rows.at_row(); rows.next()) {
+    bool is_littered = false;
+    for (; rows.at_row() && !is_littered; rows.next()) {
         found.add(rows);
         if (found.full()) break;
+        is_littered = rows_skipped() - skipped_before > 4 * kSkippedMax;
     }
     rocksdb::Status status = rows.status();
+    if (!no_wait.refused() && (is_littered || status.IsIncomplete())) {
+        littered(from, to);
+        return port::WouldBlock{};
+    }
     // What the cache holds was verified when it was read.
     if (status.ok() && blocks_read() != blocks_before) {
-        Rows guard = make_guard(db, {}, lower, upper, direction);
-        if (found.full())
-            guard.next_until(rows.key());
-        else
-            guard.next_to_end();
+        // It also walks over what range deletions hide.
+        Rows guard = make_guard(db, how, lower, upper, direction);
+        size_t left = found.size() + kSkippedMax;
+        for (; guard.at_row() && left > 0 && !(found.full() && guard.has_reached(rows.key()));
+             --left)
+            guard.next();
         status = guard.status();
+        if (left == 0 || status.IsIncomplete()) return port::WouldBlock{};
     }
     if (no_wait.refused()) return port::WouldBlock{};
     if (!status.ok()) return to_error(status, "read of a range");
