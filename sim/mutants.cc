@@ -37,6 +37,7 @@ constexpr Planted kPlanted[] = {
     {"replica_ack_before_commit", "hunt"},
     {"replica_overlay_survives_leadership", "hunt"},
     {"replica_purge_early", "hunt"},
+    {"replica_stream_overtaken", "lanes"},
     {"replica_flush_not_applied", "spans"},
     {"replica_flush_not_hidden", "spans"},
     {"replica_span_before_own_writes", "spans"},

@@ -78,6 +78,10 @@ node::Options RaftProcess::options() const {
     o.journal_flush_bytes = sizes.flush_bytes;
     o.compact_entries = sizes.compact_entries;
     o.log_retained_bytes_max = sizes.log_retained_bytes;
+    // None, one that evicts all the time, and one that holds everything.
+    constexpr uint64_t kCacheBytes[] = {0, 16 * 1024, 16 * 1024 * 1024};
+    o.leader_cache_bytes =
+        kCacheBytes[(static_cast<uint64_t>(birth_.machine.index) + birth_.machine.boots) % 3];
     o.snapshot_pace = sizes.snapshot_pace;
     o.change_timeout = sizes.change_timeout;
     o.balance.mode = sizes.nodes_change ? "on" : "off";

@@ -63,7 +63,7 @@ void print(const Shown& k, bool words) {
     if (k.bytes_max != "0" && !k.bytes_max.empty())
         std::printf("  At most %s. Beyond that, %s.\n",
                     config::text_of_bytes(std::strtoull(k.bytes_max.c_str(), nullptr, 10)).c_str(),
-                    k.evict == "true" ? "the keys that were written longest ago are deleted"
+                    k.evict == "true" ? "the keys that were used longest ago are deleted"
                                       : "writes are refused");
     if (!words) return;
     if (k.promise.empty()) std::printf("  No promise at the moment: %s\n", k.trouble.c_str());

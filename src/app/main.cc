@@ -239,7 +239,7 @@ void add_keyspace(CLI::App& app, KeyspaceOptions& keyspace) {
                    "it, writes are refused");
     auto* evict = op->add_flag_callback(
         "--evict", [&keyspace] { keyspace.evict = true; },
-        "Beyond the maximum, delete the keys that were written longest ago instead");
+        "Beyond the maximum, delete the keys that were used longest ago instead");
     op->add_flag_callback(
           "--no-evict", [&keyspace] { keyspace.evict = false; },
           "Beyond the maximum, refuse writes again")

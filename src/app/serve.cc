@@ -152,13 +152,14 @@ public:
         node_options.replace = NodeId(options.replace);
         if (const auto capacity = disk_capacity(options.data))
             fit_to_disk(node_options, *capacity, options.shards);
-        auto engine = [this](std::string directory) {
+        const uint64_t cache = options.cache > 0 ? options.cache : default_cache(memory_allowed());
+        node_options.leader_cache_bytes = cache / 2;
+        auto engine = [this, cache](std::string directory) {
             engine::RocksOptions rocks;
             rocks.directory = std::move(directory);
             rocks.log = log_;
             rocks.write_buffer_bytes = size_t{options_.memtable_mib} << 20;
-            rocks.block_cache_bytes =
-                options_.cache > 0 ? options_.cache : default_cache(memory_allowed());
+            rocks.block_cache_bytes = cache - cache / 2;
             rocks.compacts = !options_.salvage;
             rocks.on_damage = [this](const Error& error) { end_damaged(error); };
             Result<std::unique_ptr<port::Engine>> opened;

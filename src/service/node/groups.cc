@@ -46,7 +46,7 @@ raft::Config NodeShard::config_of(GroupId group, ReplicaId self) const {
 }
 
 replica::Parts NodeShard::parts(GroupId group) {
-    replica::Parts parts{shard_, engine_, *journal_, *this, registry_, log_};
+    replica::Parts parts{shard_, engine_, *journal_, *this, registry_, log_, leader_cache_};
     parts.compact_entries = options_.compact_entries;
     parts.queue_max = options_.replica_queue_max;
     parts.queue_bytes_max = options_.replica_queue_bytes_max;

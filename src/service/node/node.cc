@@ -229,6 +229,18 @@ port::Task<Result<void>> Node::start() {
     co_return Result<void>{};
 }
 
+port::CacheUse Node::cache_use() const {
+    const replica::OverlayMemory::Figures leaders(registry_);
+    port::CacheUse use = engine_->cache_use();
+    use.bytes += static_cast<uint64_t>(leaders.bytes.value());
+    use.bytes_max += options_.leader_cache_bytes;
+    const uint64_t engine_reads = std::exchange(use.reads, use.reads + leaders.hits.value());
+    if (use.reads > 0)
+        use.hit_rate = 1 - (1 - use.hit_rate) * static_cast<double>(engine_reads) /
+                               static_cast<double>(use.reads);
+    return use;
+}
+
 void Node::start_parts() {
     surveyor_ =
         std::make_unique<Surveyor>(access_, *engine_, options_.directory, balance_, clocks_);

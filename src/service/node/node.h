@@ -99,7 +99,7 @@ public:
     // For `asterias status --json` and GET /status.
     port::Task<std::string> status_json();
     // Of the node's engine. On any shard, after a successful start().
-    port::CacheUse cache_use() const { return engine_->cache_use(); }
+    port::CacheUse cache_use() const;  // of the engine and the leaders together
     // For `asterias why`: what is not as it should be, as all nodes that answer see it. `keyspace`:
     // only of that one, and of nodes as a whole; empty: all. NotFound: there is none of that name.
     port::Task<Result<std::string>> why_json(std::string keyspace);

@@ -32,6 +32,7 @@ NodeShard::NodeShard(port::Shard& shard, const Identity& identity, CataloguePtr 
       log_(log.named("node")),
       sending_(options.snapshots_sending_max),
       receiving_(options.snapshots_receiving_max),
+      leader_cache_(options.leader_cache_bytes / shard.shard_count(), registry),
       held_(identity.held),
       known_starts_(identity.seen),
       persisted_changed_(shard),
@@ -142,6 +143,7 @@ port::Task<> NodeShard::close() {
 void NodeShard::tick() {
     for (auto& [group, replica] : replicas_)
         replica->tick();
+    leader_cache_.tick();
     router_->tick();
     messages_->tick();
     // Worth a look before a silent connection is given up.

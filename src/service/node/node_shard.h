@@ -21,6 +21,7 @@
 #include "service/node/identity.h"
 #include "service/node/known_starts.h"
 #include "service/pubsub/hub.h"
+#include "service/replica/overlay.h"
 #include "service/replica/replica.h"
 #include "service/router/router.h"
 #include "service/rpc/call.h"
@@ -63,7 +64,9 @@ struct Options {
     size_t replica_held_replies_max = 16 * 1024 * 1024;     // bytes evaluated and not yet answered
     size_t replica_unwritten_bytes_max = 64 * 1024 * 1024;  // applied, while the engine stalls
     uint64_t log_retained_bytes_max = 64 * 1024 * 1024;     // of each group, for who is behind
-    size_t snapshots_sending_max = 2;                       // of a shard, at a time
+    // Of all shards: memory in which leaders keep records that the engine has, too.
+    uint64_t leader_cache_bytes = 16 * 1024 * 1024;
+    size_t snapshots_sending_max = 2;  // of a shard, at a time
     size_t snapshots_receiving_max = 2;
     replica::SnapshotPace snapshot_pace;
     Duration change_timeout = seconds(60);  // of membership changes; they go on behind it
@@ -296,6 +299,7 @@ private:
 
     std::unique_ptr<journal::Journal> journal_;
     replica::SnapshotSlots sending_, receiving_;
+    replica::OverlayMemory leader_cache_;
     std::map<GroupId, std::unique_ptr<replica::Replica>> replicas_;
     std::map<GroupId, ReplicaId> held_;        // what the identity says durably
     std::map<GroupId, ReplicaId> highest_;     // replica that was ever here

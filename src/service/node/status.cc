@@ -33,6 +33,7 @@ std::string group_json(const replica::Status& g, const catalogue::Catalogue& cat
                                           way_to_more(keyspace_name(catalogue, g.group),
                                                       could_hold_one(m, catalogue, reached)));
     }
+    if (g.bytes) out += ",\"bytes\":" + number(*g.bytes);
     if (g.stopped) out += ",\"why\":" + quoted(g.stopped_why);
     if (!g.damage.empty()) out += ",\"damage\":" + quoted(g.damage);
     out += ",\"peers\":[";

@@ -5,7 +5,7 @@
 #include "service/node/calls.h"
 #include "service/node/findings.h"
 #include "service/node/keyspaces.h"
-#include "service/replica/evictor.h"
+#include "service/replica/sample.h"
 
 namespace asterias::node {
 namespace {
@@ -72,17 +72,20 @@ port::Task<> Surveyor::weigh(std::vector<ShardStatus> shards) {
         const Instant began = access_.now();
         if (access_.closing()) break;
         if (began + kInterval < next_weighing_ && !is_urgent(*g)) continue;
-        const auto survey = std::make_shared<replica::Survey>(
-            replica::Survey{g->group, catalogue::keyspace_of(g->group), {}, Prng(g->group.value)});
-        co_await engine_.visit(access_.shard(), engine_.snapshot(),
-                               [survey](port::EngineSnapshot& view) { survey->look(view); });
+        const auto bytes = std::make_shared<Result<uint64_t>>(g->bytes.value_or(0));
+        if (!g->bytes)
+            co_await engine_.visit(access_.shard(), engine_.snapshot(),
+                                   [bytes, group = g->group](port::EngineSnapshot& view) {
+                                       *bytes = replica::estimate_bytes(
+                                           view, group, catalogue::keyspace_of(group));
+                                   });
         const Duration rest = (access_.now() - began) * kWeighingPart;
         next_weighing_ =
             std::min<Instant>(std::max(next_weighing_, began) + rest, began + kRestMax);
         Measured& m = measured_[g->group];
         m.next_weighing = began + kWeighEvery;
         m.weighed_at = g->in_engine;
-        if (!survey->error) m.bytes = survey->bytes;
+        if (*bytes) m.bytes = **bytes;
     }
 }
 

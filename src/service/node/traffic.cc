@@ -185,6 +185,7 @@ void NodeShard::receive_forward(const rpc::Peer& from, const Bytes& body) {
                             now + milliseconds(f.remaining_ms),
                             std::move(f.command)});
         requests.back().given_up = head.given_up;
+        requests.back().stream = f.stream;
     }
     // A frame that decodes in part was made by a broken peer: nothing of it is done.
     if (!in.ok()) return bad_bodies_.add();
@@ -218,6 +219,9 @@ static_assert(router::kCommandBytesMax + 2 * rpc::kBodyBytesGoal < rpc::kFrameBy
 
 bool NodeShard::forward(NodeId to, const replica::ForwardHead& head,
                         const std::vector<router::Departure>& commands) {
+    const auto stream_of = [told = level() >= kv::Level::Overtaking](const router::Departure& c) {
+        return told ? c.stream.value + 1 : 0;
+    };
     if (to != identity_.node) {
         const auto header = endpoint_->header(rpc::FrameType::Forward);
         std::vector<Bytes> frames;
@@ -226,8 +230,8 @@ bool NodeShard::forward(NodeId to, const replica::ForwardHead& head,
             replica::write_head(b.body(), head);
             for (; i < commands.size() && b.body_bytes() < rpc::kBodyBytesGoal; ++i) {
                 const auto& c = commands[i];
-                replica::write_forwarded(b.body(), c.ticket, c.sequence, c.remaining_ms,
-                                         *c.command);
+                replica::write_forwarded(b.body(), c.ticket, c.sequence, c.remaining_ms, *c.command,
+                                         stream_of(c));
             }
             frames.push_back(b.finish(header));
         }
@@ -252,6 +256,7 @@ bool NodeShard::forward(NodeId to, const replica::ForwardHead& head,
                             now + milliseconds(c.remaining_ms),
                             *c.command});
         requests.back().given_up = head.given_up;
+        requests.back().stream = stream_of(c);
     }
     deliver(head.group, std::move(requests));
     return true;

@@ -9,6 +9,9 @@ void Answers::hold_writes(Round& round, size_t entry_bytes) {
     if (MUTANT(replica_ack_before_commit))
         for (auto& w : std::exchange(round.writes, {}))
             group_.answer(w.origin, group_.done(w.reply, round.index));
+    for (size_t at = 0; at < round.writes.size(); ++at)
+        if (const PendingWrite& w = round.writes[at]; w.overtaken)
+            overtaken_[{w.session, w.sequence}] = {w.sequence, round.index, at};
     proposed_bytes_ += entry_bytes;
     held_replies_ += round.write_bytes;
     proposed_.push_back({round.index, std::move(round.writes), entry_bytes, round.write_bytes});
@@ -22,20 +25,32 @@ uint64_t Answers::hold_reads(std::vector<PendingRead> reads, size_t reply_bytes)
     return context;
 }
 
+void Answers::answer_again(Proposed& proposal, size_t at, const Incoming& request) {
+    PendingWrite& w = proposal.writes[at];
+    w.origin = request.origin;  // the earlier asker's connection is gone
+    if (proposal.answered) group_.answer(w.origin, group_.done(w.reply, proposal.index));
+}
+
 // A session's numbers rise from entry to entry, and so do those that come again, thousands of them
 // after a lost connection: the search goes on where the last one ended.
 bool Answers::proposed_already(const Incoming& request, Cursor& found) {
+    if (const auto it = overtaken_.find({request.session, request.sequence});
+        it != overtaken_.end()) {
+        const auto p = std::ranges::lower_bound(proposed_, it->second.entry, {}, &Proposed::index);
+        answer_again(*p, it->second.at, request);
+        return true;
+    }
     if (request.sequence <= found.sequence) found = {};
     auto p = std::ranges::lower_bound(proposed_, found.entry, {}, &Proposed::index);
     size_t at = p != proposed_.end() && p->index == found.entry ? found.at : 0;
     for (; p != proposed_.end(); ++p, at = 0)
         for (; at < p->writes.size(); ++at) {
-            PendingWrite& w = p->writes[at];
-            if (w.session != request.session || w.sequence < request.sequence) continue;
+            const PendingWrite& w = p->writes[at];
+            if (w.session != request.session || w.sequence < request.sequence || w.overtaken)
+                continue;
             if (w.sequence > request.sequence) return false;
             found = {request.sequence, p->index, at};
-            w.origin = request.origin;  // the earlier asker's connection is gone
-            if (p->answered) group_.answer(w.origin, group_.done(w.reply, p->index));
+            answer_again(*p, at, request);
             return true;
         }
     return false;
@@ -53,6 +68,9 @@ void Answers::answer_committed(LogIndex applied) {
             group_.answer(w.origin, group_.done(w.reply, p.index));
     }
     while (!proposed_.empty() && proposed_.front().answered && proposed_.front().index <= applied) {
+        if (!overtaken_.empty())
+            for (const PendingWrite& w : proposed_.front().writes)
+                if (w.overtaken) overtaken_.erase({w.session, w.sequence});
         proposed_bytes_ -= proposed_.front().bytes;
         held_replies_ -= proposed_.front().reply_bytes;
         proposed_.pop_front();
@@ -102,6 +120,7 @@ void Answers::lose(const Answer& lost) {
     for (auto& [index, r] : waiting_for_commit_)
         group_.answer(r.origin, Answer(lost));
     proposed_.clear();
+    overtaken_.clear();
     reads_.clear();
     waiting_for_commit_.clear();
     proposed_bytes_ = held_replies_ = 0;

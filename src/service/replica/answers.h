@@ -53,8 +53,12 @@ private:
         bool answered = false;  // committed, but not applied here yet: the table does not know it
     };
 
+    void answer_again(Proposed& proposal, size_t at, const Incoming& request);
+
     Group& group_;
     std::deque<Proposed> proposed_;
+    // Where the writes stand that are not in the order of their numbers.
+    std::map<std::pair<session::SessionId, uint64_t>, Cursor> overtaken_;
     size_t proposed_bytes_ = 0;
     size_t held_replies_ = 0;
     std::map<uint64_t, std::vector<PendingRead>> reads_;  // by read context

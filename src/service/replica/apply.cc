@@ -22,6 +22,7 @@ Applier::Applier(Group& group, Applied applied, std::function<void(int64_t at_ms
     : group_(group),
       boundary_key_(catalogue::boundary_key(group.id())),
       applied_(std::move(applied)),
+      overlay_(group.parts.memory, group.keyspace),
       indexes_(group.parts.shard, group.parts.engine, group.id(), group.keyspace,
                std::move(on_deadline)),
       reaper_(group.parts.shard, group.parts.engine, group.id(), group.keyspace),
@@ -144,7 +145,7 @@ void Applier::apply_entry(const wire::Entry& entry) {
 void Applier::apply_effects(const wire::Entry& entry) {
     auto effects = session::decode_effects(entry.payload);
     CHECK(effects.has_value(), "a committed Effects entry decodes");
-    applied_.commit_time = std::max(applied_.commit_time, effects->commit_time);
+    applied_.commit_time = effects->commit_time;
     applied_.matched_by_all = std::max(applied_.matched_by_all, effects->matched_by_all);
     if (is_witness()) return;
     auto& touched = unwritten_.sessions;
@@ -228,7 +229,7 @@ bool Applier::write_to_engine() {
     }
     next_engine_write_ = now + microseconds(unwritten_.window_bytes / kWindowBytesPerMicrosecond);
     flushing_.emplace_back(*written, applied_.index);
-    overlay_.written(unwritten_.batch, unwritten_.through);
+    overlay_.written(unwritten_.through);
     unwritten_ = {};
     return true;
 }

@@ -15,6 +15,8 @@ enum MessageKind : uint8_t {
     kReadIndexReply = 10,
 };
 
+constexpr uint64_t kHasStream = uint64_t{1} << 32;  // beside the remaining time
+
 struct BodyWriter {
     wire::Writer& out;
 
@@ -153,12 +155,16 @@ ForwardHead read_head(wire::Reader& in) {
 }
 
 void write_forwarded(wire::Writer& out, uint64_t ticket, uint64_t sequence, uint32_t remaining_ms,
-                     const kv::Command& command) {
-    out.varint(ticket).varint(sequence).varint(remaining_ms);
+                     const kv::Command& command, uint64_t stream) {
+    out.varint(ticket).varint(sequence).varint(remaining_ms | (stream ? kHasStream : 0));
+    if (stream) out.varint(stream);
     kv::encode(out, command);
 }
 Forwarded read_forwarded(wire::Reader& in) {
-    Forwarded f{in.varint(), in.varint(), static_cast<uint32_t>(in.varint()), {}};
+    Forwarded f{in.varint(), in.varint(), 0, {}};
+    const uint64_t remaining = in.varint();
+    f.remaining_ms = static_cast<uint32_t>(remaining);
+    if (remaining & kHasStream) f.stream = in.varint();
     f.command = kv::decode_command(in);
     return f;
 }

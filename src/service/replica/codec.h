@@ -30,6 +30,9 @@ struct Forwarded {
     uint64_t sequence = 0;  // number in the session; 0: a read
     uint32_t remaining_ms = 0;
     kv::Command command;
+    // Commands of a session with the same stream keep their order. 0 stands for any stream, and is
+    // all that may be sent below kv::Level::Overtaking.
+    uint64_t stream = 0;
 };
 struct ForwardHead {
     GroupId group;
@@ -40,7 +43,7 @@ struct ForwardHead {
 };
 void write_head(wire::Writer& out, const ForwardHead& head);
 void write_forwarded(wire::Writer& out, uint64_t ticket, uint64_t sequence, uint32_t remaining_ms,
-                     const kv::Command& command);
+                     const kv::Command& command, uint64_t stream = 0);
 ForwardHead read_head(wire::Reader& in);
 Forwarded read_forwarded(wire::Reader& in);
 

@@ -33,7 +33,7 @@ void forwards(const Bytes& data) {
         const auto f = read_forwarded(in);
         if (!in.ok()) return;
         wire::Writer out;
-        write_forwarded(out, f.ticket, f.sequence, f.remaining_ms, f.command);
+        write_forwarded(out, f.ticket, f.sequence, f.remaining_ms, f.command, f.stream);
         wire::Reader again(out.take());
         const auto same = read_forwarded(again);
         require(again.ok() && again.at_end() && same.ticket == f.ticket &&

@@ -1,97 +1,109 @@
 #include "service/replica/elsewhere.h"
 
+#include "base/check.h"
+
 namespace asterias::replica {
 namespace {
 
-// Each may hold a reply of kv::kReplyBytesMax.
-constexpr size_t kLongReadsMax = 4;
+// Each may hold a reply of kv::kReplyBytesMax. Long ones use a core, the others wait for files.
+constexpr size_t kRunningMax = 8, kRunningLongMax = 2;
 
-// What the keys of the elements of these collections begin with.
-std::vector<Bytes> prefixes_of(const std::vector<Bytes>& keys,
-                               const std::vector<kv::Record>& records) {
+Overlay::Frozen freeze_for(const Work& work, Overlay& overlay, bool is_long) {
     std::vector<Bytes> prefixes;
-    for (size_t i = 0; i < keys.size(); ++i)
-        if (const std::string_view id = kv::spread_id(records[i]); !id.empty())
-            for (const auto space : {kv::Space::Counts, kv::Space::Elements, kv::Space::Order})
-                prefixes.push_back(kv::element_prefix(space, keys[i], id));
-    return prefixes;
+    for (size_t i = 0; i < work.keys.size(); ++i)
+        if (const std::string_view id = kv::spread_id(work.records[i]); !id.empty())
+            append_prefixes(work.keys[i], id, prefixes);
+    return kv::reads_unnamed_keys(work.command) ? overlay.freeze_all(prefixes, is_long)
+                                                : overlay.freeze(prefixes, is_long);
 }
 
 }  // namespace
 
-Elsewhere::Work::Work(kv::Command evaluated, const Head& head, std::vector<kv::Record> found,
-                      const kv::Context& of_round, const Overlay& overlay, ServedKeys served_keys)
+kv::Evaluation evaluate_trapped(const std::function<kv::Evaluation()>& evaluate) {
+    try {
+        const CheckTrap trap;
+        return evaluate();
+    } catch (const std::exception& failed) {
+        const std::string text = std::string(kInconsistent) + failed.what();
+        return {{kv::Reply::Kind::Error, 0, Bytes::copy(text), {}}, {}};
+    }
+}
+
+Work::Work(kv::Command evaluated, const Head& head, std::vector<kv::Record> found,
+           const kv::Context& of_round, Overlay& overlay, ServedKeys served_keys, bool takes_long)
     : command(std::move(evaluated)),
       keys(head.keys),
       records(std::move(found)),
       context(of_round),
       deletions(*of_round.deletions),
-      changes(kv::reads_unnamed_keys(command) ? overlay
-                                              : overlay.elements_of(prefixes_of(keys, records))),
-      served(std::move(served_keys)) {
+      frozen(freeze_for(*this, overlay, takes_long)),
+      served(std::move(served_keys)),
+      is_long(takes_long) {
     for (size_t i = 0; i < records.size(); ++i)
         present.push_back(head.found[i].value.has_value());
 }
 
-void Elsewhere::Work::evaluate(port::EngineSnapshot& engine) {
-    FrozenView elements(changes, engine, served);
+void Work::evaluate(port::EngineSnapshot& engine) {
+    FrozenView elements(frozen, engine, {context.group, context.revision}, served);
     context.view = &elements;
     context.deletions = &deletions;
     std::vector<const kv::Record*> found(records.size());
     for (size_t i = 0; i < records.size(); ++i)
         if (present[i]) found[i] = &records[i];
     try {
-        evaluation = kv::evaluate(command, keys, found, context);
+        evaluation = evaluate_trapped([&] { return kv::evaluate(command, keys, found, context); });
     } catch (const FrozenView::Damaged& damaged) {
         damage = damaged.error;
     }
+    // To free many pages takes time, which the shard has not.
+    if (!frozen.has_grown || frozen.has_overflowed) frozen = {};
 }
 
-bool Elsewhere::admit_read() {
-    parked_ = long_reads_.size() >= kLongReadsMax;
-    return !parked_;
+bool Work::is_current(const std::vector<const kv::Record*>& now) const {
+    for (size_t i = 0; i < now.size(); ++i)
+        if (present[i] != (now[i] != nullptr) || (now[i] && now[i]->version != records[i].version))
+            return false;
+    return true;
+}
+
+bool Elsewhere::has_thread(bool is_long) const {
+    return running_ < kRunningMax && (!is_long || running_long_ < kRunningLongMax);
 }
 
 void Elsewhere::read(Incoming request, LogIndex depends_on, std::shared_ptr<Work> work) {
-    work->view = group_.parts.engine.snapshot();
     long_reads_.emplace(next_read_, LongRead{std::move(request), depends_on});
-    group_.scope.spawn("replica.read", read_task(next_read_++, std::move(work)));
+    start(std::move(work), next_read_++);
 }
 
-void Elsewhere::evaluate_head(std::shared_ptr<Work> work) {
+void Elsewhere::evaluate(std::shared_ptr<Work> work) { start(std::move(work), 0); }
+
+void Elsewhere::start(std::shared_ptr<Work> work, uint64_t read) {
+    started_.add();
+    ++running_;
+    running_long_ += work->is_long;
     work->view = group_.parts.engine.snapshot();
-    has_head_ = true;
-    group_.scope.spawn("replica.evaluate", head_task(std::move(work), generation_));
+    group_.scope.spawn("replica.evaluate", run(std::move(work), read));
 }
 
 void Elsewhere::lose(const Answer& lost) {
     for (const auto& [number, read] : std::exchange(long_reads_, {}))
         group_.answer(read.request.origin, Answer(lost));
-    advance();
-    has_head_ = false;
-    ++generation_;
 }
 
-// False: the group stopped, because something is damaged.
-port::Task<bool> Elsewhere::visit(std::shared_ptr<Work> work) {
+port::Task<> Elsewhere::run(std::shared_ptr<Work> work, uint64_t read) {
     co_await group_.parts.engine.visit(
-        group_.parts.shard, work->view,
+        group_.parts.shard, std::move(work->view),
         [work](port::EngineSnapshot& engine) { work->evaluate(engine); });
+    --running_;
+    running_long_ -= work->is_long;
     if (work->damage && !group_.stopped())
         group_.stop("the engine cannot read a collection", *work->damage);
-    co_return !group_.stopped();
-}
-
-port::Task<> Elsewhere::head_task(std::shared_ptr<Work> work, uint64_t generation) {
-    if (!co_await visit(work) || generation != generation_) co_return;
-    has_head_ = false;
-    evaluated_ = std::move(work->evaluation);
+    if (group_.stopped()) co_return;
+    overlay_.adopt(std::exchange(work->frozen, {}));
+    work->is_done = true;
     group_.wake();
-}
-
-port::Task<> Elsewhere::read_task(uint64_t number, std::shared_ptr<Work> work) {
-    if (!co_await visit(work) || !long_reads_.contains(number)) co_return;
-    conclude_read(number, std::move(work->evaluation), work->context.now_ms);
+    if (long_reads_.contains(read))
+        conclude_read(read, std::move(work->evaluation), work->context.now_ms);
 }
 
 // A read writes only what it found past its deadline.
@@ -101,8 +113,6 @@ void Elsewhere::conclude_read(uint64_t number, kv::Evaluation evaluation, int64_
     for (auto& write : evaluation.writes)
         if (write.key[0] == static_cast<uint8_t>(kv::Space::Data))
             expired.push_back(std::move(write.key));
-    parked_ = false;
-    group_.wake();
     if (!expired.empty())
         return answer_expired_(std::move(read.request), expired, now_ms,
                                std::move(evaluation.reply));

@@ -1,9 +1,10 @@
 // service/replica/elsewhere.h: evaluation off the shard.
 //
 // Commands whose elements would have to be read from files, or are many: they are evaluated on
-// another thread, against a frozen view. What only reads does not hold up the queue: its place in
-// the order is that of the view. A command that writes waits at the head of the queue for its
-// evaluation, because what comes behind it has to see what it wrote.
+// another thread, against a frozen view. What only reads does not hold up anything: its place in
+// the order is that of the view. A command that writes waits in a lane (lanes.h). Its evaluation
+// counts if the records of its keys are still the same then, since every change of an element also
+// writes the record of its key.
 #pragma once
 
 #include <map>
@@ -14,43 +15,51 @@
 
 namespace asterias::replica {
 
+// A failed CHECK or another exception ends the command, and not the node: evaluation has no side
+// effects, and a gateway would send the command on to the next leader. kv::MustWait passes.
+kv::Evaluation evaluate_trapped(const std::function<kv::Evaluation()>& evaluate);
+inline constexpr std::string_view kInconsistent =
+    "ERR nothing was done: the stored value contradicts itself, or this is a bug of asterias. "
+    "Delete the key, or restore it from a backup. ";
+
+// All that an evaluation touches: the shard goes on meanwhile.
+struct Work {
+    Work(kv::Command evaluated, const Head& head, std::vector<kv::Record> found,
+         const kv::Context& of_round, Overlay& overlay, ServedKeys served_keys, bool takes_long);
+    void evaluate(port::EngineSnapshot& engine);
+    // True if the keys hold what they held when the work began.
+    bool is_current(const std::vector<const kv::Record*>& now) const;
+
+    kv::Command command;
+    std::vector<Bytes> keys;
+    std::vector<kv::Record> records;
+    std::vector<bool> present;
+    kv::Context context;
+    kv::Deletions deletions;
+    Overlay::Frozen frozen;
+    ServedKeys served;
+    const bool is_long;  // as in kv::MustWait
+    std::shared_ptr<port::EngineSnapshot> view;
+    kv::Evaluation evaluation;
+    std::optional<Error> damage;
+    // Only the shard reads and writes these.
+    bool is_done = false;
+    bool is_complete = false;  // the evaluation has all that the leader adds to it
+};
+
 class Elsewhere {
 public:
-    // All that an evaluation touches: the shard goes on meanwhile.
-    struct Work {
-        Work(kv::Command evaluated, const Head& head, std::vector<kv::Record> found,
-             const kv::Context& of_round, const Overlay& overlay, ServedKeys served_keys);
-        void evaluate(port::EngineSnapshot& engine);
+    Elsewhere(Group& group, Overlay& overlay, Answers& answers, AnswerExpired answer_expired)
+        : group_(group),
+          overlay_(overlay),
+          answers_(answers),
+          answer_expired_(std::move(answer_expired)) {}
 
-        kv::Command command;
-        std::vector<Bytes> keys;
-        std::vector<kv::Record> records;
-        std::vector<bool> present;
-        kv::Context context;
-        kv::Deletions deletions;
-        Overlay changes;
-        ServedKeys served;
-        std::shared_ptr<port::EngineSnapshot> view;
-        kv::Evaluation evaluation;
-        std::optional<Error> damage;
-    };
-
-    Elsewhere(Group& group, Answers& answers, AnswerExpired answer_expired)
-        : group_(group), answers_(answers), answer_expired_(std::move(answer_expired)) {}
-
-    // False: too many are under way, and the head of the queue waits until one has ended.
-    bool admit_read();
+    // The two calls below require this. The group is woken when it becomes true again.
+    bool has_thread(bool is_long) const;
     void read(Incoming request, LogIndex depends_on, std::shared_ptr<Work> work);
-    // The head of the queue waits until evaluated() has a value.
-    void evaluate_head(std::shared_ptr<Work> work);
-    std::optional<kv::Evaluation>& evaluated() { return evaluated_; }
-    bool has_head() const { return has_head_; }
-    bool head_waits() const { return has_head_ || parked_; }
-    // The head has left the queue.
-    void advance() {
-        evaluated_.reset();
-        parked_ = false;
-    }
+    // The group is woken when the work is done.
+    void evaluate(std::shared_ptr<Work> work);
     void lose(const Answer& lost);
 
 private:
@@ -58,19 +67,21 @@ private:
         Incoming request;
         LogIndex depends_on;
     };
-    port::Task<> head_task(std::shared_ptr<Work> work, uint64_t generation);
-    port::Task<> read_task(uint64_t number, std::shared_ptr<Work> work);
-    port::Task<bool> visit(std::shared_ptr<Work> work);
+    // `read` is the number in long_reads_, or 0.
+    void start(std::shared_ptr<Work> work, uint64_t read);
+    port::Task<> run(std::shared_ptr<Work> work, uint64_t read);
     void conclude_read(uint64_t number, kv::Evaluation evaluation, int64_t now_ms);
 
     Group& group_;
+    Overlay& overlay_;
     Answers& answers_;
     const AnswerExpired answer_expired_;
     std::map<uint64_t, LongRead> long_reads_;
     uint64_t next_read_ = 1;
-    std::optional<kv::Evaluation> evaluated_;
-    bool has_head_ = false, parked_ = false;
-    uint64_t generation_ = 0;  // of the leadership
+    size_t running_ = 0, running_long_ = 0;
+    Counter& started_ = group_.counter(
+        "asterias_group_background_commands_total",
+        "Commands executed outside the event loop, because they were long or had to read files.");
 };
 
 }  // namespace asterias::replica

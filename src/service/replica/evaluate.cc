@@ -7,6 +7,7 @@
 #include "core/kv/request_result.h"
 #include "service/execute/execute.h"
 #include "service/execute/fingerprint.h"
+#include "service/replica/deadline_index.h"
 #include "service/replica/evaluator.h"
 
 namespace asterias::replica {
@@ -16,15 +17,17 @@ constexpr size_t kEntryHeadBytes = 64;         // of an entry without commands
 // Removals in one round: some 0.3 ms.
 constexpr size_t kRemovalsMax = 256, kRemovalBytesMax = 64 * 1024;
 constexpr size_t kHeldKeysMax = 64;  // that a removal is compared with
-// Each replica takes so many in one go, some tenths of a second.
+// Each replica takes so many in one go. Deletions do not count.
 constexpr size_t kEffectsRecordsMax = 262'144;  // effects-records-max
 constexpr std::string_view kTooManyRecords =
-    "ERR this command changes more than 262144 records (effects-records-max); use several";
+    "ERR this command stores more than 262144 records (effects-records-max); use several";
 // Kept in any case: what would stand for it is no shorter.
 constexpr size_t kShortReply = 256;
 static_assert(kShortReply > 2 * execute::kUnknownResult.size());
-// Of a flush, which goes through the overlay and forgets what was deleted when.
-constexpr size_t kHideWork = 32 * 1024, kOverlaidWork = 64;
+// Of a write, and of a flush, which forgets what was deleted when.
+constexpr size_t kWriteWork = 1024, kFlushWork = 32 * 1024;
+// The labels of entries rise, unless they are so far ahead of the leader's clock.
+constexpr uint64_t kLabelAheadMax = uint64_t{60'000'000} << 12;
 
 // Whether the session table would keep it, by its size. Most are far below the limit, and not
 // encoded to know that.
@@ -74,6 +77,17 @@ int64_t result_deadline(const kv::Command& command, const kv::Context& context) 
     return keyed && context.level != kv::Level::Strings ? context.now_ms + execute::kKeyLifeMs : 0;
 }
 
+// The same request may succeed later, so such a reply is not stored as its result.
+bool is_for_now(const kv::Reply& reply) {
+    return reply.kind == kv::Reply::Kind::Error &&
+           (reply.text.view() == kv::kNotReleased || reply.text.view().starts_with(kInconsistent));
+}
+
+size_t stored_records(const std::vector<kv::Write>& writes) {
+    const auto stores = [](const kv::Write& write) { return !write.record.empty(); };
+    return static_cast<size_t>(std::ranges::count_if(writes, stores));
+}
+
 size_t logged_bytes(const std::vector<kv::Write>& writes) {
     size_t bytes = 0;
     for (const auto& write : writes)
@@ -99,10 +113,11 @@ Evaluator::Evaluator(Group& group, Applier& applier, const DiskSpace& space)
       answers_(group),
       queue_(group, applier, space, answers_),
       lookups_(group, overlay_, queue_.all()),
-      elsewhere_(group, answers_, std::bind_front(&Queue::answer_expired, &queue_)),
-      removals_(group, applier,
+      elsewhere_(group, overlay_, answers_, std::bind_front(&Queue::answer_expired, &queue_)),
+      quota_(group, overlay_),
+      removals_(group, applier, quota_,
                 [this](const Bytes& key) {
-                    return overlay_.find(key) || bounds().restoring ||
+                    return overlay_.is_unwritten(key) || bounds().restoring ||
                            bounds().fences(key.view().substr(kv::kDataPrefixBytes));
                 }),
       spans_(group, applier, removals_, std::bind_front(&Queue::answer_expired, &queue_)) {}
@@ -123,12 +138,11 @@ void Evaluator::answer(const raft::Output& output) {
 }
 
 void Evaluator::tick() {
-    const auto pruned = queue_.prune(lookups_.is_fetching() || elsewhere_.has_head());
+    const auto pruned = queue_.prune(lookups_.is_fetching());
     if (pruned != Queue::Pruned::Nothing) lookups_.look_ahead_anew();
-    if (pruned == Queue::Pruned::Head) {
-        lookups_.advance();
-        elsewhere_.advance();
-    }
+    if (pruned == Queue::Pruned::Head) lookups_.advance();
+    recall();
+    if (group_.core->ready_to_lead() && quota_.is_behind(bounds())) group_.wake();
     spans_.start();
     spans_.backup_views().expire();
 }
@@ -141,74 +155,109 @@ void Evaluator::lose_leadership() {
     queue_.lose();
     lookups_.lose();
     applier_.drop_overlay();
+    quota_.lose();
+    last_label_ = {};
+    next_revision_ = {};
     full_at_ = 0;
     bounds_since_ = {};
 }
 
-void Evaluator::evaluate_queue() {
-    if (!group_.core->ready_to_lead() || group_.stopped()) return;
-    // While the head's keys are on their way from disk, only what has expired is deleted.
-    const bool waits_for_disk = head_waits();
-    if (waits_for_disk) lookups_.look_ahead();
-    if ((queue_.empty() || waits_for_disk) && removals_.empty()) return;
-    // Back-pressure: the engine stalls, or too much waits for a quorum. The queue waits; what
-    // passes its deadline there is dropped.
-    if (answers_.proposed_bytes() > group_.config.uncommitted_bytes_max / 2) return;
-    const auto replies_full = [this](const Round& r) {
-        return answers_.reply_bytes() + r.read_bytes + r.write_bytes >
-               group_.parts.held_replies_max;
-    };
-    if (replies_full({})) return;
-    if (full_at_ && answers_.proposed_bytes() >= full_at_) return;
+// The commands of lanes come before those of the queue.
+void Evaluator::recall() {
+    if (queue_.has_lanes() && !lookups_.head().begun)
+        queue_.recall([this](bool is_long) { return elsewhere_.has_thread(is_long); });
+}
+
+// Back-pressure: the engine stalls, or too much waits for a quorum. The queue waits; what passes
+// its deadline there is dropped.
+bool Evaluator::may_evaluate() {
+    if (answers_.proposed_bytes() > group_.config.uncommitted_bytes_max / 2) return false;
+    if (answers_.reply_bytes() > group_.parts.held_replies_max) return false;
+    if (full_at_ && answers_.proposed_bytes() >= full_at_) return false;
     if ((applier_.is_stalled() || applier_.is_uncovered()) && !applier_.write_to_engine()) {
-        if (!space_.full()) return;
+        if (!space_.full()) return false;
         applier_.cover_unwritten();
     }
-    const auto wall = group_.parts.shard.clock().wall();
+    return true;
+}
+
+Round Evaluator::begin_round() {
     Round round;
-    round.effects.commit_time =
-        std::max(std::max(last_label_, applier_.applied().commit_time).next(),
-                 HybridTime(static_cast<uint64_t>(wall.micros) << 12));
+    const HybridTime wall(static_cast<uint64_t>(group_.parts.shard.clock().wall().micros) << 12);
+    const HybridTime last = last_label_ ? last_label_ : applier_.applied().commit_time;
+    // Or one leader with a wrong clock would label all later entries. Earlier versions keep the
+    // highest label.
+    const bool goes_back = last.value > wall.value + kLabelAheadMax &&
+                           group_.parts.surroundings.level() >= kv::Level::Overtaking;
+    round.effects.commit_time = goes_back ? wall : std::max(last.next(), wall);
     round.effects.matched_by_all = group_.core->slowest_match();
     round.index = group_.core->last_index().next();
-
+    if (next_revision_ > round.revision())
+        round.commands = next_revision_.value % kv::kRevisionsMax;
     if (std::exchange(deletions_of_, group_.core->term()) != group_.core->term())
         deletions_.begin(last_revision(group_.core->last_index()));
-    const Instant now = group_.now();
-    const bool stalls = space_.holds_back();
-    bool waits = false;
-    const auto worked = [](const Round& r) { return r.work >= kRoundWorkMax; };
+    quota_.follow(bounds(), last);
+    return round;
+}
+
+void Evaluator::evaluate_queue() {
+    if (!group_.core->ready_to_lead() || group_.stopped()) return;
+    recall();
+    // While the head's keys are on their way from disk, only what has expired is deleted.
+    const bool waits_for_disk = lookups_.is_fetching();
+    if (waits_for_disk) lookups_.look_ahead();
+    const bool has_chores = !removals_.empty() || quota_.has_news() || quota_.is_behind(bounds());
+    if (((queue_.empty() || waits_for_disk) && !has_chores) || !may_evaluate()) return;
+    Round round = begin_round();
+    const auto replies_full = [&] {
+        return answers_.reply_bytes() + round.read_bytes + round.write_bytes >
+               group_.parts.held_replies_max;
+    };
     log_removals(round);
     const bool swept = !round.effects.writes.empty();
+    Step step = Step::Done;
     while (!queue_.empty() && !waits_for_disk && round.bytes < kEntryBytesMax &&
-           round.commands + 1 < kv::kRevisionsMax && !replies_full(round) && !worked(round)) {
-        Incoming& head = queue_.front();
-        waits = !queue_.answer_can_leave(head) ||
-                ((stalls || removals_.holds_back(now)) && head.command.grows());
-        if (waits) break;
-        if (queue_.admit(head, round) && !(fence(head, round) && evaluate_one(head, round))) break;
-        if (!head.command.trace.empty()) [[unlikely]]
-            log_trace(group_, head, round);
+           round.commands + 1 < kv::kRevisionsMax && !replies_full() &&
+           round.work < kRoundWorkMax) {
+        step = take_head(round);
+        if (step == Step::GoesOn || step == Step::Waits) break;
         lookups_.advance();
-        elsewhere_.advance();
-        queue_.pop();
+        if (step == Step::Done) queue_.pop();
+        recall();
     }
-    if (group_.stopped()) {
-        // Evaluated in this turn and not proposed: nobody else would answer these (rule 39).
-        const Answer lost{Answer::Kind::Lost, {}, group_.core->term(), {}, {}};
-        for (const auto& w : round.writes)
-            group_.answer(w.origin, Answer(lost));
-        for (const auto& r : round.reads)
-            group_.answer(r.origin, Answer(lost));
-        for (const auto& s : round.spans)
-            group_.answer(s.request.origin, Answer(lost));
-        return;
-    }
+    if (group_.stopped()) return give_up(round);
     // What waits for room is asked for again by a tick, or by the answers that make room.
-    const bool goes_on =
-        (!queue_.empty() && !head_waits() && !waits) || (swept && !removals_.empty());
-    if (goes_on && !round.full && !replies_full(round)) group_.wake();
+    const bool goes_on = (!queue_.empty() && !lookups_.is_fetching() && step != Step::Waits) ||
+                         (swept && (!removals_.empty() || !queue_.empty()));
+    if (goes_on && !round.full && !replies_full()) group_.wake();
     conclude(round);
+    removals_.search_victims();
+    overlay_.trim();
+}
+
+Evaluator::Step Evaluator::take_head(Round& round) {
+    Incoming& head = queue_.front();
+    if (!queue_.answer_can_leave(head)) return Step::Waits;
+    if (space_.holds_back() && catalogue::needs_space(head.command)) return Step::Waits;
+    if (!queue_.admit(head, round)) return Step::Done;
+    if (queue_.is_blocked()) return Step::Waits;
+    if (queue_.moves_to_lane()) return Step::InLane;
+    const Step step = fence(head, round) ? evaluate_one(head, round) : Step::GoesOn;
+    if (step == Step::Done && !head.command.trace.empty()) [[unlikely]]
+        log_trace(group_, head, round);
+    return step;
+}
+
+// The group has stopped. These were evaluated and not proposed, so nothing else would answer them
+// (rule 39).
+void Evaluator::give_up(const Round& round) {
+    const Answer lost{Answer::Kind::Lost, {}, group_.core->term(), {}, {}};
+    for (const auto& w : round.writes)
+        group_.answer(w.origin, Answer(lost));
+    for (const auto& r : round.reads)
+        group_.answer(r.origin, Answer(lost));
+    for (const auto& s : round.spans)
+        group_.answer(s.request.origin, Answer(lost));
 }
 
 // At the head of a round, before the clients' commands: neither waits for the other.
@@ -216,7 +265,8 @@ void Evaluator::log_removals(Round& round) {
     // The records of the command at the head of the queue stay as they were read.
     const std::vector<Bytes>& held = lookups_.head().keys;
     if (held.size() > kHeldKeysMax) return;
-    for (size_t n = 0; n < kRemovalsMax && round.bytes < kRemovalBytesMax && !removals_.empty();
+    for (size_t n = 0; n < kRemovalsMax && round.bytes < kRemovalBytesMax &&
+                       round.work < kRoundWorkMax / 2 && !removals_.empty();
          ++n) {
         Removal removal = removals_.front();
         if (std::ranges::find(held, removal.key) != held.end()) return;
@@ -226,10 +276,12 @@ void Evaluator::log_removals(Round& round) {
         if (round.full) return;
         round.bytes += logged;
         removals_.pop(round.index);
-        if (removal.fields_due_ms)
+        if (removal.fields_due_ms) {
             queue_.expire_fields(removal.key, removal.fields_due_ms);
-        else
-            log_effects(removal.writes, round);
+            continue;
+        }
+        quota_.note(quota_.weigh(removal.writes, {}, round.work));
+        log_effects(removal.writes, {}, round);
     }
 }
 
@@ -238,13 +290,25 @@ void Evaluator::conclude(Round& round) {
         const uint64_t context = answers_.hold_reads(std::move(round.reads), round.read_bytes);
         if (!round.spans.empty()) spans_.hold(context, std::move(round.spans));
     }
-    if (!round.effects.writes.empty() || !round.effects.sessions.empty()) propose(round);
+    const bool has_news = quota_.take_news() && !space_.full();
+    const bool lacks_revisions = round.commands >= kv::kRevisionsMax / 2;
+    if (!round.effects.writes.empty() || !round.effects.sessions.empty() ||
+        ((has_news || lacks_revisions) && has_room(0, round)))
+        propose(round);
+    next_revision_ = round.revision();
     full_at_ = round.full ? answers_.proposed_bytes() : 0;
 }
 
 void Evaluator::propose(Round& round) {
     last_label_ = round.effects.commit_time;
     const LogIndex index = round.index;
+    if (auto size = quota_.record(last_label_)) {
+        const size_t bytes = size->key.size() + size->record.size() + kWriteBytes;
+        if (has_room(bytes, round)) {
+            round.bytes += bytes;
+            round.effects.writes.push_back(std::move(*size));
+        }
+    }
     Bytes payload = session::encode(round.effects);
     CHECK(payload.size() <= round.bytes + kEntryHeadBytes, "what is counted is no less than it is");
     answers_.hold_writes(round, payload.size());
@@ -289,17 +353,16 @@ bool Evaluator::has_room(size_t bytes, const Round& round) const {
 }
 
 // At its place in the queue: what comes behind it does not wait for it.
-bool Evaluator::hold_span(const Incoming& request, Round& round) {
+void Evaluator::hold_span(const Incoming& request, Round& round) {
     if (request.command.op == kv::Op::Backup &&
         static_cast<kv::ViewStep>(request.command.number) != kv::ViewStep::Open) {
         spans_.backup_views().serve(request);  // what is frozen needs no heartbeat round
-        return true;
+        return;
     }
     const bool free = MUTANT(replica_span_before_own_writes);
     const LogIndex stands_on = free ? LogIndex() : queue_.gateway(request).stands_on;
     const auto& clock = group_.parts.shard.clock();
     round.spans.push_back({request, stands_on, clock.now(), clock.wall().millis()});
-    return true;
 }
 
 // Puts the low-water mark of a session into the log (Queue::wants_fence). False: there is no room.
@@ -327,83 +390,109 @@ LogIndex Evaluator::stands_on(const Gateway& gateway, bool moved) const {
     return std::max(newest, gateway.stands_on);
 }
 
-// False: the keys are being fetched, the command has to wait for room or for the next entry, or the
+// GoesOn: the keys are being fetched, the command has to wait for room or for the next entry, or the
 // group stopped.
-bool Evaluator::evaluate_one(Incoming& request, Round& round) {
-    if (kv::traits(request.command.op).span) return hold_span(request, round);
+Evaluator::Step Evaluator::evaluate_one(Incoming& request, Round& round) {
     const kv::Command& command = request.command;
+    if (kv::traits(command.op).span) {
+        hold_span(request, round);
+        return Step::Done;
+    }
+    const Gateway& gateway = queue_.gateway(request);
     // Its answer is one like any other: logged, if it is a write, so that no copy of it is done
     // later, and told when the fence is committed.
-    const bool moved = bounds().withholds(command) && !MUTANT(replica_fence_not_checked);
-    const bool named = !command.request.client.empty() && !moved;
-    if (!moved && !lookups_.look_up(command, round)) return false;
+    if (bounds().withholds(command) && !MUTANT(replica_fence_not_checked)) {
+        request.work = nullptr;
+        return settle(request, {withheld(bounds(), command), {}}, stands_on(gateway, true), round);
+    }
+    if (!lookups_.look_up(command, round)) return Step::GoesOn;
     const auto& found = lookups_.head().found;
-    Gateway& gateway = queue_.gateway(request);
-    LogIndex depends_on = stands_on(gateway, moved);
+    LogIndex depends_on = stands_on(gateway, false);
     std::vector<kv::Record> records;
-    if (!lookups_.records_found(records)) return false;
+    if (!lookups_.records_found(records)) return Step::GoesOn;
     std::vector<const kv::Record*> pointers(records.size());
     for (size_t i = 0; i < records.size(); ++i)
         if (found[i].value) pointers[i] = &records[i];
     std::optional<kv::Reply> answered_before;
-    if (named && found.back().value &&
+    if (!command.request.client.empty() && found.back().value &&
         !answer_of_client(command, found.back().value->bytes, answered_before))
-        return false;
+        return Step::GoesOn;
+    if (request.work && (answered_before || !request.work->is_current(pointers)))
+        request.work = nullptr;
+    if (answered_before)
+        return settle(request, {std::move(*answered_before), {}}, depends_on, round);
+    removals_.note_use(command, lookups_.head().keys, round.effects.commit_time);
     kv::Evaluation evaluation;
-    const auto remember = [&] {
-        if (!named) return;
-        evaluation.writes.push_back(
-            {lookups_.head().request_key,
-             kv::encode_request_result(command.request.sequence, evaluation.reply,
-                                       result_deadline(command, context_of(request, round)))});
-    };
-    if (answered_before) {
-        evaluation.reply = std::move(*answered_before);
-    } else {
-        try {
-            evaluation = moved ? kv::Evaluation{withheld(bounds(), command), {}}
-                               : evaluate_head(request, pointers, round, depends_on);
-        } catch (const kv::MustWait&) {
-            return evaluate_elsewhere(request, std::move(records), depends_on, round);
-        }
-        if (request.concluded && !moved) evaluation.reply = request.concluded->reply;
-        round.work += evaluation.work;
-        remember();
-        forget_deadlines(pointers, evaluation);
-        const bool too_many = evaluation.writes.size() > kEffectsRecordsMax;
-        if (too_many || logged_bytes(evaluation) > kv::kEffectsBytesMax) {
-            evaluation = {kv::Reply::error(too_many ? kTooManyRecords : kv::kEffectsTooLong), {}};
-            remember();
-        }
+    try {
+        evaluation = evaluate_head(request, pointers, round, depends_on);
+    } catch (const kv::MustWait& wait) {
+        return evaluate_elsewhere(request, std::move(records), wait.is_long, round);
     }
+    if (!request.work || !std::exchange(request.work->is_complete, true))
+        complete(request, pointers, evaluation, round);
+    const Step step = settle(request, std::move(evaluation), depends_on, round);
+    evaluated_.add(step == Step::Done);
+    return step;
+}
+
+// Adds the stored result and the index by deadline, and applies the limits of an entry.
+void Evaluator::complete(const Incoming& request, const std::vector<const kv::Record*>& records,
+                         kv::Evaluation& evaluation, const Round& round) {
+    const kv::Command& command = request.command;
+    if (request.concluded) evaluation.reply = request.concluded->reply;
+    forget_deadlines(group_, overlay_, lookups_.head().keys, records, evaluation.writes);
+    const bool too_many = evaluation.writes.size() > kEffectsRecordsMax &&
+                          stored_records(evaluation.writes) > kEffectsRecordsMax;
+    for (const bool refuses : {too_many, true}) {
+        if (refuses)
+            evaluation = {kv::Reply::error(too_many ? kTooManyRecords : kv::kEffectsTooLong), {}};
+        if (!command.request.client.empty() && !is_for_now(evaluation.reply))
+            evaluation.writes.push_back(
+                {lookups_.head().request_key,
+                 kv::encode_request_result(command.request.sequence, evaluation.reply,
+                                           result_deadline(command, context_of(request, round)))});
+        if (logged_bytes(evaluation) <= kv::kEffectsBytesMax) return;
+    }
+}
+
+// Puts the evaluation into the round, if the quota, the disk and the log take it.
+Evaluator::Step Evaluator::settle(Incoming& request, kv::Evaluation evaluation, LogIndex depends_on,
+                                  Round& round) {
     // A read needs no entry. A write that changed nothing does: a copy of it that is still on its
     // way could find another state at another leader, and take effect after its client was told
     // that it did not (sim/regressions/no_effect_not_logged.txt).
-    const bool logged = request.sequence != 0 || !evaluation.writes.empty();
-    const size_t bytes = logged ? logged_bytes(evaluation) : 0;
-    if (logged && space_.full() && space_.refuses(request, evaluation, round.bytes + bytes)) {
+    if (request.sequence == 0 && evaluation.writes.empty()) {
+        // A later read of a connection must not be answered while this one may still be made again.
+        queue_.gateway(request).stands_on = depends_on;
+        round.read_bytes += evaluation.reply.content_bytes();
+        const LogIndex seen = std::max(depends_on, group_.core->commit());
+        round.reads.push_back({request.origin, seen, std::move(evaluation.reply)});
+        return Step::Done;
+    }
+    const NewCollections fresh(group_.id(),
+                               request.work ? request.work->context.revision : round.revision());
+    Weight weight = quota_.weigh(evaluation.writes, fresh, round.work);
+    const Quota::Verdict verdict = quota_.judge(request.command, weight);
+    if (verdict == Quota::Verdict::Refused) {
+        evaluation = {keyspace_full(group_), {}};
+        weight = {};
+    }
+    const size_t bytes = logged_bytes(evaluation);
+    if (space_.full() && space_.refuses(request, evaluation, round.bytes + bytes)) {
         queue_.decline(request, Answer::Kind::Full);
-        return true;
+        return Step::Done;
     }
-    if (logged && !has_room(bytes, round)) {
-        if (elsewhere_.evaluated()) elsewhere_.evaluated() = std::move(evaluation);
-        round.full = true;
-        return false;
+    round.full = !has_room(bytes, round);
+    if (round.full || verdict == Quota::Verdict::Waits) {
+        if (request.work) request.work->evaluation = std::move(evaluation);
+        if (round.full) return Step::GoesOn;
+        lookups_.advance();  // its keys may be evicted meanwhile
+        return Step::Waits;
     }
-    evaluated_.add(answered_before ? 0 : 1);
-    if (logged) {
-        round.bytes += bytes;
-        removals_.proposed(bytes);
-        log_write(request, std::move(evaluation), round);
-        return true;
-    }
-    if (request.sequence) gateway.highest = request.sequence;
-    // A later read of a connection must not be answered while this one may still be made again.
-    gateway.stands_on = depends_on;
-    round.read_bytes += evaluation.reply.content_bytes();
-    const LogIndex seen = std::max(depends_on, group_.core->commit());
-    round.reads.push_back({request.origin, seen, std::move(evaluation.reply)});
-    return true;
+    round.bytes += bytes;
+    quota_.note(std::move(weight));
+    log_write(request, std::move(evaluation), fresh, round);
+    return Step::Done;
 }
 
 kv::Context Evaluator::context_of(const Incoming& request, const Round& round) const {
@@ -419,27 +508,28 @@ kv::Context Evaluator::context_of(const Incoming& request, const Round& round) c
 
 // With the records that were found. What an order makes of the boundary holds from log_write() on.
 // Throws kv::MustWait.
-kv::Evaluation Evaluator::evaluate_head(const Incoming& request,
-                                        const std::vector<const kv::Record*>& records,
-                                        const Round& round, LogIndex& stands_on) {
+kv::Evaluation Evaluator::evaluate_head(Incoming& request,
+                                        const std::vector<const kv::Record*>& records, Round& round,
+                                        LogIndex& stands_on) {
     const kv::Command& command = request.command;
-    if (elsewhere_.evaluated()) return std::move(*elsewhere_.evaluated());
+    if (request.work) return std::move(request.work->evaluation);
     if (lookups_.head().too_long) return {kv::Reply::error(kv::kReplyTooLong), {}};
-    if (command.op == kv::Op::Restore)
-        return catalogue::evaluate_restore(bounds(), command.values[0],
-                                           {group_.id(), group_.keyspace},
-                                           context_of(request, round))
-            .evaluation;
-    if (removals_.refuses(request.bytes) && command.grows()) return {keyspace_full(group_), {}};
     kv::Context context = context_of(request, round);
-    LiveView view(overlay_, group_.parts.engine, served_keys(command));
+    LiveView view(overlay_, group_.parts.engine, {group_.id(), context.revision},
+                  served_keys(command));
     context.view = &view;
     if (is_chance_needed(command)) context.random = group_.parts.shard.entropy().next();
-    if (command.op == kv::Op::Boundary)
-        return catalogue::evaluate(bounds(), command, {group_.id(), group_.keyspace}, context)
-            .evaluation;
-    kv::Evaluation evaluation = kv::evaluate(command, lookups_.head().keys, records, context);
-    evaluation.work += view.work();
+    const catalogue::Place place{group_.id(), group_.keyspace};
+    const auto evaluate = [&] {
+        if (command.op == kv::Op::Restore)
+            return catalogue::evaluate_restore(bounds(), command.values[0], place, context)
+                .evaluation;
+        if (command.op == kv::Op::Boundary)
+            return catalogue::evaluate(bounds(), command, place, context).evaluation;
+        return kv::evaluate(command, lookups_.head().keys, records, context);
+    };
+    kv::Evaluation evaluation = evaluate_trapped(std::cref(evaluate));
+    round.work += evaluation.work + view.work();
     stands_on = std::max(stands_on, view.stands_on());
     return evaluation;
 }
@@ -455,62 +545,35 @@ ServedKeys Evaluator::served_keys(const kv::Command& command) const {
     };
 }
 
-// True: the head is done with, its answer comes later.
-bool Evaluator::evaluate_elsewhere(const Incoming& request, std::vector<kv::Record> records,
-                                   LogIndex depends_on, const Round& round) {
+// Done: the command only reads, and its answer comes later.
+Evaluator::Step Evaluator::evaluate_elsewhere(Incoming& request, std::vector<kv::Record> records,
+                                              bool is_long, Round& round) {
+    round.work += is_long ? kRoundWorkMax / 4 : kRoundWorkMax / 64;
     const bool reads =
         !request.sequence && request.command.request.client.empty() && !request.concluded;
-    if (reads && !elsewhere_.admit_read()) return false;
-    auto work = std::make_shared<Elsewhere::Work>(request.command, lookups_.head(),
-                                                  std::move(records), context_of(request, round),
-                                                  overlay_, served_keys(request.command));
-    work->context.random = group_.parts.shard.entropy().next();
-    if (!reads) {
-        elsewhere_.evaluate_head(std::move(work));
-        lookups_.look_ahead();
-        return false;
+    // It cannot be told afterwards whether the keys that a command does not name have changed.
+    const bool exclusive = !request.stream || (!reads && kv::reads_unnamed_keys(request.command)) ||
+                           group_.parts.surroundings.level() < kv::Level::Overtaking;
+    if (elsewhere_.has_thread(is_long)) {
+        auto work = std::make_shared<Work>(request.command, lookups_.head(), std::move(records),
+                                           context_of(request, round), overlay_,
+                                           served_keys(request.command), is_long);
+        work->context.random = group_.parts.shard.entropy().next();
+        if (reads) {
+            evaluated_.add();
+            const LogIndex newest = round.effects.writes.empty() ? round.index.prev() : round.index;
+            Gateway& gateway = queue_.gateway(request);
+            gateway.stands_on = std::max(gateway.stands_on, newest);
+            elsewhere_.read(request, gateway.stands_on, std::move(work));
+            return Step::Done;
+        }
+        ++round.commands;  // the revision is that of the work
+        request.work = work;
+        elsewhere_.evaluate(std::move(work));
     }
-    evaluated_.add();
-    depends_on = std::max(depends_on, work->changes.newest());
-    queue_.gateway(request).stands_on = depends_on;
-    elsewhere_.read(request, std::max(depends_on, group_.core->commit()), std::move(work));
-    return true;
-}
-
-// A record that is replaced or deleted takes its entry in the index by deadline along, where its
-// deadline is known: from what the command read, or from memory.
-void Evaluator::forget_deadlines(const std::vector<const kv::Record*>& records,
-                                 kv::Evaluation& evaluation) {
-    std::vector<std::pair<std::string_view, int64_t>> known;
-    for (size_t i = 0; i < records.size(); ++i)
-        if (records[i] && kv::due_of(*records[i]))
-            known.emplace_back(lookups_.head().keys[i].view(), kv::due_of(*records[i]));
-    std::ranges::sort(known);
-    for (size_t i = 0, n = evaluation.writes.size(); i < n; ++i) {
-        const kv::Write& write = evaluation.writes[i];
-        if (write.key[0] != static_cast<uint8_t>(kv::Space::Data) || !write.until.empty()) continue;
-        const int64_t now = kv::due_of(write.record.view());
-        int64_t before = 0;
-        const auto at = std::ranges::lower_bound(known, write.key.view(), {},
-                                                 &std::pair<std::string_view, int64_t>::first);
-        if (at != known.end() && at->first == write.key.view())
-            before = at->second;
-        else if (now && records.empty())  // a blind SET that may prolong a session
-            before = deadline_in_memory(write.key);
-        if (before && before != now)
-            evaluation.writes.push_back({kv::deadline_key(group_.id(), before, write.key), {}});
-    }
-}
-
-// 0: none, or it would have to be read from disk.
-int64_t Evaluator::deadline_in_memory(const Bytes& key) {
-    if (const auto change = overlay_.find(key)) return kv::due_of(change->value.view());
-    const auto head = [](std::string_view value) {
-        return Bytes::copy(value.substr(0, kv::kRecordHeadBytes));
-    };
-    const auto got = group_.parts.engine.try_get_part(key.view(), head);
-    const auto* found = std::get_if<Bytes>(&got);
-    return found ? kv::due_of(found->view()) : 0;
+    if (exclusive) lookups_.look_ahead();
+    queue_.hold(exclusive, is_long);
+    return Step::InLane;
 }
 
 // A window is written to the engine whole, again and again, so it is bounded: what is beyond that
@@ -526,47 +589,48 @@ bool Evaluator::window_takes(const session::SessionId& id, const kv::Evaluation&
 }
 
 // Adds what was evaluated to the entry that this round makes, and to the overlay.
-void Evaluator::log_effects(std::vector<kv::Write>& writes, Round& round) {
+void Evaluator::log_effects(std::vector<kv::Write>& writes, NewCollections fresh, Round& round) {
     const LogIndex index = round.index;
-    session::Effects& effects = round.effects;
-    for (auto& write : writes) {
+    for (const auto& write : writes) {
         const auto space = static_cast<kv::Space>(write.key[0]);
-        if (space == kv::Space::Deadlines || space == kv::Space::Garbage) {
-            effects.writes.push_back(std::move(write));
-            continue;
-        }
-        if (space == kv::Space::Data) removals_.touch(write);
-        if (space == kv::Space::Requests) removals_.touch_result(write.key);
-        if (write.key == boundary_key_) {
+        round.work += write.until.empty() ? kWriteWork : kFlushWork;
+        if (space == kv::Space::Data) {
+            removals_.touch(write);
+            if (!write.until.empty())
+                deletions_.note_flush(round.revision());
+            else if (write.record.empty())
+                deletions_.note(write.key, round.revision());
+            else
+                deletions_.note_written(write.key);
+        } else if (space == kv::Space::Requests) {
+            removals_.touch_result(write.key);
+        } else if (write.key.size() == kv::kElementPrefixBytes && fresh.has(write.key.view())) {
+            overlay_.begin_collection(write.key, index);
+        } else if (write.key == boundary_key_) {
             auto next = catalogue::decode_boundary(write.record).value();
             // Keys that come back were elsewhere: there they may have been written, and deleted.
             if (next.fenced.size() < bounds().fenced.size()) deletions_.begin(round.revision());
             proposed_bounds_ = std::move(next);
             bounds_since_ = index;
+            if (bounds().closed || bounds().restoring) quota_.lose();
         }
-        if (!write.until.empty()) {
-            round.work += kHideWork + overlay_.size() * kOverlaidWork;
-            overlay_.flush(write.key, write.until, index);
-            if (space == kv::Space::Data) deletions_.note_flush(round.revision());
-        } else {
-            overlay_.put(write.key, write.record, index);
-            if (space == kv::Space::Data)
-                write.record.empty() ? deletions_.note(write.key, round.revision())
-                                     : deletions_.note_written(write.key);
-        }
-        effects.writes.push_back(std::move(write));
     }
+    overlay_.put(writes, index);
+    std::ranges::move(writes, std::back_inserter(round.effects.writes));
     ++round.commands;
 }
 
-void Evaluator::log_write(const Incoming& request, kv::Evaluation evaluation, Round& round) {
+void Evaluator::log_write(const Incoming& request, kv::Evaluation evaluation, NewCollections fresh,
+                          Round& round) {
     removals_.note_expired(evaluation.expired);
-    log_effects(evaluation.writes, round);
+    log_effects(evaluation.writes, fresh, round);
     Gateway& g = queue_.gateway(request);
     // Also for a read that logs an expiry. No entry is newer, so this is no lower than what it saw.
     g.stands_on = round.index;
+    const bool overtaken = request.sequence && request.lane;
+    round.has_overtaken |= overtaken;
     if (request.sequence) {
-        g.highest = request.sequence;
+        g.highest = std::max(g.highest, request.sequence);
         g.logged = std::max(g.logged, request.sequence);
         advance_of(request, round.effects)
             .results.push_back({request.sequence, window_takes(request.session, evaluation, round)
@@ -574,8 +638,8 @@ void Evaluator::log_write(const Incoming& request, kv::Evaluation evaluation, Ro
                                                       : kv::Reply::error(execute::kUnknownResult)});
     }
     round.write_bytes += evaluation.reply.content_bytes();
-    round.writes.push_back(
-        {request.origin, request.session, request.sequence, std::move(evaluation.reply)});
+    round.writes.push_back({request.origin, request.session, request.sequence,
+                            std::move(evaluation.reply), overtaken});
 }
 
 }  // namespace asterias::replica

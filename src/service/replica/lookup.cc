@@ -1,12 +1,13 @@
 // What the keys of the command at the head of the queue hold: from the overlay, the engine's
 // memory, or its disk.
 #include "service/replica/lookups.h"
+#include "service/replica/views.h"
 
 namespace asterias::replica {
 namespace {
 // Reads from disk under way for one command: nobody knows how large what they bring is.
 constexpr size_t kFetchesMax = 16;
-constexpr size_t kLookupWork = 1024;
+constexpr size_t kLookupWork = 1024, kEngineWork = 2048;
 // While the head waits for the disk: commands behind it whose keys are read meanwhile, and how many
 // keys in one go.
 constexpr size_t kAheadMax = 256;
@@ -28,7 +29,7 @@ struct Keeper {
         excerpt = kv::excerpt(value, kv::part_read(command, kv::value_bytes(value)));
     }
     void keep(Bytes value) {
-        if (!whole) return keep(value.view());
+        if (!whole && value.size() > kRememberedBytesMax) return keep(value.view());
         stored = value.size();
         excerpt = {std::move(value)};
     }
@@ -94,6 +95,7 @@ bool Lookups::look_up_one(const kv::Command& command, size_t i, Round& round) {
     Lookup& slot = head_.found[i];
     if (auto change = overlay_.find(key)) {
         slot.depends_on = change->index;
+        round.work += std::min(change->value.size(), kv::kInlineRecordMost);
         if (!change->value.empty()) slot.value = {std::move(change->value)};
         return true;
     }
@@ -102,17 +104,21 @@ bool Lookups::look_up_one(const kv::Command& command, size_t i, Round& round) {
         return true;
     }
     Keeper keeper(command, key);
-    const auto take = [&keeper](std::string_view value) {
-        keeper.keep(value);
+    const auto take = [&](std::string_view value) {
+        if (value.size() > kRememberedBytesMax)
+            keeper.whole ? keeper.keep(Bytes::copy(value)) : keeper.keep(value);
+        else
+            keeper.keep(overlay_.remember(key, value));
         return Bytes();
     };
-    auto got = keeper.whole ? group_.parts.engine.try_get(key.view())
-                            : group_.parts.engine.try_get_part(key.view(), take);
-    if (auto* value = std::get_if<Bytes>(&got)) {
-        if (keeper.whole) keeper.keep(std::move(*value));
+    round.work += kEngineWork;
+    const auto got = group_.parts.engine.try_get_part(key.view(), take);
+    if (std::holds_alternative<Bytes>(got)) {
         // All of it: an engine may have to copy what its memory table has.
         round.work += keeper.stored;
         slot.value = std::move(keeper.excerpt);
+    } else if (std::holds_alternative<port::Absent>(got)) {
+        overlay_.remember(key, {});
     } else if (std::holds_alternative<port::WouldBlock>(got)) {
         head_.fetched_next.push_back(i);
     } else if (auto* error = std::get_if<Error>(&got)) {

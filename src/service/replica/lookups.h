@@ -33,7 +33,7 @@ struct Head {
 
 class Lookups {
 public:
-    Lookups(Group& group, const Overlay& overlay, const std::deque<Incoming>& queue)
+    Lookups(Group& group, Overlay& overlay, const std::deque<Incoming>& queue)
         : group_(group), overlay_(overlay), queue_(queue) {}
 
     // False: not all of the head's keys are known yet, or the group stopped.
@@ -57,7 +57,7 @@ private:
     port::Task<> fetch_task(Bytes key, uint64_t generation);
 
     Group& group_;
-    const Overlay& overlay_;
+    Overlay& overlay_;
     const std::deque<Incoming>& queue_;
     Head head_;
     size_t fetching_ = 0;

@@ -16,6 +16,10 @@
 
 namespace asterias::replica {
 
+class OverlayMemory;
+struct Lane;
+struct Work;
+
 // Whom to answer.
 struct Origin {
     ShardId shard;      // of this node, where `link` lives or the router asked
@@ -43,6 +47,10 @@ struct Incoming {
     };
     std::optional<Concluded> concluded{};
     uint64_t given_up = 0;  // of the session: the highest number that its gateway knows nothing of
+    uint64_t stream = 0;    // as in Forwarded
+    // Filled in by the replica: the lane that it has waited in, and its evaluation on another thread.
+    Lane* lane = nullptr;
+    std::shared_ptr<Work> work{};
     void turn_away();
     size_t held() const;  // what `bytes` should be
 };
@@ -87,6 +95,7 @@ struct Parts {
     Surroundings& surroundings;
     Registry& registry;
     Log log;
+    OverlayMemory& memory;
     uint64_t compact_entries = 1000;  // the log is shortened in steps of at least so many
     // Commands that wait for evaluation; what comes beyond either limit is turned away (Busy).
     size_t queue_max = 100'000;                 // replica-queue-max

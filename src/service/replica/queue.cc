@@ -31,6 +31,7 @@ size_t Incoming::held() const {
 void Incoming::turn_away() {
     turned_away = true;
     command = {};
+    work = nullptr;
 }
 
 void Queue::refuse(const Incoming& request) {
@@ -57,11 +58,11 @@ void Queue::submit(Incoming&& request) {
         !will_evaluate(*group_.core, group_.config.self))
         return refuse(request);
     // Those turned away wait, too; this ends the epoch and says nothing of what was done.
-    if (queue_.size() >= 2 * group_.parts.queue_max) return refuse(request);
+    if (size() >= 2 * group_.parts.queue_max) return refuse(request);
     g.epoch = request.origin.epoch;
-    const bool full = queue_.size() >= group_.parts.queue_max ||
+    const bool full = size() >= group_.parts.queue_max ||
                       queue_bytes_ + request.held() > group_.parts.queue_bytes_max;
-    if (full && !queue_.empty()) request.turn_away();
+    if (full && size() > 0) request.turn_away();
     request.bytes = request.held();
     queue_bytes_ += request.bytes;
     queue_.push_back(std::move(request));
@@ -72,6 +73,11 @@ void Queue::submit(Incoming&& request) {
 // joins the proposal that is still on its way, or the one that this very round is making: after a
 // stall the first and the second delivery arrive together.
 bool Queue::known_already(Incoming& request, Round& round) {
+    if (Incoming* waiting = lanes_.find(request.session, request.sequence)) {
+        waiting->origin = request.origin;
+        waiting->deadline = request.deadline;
+        return true;
+    }
     const auto found = applier_.sessions().find(request.session, request.sequence);
     if (const auto* known = std::get_if<session::Done>(&found)) {
         group_.answer(request.origin, group_.done(known->reply, applier_.applied().index));
@@ -87,7 +93,8 @@ bool Queue::known_already(Incoming& request, Round& round) {
         for (auto w = writes.rbegin(); w != writes.rend(); ++w) {
             const bool numbered = w->session == request.session && w->sequence > 0;
             if (!numbered || w->sequence > request.sequence) continue;
-            if (w->sequence < request.sequence) break;
+            if (w->sequence < request.sequence && !round.has_overtaken) break;
+            if (w->sequence < request.sequence) continue;
             w->origin = request.origin;
             return true;
         }
@@ -110,7 +117,9 @@ bool Queue::admit(Incoming& request, Round& round) {
     };
     // Given up by its gateway; the table would count it as done before it is applied.
     if (request.sequence && request.sequence < request.low_water) return refuse_for_good();
-    if (request.sequence && request.sequence <= g.highest) {
+    // A command in a lane was admitted before, unless its gateway has started anew since.
+    const bool is_first_copy = request.lane && g.highest != UINT64_MAX;
+    if (request.sequence && request.sequence <= g.highest && !is_first_copy) {
         if (known_already(request, round)) return false;
         // A later number of this session was evaluated: evaluating this one now would turn the
         // order of its connection around. It is certain that it never was and never will be.
@@ -192,12 +201,17 @@ bool Queue::wants_fence(const Incoming& request) const {
 void Queue::answer_expired(Incoming request, const std::vector<Bytes>& expired, int64_t now_ms,
                            kv::Reply reply) {
     kv::Command gone;
-    gone.op = kv::Op::Exists;
+    gone.op = kv::Op::Batch;
+    for (const auto& key : expired) {
+        if (gone.batch.empty() || gone.batch.back().database != kv::database_of(key)) {
+            gone.batch.emplace_back().op = kv::Op::Exists;
+            gone.batch.back().database = kv::database_of(key);
+        }
+        gone.batch.back().keys.push_back(key.suffix(kv::kDataPrefixBytes));
+    }
     gone.keyspace = request.command.keyspace;
-    gone.database = request.command.database;
-    for (const auto& key : expired)
-        gone.keys.push_back(key.suffix(kv::kDataPrefixBytes));
     request.command = std::move(gone);
+    request.lane = nullptr;
     ++expiring_;
     request.concluded = {now_ms, std::move(reply)};
     request.bytes = request.held();
@@ -212,13 +226,36 @@ void Queue::expire_fields(const Bytes& data_key, int64_t due_ms) {
     request.origin.shard = group_.parts.shard.id();  // no router has the ticket 0
     request.deadline = group_.now() + seconds(10);
     request.command.keyspace = group_.keyspace;
-    request.command.database = kv::database_of(data_key);
+    request.stream = 1 + std::hash<Bytes>{}(data_key) / 2;
     answer_expired(std::move(request), {data_key}, due_ms, kv::Reply::ok());
 }
 
 void Queue::release(const Incoming& request) {
     queue_bytes_ -= request.bytes;
     expiring_ -= request.concluded.has_value();
+    if (request.lane) lanes_.leave(request);
+}
+
+// Its number counts as taken, so that a second copy of it finds it in the lane.
+Incoming Queue::take_head() {
+    Incoming request = std::move(queue_.front());
+    queue_.pop_front();
+    Gateway& g = gateways_[request.session];
+    g.highest = std::max(g.highest, request.sequence);
+    return request;
+}
+
+bool Queue::moves_to_lane() {
+    Lane* lane = lanes_.lane_for(queue_.front());
+    if (lane) lanes_.append(*lane, take_head());
+    return lane != nullptr;
+}
+
+void Queue::hold(bool exclusive, bool is_long) { lanes_.hold(take_head(), exclusive, is_long); }
+
+void Queue::recall(const std::function<bool(bool)>& has_thread) {
+    if (!queue_.empty() && queue_.front().lane) return;
+    if (auto request = lanes_.next(has_thread)) queue_.push_front(std::move(*request));
 }
 
 void Queue::pop() {
@@ -229,6 +266,7 @@ void Queue::pop() {
 void Queue::lose() {
     for (auto& request : queue_)
         refuse(request);
+    lanes_.clear([this](const Incoming& request) { refuse(request); });
     for (auto& [id, g] : gateways_) {
         g.refused_epoch = std::max(g.refused_epoch, g.epoch);
         g.highest = g.logged = 0;

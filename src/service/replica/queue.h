@@ -2,8 +2,9 @@
 //
 // Order and exactly once. Requests of a session come in order within an epoch. Once one is refused
 // as NotLeader all later ones of that epoch are; a number below the highest evaluated one that the
-// table does not know is refused for good. So effects of a session stand in the log in the order of
-// their numbers, each once, whatever was sent again.
+// table does not know is refused for good. So the commands of a session are admitted in the order of
+// their numbers, each once, whatever was sent again. They stand in the log in that order, too, unless
+// one waits in a lane (lanes.h): then those of other streams overtake it.
 #pragma once
 
 #include <deque>
@@ -11,6 +12,7 @@
 
 #include "service/replica/answers.h"
 #include "service/replica/disk_space.h"
+#include "service/replica/lanes.h"
 
 namespace asterias::replica {
 
@@ -51,6 +53,17 @@ public:
     bool wants_fence(const Incoming& request) const;
     void decline(const Incoming& request, Answer::Kind kind);
 
+    size_t size() const { return queue_.size() + lanes_.commands(); }
+    // The following require that the head was admitted.
+    bool is_blocked() const { return lanes_.block(queue_.front()); }
+    // True if the head depends on a command in a lane, and has moved there.
+    bool moves_to_lane();
+    // The head moves to the front of a lane.
+    void hold(bool exclusive, bool is_long);
+    // Makes the next command of a lane the head, if one may go on.
+    void recall(const std::function<bool(bool)>& has_thread);
+    bool has_lanes() const { return !lanes_.empty(); }
+
     enum class Pruned : uint8_t { Nothing, BehindHead, Head };
     Pruned prune(bool keep_head);
     void lose();
@@ -59,14 +72,16 @@ private:
     void refuse(const Incoming& request);
     bool known_already(Incoming& request, Round& round);
     void release(const Incoming& request);
+    Incoming take_head();
 
     Group& group_;
     const Applier& applier_;
     const DiskSpace& space_;
     Answers& answers_;
     std::deque<Incoming> queue_;
-    size_t queue_bytes_ = 0;
-    size_t expiring_ = 0;  // commands that answer_expired() added
+    Lanes lanes_;
+    size_t queue_bytes_ = 0;  // also of the lanes
+    size_t expiring_ = 0;     // commands that answer_expired() added
     Instant next_prune_;
     std::map<session::SessionId, Gateway> gateways_;
 };

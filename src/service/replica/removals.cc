@@ -6,7 +6,7 @@ void Removals::reset() {
     sweeper_.reset();
     evictor_.reset();
     results_.reset();
-    swept_through_ = evicted_through_ = {};
+    swept_through_ = {};
 }
 
 void Removals::search() {
@@ -15,17 +15,30 @@ void Removals::search() {
     if (sweeper_.is_due(group_.parts.shard.clock().wall().millis(), group_.now()))
         group_.scope.spawn("replica.sweep", sweep_pass(sweeper_.begin()));
     results_.search();
-    evictor_.wrote(applier_.applied_bytes() -
-                   std::exchange(applied_bytes_, applier_.applied_bytes()));
-    const catalogue::Settings settings = group_.parts.surroundings.settings(group_.id());
-    // The last deletions must not be counted again.
-    if (!applier_.census().complete() || applier_.applied().index < evicted_through_ ||
-        !evictor_.is_due(settings, group_.now()))
+    search_victims();
+}
+
+void Removals::search_victims() {
+    if (quota_.evicts() && evictor_.is_due(group_.now()) && !group_.stopped())
+        group_.scope.spawn("replica.evict", evict_pass(evictor_.begin()));
+}
+
+void Removals::note_use(const kv::Command& command, const std::vector<Bytes>& keys,
+                        HybridTime now) {
+    if (!quota_.settings().evict || !quota_.settings().bytes_max) return;
+    // As in Redis, to ask about a key is not to use it.
+    if (command.op == kv::Op::Object || command.op == kv::Op::Ttl || command.op == kv::Op::Type)
         return;
-    const Survey survey{group_.id(), group_.keyspace, settings,
-                        Prng(group_.parts.shard.entropy().next()), evictor_.hand()};
-    group_.scope.spawn("replica.evict", evict_pass(std::make_shared<Survey>(survey),
-                                                   evictor_.begin(settings, group_.now())));
+    evictor_.reads().fit(quota_.settings().bytes_max);
+    for (const Bytes& key : keys)
+        evictor_.reads().note(key, now);
+}
+
+const std::pair<const Bytes, Evictor::Victim>* Removals::victim() {
+    if (!quota_.evicts()) return nullptr;
+    while (evictor_.front() && spares_(evictor_.front()->first))
+        evictor_.pop();
+    return evictor_.front();
 }
 
 port::Task<> Removals::sweep_pass(Sweeper::Pass pass) {
@@ -56,19 +69,27 @@ port::Task<> Removals::sweep_pass(Sweeper::Pass pass) {
     group_.note_damage("the engine cannot read its keys", *error);
 }
 
-port::Task<> Removals::evict_pass(std::shared_ptr<Survey> survey, uint64_t pass) {
-    const std::shared_ptr<port::EngineSnapshot> view = group_.parts.engine.snapshot();
-    co_await group_.parts.engine.visit(
-        group_.parts.shard, view, [survey](port::EngineSnapshot& frozen) { survey->look(frozen); });
+port::Task<> Removals::evict_pass(uint64_t pass) {
+    port::Engine& engine = group_.parts.engine;
+    const HybridTime now(static_cast<uint64_t>(group_.parts.shard.clock().wall().micros) << 12);
+    const auto survey =
+        std::make_shared<Survey>(group_.id(), group_.keyspace, now,
+                                 Prng(group_.parts.shard.entropy().next()), evictor_.hand());
+    const std::shared_ptr<port::EngineSnapshot> view = engine.snapshot();
+    co_await engine.visit(group_.parts.shard, view,
+                          [survey](port::EngineSnapshot& frozen) { survey->draw(frozen); });
+    if (group_.stopped() || evictor_.pass() != pass) co_return;
+    evictor_.choose_age(*survey, quota_.surplus());
+    co_await engine.visit(group_.parts.shard, view,
+                          [survey](port::EngineSnapshot& frozen) { survey->find_old(frozen); });
     if (group_.stopped() || evictor_.pass() != pass) co_return;
     const std::vector<Bytes> keys = evictor_.take(*survey, spares_);
     if (survey->error) group_.note_damage("the engine cannot read its keys", *survey->error);
     if (!keys.empty()) {
-        const auto heads =
-            co_await group_.parts.engine.heads(group_.parts.shard, keys, kv::kHeadBytes);
+        const auto heads = co_await engine.heads(group_.parts.shard, keys, kv::kHeadBytes);
         if (group_.stopped() || evictor_.pass() != pass) co_return;
         if (heads)
-            evictor_.judge(group_.id(), keys, *heads, survey->written_before);
+            evictor_.judge(*survey, keys, *heads);
         else
             group_.note_damage("the engine cannot read its keys", heads.error());
     }
@@ -96,7 +117,7 @@ Removal Removals::front() {
         removal.writes.push_back({key, {}});
         return removal;
     };
-    if (const auto* next = evictor_.front())
+    if (const auto* next = victim())
         return whole(next->first, next->second.deadline_entry, next->second.collection);
     if (!sweeper_.front()) return {*results_.front(), {{*results_.front(), {}}}};
     const auto& [key, due] = *sweeper_.front();
@@ -105,9 +126,8 @@ Removal Removals::front() {
 }
 
 void Removals::pop(LogIndex entry) {
-    if (evictor_.front()) {
+    if (victim()) {
         evicted_.add();
-        evicted_through_ = entry;
         return evictor_.pop();
     }
     if (!sweeper_.front()) return results_.pop();

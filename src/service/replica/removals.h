@@ -1,11 +1,12 @@
 // service/replica/removals.h: what a leader deletes although no client asked for it: keys and
-// fields past their deadline (sweeper.h), the oldest keys of a keyspace that is too large
+// fields past their deadline (sweeper.h), the least recently used keys of a keyspace that is too large
 // (evictor.h), and old results of requests (result_sweeper.h). They are found off the shard, and
 // each round of evaluation takes a few hundred of them.
 #pragma once
 
 #include "service/replica/applier.h"
 #include "service/replica/evictor.h"
+#include "service/replica/quota.h"
 #include "service/replica/result_sweeper.h"
 #include "service/replica/sweeper.h"
 
@@ -20,9 +21,10 @@ struct Removal {
 class Removals {
 public:
     // `spares`: a record that is being written, or is not to be deleted now.
-    Removals(Group& group, Applier& applier, std::function<bool(const Bytes&)> spares)
+    Removals(Group& group, Applier& applier, Quota& quota, std::function<bool(const Bytes&)> spares)
         : group_(group),
           applier_(applier),
+          quota_(quota),
           spares_(std::move(spares)),
           sweeper_(group.id(), group.keyspace) {}
 
@@ -34,35 +36,39 @@ public:
     }  // by commands
     // Begins the passes that are due. The engine has all that was applied.
     void search();
+    // Begins a pass of the evictor, if one is due.
+    void search_victims();
+    // A command has looked up these records.
+    void note_use(const kv::Command& command, const std::vector<Bytes>& keys, HybridTime now);
     // The leader proposes this write of a record, or of a range of them.
     void touch(const kv::Write& write);
     void touch_result(const Bytes& key) { results_.touch(key); }
 
-    bool empty() { return !sweeper_.front() && !evictor_.front() && !results_.front(); }
+    bool empty() {
+        return quota_.holds_removals() || (!victim() && !sweeper_.front() && !results_.front());
+    }
     Removal front();
     // The front goes into this entry.
     void pop(LogIndex entry);
 
-    // As in Evictor.
-    bool refuses(size_t bytes) const { return evictor_.refuses(bytes); }
-    void proposed(size_t bytes) { evictor_.proposed(bytes); }
-    bool holds_back(Instant now) const { return evictor_.holds_back(now); }
     // All that was past its deadline at that time is deleted by entries up to swept_through().
     bool is_past(int64_t at_ms) const { return sweeper_.is_past(at_ms); }
     LogIndex swept_through() const { return swept_through_; }
 
 private:
     port::Task<> sweep_pass(Sweeper::Pass pass);
-    port::Task<> evict_pass(std::shared_ptr<Survey> survey, uint64_t pass);
+    port::Task<> evict_pass(uint64_t pass);
+    // The next key to evict, or nullptr.
+    const std::pair<const Bytes, Evictor::Victim>* victim();
 
     Group& group_;
     Applier& applier_;
+    Quota& quota_;
     const std::function<bool(const Bytes&)> spares_;
     Sweeper sweeper_;
     Evictor evictor_;
     ResultSweeper results_{group_, applier_};
-    LogIndex swept_through_, evicted_through_;
-    uint64_t applied_bytes_ = 0;  // that the evictor knows of
+    LogIndex swept_through_;
     Counter& expired_ = group_.parts.registry.counter(
         "asterias_expired_keys_total", "Expired keys found by the leaders on this node.");
     Counter& evicted_ =

@@ -255,9 +255,9 @@ Status Replica::status() const {
              group_->stopped(),
              group_->stopped_why(),
              group_->damage(),
-             evaluator_->queue().all().size(),
+             evaluator_->queue().size(),
              evaluator_->answers().proposals(),
-             applier_->overlay().size(),
+             applier_->overlay().unwritten(),
              applier_->waiting(),
              in_engine(),
              applier_->durable(),
@@ -268,7 +268,8 @@ Status Replica::status() const {
              stored_log_->dropped() > applier_->applied().matched_by_all && group_->core &&
                  applier_->is_witness()};
     s.commands = evaluator_->evaluated();
-    s.over_quota = evaluator_->removals().refuses(0);
+    s.over_quota = evaluator_->quota().is_full();
+    s.bytes = evaluator_->quota().bytes();
     s.restoring = applier_->boundary().restoring.label;
     if (!group_->core) s.raft.membership = applier_->applied().membership;
     if (group_->stopped()) {  // its core stands still where it was, which may be in the lead

@@ -59,7 +59,8 @@ struct Status {
     bool tail_dropped = false;
     bool over_quota = false;  // it leads, and refuses writes because its keyspace is too large
     std::string restoring{};  // the label of an unfinished restore
-    uint64_t commands = 0;    // that this node has evaluated for the group
+    std::optional<uint64_t> bytes{};  // of its keyspace, if it leads and has counted them
+    uint64_t commands = 0;            // that this node has evaluated for the group
 };
 
 class Replica {

@@ -17,6 +17,7 @@
 #include "runtime/sim/disk.h"
 #include "runtime/sim/tiny_shard.h"
 #include "service/execute/execute.h"
+#include "service/replica/overlay.h"
 #include "service/replica/poison.h"
 #include "service/replica/replica.h"
 
@@ -160,6 +161,7 @@ public:
     size_t unwritten_bytes_max = 64 * 1024 * 1024;       // likewise
     Duration stall_patience = seconds(3600);             // likewise
     SnapshotSlots* sending = nullptr;                    // likewise
+    size_t cache_bytes = 0;                              // likewise
     catalogue::Settings chosen;                          // for the keyspace
     kv::Level allowed = kv::kNewestLevel;
 
@@ -168,6 +170,7 @@ public:
     std::unique_ptr<sim::TinyShard> shard;
     std::unique_ptr<WatchedEngine> engine;
     std::unique_ptr<journal::Journal> journal;
+    std::unique_ptr<OverlayMemory> cache;
     std::unique_ptr<Replica> replica;
 
     void boot() {
@@ -191,7 +194,8 @@ public:
         journal = std::move((*opened)->journal);
         journal->set_observer(*this);
         shard->add_turn_hook(port::TurnPhase::Work, *this);
-        Parts parts{*shard, *engine, *journal, *this, *registry_, log()};
+        cache = std::make_unique<OverlayMemory>(cache_bytes, *registry_);
+        Parts parts{*shard, *engine, *journal, *this, *registry_, log(), *cache};
         parts.compact_entries = compact_entries;
         parts.queue_max = queue_max;
         parts.queue_bytes_max = queue_bytes_max;
@@ -346,6 +350,7 @@ private:
     void tick() {
         shard->timers().after(milliseconds(20), [this] {
             replica->tick();
+            cache->tick();
             tick();
         });
     }

@@ -32,7 +32,7 @@ port::Task<> ResultSweeper::step(uint64_t lead) {
     if (group_.stopped() || lead != lead_) co_return;
     if (!found) co_return give_up(found.error());
     for (const auto& [key, head] : *found)
-        if (is_expired(head) && !applier_.overlay().find(key)) held_.insert(key);
+        if (is_expired(head) && !applier_.overlay().is_unwritten(key)) held_.insert(key);
     if (!held_.empty()) {
         const std::vector<Bytes> keys(held_.begin(), held_.end());
         const auto heads = co_await engine.heads(group_.parts.shard, keys, kv::kResultHeadBytes);

@@ -14,6 +14,7 @@ struct PendingWrite {
     session::SessionId session;
     uint64_t sequence;
     kv::Reply reply;
+    bool overtaken = false;  // higher numbers of its session may stand before it
 };
 struct PendingRead {
     Origin origin;
@@ -36,16 +37,17 @@ struct Round {  // one evaluation of the queue; becomes one entry
     size_t bytes = 0;                        // the entry is no larger
     size_t read_bytes = 0, write_bytes = 0;  // of the replies
     uint64_t work = 0;                       // bytes touched, or what takes as long
+    bool has_overtaken = false;              // among its writes
     bool full = false;  // the next command has to wait until proposals are applied
     kv::Revision revision() const { return kv::revision_of(index, commands); }
 };
-// Some 10 ms, and with large values those of one more. Counted, not measured: the same command
+// Some 5 ms, and with large values those of one more. Counted, not measured: the same command
 // stands in the same round whatever machine it is.
-inline constexpr uint64_t kRoundWorkMax = 16 * 1024 * 1024;
+inline constexpr uint64_t kRoundWorkMax = 8 * 1024 * 1024;
 // What a write takes in an entry beside its key and record, at most.
 inline constexpr size_t kWriteBytes = 12;
 
-// A read has taken these engine keys, all of one database, for expired at `now_ms`. It is answered
+// A read has taken these engine keys for expired at `now_ms`. It is answered
 // with `reply` when their deletion is in the log.
 using AnswerExpired = std::function<void(Incoming request, const std::vector<Bytes>& expired,
                                          int64_t now_ms, kv::Reply reply)>;

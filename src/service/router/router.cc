@@ -159,8 +159,8 @@ void Router::send_waiting(Group& g) {
         const Flight& f = g.flights[end];
         if (f.resolved || f.deadline <= now) continue;
         const auto left = std::chrono::duration_cast<milliseconds>(f.deadline - now).count();
-        batch_.push_back(
-            {g.first_ticket + end, f.sequence, static_cast<uint32_t>(left) + 1, &f.command});
+        batch_.push_back({g.first_ticket + end, f.sequence, static_cast<uint32_t>(left) + 1,
+                          &f.command, f.stream});
     }
     if (batch_.empty()) return;
     const replica::ForwardHead head{g.id, shard_.id(), g.epoch, low_water(g), g.given_up};

@@ -51,6 +51,7 @@ struct Departure {
     uint64_t sequence;
     uint32_t remaining_ms;
     const kv::Command* command;
+    execute::StreamId stream{};
 };
 
 // The way to a replica, here or elsewhere. Between two calls that return true for one node the way

@@ -1,0 +1,72 @@
+// service/replica/lanes.h: the commands that have left a leader's queue because one of them is
+// evaluated on another thread. The queue goes on with the commands that do not depend on them.
+//
+// 1. The first command of a lane is being evaluated, or waits for a thread. Behind it wait commands
+//    on its keys, and later commands of every stream (connection) that is in the lane.
+// 2. A stream is in at most one lane, so its commands take effect in the order sent.
+// 3. Nothing overtakes an exclusive lane, and a command without a stream overtakes no lane.
+// 4. The commands of a lane return to the head of the queue one at a time, and count as part of the
+//    lane until they are done.
+// Threading: one shard.
+#pragma once
+
+#include <deque>
+#include <list>
+#include <map>
+#include <unordered_map>
+
+#include "service/replica/parts.h"
+
+namespace asterias::replica {
+
+struct Lane {
+    std::deque<Incoming> commands;
+    std::vector<Bytes> keys;  // of the command that had to wait last
+    bool waits = false;       // its first command needs another thread
+    bool is_long = false;     // as in kv::MustWait
+};
+
+class Lanes {
+public:
+    bool empty() const { return lanes_.empty(); }
+    size_t commands() const { return commands_; }
+    // The command has to stay at the head of the queue.
+    bool block(const Incoming& request) const {
+        return !lanes_.empty() && !request.lane && (exclusive_ || !request.stream);
+    }
+    // The lane that the command has to wait in, or nullptr.
+    Lane* lane_for(const Incoming& request);
+    void append(Lane& lane, Incoming request);
+    // The command becomes the first of its lane, or of a new one.
+    void hold(Incoming request, bool exclusive, bool is_long);
+
+    // The next command that may return to the queue. `has_thread(is_long)` is true if an evaluation
+    // could begin now.
+    std::optional<Incoming> next(const std::function<bool(bool)>& has_thread);
+    // A command that next() has returned is done with.
+    void leave(const Incoming& request);
+    // The write with this number, if it waits here.
+    Incoming* find(const session::SessionId& session, uint64_t sequence);
+    // Visits all commands, and forgets them.
+    void clear(const std::function<void(const Incoming&)>& visit);
+
+private:
+    using Numbered = std::pair<session::SessionId, uint64_t>;
+    struct Stream {
+        Lane* lane = nullptr;
+        size_t commands = 0;
+    };
+
+    void enter(Lane& lane, Incoming& request);
+    void note_number(Incoming& request);
+    void forget_keys(Lane& lane);
+
+    std::list<Lane> lanes_;  // the one that has waited longest is first
+    std::map<Numbered, Stream> streams_;
+    std::map<Numbered, Incoming*> writes_;
+    std::unordered_map<Bytes, Lane*> keys_;  // user keys, of any database
+    size_t commands_ = 0;
+    Lane* exclusive_ = nullptr;
+};
+
+}  // namespace asterias::replica
