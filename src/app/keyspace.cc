@@ -19,6 +19,7 @@ constexpr std::chrono::seconds kSilence{20};
 struct Shown {
     std::string name, id, state, copies, founded_on, promise;
     std::string bytes_max, evict;
+    std::string bytes;    // as its leader has counted them
     std::string trouble;  // why nobody says what it promises now
     bool settled = false;
 };
@@ -41,7 +42,8 @@ std::vector<Shown> keyspaces_in(const std::string& json) {
                        json_field(json, "state", at), json_field(json, "copies", at),
                        list_of(json, "founded_on", at), list_of(json, "promise", at),
                        json_field(json, "bytes_max", at), json_field(json, "evict", at),
-                       json_field(json, "error", at), json_field(json, "settled", at) == "true"});
+                       json_field(json, "bytes", at), json_field(json, "error", at),
+                       json_field(json, "settled", at) == "true"});
     return all;
 }
 
@@ -66,6 +68,7 @@ void print(const Shown& k, bool words) {
                     k.evict == "true" ? "the keys that were used longest ago are deleted"
                                       : "writes are refused");
     if (!words) return;
+    if (!k.bytes.empty()) std::printf("  It holds %s bytes.\n", k.bytes.c_str());
     if (k.promise.empty()) std::printf("  No promise at the moment: %s\n", k.trouble.c_str());
     // ["sentence","sentence"]
     for (size_t at = k.promise.find('"'); at != std::string::npos;) {

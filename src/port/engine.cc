@@ -1,10 +1,28 @@
 #include "port/engine.h"
 
 #include <algorithm>
+#include <bit>
 
 #include "base/check.h"
 
 namespace asterias::port {
+
+namespace {
+
+// Before the sort, because the writes of busy keys are most of a batch.
+void keep_last_of_each_key(std::vector<EngineBatch::Op*>& ops) {
+    std::vector<EngineBatch::Op*> table(std::bit_ceil(2 * ops.size()));
+    for (EngineBatch::Op* op : ops) {
+        size_t at = std::hash<Bytes>{}(op->key) & (table.size() - 1);
+        while (table[at] && table[at]->key != op->key)
+            at = (at + 1) & (table.size() - 1);
+        table[at] = op;
+    }
+    std::erase(table, nullptr);
+    ops = std::move(table);
+}
+
+}  // namespace
 
 bool ScanLimit::reached_by(const std::vector<KeyValue>& found) const {
     size_t all = 0;
@@ -69,22 +87,41 @@ Task<> Engine::warm(Shard& shard, std::vector<Bytes> keys) {
         (void)co_await get(shard, key);
 }
 
+std::unique_ptr<PendingWrite> Engine::begin_write(EngineBatch batch) {
+    class Deferred final : public PendingWrite {
+    public:
+        Deferred(Engine& engine, EngineBatch batch) : engine_(engine), batch_(std::move(batch)) {}
+        bool is_done() override { return true; }
+        Result<EngineSeq> finish(EngineBatch& refused) override {
+            batch_.keep_last_writes();
+            auto written = engine_.write(batch_);
+            if (!written) refused = std::move(batch_);
+            return written;
+        }
+
+    private:
+        Engine& engine_;
+        EngineBatch batch_;
+    };
+    return std::make_unique<Deferred>(*this, std::move(batch));
+}
+
 void EngineBatch::keep_last_writes() {
-    // By key, and among equals the latest first: then the first of each run is the one to keep. The
-    // position is the tie-breaker, so that the result is the same everywhere.
-    std::vector<uint32_t> order(ops_.size());
-    for (uint32_t i = 0; i < order.size(); ++i) {
-        CHECK(ops_[i].kind != Kind::DeleteRange, "a range has no place in an order by key");
-        order[i] = i;
-    }
-    std::sort(order.begin(), order.end(), [this](uint32_t a, uint32_t b) {
-        const int c = ops_[a].key.view().compare(ops_[b].key.view());
-        return c != 0 ? c < 0 : a > b;
-    });
     std::vector<Op> kept;
     kept.reserve(ops_.size());
-    for (uint32_t i : order)
-        if (kept.empty() || kept.back().key != ops_[i].key) kept.push_back(std::move(ops_[i]));
+    std::vector<Op*> run;
+    for (size_t begin = 0, end = 0; begin < ops_.size(); begin = end + 1) {
+        for (end = begin; end < ops_.size() && ops_[end].kind != Kind::DeleteRange;)
+            ++end;
+        run.clear();
+        for (size_t i = begin; i < end; ++i)
+            run.push_back(&ops_[i]);
+        keep_last_of_each_key(run);
+        std::ranges::sort(run, [](const Op* a, const Op* b) { return a->key < b->key; });
+        for (Op* op : run)
+            kept.push_back(std::move(*op));
+        if (end < ops_.size()) kept.push_back(std::move(ops_[end]));
+    }
     ops_ = std::move(kept);
 }
 

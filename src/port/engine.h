@@ -54,8 +54,8 @@ public:
         ops_.insert(ops_.end(), std::move_iterator(other.ops_.begin()),
                     std::move_iterator(other.ops_.end()));
     }
-    // Drops every Put and Delete that a later one of its key overrides, and orders the rest by key,
-    // which a sorted store takes in faster. Only for batches without DeleteRange.
+    // Between two range deletions: drops every Put and Delete that a later one of its key overrides,
+    // and orders the rest by key, which a sorted store takes in faster.
     void keep_last_writes();
     const std::vector<Op>& ops() const { return ops_; }
     bool empty() const { return ops_.empty(); }
@@ -112,6 +112,18 @@ struct Span {
     bool operator==(const Span&) const = default;
 };
 
+// A write that may go on while its caller does other work. Until finish() has returned, readers may
+// or may not see it, and the caller writes none of its keys. The destructor waits for a write that
+// has begun, and the engine outlives it.
+class PendingWrite {
+public:
+    virtual ~PendingWrite() = default;
+    // True if finish() would not wait.
+    virtual bool is_done() = 0;
+    // As Engine::write(). Called once. After an error, `refused` has the effect of the batch.
+    virtual Result<EngineSeq> finish(EngineBatch& refused) = 0;
+};
+
 // Content that lies aside until it is installed or thrown away (the destructor does that). Its
 // calls run off the shard, one at a time, and resume on `shard`; the object outlives them, and the
 // engine the object. Takes the memory of a few pieces and of a table file (RocksOptions) at most.
@@ -163,6 +175,9 @@ public:
 
     // Errors: NoSpace (stalled or full; nothing was written, ask again later), Io (fatal).
     virtual Result<EngineSeq> write(const EngineBatch& batch) = 0;
+    // The same, with only the last write of each key. An engine without a thread for this writes
+    // when it is asked to finish.
+    virtual std::unique_ptr<PendingWrite> begin_write(EngineBatch batch);
     virtual EngineSeq durable() const = 0;
     virtual EngineSeq written() const = 0;
     // Makes everything written so far durable in the background; durable() shows when.
@@ -189,7 +204,8 @@ public:
 
     using TryScan = std::variant<std::vector<KeyValue>, WouldBlock, Error>;
     // What EngineSnapshot::scan() or scan_down() would say of this moment, from memory only; never
-    // blocks. For short ranges: the pairs may share a buffer. `to` is not empty.
+    // blocks. For short ranges: the pairs may share a buffer. `to` is not empty. A range with too
+    // many deleted keys answers WouldBlock, too.
     virtual TryScan try_scan(std::string_view from, std::string_view to, ScanLimit limit,
                              Direction direction) = 0;
 

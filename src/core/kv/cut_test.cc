@@ -19,7 +19,8 @@ protected:
     void push(std::deque<std::string>& model, uint64_t count, bool left) {
         Words words{left ? "LPUSH" : "RPUSH", "q"};
         for (; count > 0; --count) {
-            words.push_back(to_string(++made_) + std::string(made_ % 3000 ? 0 : 2000, 'v'));
+            ++made_;
+            words.push_back(to_string(made_) + std::string(made_ % 3000 ? 0 : 2000, 'v'));
             left ? model.push_front(words.back()) : model.push_back(words.back());
         }
         ASSERT_EQ(say(words), to_string(model.size()));

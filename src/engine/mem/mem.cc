@@ -121,6 +121,21 @@ private:
     MemStore::Overlay overlay_;
 };
 
+// It is not done for so many questions.
+class SlowWrite final : public port::PendingWrite {
+public:
+    SlowWrite(std::unique_ptr<port::PendingWrite> write, uint64_t questions)
+        : write_(std::move(write)), left_(questions) {}
+    bool is_done() override { return left_ == 0 || --left_ == 0; }
+    Result<port::EngineSeq> finish(port::EngineBatch& refused) override {
+        return write_->finish(refused);
+    }
+
+private:
+    const std::unique_ptr<port::PendingWrite> write_;
+    uint64_t left_;
+};
+
 class MemEngine final : public port::Engine {
 public:
     class Staging;
@@ -148,6 +163,12 @@ public:
         begin_flush();
     }
     TryGet try_get(std::string_view key) override;
+    std::unique_ptr<port::PendingWrite> begin_write(port::EngineBatch batch) override {
+        auto pending = Engine::begin_write(std::move(batch));
+        if (store_->faults.would_block == 0 || !prng_.chance(store_->faults.would_block))
+            return pending;
+        return std::make_unique<SlowWrite>(std::move(pending), prng_.below(8));
+    }
     TryScan try_scan(std::string_view from, std::string_view to, ScanLimit limit,
                      port::Direction direction) override;
     port::Task<Result<std::optional<Bytes>>> get(port::Shard& shard, Bytes key) override {

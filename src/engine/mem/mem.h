@@ -38,7 +38,7 @@ struct MemFaults {
     double flush_fails = 0;          // per flush: a background error
     double install_fails = 0;        // per install
     double read_corrupt = 0;         // per read of flushed data: its block turns out damaged
-    double would_block = 0;          // per try_get of flushed data, and per try_scan
+    double would_block = 0;          // per try_get of flushed data, try_scan, and begin_write
     // Puts that would grow the stored bytes (keys and values) beyond this find the disk full; what
     // is staged counts.
     uint64_t capacity_bytes = std::numeric_limits<uint64_t>::max();

@@ -173,6 +173,9 @@ public:
     ~RocksEngine() override;
 
     Result<EngineSeq> write(const EngineBatch& batch) override;
+    std::unique_ptr<port::PendingWrite> begin_write(EngineBatch batch) override {
+        return write_on(writer_, *this, std::move(batch));
+    }
     EngineSeq durable() const override {
         return EngineSeq(health_->flushed.load(std::memory_order_acquire) - base_);
     }
@@ -269,6 +272,7 @@ private:
     std::atomic<std::chrono::steady_clock::time_point> next_compaction_{};  // of compact_soon()
     ReadCounts counts_;
     Workers readers_;
+    Workers writer_{1};
     Workers flusher_;
     Workers install_flusher_;  // never behind a flush that waits for compactions
     Workers installer_;        // one thread: installs come one after another

@@ -67,6 +67,11 @@ Error to_error(const rocksdb::Status& status, std::string_view what);
 std::unique_ptr<port::EngineSnapshot> make_snapshot(
     rocksdb::DB& db, const std::atomic<rocksdb::SequenceNumber>& flushed);
 
+class Workers;
+// As Engine::begin_write().
+std::unique_ptr<port::PendingWrite> write_on(Workers& thread, port::Engine& engine,
+                                             port::EngineBatch batch);
+
 // Is called with a range in which a scan gave up, because too many of its rows are deleted.
 using Littered = std::function<void(std::string_view from, std::string_view to)>;
 // As Engine::try_scan(), on a shard. All tables are open.

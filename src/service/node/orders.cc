@@ -112,7 +112,7 @@ std::string members_json(const replica::Status& g, const std::string& keyspace, 
                       ",\"wanted\":" + number(copies.wanted) + ",\"promise\":[";
     for (const auto& sentence : promise(copies))
         out += (out.back() == '[' ? "" : ",") + quoted(sentence);
-    out += "],\"members\":[";
+    out += "]" + (g.bytes ? ",\"bytes\":" + number(*g.bytes) : "") + ",\"members\":[";
     bool first = true;
     const auto add = [&](const raft::Member& member, const char* role) {
         out += (std::exchange(first, false) ? "" : ",") + std::string("{\"node\":") +

@@ -2,7 +2,7 @@
 //
 // Applying is cheap and answering does not wait for the engine: an entry's effects are collected in
 // memory, and go to the engine sorted, by the key's last write, when they are many (engine_bytes)
-// or a tick has passed. A reader of the engine meanwhile must not miss them: a leader's overlay
+// or a tick has passed. The engine takes them on a thread of its own, one batch at a time. A reader of the engine meanwhile must not miss them: a leader's overlay
 // keeps its own until then, and what it did not propose itself is written before it evaluates.
 #pragma once
 
@@ -40,17 +40,23 @@ public:
     void begin_turn();
     void apply_committed();
     // While the engine stalls the next tick is soon enough.
-    bool wants_turn() const { return !to_apply_.empty() && !engine_stalled_ && !still_to_come(); }
-    // True if the engine has all that was applied.
-    bool tick();
+    bool wants_turn() const {
+        return !to_apply_.empty() && !engine_stalled_ && !is_ahead_of_engine() && !still_to_come();
+    }
+    // True if the engine has all that was applied. `needs_all`: background work waits for that.
+    bool tick(bool needs_all);
+    // The same, and it waits for the engine to take it.
     bool write_to_engine();
-    // All that a reader of the engine finds there now.
-    LogIndex in_engine() const { return unwritten_.from ? unwritten_.from.prev() : applied_.index; }
+    // A reader of the engine finds at least these entries there.
+    LogIndex in_engine() const {
+        const LogIndex first = writing_ && handed_.from ? handed_.from : unwritten_.from;
+        return first ? first.prev() : applied_.index;
+    }
     LogIndex durable() const { return durable_applied_; }
     void note_flushes();
 
     // Something was applied that is neither in the engine nor in the overlay.
-    bool is_uncovered() const { return unwritten_.foreign; }
+    bool is_uncovered() const { return unwritten_.foreign || (writing_ && handed_.foreign); }
     void cover_unwritten();
     void drop_overlay();
 
@@ -63,16 +69,24 @@ public:
     }
 
     // In between nothing is applied or written.
-    void begin_install() { installing_ = true; }
+    void begin_install();
     void installed(Applied applied);
     bool is_installing() const { return installing_; }
 
 private:
+    struct Unwritten;
+
     void apply_entry(const wire::Entry& entry);
     void apply_effects(const wire::Entry& entry);
     bool still_to_come() const;
     size_t window_bytes() const;
+    bool has_unwritten() const { return unwritten_.through || !indexes_.empty(); }
+    bool is_ahead_of_engine() const;
     void complete_unwritten();
+    void begin_write();
+    void finish_write();
+    // False if the engine has refused the batch.
+    bool note_written(const Result<port::EngineSeq>& written, const Unwritten& what);
     void poisoned(const wire::Entry& entry, std::string why);
     port::Task<> forget_poison();
     bool quarantined();
@@ -99,11 +113,12 @@ private:
         size_t sorted = 0;        // its operations when they were sorted last
         size_t window_bytes = 0;  // of the windows in it
         bool foreign = false;     // some of it is in no overlay
-        bool ranged = false;      // some of it deletes ranges
-    } unwritten_;
-    bool engine_stalled_ = false;  // it refused the last write for want of space
+    } unwritten_, handed_;
+    std::unique_ptr<port::PendingWrite> writing_;  // of handed_, which comes before unwritten_
+    bool engine_stalled_ = false;                  // it refused the last write for want of space
     Instant stalled_since_, next_engine_try_;
     Instant next_engine_write_;  // by a tick
+    Instant needs_all_since_;
     std::deque<std::pair<port::EngineSeq, LogIndex>> flushing_;
     LogIndex durable_applied_;
     bool installing_ = false;

@@ -12,10 +12,12 @@ constexpr size_t kSliceBytes = 1024 * 1024;          // the entry that passes it
 constexpr Duration kEngineRetry = milliseconds(20);  // and once more for so many bytes:
 constexpr int64_t kEngineRetryBytes = 8 * 1024 * 1024;
 constexpr int64_t kWindowBytesPerMicrosecond = 32;
-// The larger a sorted batch, the less of its memtable the engine searches for each key. No command
-// reads the engine of a follower, so a busy one collects more, and for longer.
-constexpr size_t kBusyWrites = 64, kFollowerBytesFactor = 8;
-constexpr Duration kFollowerTime = milliseconds(150);
+// The larger a sorted batch, the less of its memtable the engine searches for each key, and the more
+// of its writes never reach the engine. So a busy replica collects for longer.
+constexpr size_t kBusyWrites = 64;
+constexpr Duration kBusyTime = milliseconds(150);
+constexpr Duration kPatience = milliseconds(500);  // of background work
+constexpr size_t kAheadFactor = 4;  // times engine_bytes are applied while a batch is written
 }  // namespace
 
 Applier::Applier(Group& group, Applied applied, std::function<void(int64_t at_ms)> on_deadline)
@@ -52,13 +54,30 @@ void Applier::installed(Applied applied) {
     reaper_.note();
 }
 
-bool Applier::tick() {
-    // But background work begins only behind a write by a tick.
-    const bool collects = !group_.leading && unwritten_.batch.ops().size() >= kBusyWrites &&
-                          !reaper_.is_due(group_.now()) && !indexes_.wants_walk();
-    const bool rests = !engine_stalled_ &&
-                       group_.now() < next_engine_write_ + (collects ? kFollowerTime : Duration());
-    if (rests || !write_to_engine()) return false;
+void Applier::begin_install() {
+    if (writing_) finish_write();
+    installing_ = true;
+}
+
+bool Applier::tick(bool needs_all) {
+    if (writing_ && writing_->is_done()) finish_write();
+    // Background work begins only when the engine has everything.
+    needs_all =
+        needs_all || (!is_witness() && (reaper_.is_due(group_.now()) || indexes_.wants_walk()));
+    const bool collects = unwritten_.batch.ops().size() >= kBusyWrites && !needs_all;
+    if (!engine_stalled_ && group_.now() < next_engine_write_ + (collects ? kBusyTime : Duration()))
+        return false;
+    // To wait for a large batch would hold up the shard, so a quieter moment is preferred.
+    if (!needs_all) needs_all_since_ = group_.now();
+    const bool is_quick = !writing_ && unwritten_.bytes < group_.parts.engine_bytes;
+    if (engine_stalled_ ||
+        (needs_all && (is_quick || group_.now() > needs_all_since_ + kPatience))) {
+        if (!write_to_engine()) return false;
+    } else {
+        if (!writing_ && !installing_ && has_unwritten()) begin_write();
+        if (writing_ || has_unwritten()) return false;
+    }
+    needs_all_since_ = group_.now();
     const auto damaged = [this](const Error& error) {
         group_.note_damage("the engine cannot read its keys", error);
     };
@@ -88,18 +107,22 @@ void Applier::cover_unwritten() {
 void Applier::drop_overlay() {
     if (!MUTANT(replica_overlay_survives_leadership)) overlay_.clear();
     if (unwritten_.through) unwritten_.foreign = true;
+    handed_.foreign = true;
 }
 
 void Applier::begin_turn() {
     // Of earlier turns: their answers are out, so that no client waits for the engine.
-    const size_t enough = group_.parts.engine_bytes * (group_.leading ? 1 : kFollowerBytesFactor);
-    if (unwritten_.bytes >= std::max(enough, window_bytes())) write_to_engine();
+    if (writing_ && writing_->is_done()) finish_write();
+    if (!writing_ && !installing_ &&
+        unwritten_.bytes >= std::max(group_.parts.engine_bytes, window_bytes()))
+        engine_stalled_ ? void(write_to_engine()) : begin_write();
     slice_ = {};
 }
 
 void Applier::apply_committed() {
     // Back-pressure, while the engine stalls.
-    if (to_apply_.empty() || installing_ || still_to_come() || (is_blocked() && !write_to_engine()))
+    if (to_apply_.empty() || installing_ || still_to_come() || is_ahead_of_engine() ||
+        (is_blocked() && !write_to_engine()))
         return;
     const LogIndex before = applied_.index;
     try {
@@ -173,7 +196,6 @@ void Applier::apply_effects(const wire::Entry& entry) {
             group_.parts.surroundings.on_watched(group_.id(), write.record, entry.index);
         if (!write.until.empty()) {
             if (MUTANT(replica_flush_not_applied) && unwritten_.foreign) continue;
-            unwritten_.ranged = true;
             unwritten_.batch.del_range(std::move(write.key), std::move(write.until));
         } else if (write.record.empty()) {
             unwritten_.batch.del(std::move(write.key));
@@ -206,48 +228,79 @@ size_t Applier::window_bytes() const {
     return bytes;
 }
 
-// True when the engine has everything that was applied. If it stalls, the batch stays, and a later
-// tick tries again.
-bool Applier::write_to_engine() {
-    if (!unwritten_.through && indexes_.empty()) return true;
-    // What the engine has is about to be replaced, by what holds all this.
-    if (installing_) return false;
-    const Instant now = group_.now();
-    if (engine_stalled_ && now < next_engine_try_) return false;
-    if (unwritten_.complete < unwritten_.through || !indexes_.empty()) complete_unwritten();
-    const auto written = group_.parts.engine.write(unwritten_.batch);
+bool Applier::is_ahead_of_engine() const {
+    return writing_ && unwritten_.bytes >= kAheadFactor * group_.parts.engine_bytes;
+}
+
+void Applier::begin_write() {
+    complete_unwritten();
+    handed_ = std::exchange(unwritten_, {});
+    next_engine_write_ =
+        group_.now() + microseconds(handed_.window_bytes / kWindowBytesPerMicrosecond);
+    writing_ = group_.parts.engine.begin_write(std::move(handed_.batch));
+    if (writing_->is_done()) finish_write();
+}
+
+// What the engine refuses comes before what was applied meanwhile.
+void Applier::finish_write() {
+    port::EngineBatch refused;
+    if (note_written(std::exchange(writing_, nullptr)->finish(refused), handed_)) return;
+    refused.append(std::move(unwritten_.batch));
+    unwritten_.batch = std::move(refused);
+    unwritten_.bytes += handed_.bytes;
+    unwritten_.foreign |= handed_.foreign;
+    if (handed_.from) unwritten_.from = handed_.from;
+    unwritten_.through = std::max(unwritten_.through, handed_.complete);
+}
+
+bool Applier::note_written(const Result<port::EngineSeq>& written, const Unwritten& what) {
     const bool stalled = !written && written.error().code == Errc::NoSpace;
-    if (stalled && !engine_stalled_) stalled_since_ = now;
+    if (stalled && !engine_stalled_) stalled_since_ = group_.now();
     engine_stalled_ = stalled;
     // A refused batch was copied for nothing.
-    next_engine_try_ = now + kEngineRetry * (1 + unwritten_.bytes / kEngineRetryBytes);
+    next_engine_try_ = group_.now() + kEngineRetry * (1 + what.bytes / kEngineRetryBytes);
     if (stalled) return false;
     if (!written) {
         group_.log.error("engine: " + written.error().describe());
         group_.parts.shard.fatal("the engine failed to write committed entries");
         return false;
     }
+    flushing_.emplace_back(*written, what.complete);
+    overlay_.written(what.complete);
+    return true;
+}
+
+// True when the engine has everything that was applied. If it stalls, the batch stays, and a later
+// tick tries again.
+bool Applier::write_to_engine() {
+    if (writing_) finish_write();
+    if (!has_unwritten()) return true;
+    // What the engine has is about to be replaced, by what holds all this.
+    if (installing_) return false;
+    const Instant now = group_.now();
+    if (engine_stalled_ && now < next_engine_try_) return false;
+    if (unwritten_.complete < unwritten_.through || !indexes_.empty()) complete_unwritten();
+    // A full engine refuses it fifty times a second: it is sorted again only when it has doubled.
+    if (unwritten_.batch.ops().size() >= 2 * unwritten_.sorted) {
+        unwritten_.batch.keep_last_writes();
+        unwritten_.sorted = unwritten_.batch.ops().size();
+    }
+    if (!note_written(group_.parts.engine.write(unwritten_.batch), unwritten_)) return false;
     next_engine_write_ = now + microseconds(unwritten_.window_bytes / kWindowBytesPerMicrosecond);
-    flushing_.emplace_back(*written, applied_.index);
-    overlay_.written(unwritten_.through);
     unwritten_ = {};
     return true;
 }
 
-// With where it ends. A full engine refuses it fifty times a second: so it is sorted again only
-// when it has doubled, and does not grow while nothing is applied.
+// Adds where the batch ends.
 void Applier::complete_unwritten() {
     auto& batch = unwritten_.batch;
     unwritten_.window_bytes = window_bytes();
     for (const auto& id : unwritten_.sessions)
         batch.put(kv::meta_key(group_.id(), session::Table::name_of(id)), sessions_.encode(id));
     unwritten_.sessions.clear();
-    if (indexes_.move_to(batch)) unwritten_.ranged = true;
+    indexes_.move_to(batch);
     batch.put(applied_key(group_.id()), encode(applied_));
-    unwritten_.complete = unwritten_.through;
-    if (unwritten_.ranged || batch.ops().size() < 2 * unwritten_.sorted) return;
-    batch.keep_last_writes();
-    unwritten_.sorted = batch.ops().size();
+    unwritten_.complete = applied_.index;
 }
 
 // True: the next entry is not tried any more.

@@ -102,7 +102,7 @@ TEST(Quota, TheSizeIsThatOfWhatIsStored) {
                 if (i == 20) leader.chosen = limited;
                 kv::Command command = draw_command(prng);
                 command.database = prng.chance(0.2);
-                const uint64_t ticket = leader.send(std::move(command), 1 + prng.below(3));
+                const uint64_t ticket = leader.post(std::move(command), 1 + prng.below(3));
                 if (prng.chance(0.3)) leader.await(ticket);
             }
             if (prng.chance(0.3)) leader.restart();
@@ -152,8 +152,8 @@ TEST(Quota, WithoutEvictionAFullKeyspaceTakesWhatDoesNotGrow) {
     kv::Command named = set_key(written);
     named.request = {Bytes::literal("client"), 1};
     EXPECT_TRUE(is_oom(leader.run(named)));
-    leader.send(on_key(kv::Op::Del, name(1)));
-    leader.send(on_key(kv::Op::Del, name(2)));
+    leader.post(on_key(kv::Op::Del, name(1)));
+    leader.post(on_key(kv::Op::Del, name(2)));
     EXPECT_EQ(leader.run(named), kv::Reply::ok()) << "a refusal is no result of a request";
     EXPECT_FALSE(leader.replica->status().over_quota);
 }
@@ -163,7 +163,7 @@ TEST(Quota, TheRoomOfALargeCollectionIsFreeRightAfterItsDeletion) {
     ASSERT_EQ(leader.run(call("rpush", "q", numbers(0, 60'000))), kv::Reply::number(60'000));
     const kv::Command large = set("large", std::string(900'000, 'v'));
     EXPECT_TRUE(is_oom(leader.run(large)));
-    leader.send(on_key(kv::Op::Del, "q"));
+    leader.post(on_key(kv::Op::Del, "q"));
     EXPECT_EQ(leader.run(large), kv::Reply::ok());
 }
 
@@ -199,7 +199,7 @@ TEST(Evictor, ABurstOfWritesWaitsInsteadOfPassingTheLimit) {
     Prng prng(1);
     uint64_t last = 0;
     for (uint64_t i = 0; i < 1500; ++i)
-        last = leader.send(set(name(i), std::string(prng.below(i % 5 ? 100 : kLargest), 'v')));
+        last = leader.post(set(name(i), std::string(prng.below(i % 5 ? 100 : kLargest), 'v')));
     uint64_t most = 0;
     ASSERT_TRUE(leader.turns_until([&] {
         most = std::max(most, leader.replica->status().bytes.value_or(0));

@@ -30,7 +30,6 @@ port::Task<Result<void>> Indexes::load(bool born) {
     loaded_ = false;
     rows_.clear();
     made_.clear();
-    ranged_ = false;
     census_ = kv::Census(group_, keyspace_);
     const Bytes end = kv::after_prefix(kv::census_prefix(group_));
     Bytes from = kv::census_prefix(group_);
@@ -63,30 +62,20 @@ void Indexes::note(const kv::Write& write) {
     } else if (!write.until.empty() && write.key <= kv::data_prefix(keyspace_) &&
                kv::after_prefix(kv::data_prefix(keyspace_)) <= write.until) {
         const Bytes all = kv::group_prefix(kv::Space::Deadlines, group_);
-        drop(all, kv::after_prefix(all));
+        rows_.del_range(all, kv::after_prefix(all));
     }
-}
-
-void Indexes::drop(Bytes from, Bytes to) {
-    rows_.del_range(std::move(from), std::move(to));
-    ranged_ = true;
 }
 
 void Indexes::add(std::vector<kv::Write>& writes) {
     for (auto& write : writes) {
         if (!write.until.empty())
-            drop(std::move(write.key), std::move(write.until));
+            rows_.del_range(std::move(write.key), std::move(write.until));
         else if (write.record.empty())
             rows_.del(std::move(write.key));
         else
             rows_.put(std::move(write.key), std::move(write.record));
     }
     writes.clear();
-}
-
-bool Indexes::move_to(port::EngineBatch& batch) {
-    batch.append(std::exchange(rows_, {}));
-    return std::exchange(ranged_, false);
 }
 
 port::Task<> Indexes::walk(const port::Scope& scope, std::function<void(const Error&)> damaged) {

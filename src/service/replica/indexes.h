@@ -29,8 +29,7 @@ public:
     void note(const kv::Write& write);
     // What goes into the engine with the writes noted so far, in this order.
     bool empty() const { return rows_.empty(); }
-    // True: some of it deletes ranges.
-    bool move_to(port::EngineBatch& batch);
+    void move_to(port::EngineBatch& batch) { batch.append(std::exchange(rows_, {})); }
 
     const kv::Census& census() const { return census_; }
 
@@ -41,7 +40,6 @@ public:
 
 private:
     void add(std::vector<kv::Write>& writes);
-    void drop(Bytes from, Bytes to);
 
     port::Shard& shard_;
     port::Engine& engine_;
@@ -50,7 +48,6 @@ private:
     const std::function<void(int64_t)> noted_;
     kv::Census census_;
     port::EngineBatch rows_;
-    bool ranged_ = false;          // some of rows_ deletes a range
     std::vector<kv::Write> made_;  // between two calls only: its memory is used again
     bool loaded_ = false;
     uint64_t generation_ = 0;  // of load(): an earlier walk ends

@@ -26,10 +26,10 @@ protected:
 TEST_F(LongCommands, AreOvertakenOnlyByOtherKeysOfOtherStreams) {
     std::vector<uint64_t> removals(20);
     for (int i = 0; i < 20; ++i)
-        removals[i] = b.send(removal(i), 1 + i % 2);
-    const uint64_t same_stream = b.send(incr("n"), 2);
-    const uint64_t same_key = b.send(call("llen", "q"), 3);
-    const uint64_t other = b.send(incr("n"), 4);
+        removals[i] = b.post(removal(i), 1 + i % 2);
+    const uint64_t same_stream = b.post(incr("n"), 2);
+    const uint64_t same_key = b.post(call("llen", "q"), 3);
+    const uint64_t other = b.post(incr("n"), 4);
     EXPECT_LT(place_of(other), place_of(removals[0]));
     EXPECT_EQ(b.await(other).reply, kv::Reply::number(1));
     EXPECT_EQ(b.await(same_stream).reply, kv::Reply::number(2));
@@ -42,13 +42,13 @@ TEST_F(LongCommands, AreOvertakenOnlyByOtherKeysOfOtherStreams) {
 TEST_F(LongCommands, OnManyKeysHoldUpNoOtherKey) {
     std::vector<uint64_t> tickets;
     for (uint64_t i = 0; i < 80; ++i)
-        tickets.push_back(b.send(call("rpush", "l" + std::to_string(i), numbers(0, 9000)), 2 + i));
-    const uint64_t other = b.send(incr("n"), 1);
+        tickets.push_back(b.post(call("rpush", "l" + std::to_string(i), numbers(0, 9000)), 2 + i));
+    const uint64_t other = b.post(incr("n"), 1);
     EXPECT_LT(place_of(other), place_of(tickets.back()));
     for (const uint64_t ticket : tickets)
         EXPECT_EQ(b.await(ticket).reply, kv::Reply::number(9000));
     for (uint64_t i = 0; i < 80; ++i)  // each list has got an id of its own
-        b.send(call("lset", "l" + std::to_string(i), {"0", std::to_string(i)}));
+        b.post(call("lset", "l" + std::to_string(i), {"0", std::to_string(i)}));
     for (uint64_t i = 0; i < 80; ++i)
         EXPECT_EQ(b.run(call("lindex", "l" + std::to_string(i), {"0"})).text.str(),
                   std::to_string(i));
@@ -56,24 +56,24 @@ TEST_F(LongCommands, OnManyKeysHoldUpNoOtherKey) {
 
 TEST_F(LongCommands, KeepTheOrderOfTheLogBeforeTheUpgradeIsFinalized) {
     b.allowed = kv::Level::Collections;
-    const uint64_t first = b.send(removal(1), 1), second = b.send(incr("n"), 2);
+    const uint64_t first = b.post(removal(1), 1), second = b.post(incr("n"), 2);
     EXPECT_LT(place_of(first), place_of(second));
 }
 
 TEST_F(LongCommands, TakeEffectOnceWheneverTheyAreSentAgain) {
     const kv::Command push = call("rpush", "q", numbers(0, 9000));
     b.peers_append = false;
-    const uint64_t first = b.send(push, 1), second = b.send(incr("n"), 2);
+    const uint64_t first = b.post(push, 1), second = b.post(incr("n"), 2);
     uint64_t epoch = 1;
     for (int turn = 0; turn < 40; ++turn) {  // in the lane, proposed, and applied
         b.turn();
         b.peers_append = turn > 20;
-        b.send_again(first, push, 1, ++epoch);
-        b.send_again(second, incr("n"), 2, epoch);
+        b.post_again(first, push, 1, ++epoch);
+        b.post_again(second, incr("n"), 2, epoch);
     }
     b.run_for(seconds(2));
     b.restart();
-    b.send_again(first, push, 1, ++epoch);
+    b.post_again(first, push, 1, ++epoch);
     b.run_for(seconds(1));
     for (const auto& [origin, answer] : b.answers)
         if (origin.ticket == first) EXPECT_EQ(answer.reply, kv::Reply::number(kElements + 9000));
@@ -86,14 +86,14 @@ TEST_F(LongCommands, AreEvaluatedAgainIfAFlushOvertookThem) {
     kv::Command flush;
     flush.op = kv::Op::Flush;
     flush.keyspace = kKeyspace;
-    const uint64_t first = b.send(removal(1), 1);
-    b.send(flush, 2);
+    const uint64_t first = b.post(removal(1), 1);
+    b.post(flush, 2);
     EXPECT_EQ(b.await(first).reply, kv::Reply::number(0));
     EXPECT_FALSE(b.has("q"));
 }
 
 TEST_F(LongCommands, AreRefusedWithTheirLaneWhenTheLeadIsLost) {
-    const uint64_t first = b.send(removal(1), 1), second = b.send(incr("n"), 1);
+    const uint64_t first = b.post(removal(1), 1), second = b.post(incr("n"), 1);
     b.turn();
     b.depose();
     b.run_for(seconds(1));
@@ -118,7 +118,7 @@ TEST_F(LongCommands, LogAnExpiryInTheDatabaseOfItsKey) {
     b.run(set("stalls", "v"));
     b.run_for(milliseconds(200));
     b.engine_image.set_faults({});
-    const Answer& answer = b.await(b.send(batch));
+    const Answer& answer = b.await(b.post(batch));
     ASSERT_EQ(answer.reply.items.at(0), kv::Reply::nil());
     const Bytes key = kv::data_key(kKeyspace, 3, "brief");
     bool is_logged = false;

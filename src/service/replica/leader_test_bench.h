@@ -41,19 +41,19 @@ public:
         elect();
     }
     // Returns its ticket, which is also its number if it writes.
-    uint64_t send(kv::Command command, uint64_t stream = 1) {
+    uint64_t post(kv::Command command, uint64_t stream = 1) {
         ++tickets_;
-        send_again(tickets_, std::move(command), stream);
+        post_again(tickets_, std::move(command), stream);
         return tickets_;
     }
-    void send_again(uint64_t ticket, kv::Command command, uint64_t stream, uint64_t epoch = 1) {
+    void post_again(uint64_t ticket, kv::Command command, uint64_t stream, uint64_t epoch = 1) {
         const bool writes = command.is_write() || !command.request.client.empty();
         Incoming incoming = request(ticket, writes ? ticket : 0, std::move(command), epoch);
         incoming.stream = stream;
         replica->submit(std::move(incoming));
         shard->touch();
     }
-    kv::Reply run(kv::Command command) { return await(send(std::move(command))).reply; }
+    kv::Reply run(kv::Command command) { return await(post(std::move(command))).reply; }
     bool has(std::string_view key) { return run(on_key(kv::Op::Exists, key)).integer == 1; }
     // The part of the engine's reads that would have to wait for a file.
     void chill(double part) {

@@ -99,9 +99,9 @@ TEST(Lost, AJournalWithoutWhatTheEngineHasIsRefusedInWords) {
     config.self = ReplicaId(1);
     Registry registry;
     QuietSink sink;
-    const auto opened = sim::run(
-        *b.shard, Replica::open({*b.shard, *b.engine, *b.journal, b, registry, Log(sink, "test")},
-                                kKeyspace, config, {}));
+    const auto opened = sim::run(*b.shard, Replica::open({*b.shard, *b.engine, *b.journal, b,
+                                                          registry, Log(sink, "test"), *b.cache},
+                                                         kKeyspace, config, {}));
     ASSERT_TRUE(opened && !*opened);
     EXPECT_EQ(opened->error().code, Errc::Corrupt);
     for (const char* words :

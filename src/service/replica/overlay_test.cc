@@ -143,7 +143,7 @@ TEST(Overlay, ABusyCollectionIsNotReadFromTheEngine) {
     leader.restart();
     const auto round = [&] {
         for (int i = 0; i < 300; ++i) {
-            leader.send(call("zincrby", "z", {"1", "499"}));
+            leader.post(call("zincrby", "z", {"1", "499"}));
             ASSERT_EQ(leader.run(call("zrevrange", "z", {"0", "9"})).items.size(), 10u);
         }
     };

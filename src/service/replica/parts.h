@@ -102,7 +102,7 @@ struct Parts {
     size_t queue_bytes_max = 64 * 1024 * 1024;  // replica-queue-bytes-max
     // Replies that wait for a commit or a heartbeat round; beyond it nothing is evaluated.
     size_t held_replies_max = 16 * 1024 * 1024;  // replica-held-replies-max
-    size_t engine_bytes = 128 * 1024;  // applied effects go to the engine when they are so many
+    size_t engine_bytes = 1024 * 1024;  // applied effects go to the engine when they are so many
     // And nothing is applied any more when an engine that takes no writes lacks so many.
     size_t unwritten_bytes_max = 64 * 1024 * 1024;
     // Of replies that are kept for a session's second deliveries.

@@ -127,7 +127,10 @@ Reaper::Done Reaper::reap(const port::Scope& scope) {
 
 Reaper::Done Reaper::write(const port::Scope& scope, port::EngineBatch batch) {
     while (!scope.stop_requested()) {
-        const auto written = engine_.write(batch);
+        const auto pending = engine_.begin_write(std::exchange(batch, {}));
+        while (!pending->is_done())
+            co_await port::sleep(shard_, kRest);
+        const auto written = pending->finish(batch);
         if (written) break;
         if (written.error().code != Errc::NoSpace) co_return std::unexpected(written.error());
         co_await port::sleep(shard_, kEngineFull);

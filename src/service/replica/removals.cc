@@ -9,6 +9,14 @@ void Removals::reset() {
     swept_through_ = {};
 }
 
+// The evictor spares keys that the engine does not have yet.
+bool Removals::is_due() {
+    if (!group_.keyspace || !group_.core->ready_to_lead() || applier_.boundary().restoring)
+        return false;
+    return sweeper_.is_due(group_.parts.shard.clock().wall().millis(), group_.now()) ||
+           results_.is_due() || (quota_.evicts() && !evictor_.front());
+}
+
 void Removals::search() {
     if (!group_.keyspace || !group_.core->ready_to_lead()) return;
     if (applier_.boundary().restoring) return;  // a collection may still lack elements

@@ -34,6 +34,7 @@ public:
     void note_expired(uint64_t keys) {
         if (keys) expired_.add(keys);
     }  // by commands
+    bool is_due();
     // Begins the passes that are due. The engine has all that was applied.
     void search();
     // Begins a pass of the evictor, if one is due.

@@ -87,7 +87,7 @@ void Replica::tick() {
     stored_log_->compact(!outgoing_->senders().empty(), space_->journal_full());
     outgoing_->tick(stored_log_->sizes().bytes());
     installer_->watch_snapshot();
-    if (applier_->tick()) evaluator_->removals().search();
+    if (applier_->tick(evaluator_->removals().is_due())) evaluator_->removals().search();
     space_->look_at_space();
     evaluator_->tick();
     if (group_->core->has_output() || applier_->waiting() || evaluator_->has_work()) group_->wake();

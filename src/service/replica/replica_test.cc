@@ -913,9 +913,9 @@ TEST(Replica, AnEngineWithoutWhatTheJournalNoLongerHasIsRefusedInWords) {
             wire::make_entry(config.group, Term(1), LogIndex(index), wire::EntryKind::Noop, {}));
     Registry registry;
     QuietSink sink;
-    const auto opened = sim::run(
-        *b.shard, Replica::open({*b.shard, *b.engine, *b.journal, b, registry, Log(sink, "test")},
-                                kKeyspace, config, std::move(recovered)));
+    const auto opened = sim::run(*b.shard, Replica::open({*b.shard, *b.engine, *b.journal, b,
+                                                          registry, Log(sink, "test"), *b.cache},
+                                                         kKeyspace, config, std::move(recovered)));
     ASSERT_TRUE(opened && !*opened);
     EXPECT_EQ(opened->error().code, Errc::Corrupt);
     for (const char* words :

@@ -19,7 +19,7 @@ void ResultSweeper::reset() {
 }
 
 void ResultSweeper::search() {
-    if (reading_ || !held_.empty() || now_ms() < next_walk_ms_) return;
+    if (!is_due()) return;
     reading_ = true;
     group_.scope.spawn("replica.sweep_results", step(lead_));
 }

@@ -19,6 +19,7 @@ public:
 
     // A lead begins or ends.
     void reset();
+    bool is_due() const { return !reading_ && held_.empty() && now_ms() >= next_walk_ms_; }
     // Begins the next step if it is due. The engine has all that was applied.
     void search();
     // The leader proposes a write of this result.
