@@ -46,10 +46,10 @@ def free_ports(count):
     raise RuntimeError("no free ports")
 
 
-def run(*arguments, timeout=60, **keywords):
+def run(*arguments, timeout=60, program=ASTERIAS, **keywords):
     """One call of the program to its end: its CompletedProcess with text."""
     return subprocess.run(
-        [ASTERIAS, *map(str, arguments)],
+        [program, *map(str, arguments)],
         capture_output=True,
         text=True,
         timeout=timeout,
@@ -68,6 +68,7 @@ class Node:
         self.peer = (host, ports[2])
         self.join = None  # the node that introduces it
         self.options = options
+        self.program = ASTERIAS
         self.process = None
         self.stopped = False
         self.prefix = []  # a program that limits the node and becomes it
@@ -80,7 +81,7 @@ class Node:
         join = ["--join", "{}:{}".format(*self.join.peer)] if self.join else []
         return [
             *self.prefix,
-            ASTERIAS,
+            self.program,
             "serve",
             "--data",
             self.data,
@@ -198,6 +199,7 @@ class Cluster:
             "--shards",
             self.shards,
             *names,
+            program=self.nodes[0].program,
         )
         if made.returncode != 0:
             raise RuntimeError(f"init: {made.stderr}")
