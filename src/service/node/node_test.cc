@@ -658,6 +658,7 @@ TEST(Node, NoCommandIsAcceptedWhoseAnswerMayFindNoRoom) {
     wire::field(hello.body(), 2, last_start.value);
     wire::field(hello.body(), 4, static_cast<uint64_t>(rpc::Lane::Normal));
     wire::field(hello.body(), 10, uint64_t{3});
+    wire::field(hello.body(), 12, uint64_t{std::to_underlying(kv::kNewestLevel)});
     say(hello.finish(header));
     slow.connection->pause_reading(true);
     constexpr uint64_t kCommands = 40;
