@@ -702,8 +702,8 @@ Result<std::unique_ptr<port::Engine>> try_open(const RocksOptions& options,
                                space_of(options, internal, sizes)),
         options.on_damage);
     Environment env;
-    env.tables =
-        make_table_env(internal.env ? internal.env : rocksdb::Env::Default(), !internal.env);
+    env.tables = make_table_env(internal.env ? internal.env : rocksdb::Env::Default(),
+                                !internal.env, options.log);
     env.disk = make_disk_env(env.tables.get(), health->disk);
     auto cache = make_cache(options.block_cache_bytes);
     rocksdb::Options how = make_options(options, env.disk.get(), cache);

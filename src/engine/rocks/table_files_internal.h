@@ -10,9 +10,12 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
+
+#include "base/log.h"
 
 namespace asterias::engine {
 
@@ -35,7 +38,7 @@ public:
 
 // How tables are read: from descriptors of our own, where `base` is the real environment, or else
 // as `base` reads them, which then obeys NoWait itself. Tables are opened by threads that may wait.
-// `base` outlives it.
-std::unique_ptr<rocksdb::Env> make_table_env(rocksdb::Env* base, bool real);
+// `base` outlives it. `log` is told once if the file system cannot read without waiting.
+std::unique_ptr<rocksdb::Env> make_table_env(rocksdb::Env* base, bool real, std::optional<Log> log);
 
 }  // namespace asterias::engine

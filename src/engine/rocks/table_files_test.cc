@@ -1,6 +1,7 @@
 #include <fcntl.h>
 #include <filesystem>
 #include <fstream>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include <gtest/gtest.h>
@@ -11,6 +12,14 @@
 
 namespace asterias::engine {
 namespace {
+
+struct Lines final : LogSink {
+    void write(LogLevel, std::string_view, std::string text) override {
+        lines.push_back(std::move(text));
+    }
+    bool enabled(LogLevel) const override { return true; }
+    std::vector<std::string> lines;
+};
 
 class TableFiles : public ::testing::Test {
 protected:
@@ -48,13 +57,37 @@ protected:
     }
 
     std::string directory_;
-    std::unique_ptr<rocksdb::Env> env_ = make_table_env(rocksdb::Env::Default(), true);
+    Lines log_;
+    std::unique_ptr<rocksdb::Env> env_ =
+        make_table_env(rocksdb::Env::Default(), true, Log(log_, "engine"));
 };
 
 TEST_F(TableFiles, that_are_in_memory_are_read_without_waiting) {
     const auto file = open("0123456789");
     if (!can_tell(*file)) GTEST_SKIP() << "RWF_NOWAIT is not supported here";
     EXPECT_EQ(read_now(*file, 2, 3), (Answer{"234", true, false}));
+}
+
+TEST_F(TableFiles, on_tmpfs_are_read_without_waiting) {
+    const int memory = ::memfd_create("table", MFD_CLOEXEC);  // such a file lies on tmpfs
+    ASSERT_GE(memory, 0);
+    std::filesystem::create_symlink("/proc/self/fd/" + std::to_string(memory),
+                                    directory_ + "/1.sst");
+    EXPECT_EQ(read_now(*open("0123456789"), 2, 3), (Answer{"234", true, false}));
+    EXPECT_TRUE(log_.lines.empty());
+    ::close(memory);
+}
+
+TEST_F(TableFiles, on_a_file_system_that_cannot_read_without_waiting_are_reported_once) {
+    const std::string name = directory_ + "/1.sst";
+    std::filesystem::create_symlink("/proc/self/status", name);  // procfs lacks RWF_NOWAIT
+    for (int i = 0; i < 2; ++i) {
+        std::unique_ptr<rocksdb::FSRandomAccessFile> file;
+        ASSERT_TRUE(env_->GetFileSystem()->NewRandomAccessFile(name, {}, &file, nullptr).ok());
+        if (can_tell(*file)) GTEST_SKIP() << "procfs supports RWF_NOWAIT here";
+    }
+    ASSERT_EQ(log_.lines.size(), 1u);
+    EXPECT_TRUE(log_.lines[0].contains("RWF_NOWAIT")) << log_.lines[0];
 }
 
 TEST_F(TableFiles, that_are_cut_short_or_large_are_left_to_who_may_wait) {
