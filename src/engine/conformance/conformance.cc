@@ -1,10 +1,5 @@
 #include "engine/conformance/conformance.h"
 
-#include <atomic>
-#include <cinttypes>
-#include <csignal>
-#include <cstdio>
-#include <cstdlib>
 #include <functional>
 
 #include "engine/conformance/model.h"
@@ -770,29 +765,12 @@ std::string Sequence::run() {
     return failure_;
 }
 
-// A CHECK, or an assertion of the library under an engine, ends the process before
-// run_conformance() can tell the seed.
-std::atomic<uint64_t> running_seed{0};
-void name_the_seed(int) {
-    std::fprintf(stderr, "aborted in seed %" PRIu64 "\n", running_seed.load());
-}
-
 }  // namespace
 
 Outcome run_conformance(Subject& subject, uint64_t first_seed, uint64_t sequences) {
-    Outcome outcome;
-    std::signal(SIGABRT, name_the_seed);
-    if (const char* text = std::getenv("CONFORMANCE_SEED"))
-        first_seed = std::strtoull(text, nullptr, 10);
-    for (uint64_t i = 0; i < sequences && outcome.failures.size() < 3; ++i) {
-        const uint64_t seed = first_seed + i;
-        running_seed = seed;
-        ++outcome.sequences;
-        std::string failure = Sequence(subject, seed, outcome).run();
-        if (!failure.empty())
-            outcome.failures.push_back("seed " + std::to_string(seed) + ": " + failure);
-    }
-    return outcome;
+    return run_seeds(first_seed, sequences, [&subject](uint64_t seed, Outcome& outcome) {
+        return Sequence(subject, seed, outcome).run();
+    });
 }
 
 }  // namespace asterias::engine

@@ -11,6 +11,7 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -99,7 +100,15 @@ struct Outcome {
 
 // Runs sequences first_seed, first_seed + 1, …; stops at the third failure. Environment
 // CONFORMANCE_SEED replaces first_seed, to replay a failure.
+using RunSequence = std::function<std::string(uint64_t seed, Outcome&)>;  // the failure, or empty
+Outcome run_seeds(uint64_t first_seed, uint64_t sequences, const RunSequence& run);
+
+// Short sequences over a few keys, with every call of the engine and every trouble.
 Outcome run_conformance(Subject& subject, uint64_t first_seed, uint64_t sequences);
+
+// Sequences with enough data for several levels of tables, in which ranges are deleted
+// while snapshots are held over many flushes and compactions (bulk.cc). No trouble is started.
+Outcome run_bulk_conformance(Subject& subject, uint64_t first_seed, uint64_t sequences);
 
 // Environment CONFORMANCE_SEQUENCES, or `otherwise`.
 uint64_t sequences_asked_for(uint64_t otherwise);

@@ -1,8 +1,22 @@
+#include <atomic>
+#include <cinttypes>
+#include <csignal>
+#include <cstdio>
 #include <cstdlib>
 
 #include "engine/conformance/conformance.h"
 
 namespace asterias::engine {
+namespace {
+
+// A CHECK, or an assertion of the library under an engine, ends the process before run_seeds() can
+// tell the seed.
+std::atomic<uint64_t> running_seed{0};
+void name_the_seed(int) {
+    std::fprintf(stderr, "aborted in seed %" PRIu64 "\n", running_seed.load());
+}
+
+}  // namespace
 
 std::string_view to_string(Seen seen) {
     switch (seen) {
@@ -85,6 +99,22 @@ std::string Outcome::describe() const {
     for (const auto& failure : failures)
         text += "FAILED " + failure + "\n";
     return text;
+}
+
+Outcome run_seeds(uint64_t first_seed, uint64_t sequences, const RunSequence& run) {
+    Outcome outcome;
+    std::signal(SIGABRT, name_the_seed);
+    if (const char* text = std::getenv("CONFORMANCE_SEED"))
+        first_seed = std::strtoull(text, nullptr, 10);
+    for (uint64_t i = 0; i < sequences && outcome.failures.size() < 3; ++i) {
+        const uint64_t seed = first_seed + i;
+        running_seed = seed;
+        ++outcome.sequences;
+        std::string failure = run(seed, outcome);
+        if (!failure.empty())
+            outcome.failures.push_back("seed " + std::to_string(seed) + ": " + failure);
+    }
+    return outcome;
 }
 
 uint64_t sequences_asked_for(uint64_t otherwise) {

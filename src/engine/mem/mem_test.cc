@@ -108,6 +108,11 @@ TEST(MemConformance, every_random_sequence_keeps_the_contract_and_every_state_is
     }
 }
 
+TEST(MemConformance, deleted_ranges_stay_deleted_under_snapshots) {
+    MemSubject subject;
+    EXPECT_EQ(run_bulk_conformance(subject, 1, 3).failures, std::vector<std::string>());
+}
+
 TEST(Mem, same_seed_and_same_calls_give_the_same_answers) {
     const auto run = [] {
         MemSubject subject;

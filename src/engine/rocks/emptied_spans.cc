@@ -79,26 +79,26 @@ void EmptiedSpans::clear() {
     count();
 }
 
-bool EmptiedSpans::has(rocksdb::SequenceNumber durable) {
-    std::lock_guard lock(mutex_);
-    return std::ranges::any_of(spans_, [&](const auto& span) {
-        return span.second.deletion != 0 && span.second.deletion <= durable;
-    });
+std::vector<EmptiedSpans::Span> EmptiedSpans::up_to(rocksdb::SequenceNumber last) {
+    std::vector<Span> found;
+    const std::lock_guard lock(mutex_);
+    for (const auto& [from, span] : spans_)
+        if (span.deletion != 0 && span.deletion <= last)
+            found.push_back({from, span.to, span.deletion});
+    return found;
 }
 
-std::vector<EmptiedSpans::Span> EmptiedSpans::take(rocksdb::SequenceNumber durable) {
-    std::vector<Span> taken;
-    std::lock_guard lock(mutex_);
-    for (auto it = spans_.begin(); it != spans_.end();) {
-        if (it->second.deletion == 0 || it->second.deletion > durable) {
-            ++it;
-            continue;
-        }
-        taken.emplace_back(it->first, std::move(it->second.to));
-        it = spans_.erase(it);
-    }
+bool EmptiedSpans::has_later(rocksdb::SequenceNumber number) {
+    const std::lock_guard lock(mutex_);
+    return std::ranges::any_of(spans_,
+                               [&](const auto& span) { return span.second.deletion > number; });
+}
+
+void EmptiedSpans::forget(const Span& span) {
+    const std::lock_guard lock(mutex_);
+    for (auto it = spans_.lower_bound(span.from); it != spans_.end() && it->first < span.to;)
+        it = it->second.deletion == span.deletion ? spans_.erase(it) : std::next(it);
     count();
-    return taken;
 }
 
 }  // namespace asterias::engine

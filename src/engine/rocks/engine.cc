@@ -33,6 +33,7 @@ struct Health final : rocksdb::EventListener {
 
     const std::shared_ptr<Disk> disk;
     const std::function<void(const Error&)> on_damage;
+    const std::shared_ptr<CompactionGate> compactions = std::make_shared<CompactionGate>();
     std::atomic<SequenceNumber> flushed{0};
 
     void raise_flushed(SequenceNumber to) {
@@ -161,8 +162,9 @@ public:
           flusher_(1),
           install_flusher_(1),
           installer_(1),
-          reclaimer_({*db_, disk_, gate_, [this] { return health_->flushed.load(); },
-                      [this] { request_flush(); }, staging_limits_.reserve_bytes, reclaim_pause}) {
+          reclaimer_({*db_, disk_, gate_, *health_->compactions,
+                      [this] { return health_->flushed.load(); }, [this] { request_flush(); },
+                      staging_limits_.reserve_bytes, reclaim_pause}) {
         health_->raise_flushed(base_);
         volatile_write_.disableWAL = true;
         volatile_write_.no_slowdown = true;
@@ -708,7 +710,7 @@ Result<std::unique_ptr<port::Engine>> try_open(const RocksOptions& options,
     auto cache = make_cache(options.block_cache_bytes);
     rocksdb::Options how = make_options(options, env.disk.get(), cache);
     sizes.apply_to(how);
-    how.listeners.push_back(health);
+    how.listeners = {health, health->compactions};
     rocksdb::DB* opened = nullptr;
     Status status = rocksdb::DB::Open(how, options.directory, &opened);
     std::unique_ptr<rocksdb::DB> db(opened);

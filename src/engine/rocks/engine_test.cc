@@ -92,12 +92,13 @@ struct FaultyDisk {
 
 class RocksSubject final : public Subject {
 public:
+    explicit RocksSubject(uint64_t free_least = 0) : free_least_(free_least) {}
     void fresh(Prng prng) override {
         prng_ = prng;
         disk_ = std::make_unique<FaultyDisk>(prng_.split());
         // On some disks space is short at times: the engine reclaims what was deleted, and
         // compactions give up.
-        if (prng_.chance(0.5)) disk_->fs->set_free(prng_.below(kReserve), 0.5);
+        if (prng_.chance(0.5)) disk_->fs->set_free(prng_.between(free_least_, kReserve - 1), 0.5);
         seen_ = 0;
     }
     Result<std::unique_ptr<port::Engine>> open() override { return disk_->open(); }
@@ -135,6 +136,7 @@ public:
     void pause() override { seen_ = disk_->news.past(seen_); }
 
 private:
+    const uint64_t free_least_;
     Prng prng_{0};
     std::unique_ptr<FaultyDisk> disk_;
     uint64_t seen_ = 0;  // news at the end of the last pause
@@ -166,6 +168,13 @@ TEST(RocksConformance, every_random_sequence_keeps_the_contract_and_every_state_
         if (static_cast<Seen>(i) == Seen::DamageHarmless && outcome.sequences < 4000) continue;
         EXPECT_GT(outcome.count(static_cast<Seen>(i)), 0) << to_string(static_cast<Seen>(i));
     }
+}
+
+TEST(RocksConformance, deleted_ranges_stay_deleted_through_compactions_and_under_snapshots) {
+    RocksSubject subject(kReserve * 3 / 4);  // with less, no compaction of this much data ends
+    const auto outcome = run_bulk_conformance(subject, 1, (sequences_asked_for(400) + 39) / 40);
+    EXPECT_EQ(outcome.failures, std::vector<std::string>());
+    EXPECT_GT(outcome.count(Seen::SnapshotOutlivedChanges), 0);
 }
 
 // Four shards write at once, then the node dies: whatever is left is a prefix in Seq order, at

@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <ranges>
 
 #include <rocksdb/convenience.h>
 #include <rocksdb/experimental.h>
@@ -17,6 +18,8 @@ constexpr uint64_t kMuchBytes = 32 * kMiB;
 // A run of deletions is long from the first, and has ended below the second between two looks.
 constexpr uint64_t kLongRun = 20'000, kFewDeletions = 200;
 constexpr size_t kSuggestedMost = 8;  // tables at a time: each suggestion looks at all levels
+// For a running compaction to end, before tables are deleted. After that the next look tries again.
+constexpr Duration kCompactionPatience = seconds(1);
 
 uint64_t property(rocksdb::DB& db, const std::string& name) {
     uint64_t value = 0;
@@ -90,10 +93,9 @@ bool Reclaimer::look() {
     short_ = available && *available < parts_.reserve_bytes + parts_.reserve_bytes / 4;
     // Once it was, all that was deleted is got back: what is left would fill the disk at once.
     getting_back_ = short_ || getting_back_;
-    delete_emptied_tables();
-    bool busy = false;
+    bool busy = delete_emptied_tables();
     // A client that deletes everything expects the space back also while there is enough of it.
-    const bool much = !emptied_.empty() &&
+    const bool much = emptied_.has_later(parts_.durable()) &&
                       property(parts_.db, rocksdb::DB::Properties::kLiveSstFilesSize) > kMuchBytes;
     if ((getting_back_ || much) && deleted_ > parts_.durable()) {
         parts_.request_flush();
@@ -139,29 +141,51 @@ bool Reclaimer::tidy() {
     return run_ends_ != 0;
 }
 
-// Nothing in these spans is newer than their deletion, and that is in the manifest: so a table that
-// holds keys of one span only holds nothing that a read, a later start or a snapshot could want.
-// Level 0 is left to compactions.
-void Reclaimer::delete_emptied_tables() {
-    if (emptied_.empty() || parts_.disk.full()) return;
-    // A view that comes later sees the deletion, too.
+// Nothing in these spans is newer than their deletion, and that is in the manifest: so no read, no
+// later start and no snapshot wants their rows. Level 0 is left to compactions. True: look again,
+// because nothing rings when a snapshot or a compaction ends.
+bool Reclaimer::delete_emptied_tables() {
+    if (emptied_.empty()) return false;
+    if (parts_.disk.full()) return true;
+    // In this order: a snapshot that the second line does not see is newer than `durable`.
+    const SequenceNumber durable = parts_.durable();
     const uint64_t oldest_view =
         property(parts_.db, rocksdb::DB::Properties::kOldestSnapshotSequence);
-    const SequenceNumber durable = parts_.durable();
     const SequenceNumber seen = oldest_view ? std::min(oldest_view, durable) : durable;
-    if (!emptied_.has(seen)) return;
-    {
-        std::unique_lock no_writes(parts_.writers);
-        delete_tables_in(emptied_.take(seen));
+    const TablePlan plan = plan_up_to(seen);
+    for (const EmptiedSpans::Span& span : plan.finished)
+        emptied_.forget(span);
+    if (!plan.deletable.empty()) {
+        if (parts_.compactions.close(kCompactionPatience)) delete_tables(seen);
+        parts_.compactions.open();
+        parts_.disk.tell();  // writes are taken again
+    } else if (rests_ == 0) {
+        // What lies under a lid goes when a compaction brings the two together.
+        for (const auto& [first, last] : plan.lids | std::views::take(kSuggestedMost)) {
+            const rocksdb::Slice from = slice(first), to = slice(last);
+            rocksdb::experimental::SuggestCompactRange(&parts_.db, &from, &to)
+                .PermitUncheckedError();
+        }
     }
-    parts_.disk.tell();  // writes are taken again
+    return !emptied_.up_to(durable).empty();
 }
 
-void Reclaimer::delete_tables_in(const std::vector<EmptiedSpans::Span>& spans) {
+TablePlan Reclaimer::plan_up_to(SequenceNumber last) {
+    const auto spans = emptied_.up_to(last);
+    if (spans.empty()) return {};
+    rocksdb::ColumnFamilyMetaData tables;
+    parts_.db.GetColumnFamilyMetaData(&tables);
+    return plan_tables(spans, tables);
+}
+
+// Requires: no compaction runs.
+void Reclaimer::delete_tables(SequenceNumber last) {
+    const std::unique_lock no_writes(parts_.writers);
+    const TablePlan plan = plan_up_to(last);
     std::vector<rocksdb::Slice> ends;
-    ends.reserve(2 * spans.size());
+    ends.reserve(2 * plan.deletable.size());
     std::vector<rocksdb::RangePtr> ranges;
-    for (const auto& [from, to] : spans) {
+    for (const auto& [from, to] : plan.deletable) {
         ends.push_back(slice(from));
         ends.push_back(slice(to));
         ranges.emplace_back(&ends[ends.size() - 2], &ends.back());
@@ -169,6 +193,10 @@ void Reclaimer::delete_tables_in(const std::vector<EmptiedSpans::Span>& spans) {
     const auto status = rocksdb::DeleteFilesInRanges(&parts_.db, parts_.db.DefaultColumnFamily(),
                                                      ranges.data(), ranges.size(), false);
     if (!status.ok()) parts_.disk.fail();  // a manifest that may or may not say so
+    // RocksDB keeps a table that shares a key with its neighbour. Trying again would not help.
+    if (!plan.deletable.empty() && plan_up_to(last).deletable == plan.deletable)
+        for (const EmptiedSpans::Span& span : emptied_.up_to(last))
+            emptied_.forget(span);
 }
 
 // Tables with deletions go down a level, with what they overlap there, until the deletions have met

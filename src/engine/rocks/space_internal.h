@@ -19,6 +19,7 @@
 #include <vector>
 
 #include <rocksdb/db.h>
+#include <rocksdb/listener.h>
 
 #include "base/time.h"
 #include "engine/rocks/disk_internal.h"
@@ -54,11 +55,17 @@ public:
     void clear();
     bool empty() const { return count_.load(std::memory_order_acquire) == 0; }
 
-    using Span = std::pair<std::string, std::string>;
-    // Whether take() would return any.
-    bool has(rocksdb::SequenceNumber durable);
-    // Removes and returns the spans whose deletion has a number up to `durable`.
-    std::vector<Span> take(rocksdb::SequenceNumber durable);
+    struct Span {
+        std::string from, to;
+        rocksdb::SequenceNumber deletion;
+        bool operator==(const Span&) const = default;
+    };
+    // The spans whose deletion has a number up to `last`, in the order of their keys.
+    std::vector<Span> up_to(rocksdb::SequenceNumber last);
+    // Whether the deletion of any span has a higher number.
+    bool has_later(rocksdb::SequenceNumber number);
+    // Removes what is left of a span that up_to() returned, unless it was deleted again since.
+    void forget(const Span& span);
 
 private:
     struct Emptied {
@@ -76,9 +83,44 @@ private:
     uint64_t batches_ = 0;
 };
 
+// Which tables of emptied spans can be deleted without a compaction. rocksdb::DeleteFilesInRanges
+// deletes each table below level 0 that lies within a range and is not being compacted. Such a
+// table may hold the tombstone that hides rows of a deeper table, which would come back. So:
+//   1. A table is a *lid* if it may hold the tombstone and overlaps a table of a deeper level.
+//   2. The ranges are cut so that no lid lies within one.
+//   3. Deleting any of the other tables, in any combination, uncovers no row.
+// A plan holds until a compaction ends or a key is written into one of the spans.
+struct TablePlan {
+    using Range = std::pair<std::string, std::string>;
+    std::vector<Range> deletable;              // [from, to); each holds a table that can go now
+    std::vector<Range> lids;                   // their first and last keys
+    std::vector<EmptiedSpans::Span> finished;  // no table is left in them
+};
+// Requires: `spans` are in the order of their keys, and no snapshot is older than their deletions.
+TablePlan plan_tables(const std::vector<EmptiedSpans::Span>& spans,
+                      const rocksdb::ColumnFamilyMetaData& tables);
+
+// Keeps compactions from moving tables, while flushes go on. A listener of the database.
+class CompactionGate final : public rocksdb::EventListener {
+public:
+    // No compaction begins until open(). True if those that were running have ended within
+    // `patience`; open() follows in either case.
+    bool close(Duration patience);
+    void open();
+
+    void OnCompactionBegin(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override;
+    void OnCompactionCompleted(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override;
+
+private:
+    std::mutex mutex_;
+    std::condition_variable changed_;
+    bool is_closed_ = false;
+    int running_ = 0;
+};
+
 // A thread that sleeps until something was deleted, or a table was written, and then, while space
 // is short, has deletions flushed and compacted down to what they delete. Tables that lie wholly in
-// an emptied span go at once, also while there is space. So do tables that are dense with
+// an emptied span go also while there is space (TablePlan). So do tables that are dense with
 // deletions, when a long run of deletions has ended: no further writes may come to push them down.
 class Reclaimer {
 public:
@@ -86,6 +128,7 @@ public:
         rocksdb::DB& db;
         Disk& disk;
         std::shared_mutex& writers;  // shared by writes
+        CompactionGate& compactions;
         std::function<rocksdb::SequenceNumber()> durable;
         std::function<void()> request_flush;
         uint64_t reserve_bytes;
@@ -104,8 +147,9 @@ private:
     void run();
     // True: look again after the pause.
     bool look();
-    void delete_emptied_tables();
-    void delete_tables_in(const std::vector<EmptiedSpans::Span>& spans);
+    bool delete_emptied_tables();
+    TablePlan plan_up_to(rocksdb::SequenceNumber last);
+    void delete_tables(rocksdb::SequenceNumber last);
     bool tidy();
     bool suggest_compactions(bool dense_only);
 

@@ -40,12 +40,15 @@ TEST(EmptiedSpans, a_key_that_is_written_later_leaves_its_span) {
     EmptiedSpans spans;
     auto batch = del_range("b", "f");
     const auto number = spans.begin(batch);
-    EXPECT_TRUE(spans.take(100).empty()) << "it is not written yet";
+    EXPECT_TRUE(spans.up_to(100).empty()) << "it is not written yet";
     spans.written(number, batch, 7);
     spans.touch(put("c", "1"));
     spans.touch(put("x", "1"));
-    EXPECT_TRUE(spans.take(6).empty()) << "the deletion is not durable yet";
-    EXPECT_EQ(spans.take(7), (Spans{{"b", "c"}, {std::string("c\0", 2), "f"}}));
+    EXPECT_TRUE(spans.up_to(6).empty()) << "the deletion is not durable yet";
+    EXPECT_EQ(spans.up_to(7), (Spans{{"b", "c", 7}, {std::string("c\0", 2), "f", 7}}));
+    spans.forget({"b", "f", 6});
+    EXPECT_FALSE(spans.empty()) << "it was deleted again";
+    spans.forget({"b", "f", 7});
     EXPECT_TRUE(spans.empty());
 }
 
@@ -57,7 +60,7 @@ TEST(EmptiedSpans, the_order_within_a_batch_decides) {
     batch.del_range(b("k"), b("n"));
     batch.put(b("y"), b("1"));
     spans.written(spans.begin(batch), batch, 4);
-    for (const auto& [from, to] : spans.take(4))
+    for (const auto& [from, to, deletion] : spans.up_to(4))
         EXPECT_FALSE(from <= "y" && "y" < to) << from << " to " << to;
 }
 
@@ -67,9 +70,50 @@ TEST(EmptiedSpans, a_later_deletion_takes_over_what_it_covers_and_a_refused_one_
     spans.written(spans.begin(first), first, 1);
     const auto second = del_range("g", "z");
     const auto number = spans.begin(second);
-    EXPECT_EQ(spans.take(1), (Spans{{"a", "g"}}));
+    EXPECT_EQ(spans.up_to(1), (Spans{{"a", "g", 1}}));
+    spans.forget({"a", "g", 1});
     spans.refused(number);
     EXPECT_TRUE(spans.empty());
+}
+
+rocksdb::SstFileMetaData table(std::string first, std::string last, uint64_t newest) {
+    rocksdb::SstFileMetaData made;
+    made.smallestkey = std::move(first);
+    made.largestkey = std::move(last);
+    made.largest_seqno = newest;
+    return made;
+}
+
+// The span from "b" to "y" was deleted with number 9.
+TablePlan plan_for(std::vector<rocksdb::SstFileMetaData> upper,
+                   std::vector<rocksdb::SstFileMetaData> lower) {
+    rocksdb::ColumnFamilyMetaData tables;
+    tables.levels.emplace_back(0, 0, std::vector<rocksdb::SstFileMetaData>());
+    tables.levels.emplace_back(1, 0, std::move(upper));
+    tables.levels.emplace_back(2, 0, std::move(lower));
+    return plan_tables({{"b", "y", 9}}, tables);
+}
+
+TEST(TablePlan, a_table_that_may_hold_the_tombstone_stays_while_a_table_lies_under_it) {
+    using Ranges = std::vector<TablePlan::Range>;
+    const auto edge = table("a", "d", 1);
+    const auto inner = table("m", "p", 1);
+    const TablePlan covered = plan_for({table("c", "f", 9)}, {edge, inner});
+    EXPECT_EQ(covered.lids, (Ranges{{"c", "f"}}));
+    EXPECT_EQ(covered.deletable, (Ranges{{std::string("f\0", 2), "y"}}));
+    EXPECT_TRUE(covered.finished.empty());
+
+    EXPECT_EQ(plan_for({table("c", "f", 8)}, {edge}).deletable, (Ranges{{"b", "y"}})) << "older";
+    EXPECT_EQ(plan_for({table("e", "f", 9)}, {edge}).deletable, (Ranges{{"b", "y"}})) << "apart";
+    EXPECT_EQ(plan_for({table("c", "y", 9)}, {edge}).finished.size(), 1u);
+}
+
+TEST(TablePlan, a_span_is_not_finished_while_one_of_its_tables_is_being_compacted) {
+    auto busy = table("m", "p", 1);
+    busy.being_compacted = true;
+    const TablePlan plan = plan_for({}, {busy});
+    EXPECT_TRUE(plan.deletable.empty());
+    EXPECT_TRUE(plan.finished.empty());
 }
 
 TEST(Sizes, on_a_small_disk_the_largest_compaction_and_the_memtables_fit_into_the_reserve) {
@@ -187,10 +231,8 @@ TEST(Space, tables_in_a_deleted_range_go_when_the_deletion_is_durable_and_no_old
     store.flush();
     EXPECT_GT(store.table_bytes(), full * 9 / 10) << "the view still reads them";
     EXPECT_TRUE((*view->get(Store::key(5))).has_value());
-    view.reset();
     store.fs->on_call([&] { store.tell(); });
-    store.write(del_range("x", "y"));  // something that makes it look again
-    store.flush();
+    view.reset();
     store.until([&] { return store.table_bytes() < full / 2; });
     store.fs->on_call({});
     store.crash();
@@ -198,6 +240,21 @@ TEST(Space, tables_in_a_deleted_range_go_when_the_deletion_is_durable_and_no_old
     ASSERT_TRUE(left);
     ASSERT_EQ(left->size(), 2u);
     EXPECT_EQ((*left)[0], (port::KeyValue{b(Store::key(1000)), b("new")}));
+}
+
+TEST(Space, a_deleted_range_is_freed_also_if_its_tombstone_went_down_under_a_view) {
+    Store store;
+    store.fill(3000);
+    const uint64_t full = store.table_bytes();
+    auto view = store.engine->snapshot();
+    store.write(del_range(Store::key(100), Store::key(2900)));
+    for (int i = 0; i < 10; ++i)
+        store.fill(100);
+    store.fs->on_call([&] { store.tell(); });
+    view.reset();
+    store.until([&] { return store.table_bytes() < full / 2; });
+    store.fs->on_call({});
+    EXPECT_EQ(store.engine->snapshot()->scan("k", "l", {})->size(), 200u);
 }
 
 TEST(Space, a_compaction_that_does_not_fit_gives_up_and_is_made_when_there_is_space) {

@@ -1,0 +1,104 @@
+// Deleting whole tables without uncovering what their tombstones hide (space_internal.h).
+#include <algorithm>
+#include <span>
+
+#include "engine/rocks/space_internal.h"
+
+namespace asterias::engine {
+namespace {
+
+using Span = EmptiedSpans::Span;
+using Table = rocksdb::SstFileMetaData;
+
+// The tables that lie within one span.
+struct Content {
+    std::vector<const Table*> lids, others;
+};
+
+// Below level 0 the tables of a level are in order, and do not overlap.
+bool overlaps(const Table& table, const rocksdb::LevelMetaData& level) {
+    const auto next =
+        std::ranges::lower_bound(level.files, table.smallestkey, {}, &Table::largestkey);
+    return next != level.files.end() && next->smallestkey <= table.largestkey;
+}
+
+// One for each span.
+std::vector<Content> contents_of(const std::vector<Span>& spans,
+                                 const rocksdb::ColumnFamilyMetaData& tables) {
+    std::vector<Content> contents(spans.size());
+    for (size_t level = 1; level < tables.levels.size(); ++level) {
+        const auto deeper = std::span(tables.levels).subspan(level + 1);
+        for (const Table& table : tables.levels[level].files) {
+            const auto span = std::ranges::upper_bound(spans, table.largestkey, {}, &Span::to);
+            if (span == spans.end() || table.smallestkey < span->from) continue;
+            const bool is_lid = table.largest_seqno >= span->deletion &&
+                                std::ranges::any_of(deeper, [&table](const auto& below) {
+                                    return overlaps(table, below);
+                                });
+            Content& content = contents[static_cast<size_t>(span - spans.begin())];
+            (is_lid ? content.lids : content.others).push_back(&table);
+        }
+    }
+    return contents;
+}
+
+// The span without the last key of each lid, in order.
+std::vector<TablePlan::Range> around_lids(const Span& span, std::vector<const Table*> lids) {
+    std::ranges::sort(lids, {}, &Table::largestkey);
+    std::vector<TablePlan::Range> ranges;
+    std::string from = span.from;
+    for (const Table* lid : lids) {
+        if (from < lid->largestkey) ranges.emplace_back(from, lid->largestkey);
+        from = lid->largestkey + '\0';
+    }
+    if (from < span.to) ranges.emplace_back(from, span.to);
+    return ranges;
+}
+
+}  // namespace
+
+TablePlan plan_tables(const std::vector<Span>& spans, const rocksdb::ColumnFamilyMetaData& tables) {
+    TablePlan plan;
+    const std::vector<Content> contents = contents_of(spans, tables);
+    for (size_t i = 0; i < spans.size(); ++i) {
+        const auto& [lids, others] = contents[i];
+        if (lids.empty() && others.empty()) plan.finished.push_back(spans[i]);
+        for (const Table* lid : lids)
+            plan.lids.emplace_back(lid->smallestkey, lid->largestkey);
+        for (TablePlan::Range& range : around_lids(spans[i], lids)) {
+            const auto can_go = [&range](const Table* table) {
+                return !table->being_compacted && range.first <= table->smallestkey &&
+                       table->largestkey < range.second;
+            };
+            if (std::ranges::any_of(others, can_go)) plan.deletable.push_back(std::move(range));
+        }
+    }
+    return plan;
+}
+
+bool CompactionGate::close(Duration patience) {
+    std::unique_lock lock(mutex_);
+    is_closed_ = true;
+    return changed_.wait_for(lock, patience, [this] { return running_ == 0; });
+}
+
+void CompactionGate::open() {
+    const std::lock_guard lock(mutex_);
+    is_closed_ = false;
+    changed_.notify_all();
+}
+
+// RocksDB calls both without its own mutex, also for a table that only changes its level.
+void CompactionGate::OnCompactionBegin(rocksdb::DB*, const rocksdb::CompactionJobInfo&) {
+    std::unique_lock lock(mutex_);
+    changed_.wait(lock, [this] { return !is_closed_; });
+    ++running_;
+}
+
+void CompactionGate::OnCompactionCompleted(rocksdb::DB*, const rocksdb::CompactionJobInfo&) {
+    const std::lock_guard lock(mutex_);
+    --running_;
+    changed_.notify_all();
+}
+
+}  // namespace asterias::engine
