@@ -109,6 +109,8 @@ private:
         const uint64_t to = prng_.chance(0.3) ? kRows : kRows - prng_.below(kRows / 3);
         EngineBatch batch;
         batch.del_range(key_of('k', from), key_of('k', to));
+        // A replica ends each batch with its applied index.
+        if (prng_.chance(0.8)) batch.put(key_of('m', 0), noise());
         write(std::move(batch));
     }
 

@@ -34,7 +34,7 @@ void EmptiedSpans::cut(std::string_view from, std::string_view to) {
 void EmptiedSpans::add(std::string_view from, std::string_view to, uint64_t batch) {
     if (from >= to) return;
     cut(from, to);
-    spans_.emplace(std::string(from), Emptied{std::string(to), batch, 0});
+    spans_.emplace(std::string(from), Emptied{std::string(to), batch, 0, 0});
 }
 
 uint64_t EmptiedSpans::begin(const port::EngineBatch& batch) {
@@ -54,8 +54,11 @@ void EmptiedSpans::written(uint64_t number, const port::EngineBatch& batch,
                            rocksdb::SequenceNumber last) {
     touch(batch);  // another writer's span may have come between begin() and the write
     std::lock_guard lock(mutex_);
-    for (auto& [from, span] : spans_)
-        if (span.batch == number) span.deletion = last;
+    for (auto& [from, span] : spans_) {
+        if (span.batch != number) continue;
+        span.earliest = last - std::min<uint64_t>(last, batch.ops().size() - 1);
+        span.deletion = last;
+    }
 }
 
 void EmptiedSpans::refused(uint64_t number) {
@@ -84,7 +87,7 @@ std::vector<EmptiedSpans::Span> EmptiedSpans::up_to(rocksdb::SequenceNumber last
     const std::lock_guard lock(mutex_);
     for (const auto& [from, span] : spans_)
         if (span.deletion != 0 && span.deletion <= last)
-            found.push_back({from, span.to, span.deletion});
+            found.push_back({from, span.to, span.earliest, span.deletion});
     return found;
 }
 

@@ -57,7 +57,8 @@ public:
 
     struct Span {
         std::string from, to;
-        rocksdb::SequenceNumber deletion;
+        // The tombstone has one of the numbers of its batch, from `earliest` to `deletion`.
+        rocksdb::SequenceNumber earliest, deletion;
         bool operator==(const Span&) const = default;
     };
     // The spans whose deletion has a number up to `last`, in the order of their keys.
@@ -70,8 +71,8 @@ public:
 private:
     struct Emptied {
         std::string to;
-        uint64_t batch;                    // that deletes it
-        rocksdb::SequenceNumber deletion;  // 0: not written yet
+        uint64_t batch;                              // that deletes it
+        rocksdb::SequenceNumber earliest, deletion;  // as in Span, or 0 if not written yet
     };
     void add(std::string_view from, std::string_view to, uint64_t batch);
     void cut(std::string_view from, std::string_view to);

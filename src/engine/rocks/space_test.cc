@@ -45,10 +45,10 @@ TEST(EmptiedSpans, a_key_that_is_written_later_leaves_its_span) {
     spans.touch(put("c", "1"));
     spans.touch(put("x", "1"));
     EXPECT_TRUE(spans.up_to(6).empty()) << "the deletion is not durable yet";
-    EXPECT_EQ(spans.up_to(7), (Spans{{"b", "c", 7}, {std::string("c\0", 2), "f", 7}}));
-    spans.forget({"b", "f", 6});
+    EXPECT_EQ(spans.up_to(7), (Spans{{"b", "c", 7, 7}, {std::string("c\0", 2), "f", 7, 7}}));
+    spans.forget({"b", "f", 6, 6});
     EXPECT_FALSE(spans.empty()) << "it was deleted again";
-    spans.forget({"b", "f", 7});
+    spans.forget({"b", "f", 7, 7});
     EXPECT_TRUE(spans.empty());
 }
 
@@ -60,8 +60,10 @@ TEST(EmptiedSpans, the_order_within_a_batch_decides) {
     batch.del_range(b("k"), b("n"));
     batch.put(b("y"), b("1"));
     spans.written(spans.begin(batch), batch, 4);
-    for (const auto& [from, to, deletion] : spans.up_to(4))
+    for (const auto& [from, to, earliest, deletion] : spans.up_to(4)) {
         EXPECT_FALSE(from <= "y" && "y" < to) << from << " to " << to;
+        EXPECT_EQ(earliest, 1u);
+    }
 }
 
 TEST(EmptiedSpans, a_later_deletion_takes_over_what_it_covers_and_a_refused_one_leaves_nothing) {
@@ -70,8 +72,8 @@ TEST(EmptiedSpans, a_later_deletion_takes_over_what_it_covers_and_a_refused_one_
     spans.written(spans.begin(first), first, 1);
     const auto second = del_range("g", "z");
     const auto number = spans.begin(second);
-    EXPECT_EQ(spans.up_to(1), (Spans{{"a", "g", 1}}));
-    spans.forget({"a", "g", 1});
+    EXPECT_EQ(spans.up_to(1), (Spans{{"a", "g", 1, 1}}));
+    spans.forget({"a", "g", 1, 1});
     spans.refused(number);
     EXPECT_TRUE(spans.empty());
 }
@@ -84,14 +86,14 @@ rocksdb::SstFileMetaData table(std::string first, std::string last, uint64_t new
     return made;
 }
 
-// The span from "b" to "y" was deleted with number 9.
+// The span from "b" to "y" was deleted by a batch with the numbers 9 to 12.
 TablePlan plan_for(std::vector<rocksdb::SstFileMetaData> upper,
                    std::vector<rocksdb::SstFileMetaData> lower) {
     rocksdb::ColumnFamilyMetaData tables;
     tables.levels.emplace_back(0, 0, std::vector<rocksdb::SstFileMetaData>());
     tables.levels.emplace_back(1, 0, std::move(upper));
     tables.levels.emplace_back(2, 0, std::move(lower));
-    return plan_tables({{"b", "y", 9}}, tables);
+    return plan_tables({{"b", "y", 9, 12}}, tables);
 }
 
 TEST(TablePlan, a_table_that_may_hold_the_tombstone_stays_while_a_table_lies_under_it) {

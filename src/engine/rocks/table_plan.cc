@@ -31,7 +31,7 @@ std::vector<Content> contents_of(const std::vector<Span>& spans,
         for (const Table& table : tables.levels[level].files) {
             const auto span = std::ranges::upper_bound(spans, table.largestkey, {}, &Span::to);
             if (span == spans.end() || table.smallestkey < span->from) continue;
-            const bool is_lid = table.largest_seqno >= span->deletion &&
+            const bool is_lid = table.largest_seqno >= span->earliest &&
                                 std::ranges::any_of(deeper, [&table](const auto& below) {
                                     return overlaps(table, below);
                                 });
