@@ -324,6 +324,26 @@ def bad_files(w):
     same(content(w.one), {})
 
 
+def parts_of_data(w):
+    """the base of an append-only directory is listed as incomplete, and a piped file is not"""
+    piped, renamed = w.directory / "piped", w.directory / "renamed"
+    with redis(w.directory / "appending") as address:
+        fill(address, [("SET", "balance", 100), ("CONFIG", "SET", "appendonly", "yes")])
+        poll(lambda: b"aof_rewrite_in_progress:0" in send(address, [("INFO",)])[0], 30, "a base")
+        fill(address, [("SET", "balance", 5), ("CONFIG", "SET", "repl-diskless-sync-delay", 0)])
+        fetch = ["redis-cli", "-h", HOST, "-p", str(address[1]), "--rdb", "-"]
+        piped.write_bytes(subprocess.run(fetch, capture_output=True, timeout=60, check=True).stdout)
+    (base,) = w.directory.glob("appendonlydir/*.base.rdb")
+    fill(w.one, [])
+    for file in (shutil.copy(base, renamed), shutil.copy(w.small, base)):
+        (problem,) = listed(transfer("import", file, [w.one], "--strict", code=5))
+        expect("incr.aof" in problem, problem)
+    same(content(w.one), {})
+    transfer("import", piped, [w.one], "--strict")
+    equal(send(w.one, [("GET", "balance")]), [b"5"])
+    transfer("import", renamed, [w.one], "--replace", code=4)
+
+
 def payloads(w):
     """Redis and Asterias restore what the other dumps, alone and in a transaction"""
     wanted = {k: v for k, v in w.small_content.items() if k[0] == 0}
@@ -362,7 +382,7 @@ def main():
     with Cluster(keyspaces=["cart"]) as three, Cluster(1) as one:
         world = World(three, one)
         claims.run([round_trip, resumed, existing, other_servers, exported_fields], world)
-        claims.run([beyond_dump, too_large, bad_files, payloads], world)
+        claims.run([beyond_dump, too_large, bad_files, parts_of_data, payloads], world)
     claims.end()
 
 

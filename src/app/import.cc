@@ -82,6 +82,7 @@ public:
         Mode mode;
         bool replace;
         uint64_t checksum;  // of the file
+        bool is_base;       // of an append-only directory
     };
 
     Import(const TransferFile& file, Link& link, Ledger& ledger, Plan plan)
@@ -164,6 +165,12 @@ Result<Counts> Import::run(const Counts& earlier) {
                          {},
                          "the file continues after its RDB data, as an append-only file does; "
                          "that part is not read"}));
+    if (plan_.is_base)
+        TRY(ledger_.add({{},
+                         {},
+                         "the file is only the base of an append-only directory; later writes are "
+                         "in its *.incr.aof files, which are not read. Start a server on that "
+                         "directory, run SAVE, and import its dump.rdb"}));
     return counts_;
 }
 
@@ -349,8 +356,11 @@ Result<int> import_file(const TransferOptions& options, const Caller& caller) {
         earlier = {saved->varint(), saved->varint(), saved->varint(), saved->varint()};
         caller.tell("continuing after " + keys_text(earlier.read));
     }
+    // A replica may keep the file of its primary as its base, and only the name shows that.
+    const bool is_base = rest.is_base || options.file.ends_with(".base.rdb");
     const auto pass = [&](Import::Mode mode, Ledger& into) {
-        return Import(file, *link, into, {mode, options.replace, rest.checksum}).run(earlier);
+        return Import(file, *link, into, {mode, options.replace, rest.checksum, is_base})
+            .run(earlier);
     };
     if (options.strict) {
         auto scratch = TRY(scratch_file());

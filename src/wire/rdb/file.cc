@@ -9,6 +9,8 @@ namespace asterias::rdb {
 namespace {
 
 constexpr size_t kHeaderBytes = 9;
+// A server ends a transfer with this many hex digits, and `redis-cli --rdb -` prints them, too.
+constexpr size_t kEndMarkBytes = 40;
 constexpr uint16_t kFirstWithChecksum = 5;
 
 // Nine characters of six bits, before ten bits of a version.
@@ -79,8 +81,7 @@ void FileReader::read_opcode(Opcode opcode, Key& key) {
             key.deadline_ms = std::max<int64_t>(1, in_.little_signed(4) * 1000);
             return;
         case Opcode::Property:
-            in_.skip_string();
-            return in_.skip_string();
+            return read_property();
         case Opcode::Frequency:
             return in_.skip(1);
         case Opcode::IdleTime:
@@ -109,6 +110,14 @@ void FileReader::read_opcode(Opcode opcode, Key& key) {
     }
 }
 
+void FileReader::read_property() {
+    std::string name, value;
+    in_.string(name);
+    if (name != "aof-base") return in_.skip_string();
+    in_.string(value);
+    rest_.is_base = value == "1";
+}
+
 void FileReader::skip_extra() {
     if (version_ >= kValkey9) {
         in_.skip_string();
@@ -126,7 +135,12 @@ void FileReader::read_end() {
     const uint64_t stated = version_ >= kFirstWithChecksum ? in_.little(8) : 0;
     if (stated != 0 && stated != rest_.checksum)
         in_.stop({Errc::Corrupt, "damaged: its checksum does not match its content"});
-    rest_.has_tail = !in_.at_end();
+    std::string tail;
+    while (tail.size() <= kEndMarkBytes && !in_.at_end())
+        tail += static_cast<char>(in_.u8());
+    const bool is_mark =
+        tail.size() == kEndMarkBytes && tail.find_first_not_of("0123456789abcdef") == tail.npos;
+    rest_.has_tail = !tail.empty() && !is_mark;
 }
 
 }  // namespace asterias::rdb

@@ -29,7 +29,8 @@ public:
         std::vector<std::string> libraries;  // of functions: the first line of each
         std::set<std::string> modules;       // that have stored data which belongs to no key
         uint64_t checksum = 0;               // as computed
-        bool has_tail = false;               // bytes follow the checksum
+        bool has_tail = false;               // further data follows the checksum
+        bool is_base = false;                // of an append-only directory, by its own account
     };
 
     explicit FileReader(Input in);
@@ -43,6 +44,7 @@ public:
 
 private:
     void read_opcode(Opcode opcode, Key& key);
+    void read_property();
     void skip_extra();
     void read_end();
 

@@ -109,6 +109,22 @@ TEST(RdbFile, HintsAreSkippedAndAChecksumMayBeAbsent) {
                   (Content{{"z", {0, Type::SortedSet, 2000, members}}}));
 }
 
+TEST(RdbFile, WhatShowsThatThereIsMoreDataIsReported) {
+    const auto rest_of = [](const std::string& properties, const std::string& tail) {
+        const std::string bytes = "REDIS0010" + properties + "\xff" + std::string(8, 0) + tail;
+        FileReader file{Input(bytes)};
+        EXPECT_FALSE(file.next().value());
+        return file.rest();
+    };
+    const std::string base = "\372\10aof-base\300", mark(40, 'f');
+    EXPECT_TRUE(rest_of(base + '\1', "").is_base);
+    EXPECT_FALSE(rest_of(base + '\0', "").is_base);
+    EXPECT_FALSE(rest_of("", "").has_tail);
+    EXPECT_FALSE(rest_of("", mark).has_tail);
+    for (const std::string& tail : {mark + "*", mark.substr(1), "*" + mark.substr(1)})
+        EXPECT_TRUE(rest_of("", tail).has_tail) << tail;
+}
+
 TEST(RdbFile, OtherFilesAreNamed) {
     EXPECT_EQ(error_of(""), "empty");
     EXPECT_TRUE(error_of("\x1f\x8b\x08").starts_with("compressed"));
