@@ -182,9 +182,18 @@ Result<HttpAnswer> exchange(const port::Address& address, const std::string& req
 // belong to other programs. A request that was refused so has done nothing.
 Result<HttpAnswer> http_ask(const port::Address& address, const std::string& method,
                             const std::string& path, Duration timeout) {
-    const std::string request = method + " " + path + " HTTP/1.1\r\nHost: " + address.describe() +
-                                "\r\nAsterias-Command: cli\r\nConnection: close\r\n";
+    const auto request_to = [&](const port::Address& host) {
+        return method + " " + path + " HTTP/1.1\r\nHost: " + host.describe() +
+               "\r\nAsterias-Command: cli\r\nConnection: close\r\n";
+    };
+    std::string request = request_to(address);
     auto answer = exchange(address, request, timeout);
+    // A proxy may need the name. A node refuses names that it does not know, to stop web pages.
+    if (answer && denies_access(*answer) && answer->body.contains("http-names")) {
+        const auto numeric = TRY(runtime::resolve_name(address));
+        if (!numeric.empty()) request = request_to(numeric.front().to_address());
+        answer = exchange(address, request, timeout);
+    }
     if (!answer || !denies_access(*answer) || answer->code != 401) return answer;
     const Access access = TRY(login_with_password());
     if (access.password.empty()) return answer;
