@@ -31,9 +31,9 @@ def http(cluster):
 class Running(subprocess.Popen):
     """A command in the background, which ends with the block."""
 
-    def __init__(self, *words):
+    def __init__(self, *words, env=None):
         pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}
-        super().__init__([ASTERIAS, *map(str, words), "--json"], **pipes)
+        super().__init__([ASTERIAS, *map(str, words), "--json"], env=env, **pipes)
 
     def __exit__(self, *error):
         self.kill()

@@ -96,6 +96,11 @@ def killed_backup(source):
         refused(REFUSED, "a backup is running", "backup", "prune", "killed")
     equal(done("backup", "list", "killed")["backups"], [])
     refused(USAGE, "no complete backup", "restore", "killed", *resp(source))
+    left = chunks("killed")
+    done("backup", "prune", "killed")
+    equal(chunks("killed"), left, "chunks in a directory that shows no backup")
+    with Cluster(nodes=1) as empty:
+        done("backup", "killed", *resp(empty))
     done("backup", "prune", "killed")
     equal(chunks("killed"), [])
 
@@ -232,6 +237,12 @@ def remote(source):
     refused(REFUSED, "wrong", *listing, env=dict(env, ASTERIAS_BACKUP_PASSPHRASE="barley"))
     refused(REFUSED, "--passphrase-file", *listing, start_new_session=True)
     equal(list(pathlib.Path().glob("asterias-rclone-*")), [], "temporary files")
+
+
+def by_name(source):
+    """a node is reached by a name that is not in http-names"""
+    # The resolver reads this as 127.0.0.1 without asking DNS, and the node takes it for a name.
+    done("backup", "named", "--node", f"0x7f.0.0.1:{source.nodes[0].resp[1]}")
 
 
 def killed_restore(_source):
@@ -407,7 +418,7 @@ def main():
         fill_much(source, "cart:")
         claims.run([killed_backup, round_trip, increments, one_moment, damage, mistakes], source)
         claims.run([remote, killed_restore, released_views, moving_keys, another_name], source)
-        claims.run([moving_copy], source)
+        claims.run([by_name, moving_copy], source)
     claims.run([locked])
     beside.join()
     shutil.rmtree(directory)

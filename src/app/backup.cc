@@ -72,7 +72,7 @@ public:
             const auto saved = save(i);
             if (!saved) TRY(leave_out(views_[i].keyspace, saved.error()));
         }
-        TRY(directory_.commit(manifest_));
+        TRY(directory_.check_complete(manifest_));
         progress_.reset();
         return std::move(manifest_);
     }
@@ -208,14 +208,16 @@ private:
 }  // namespace
 
 Result<int> take_backup(const BackupOptions& options, const Caller& caller) {
-    TRY(open_store(options.target));  // a wrong name is reported without a cluster, too
+    // A wrong name is reported without a cluster, too.
+    TRY(open_store(options.target, seconds(options.store_timeout_s)));
     auto link = Link::open(options.link, caller);
     if (!link) return link.error();
     BackupCluster cluster(std::move(*link), options);
-    const auto directory = TRY(BackupDirectory::open(options, BackupDirectory::Use::Add));
+    const auto directory = TRY(BackupDirectory::open(options, caller, BackupDirectory::Use::Add));
     Backup backup(options, caller, cluster, *directory);
     const auto made = backup.run();
     if (!made) return fail(made.error().code, made.error().context + "\nNo backup was made.");
+    TRY(directory->commit(*made));
     const std::string text =
         caller.json
             ? fmt::format(R"({{"id":"{}","keyspaces":{},"keys":{},"bytes":{},)"

@@ -10,12 +10,15 @@ class App;
 
 namespace asterias::app {
 
+inline constexpr uint32_t kStoreTimeoutSeconds = 3600;
+
 struct BackupOptions {
     std::string op;  // backup, list, verify, prune, restore
     std::string target;
     TransferOptions link;  // access, timeout_s and json
     std::string http;      // HOST:PORT, or empty to ask the node
     std::string passphrase_file;
+    uint32_t store_timeout_s = kStoreTimeoutSeconds;
     bool encrypt = false;
     uint64_t rate = 32 * 1024 * 1024;  // backup: bytes per second, or 0 for no limit
     uint64_t restore_rate = 0;

@@ -28,6 +28,11 @@ CLI::App* add(CLI::App& parent, BackupOptions& options, const std::string& name,
                      "File whose first line is the passphrase of encrypted backups; by default, "
                      "ASTERIAS_BACKUP_PASSPHRASE is used, or you are asked on the terminal")
         ->check(not_empty);
+    command
+        ->add_option("--store-timeout", options.store_timeout_s,
+                     "Seconds that one call of rclone may take; it moves about 128 MiB")
+        ->capture_default_str()
+        ->check(CLI::Range(1, 1'000'000));
     command->add_flag_callback("--json", [&options] { options.link.json = true; }, "Print JSON");
     command->callback([&options, name] {
         if (options.op.empty()) options.op = name;
@@ -78,6 +83,7 @@ void add_upkeep(CLI::App& backup, BackupOptions& options) {
     op->add_flag("--dry-run", options.dry_run, "Only show what would be deleted");
     op->footer(
         "Without options, only what interrupted backups left behind is deleted.\n"
+        "In a directory without any backup, nothing is deleted.\n"
         "Exit code 5 if a backup is running.\n"
         "Example: asterias backup prune /mnt/backups --keep 7");
 }

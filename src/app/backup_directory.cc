@@ -1,13 +1,9 @@
 #include "app/backup_directory.h"
 
 #include <algorithm>
-#include <csignal>
 #include <ctime>
 #include <fnmatch.h>
 #include <set>
-#include <sstream>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "app/secret.h"
 
@@ -21,7 +17,7 @@ constexpr const char* kChunkNames = "chunks/[0-9a-f][0-9a-f]/[0-9a-f][0-9a-f]*-[
 constexpr size_t kChunkBytesMost = 32 * 1024 * 1024;  // a chunk may end with the largest value
 constexpr size_t kFetchChunks = 256;
 constexpr uint64_t kFetchBytes = 128 * 1024 * 1024;
-constexpr time_t kLockSeconds = 24 * 3600;
+constexpr size_t kDeleteChunks = 10'000;
 
 bool matches(const std::string& pattern, const std::string& name) {
     return ::fnmatch(pattern.c_str(), name.c_str(), FNM_PATHNAME) == 0;
@@ -29,13 +25,11 @@ bool matches(const std::string& pattern, const std::string& name) {
 
 std::string manifest_file(const std::string& id) { return "manifests/" + id; }
 
-// Where a process ID has its meaning.
-std::string this_machine() {
-    char host[256] = {};
-    ::gethostname(host, sizeof host - 1);
-    struct stat space{};
-    ::stat("/proc/self/ns/pid", &space);
-    return host + ("-" + std::to_string(space.st_ino));
+std::vector<std::string> ids_in(const Store::Sizes& manifests) {
+    std::vector<std::string> ids;
+    for (const auto& [name, size] : manifests)
+        if (matches(kManifestNames, name)) ids.push_back(name.substr(name.find('/') + 1));
+    return ids;
 }
 
 // Empty if none was given, and none is needed.
@@ -71,20 +65,17 @@ std::string backup_id(uint64_t began_ms) {
 }
 
 Result<std::unique_ptr<BackupDirectory>> BackupDirectory::open(const BackupOptions& options,
-                                                               Use use) {
+                                                               const Caller& caller, Use use) {
+    using Kind = BackupLock::Kind;
     std::unique_ptr<BackupDirectory> self(new BackupDirectory);
     self->target_ = options.target;
-    self->store_ = TRY(open_store(options.target));
+    self->store_ = TRY(open_store(options.target, seconds(options.store_timeout_s)));
+    // The lock creates a new directory, which can then be listed to see that it has no header.
+    if (use == Use::Add) self->lock_ = TRY(BackupLock::take(options, caller, Kind::Backup));
     TRY(self->unseal(options, use));
-    if (use != Use::Read) TRY(self->lock(use));
-    const auto files = TRY(self->store_->list("manifests"));
-    for (const auto& [name, size] : files)
-        if (matches(kManifestNames, name)) self->ids_.push_back(name.substr(name.find('/') + 1));
+    if (use == Use::Prune) self->lock_ = TRY(BackupLock::take(options, caller, Kind::Prune));
+    if (use != Use::Add) self->ids_ = ids_in(TRY(self->store_->list("manifests")));
     return self;
-}
-
-BackupDirectory::~BackupDirectory() {
-    if (!lock_.empty()) std::ignore = store_->remove({lock_});  // or it becomes stale
 }
 
 std::unexpected<Error> BackupDirectory::about(const std::string& file, const Error& error) const {
@@ -93,59 +84,55 @@ std::unexpected<Error> BackupDirectory::about(const std::string& file, const Err
     return fail(code, target_ + (target_.ends_with('/') ? "" : "/") + file + ": " + error.context);
 }
 
-Result<> BackupDirectory::unseal(const BackupOptions& options, Use use) {
+// Nothing if the directory has no header, and no files that need one.
+Result<std::optional<Bytes>> BackupDirectory::read_header() {
     const auto stored = store_->get(kHeader);
-    std::string passphrase;
-    if (stored) {
-        header_ = *stored;
-        const auto encrypted = archive::Seal::is_encrypted(header_);
-        if (!encrypted) return about(kHeader, encrypted.error());
-        if (options.encrypt && !*encrypted)
-            return fail(Errc::Conflict, target_ + " is not encrypted; use a new directory");
-        passphrase = TRY(passphrase_of(options, *encrypted, false));
-    } else {
-        if (stored.error().code != Errc::NotFound) return about(kHeader, stored.error());
-        TRY(list_chunks());
-        if (!std::exchange(chunks_, {})->empty()) return about(kHeader, stored.error());
+    if (stored) return *stored;
+    if (stored.error().code != Errc::NotFound) return about(kHeader, stored.error());
+    const auto manifests = TRY(store_->list("manifests"));
+    TRY(list_chunks());
+    if (std::exchange(chunks_, {})->empty() && ids_in(manifests).empty()) return std::nullopt;
+    // Another first backup may have written all of them meanwhile.
+    TRY(store_->fetch({kHeader}));
+    if (const auto again = store_->get(kHeader)) return *again;
+    return about(kHeader, {Errc::Corrupt,
+                           "it is missing. Put your copy of it back, or use a new "
+                           "directory for new backups"});
+}
+
+// Returns what the file holds afterwards. Only that shows whether it is stored: an existing file is
+// kept, and a store may report an error after it has done the work.
+// Errors: NotFound if the file is not stored.
+Result<Bytes> BackupDirectory::publish(const std::string& file, const Bytes& content) {
+    const auto published = store_->publish(file, content);
+    auto stored = [&]() -> Result<Bytes> {
+        TRY(store_->fetch({file}));
+        return store_->get(file);
+    }();
+    if (!stored && !published)
+        stored.error().context = published.error().context;
+    else if (!stored)
+        stored.error().context = file + " cannot be read back: " + stored.error().context;
+    return stored;
+}
+
+Result<> BackupDirectory::unseal(const BackupOptions& options, Use use) {
+    auto stored = TRY(read_header());
+    std::optional<std::string> passphrase;
+    if (!stored) {
         if (use != Use::Add)
             return fail(Errc::InvalidArgument, "there are no backups in " + target_);
         passphrase = TRY(passphrase_of(options, options.encrypt, true));
-        header_ = archive::Seal::new_header(passphrase);
-        TRY(store_->publish(kHeader, header_));
+        stored = TRY(publish(kHeader, archive::Seal::new_header(*passphrase)));
     }
-    seal_ = TRY(archive::Seal::of(header_, passphrase));
+    header_ = *stored;
+    const auto encrypted = archive::Seal::is_encrypted(header_);
+    if (!encrypted) return about(kHeader, encrypted.error());
+    if (options.encrypt && !*encrypted)
+        return fail(Errc::Conflict, target_ + " is not encrypted; use a new directory");
+    if (!passphrase) passphrase = TRY(passphrase_of(options, *encrypted, false));
+    seal_ = TRY(archive::Seal::of(header_, *passphrase));
     return {};
-}
-
-// Each command writes its lock before it looks at the others, so at least one of two sees both.
-Result<> BackupDirectory::lock(Use use) {
-    const std::string own = use == Use::Add ? "locks/backup" : "locks/prune";
-    const time_t now = std::time(nullptr);
-    lock_ =
-        own + "_" + std::to_string(now) + "_" + std::to_string(::getpid()) + "_" + this_machine();
-    TRY(store_->put(lock_, Bytes::literal("\n")));
-    TRY(store_->flush());
-    Store::Names stale;
-    const auto locks = TRY(store_->list("locks"));
-    for (const auto& [name, size] : locks) {
-        std::istringstream words(name);
-        std::string kind, machine;
-        time_t since = 0;
-        pid_t process = 0;
-        char separator = 0;
-        std::getline(words, kind, '_') >> since >> separator >> process >> separator >> machine;
-        if (!words || process <= 0 || name == lock_ || name.ends_with(kPartial) ||
-            (kind != "locks/backup" && kind != "locks/prune"))
-            continue;
-        if (machine == this_machine() ? ::kill(process, 0) != 0 && errno == ESRCH
-                                      : since < now - kLockSeconds)
-            stale.push_back(name);
-        else if (use == Use::Prune || kind != own)
-            return fail(Errc::Conflict, "a " + kind.substr(kind.find('/') + 1) + " is running in " +
-                                            target_ +
-                                            ". Try again later. If it was killed, delete " + name);
-    }
-    return store_->remove(stale);
 }
 
 Result<std::string> BackupDirectory::find(const std::string& wanted) const {
@@ -236,7 +223,7 @@ Result<archive::Chunk> BackupDirectory::add(const Bytes& content, uint64_t items
 
 // It looks again at what is there: a prune may have taken the lock for stale, or another first
 // backup may have replaced the header.
-Result<> BackupDirectory::commit(const archive::Manifest& manifest) {
+Result<> BackupDirectory::check_complete(const archive::Manifest& manifest) {
     TRY(store_->flush());
     chunks_.reset();
     for (const archive::Keyspace& keyspace : manifest.keyspaces)
@@ -244,44 +231,75 @@ Result<> BackupDirectory::commit(const archive::Manifest& manifest) {
             return fail(Errc::Io, there.error().context);
     TRY(store_->fetch({kHeader}));
     if (store_->get(kHeader).value_or(Bytes()) != header_)
-        return fail(Errc::Io, "another command has created " + target_ + " at the same time");
-    const Bytes content = encode(manifest);
-    if (content.size() > kStoredFileBytesMost)
-        return fail(Errc::Limit, "the list of chunks exceeds 1 GiB");
-    const Bytes stored = seal_.close(content);
-    written_bytes_ += stored.size();
-    return store_->publish(manifest_file(manifest.id), stored);
+        return fail(Errc::Io, "the header of " + target_ + " was deleted or replaced meanwhile");
+    return lock_->confirm();
 }
 
-Result<uint64_t> BackupDirectory::prune(const std::vector<std::string>& doomed, bool dry_run) {
+Result<> BackupDirectory::commit(const archive::Manifest& manifest) {
+    const std::string not_made = "\nNo backup was made.";
+    const Bytes content = encode(manifest);
+    if (content.size() > kStoredFileBytesMost)
+        return fail(Errc::Limit, "the list of chunks exceeds 1 GiB" + not_made);
+    const Bytes sealed = seal_.close(content);
+    written_bytes_ += sealed.size();
+    const auto stored = publish(manifest_file(manifest.id), sealed);
+    if (!stored && stored.error().code == Errc::NotFound)
+        return fail(Errc::Io, stored.error().context + not_made);
+    if (!stored)
+        return fail(Errc::Io, stored.error().context + "\nIt is not known whether backup " +
+                                  manifest.id + " was made; see asterias backup list " + target_);
+    if (*stored != sealed)
+        return fail(Errc::Io, "another backup has the ID " + manifest.id + not_made);
+    return {};
+}
+
+// None, unless every backup that stays is known and can be read: any chunk may belong to it.
+Result<Store::Sizes> BackupDirectory::unused_chunks(const std::vector<std::string>& doomed) {
+    if (ids_.empty()) return Store::Sizes();
     TRY(list_chunks());
     Store::Sizes chunks = *std::exchange(chunks_, {});
-    Store::Sizes manifests = TRY(store_->list("manifests"));
-    std::set<std::string> named;
-    std::ranges::transform(doomed, std::inserter(named, named.end()), manifest_file);
-    std::erase_if(manifests, [&](const auto& file) {
-        return !named.contains(file.first) &&
-               !matches(kManifestNames + ("*" + std::string(kPartial)), file.first);
-    });
+    const std::set<std::string> going(doomed.begin(), doomed.end());
     for (const std::string& id : ids_) {
-        if (named.contains(manifest_file(id))) continue;
+        if (going.contains(id)) continue;
         const auto kept = manifest(id);
-        if (!kept) {  // it may need any chunk
-            chunks.clear();
-            break;
-        }
+        if (!kept && kept.error().code == Errc::Io) return std::unexpected(kept.error());
+        if (!kept) return Store::Sizes();
         for (const archive::Keyspace& keyspace : kept->keyspaces)
             for (const archive::Chunk& chunk : keyspace.chunks)
                 chunks.erase(chunk.file());
     }
+    return chunks;
+}
+
+Result<uint64_t> BackupDirectory::prune(const std::vector<std::string>& doomed, bool dry_run) {
+    const Store::Sizes unused = TRY(unused_chunks(doomed));
+    const Store::Sizes listed = TRY(store_->list("manifests"));
+    std::set<std::string> named;
+    std::ranges::transform(doomed, std::inserter(named, named.end()), manifest_file);
     uint64_t bytes = 0;
-    for (const auto* files : {&manifests, &chunks}) {
-        Store::Names names;
-        for (const auto& [name, size] : *files) {
-            names.push_back(name);
+    Store::Names manifests, chunks, kept = ids_;
+    for (const auto& [name, size] : listed)
+        if (named.contains(name) || matches(kManifestNames + ("*" + std::string(kPartial)), name)) {
+            manifests.push_back(name);
             bytes += size;
         }
-        if (!dry_run) TRY(store_->remove(names));
+    for (const auto& [name, size] : unused) {
+        chunks.push_back(name);
+        bytes += size;
+    }
+    if (dry_run) return bytes;
+    const std::string doubt = target_ + " lists other backups than expected, so ";
+    if (ids_in(listed) != ids_)
+        return fail(Errc::Io, doubt + "nothing was deleted. Try again later");
+    TRY(store_->remove(manifests));
+    std::erase_if(kept, [&](const std::string& id) { return named.contains(manifest_file(id)); });
+    if (!doomed.empty() && ids_in(TRY(store_->list("manifests"))) != kept)
+        return fail(Errc::Io, doubt + "no chunk was deleted. Try again later");
+    for (std::span left = chunks; !left.empty();) {
+        const auto some = left.first(std::min(left.size(), kDeleteChunks));
+        TRY(lock_->confirm());
+        TRY(store_->remove({some.begin(), some.end()}));
+        left = left.subspan(some.size());
     }
     return bytes;
 }

@@ -3,6 +3,7 @@
 // 1. A backup exists when its manifest does. The manifest is written last, and deleted first.
 // 2. A file is never changed.
 // 3. Backups may run at the same time, but none beside a prune.
+// 4. Nothing is deleted or replaced on the strength of one listing that lacks a file.
 //
 // Errors: those of the store; Corrupt for a file that is missing or damaged. Threading: one thread.
 #pragma once
@@ -11,6 +12,7 @@
 
 #include "app/archive/seal.h"
 #include "app/backup.h"
+#include "app/backup_lock.h"
 #include "app/backup_store.h"
 #include "core/kv/items.h"
 
@@ -20,11 +22,11 @@ class BackupDirectory {
 public:
     enum class Use : uint8_t { Read, Add, Prune };
     // Add creates the directory. Errors: Conflict (the passphrase, or rule 3).
-    static Result<std::unique_ptr<BackupDirectory>> open(const BackupOptions& options, Use use);
-    ~BackupDirectory();
+    static Result<std::unique_ptr<BackupDirectory>> open(const BackupOptions& options,
+                                                         const Caller& caller, Use use);
 
     bool is_encrypted() const { return seal_.encrypts(); }
-    // The oldest one first.
+    // The oldest one first. Not for Add.
     const std::vector<std::string>& ids() const { return ids_; }
     // The id that a user means: by its beginning, or the newest one by "" or "latest".
     Result<std::string> find(const std::string& wanted) const;
@@ -39,20 +41,27 @@ public:
 
     // Stores the chunk, unless it is there.
     Result<archive::Chunk> add(const Bytes& content, uint64_t items);
+    // Stores the chunks that wait, and checks that nothing stands in the way of commit().
+    Result<> check_complete(const archive::Manifest& manifest);
+    // The text of an error says whether the backup was made.
     Result<> commit(const archive::Manifest& manifest);
     uint64_t written_bytes() const { return written_bytes_; }
 
     // Deletes these backups, and the files that no other one needs. Returns their size.
+    // If there is no backup at all, no chunk is deleted.
     Result<uint64_t> prune(const std::vector<std::string>& doomed, bool dry_run);
 
 private:
     BackupDirectory() = default;
     Result<> unseal(const BackupOptions& options, Use use);
-    Result<> lock(Use use);
+    Result<std::optional<Bytes>> read_header();
+    Result<Bytes> publish(const std::string& file, const Bytes& content);
+    Result<Store::Sizes> unused_chunks(const std::vector<std::string>& doomed);
     Result<> list_chunks();
     std::unexpected<Error> about(const std::string& file, const Error& error) const;
 
-    std::string target_, lock_;
+    std::string target_;
+    std::unique_ptr<BackupLock> lock_;
     std::unique_ptr<Store> store_;
     Bytes header_;
     archive::Seal seal_;

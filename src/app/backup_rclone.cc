@@ -1,17 +1,19 @@
 // A store behind rclone. To start that program and to connect takes long, so files travel in
 // batches, through a temporary directory.
-#include <csignal>
-#include <cstring>
+//
+// A server that restarts, or a proxy before it, may answer 404 to anything. So "not found" is never
+// believed: a file or folder is absent only if a listing has succeeded and lacks it.
+#include <cstdio>
 #include <fcntl.h>
 #include <filesystem>
+#include <optional>
 #include <set>
 #include <sstream>
 #include <sys/file.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "app/backup_store.h"
+#include "app/rclone.h"
 
 namespace asterias::app {
 namespace {
@@ -19,7 +21,8 @@ namespace {
 namespace fs = std::filesystem;
 constexpr uint64_t kBatchBytes = 128 * 1024 * 1024;
 constexpr std::string_view kScratchName = "asterias-rclone-";
-constexpr int kNoDirectory = 3, kNoProgram = 127;  // exit codes
+// For more files than these, to list their folders takes much longer than to ask for each.
+constexpr size_t kFewFiles = 16;
 
 void erase(const fs::path& path) {
     std::error_code ignored;
@@ -51,9 +54,10 @@ void erase_abandoned(const fs::path& parent) {
 
 class RcloneStore final : public Store {
 public:
-    RcloneStore(std::string remote, const std::string& scratch)
+    RcloneStore(std::string remote, const std::string& scratch, Duration timeout)
         : remote_(std::move(remote)),
           scratch_(scratch + "/"),
+          timeout_(timeout),
           lock_(lock_directory(scratch)),
           local_(directory_store(scratch, false)) {}
     ~RcloneStore() override {
@@ -62,8 +66,12 @@ public:
     }
 
     Result<Sizes> list(const std::string& folder) override {
-        TRY(run({"lsf", "-R", "--files-only", "--fast-list", "--format=sp"}, {remote_ + folder},
-                true));
+        const auto listed =
+            call({"lsf", "-R", "--files-only", "--fast-list", "--format=sp"}, {remote_ + folder});
+        if (!listed) {
+            if (listed.error().code == Errc::NotFound && !TRY(has_folder(folder))) return Sizes();
+            return failure(listed.error());
+        }
         std::istringstream lines(TRY(local_->get("output")).str());
         Sizes sizes;
         for (std::string line; std::getline(lines, line);)
@@ -74,10 +82,22 @@ public:
 
     Result<> fetch(const Names& names) override {
         erase(scratch_ + "in");
+        fetched_.clear();
+        Names left = names;
+        if (left.size() > kFewFiles && TRY(fetches_without_listing())) {
+            const std::string only = TRY(only_these(left));
+            TRY(run({"copy", "--no-traverse", only}, {remote_, scratch_ + "in"}));
+            std::erase_if(left, [this](const std::string& name) {
+                std::error_code ignored;
+                return fs::exists(scratch_ + "in/" + name, ignored);
+            });
+        }
+        if (!left.empty()) {
+            const std::string only = TRY(only_these(left));
+            TRY(run({"copy", only}, {remote_, scratch_ + "in"}));
+        }
         fetched_ = {names.begin(), names.end()};
-        if (names.empty()) return {};
-        const std::string only = TRY(only_these(names));
-        return run({"copy", "--no-traverse", only}, {remote_, scratch_ + "in"}, true);
+        return {};
     }
 
     Result<Bytes> get(const std::string& name) override {
@@ -99,17 +119,17 @@ public:
     }
 
     Result<> publish(const std::string& name, const Bytes& content) override {
-        const std::string partial = name + std::string(kPartial);
+        const std::string partial = name + partial_suffix();
         erase(scratch_ + "one");
         TRY(local_->put("one", content));
         TRY(run({"copyto", "--ignore-times"}, {scratch_ + "one", remote_ + partial}));
-        return run({"moveto"}, {remote_ + partial, remote_ + name});
+        return run({"moveto", "--ignore-existing"}, {remote_ + partial, remote_ + name});
     }
 
     Result<> remove(const Names& names) override {
         if (names.empty()) return {};
         const std::string only = TRY(only_these(names));
-        return run({"delete", "--no-traverse", only}, {remote_});
+        return run({"delete", only}, {remote_});
     }
 
 private:
@@ -122,48 +142,57 @@ private:
         return "--files-from-raw=" + scratch_ + "names";
     }
 
-    // Leaves what rclone prints in the files `output` and `errors`.
-    Result<> run(Names words, const Names& paths, bool may_be_absent = false) {
-        words.insert(words.begin(), "rclone");
-        words.insert(words.end(), {"--ask-password=false", "--progress=false", "--"});
-        words.insert(words.end(), paths.begin(), paths.end());
-        std::vector<char*> argv;
-        for (std::string& word : words)
-            argv.push_back(word.data());
-        argv.push_back(nullptr);
-        const std::string output = scratch_ + "output", errors = scratch_ + "errors";
-        const pid_t child = ::fork();
-        if (child == 0) {
-            ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-            if (::dup2(::creat(output.c_str(), 0600), STDOUT_FILENO) < 0 ||
-                ::dup2(::creat(errors.c_str(), 0600), STDERR_FILENO) < 0)
-                ::_exit(1);
-            ::execvp(argv[0], argv.data());
-            ::_exit(kNoProgram);
+    Result<bool> has_folder(const std::string& folder) {
+        TRY(run({"lsf", "--dirs-only"}, {remote_}));
+        return ("\n" + TRY(local_->get("output")).str()).contains("\n" + folder + "/\n");
+    }
+
+    // Before 1.63, --no-traverse with a list of files hangs for ever after a few errors.
+    Result<bool> fetches_without_listing() {
+        if (!version_) {
+            TRY(run({"version"}, {}));
+            const std::string text = TRY(local_->get("output")).str();
+            version_.emplace();
+            std::sscanf(text.c_str(), "rclone v%d.%d", &version_->first, &version_->second);
         }
-        int status = 0;
-        if (child < 0 || ::waitpid(child, &status, 0) < 0)
-            return fail(Errc::Io, std::string("rclone cannot be started: ") + std::strerror(errno));
-        const int code = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
-        if (code == 0 || (code == kNoDirectory && may_be_absent)) return {};
-        if (code == kNoProgram)
-            return fail(Errc::Io, "rclone was not found. Install it: apt-get install rclone");
-        std::string said = local_->get("errors").value_or(Bytes()).str();
-        said.erase(said.find_last_not_of('\n') + 1);
+        return *version_ >= std::pair(1, 63);
+    }
+
+    // Leaves what rclone prints in the files `output` and `errors`.
+    Result<> call(Names words, Names paths) {
+        return run_rclone({std::move(words), std::move(paths), scratch_ + "output",
+                           scratch_ + "errors", timeout_});
+    }
+
+    std::unexpected<Error> failure(const Error& error) const {
+        if (error.code != Errc::NotFound) return std::unexpected(error);
+        if (!reached_)
+            return fail(Errc::InvalidArgument, "there are no backups in rclone:" + remote_ +
+                                                   ", or its server is failing: " + error.context);
         return fail(Errc::Io,
-                    "rclone " + words[1] + " failed: " + said.substr(said.rfind('\n') + 1));
+                    "rclone:" + remote_ + " is failing, so try again later: " + error.context);
+    }
+
+    Result<> run(Names words, Names paths) {
+        if (const auto done = call(std::move(words), std::move(paths)); !done)
+            return failure(done.error());
+        reached_ = true;
+        return {};
     }
 
     const std::string remote_, scratch_;  // a name can be appended to both
+    const Duration timeout_;
     const int lock_;
     const std::unique_ptr<Store> local_;
     std::set<std::string> fetched_;
     uint64_t unsent_ = 0;
+    bool reached_ = false;  // a call has succeeded, so the name of the remote is right
+    std::optional<std::pair<int, int>> version_;
 };
 
 }  // namespace
 
-Result<std::unique_ptr<Store>> rclone_store(std::string remote) {
+Result<std::unique_ptr<Store>> rclone_store(std::string remote, Duration timeout) {
     if (!remote.ends_with(':') && !remote.ends_with('/')) remote += '/';
     std::error_code error;
     const fs::path parent = fs::temp_directory_path(error);
@@ -171,7 +200,7 @@ Result<std::unique_ptr<Store>> rclone_store(std::string remote) {
     if (error || !::mkdtemp(scratch.data()))
         return fail(Errc::Io, "no temporary directory can be created; name a place with TMPDIR");
     erase_abandoned(parent);
-    return std::make_unique<RcloneStore>(std::move(remote), scratch);
+    return std::make_unique<RcloneStore>(std::move(remote), scratch, timeout);
 }
 
 }  // namespace asterias::app

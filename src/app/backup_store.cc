@@ -31,7 +31,7 @@ public:
             if (!unsized)
                 sizes[at->path().lexically_relative(root_)] = size;
             else if (unsized != std::errc::is_a_directory &&
-                     unsized != std::errc::no_such_file_or_directory)
+                     (unsized != std::errc::no_such_file_or_directory || at->is_symlink(ignored_)))
                 return trouble(at->path(), "read", unsized);
         }
         if (error) return trouble(root_ / folder, "listed", error);
@@ -52,17 +52,11 @@ public:
     }
 
     Result<> put(const std::string& name, const Bytes& content) override {
-        return publish(name, content);
+        return write(name, content, Existing::Replace);
     }
 
     Result<> publish(const std::string& name, const Bytes& content) override {
-        const std::string path = root_ / name;
-        TRY(make_parents(path));
-        auto file = TRY(TransferFile::to_write(durable_ ? path + own_suffix_ : path));
-        file.tail().raw(content.view());
-        auto written = durable_ ? file.rename(path) : file.flush();
-        if (!written && fs::exists(path + own_suffix_, ignored_)) file.remove();
-        return written;
+        return write(name, content, Existing::Keep);
     }
 
     Result<> remove(const Names& names) override {
@@ -74,6 +68,27 @@ public:
     }
 
 private:
+    enum class Existing : bool { Keep, Replace };
+
+    Result<> write(const std::string& name, const Bytes& content, Existing existing) {
+        const std::string path = root_ / name;
+        TRY(make_parents(path));
+        auto file = TRY(TransferFile::to_write(durable_ ? path + own_suffix_ : path));
+        file.tail().raw(content.view());
+        if (!durable_) return file.flush();
+        auto written = [&]() -> Result<> {
+            if (existing == Existing::Keep) {
+                TRY(file.sync());  // takes long, so it comes before the look
+                std::error_code error;
+                if (fs::exists(path, error)) return {};
+                if (error) return trouble(path, "read", error);
+            }
+            return file.rename(path);
+        }();
+        if (fs::exists(path + own_suffix_, ignored_)) file.remove();
+        return written;
+    }
+
     Result<> make_parents(const fs::path& path) {
         const fs::path parent = path.parent_path();
         if (parent.empty() || fs::is_directory(parent, ignored_)) return {};
@@ -85,25 +100,27 @@ private:
 
     const fs::path root_;
     const bool durable_;
-    // Two backups may write the same chunk at the same time.
-    const std::string own_suffix_ =
-        "." + std::to_string(std::random_device()()) + std::string(kPartial);
+    const std::string own_suffix_ = partial_suffix();
     std::error_code ignored_;
 };
 
 }  // namespace
 
+std::string partial_suffix() {
+    return "." + std::to_string(std::random_device()()) + std::string(kPartial);
+}
+
 std::unique_ptr<Store> directory_store(const std::string& path, bool durable) {
     return std::make_unique<DirectoryStore>(path, durable);
 }
 
-Result<std::unique_ptr<Store>> open_store(const std::string& target) {
+Result<std::unique_ptr<Store>> open_store(const std::string& target, Duration timeout) {
     constexpr std::string_view kRclone = "rclone:";
     if (target.empty() || target == "-")
         return fail(Errc::InvalidArgument,
                     "name the directory of the backups, such as /mnt/backups");
     if (target.starts_with(kRclone) && target.find(':', kRclone.size()) != std::string::npos)
-        return rclone_store(target.substr(kRclone.size()));
+        return rclone_store(target.substr(kRclone.size()), timeout);
     if (target.find(':') < target.find('/'))
         return fail(Errc::InvalidArgument,
                     "for S3 and other services, set up a remote with rclone config, and write "

@@ -104,7 +104,7 @@ Result<std::vector<std::string>> too_old(BackupDirectory& directory, const Backu
 }  // namespace
 
 Result<int> list_backups(const BackupOptions& options, const Caller& caller) {
-    const auto directory = TRY(BackupDirectory::open(options, Use::Read));
+    const auto directory = TRY(BackupDirectory::open(options, caller, Use::Read));
     TRY(directory->fetch_manifests());
     std::vector<std::string> backups, problems;
     for (const std::string& id : directory->ids()) {
@@ -125,7 +125,7 @@ Result<int> list_backups(const BackupOptions& options, const Caller& caller) {
 }
 
 Result<int> verify_backups(const BackupOptions& options, const Caller& caller) {
-    const auto directory = TRY(BackupDirectory::open(options, Use::Read));
+    const auto directory = TRY(BackupDirectory::open(options, caller, Use::Read));
     const std::string named = TRY(directory->find(options.id));
     Verifier verifier(*directory);
     std::vector<std::string> whole, damaged;
@@ -147,7 +147,7 @@ Result<int> verify_backups(const BackupOptions& options, const Caller& caller) {
 
 Result<int> prune_backups(const BackupOptions& options, const Caller& caller) {
     const auto directory =
-        TRY(BackupDirectory::open(options, options.dry_run ? Use::Read : Use::Prune));
+        TRY(BackupDirectory::open(options, caller, options.dry_run ? Use::Read : Use::Prune));
     TRY(directory->fetch_manifests());
     std::vector<std::string> doomed;
     if (options.id.empty())
@@ -155,6 +155,10 @@ Result<int> prune_backups(const BackupOptions& options, const Caller& caller) {
     else
         doomed.push_back(TRY(directory->find(options.id)));
     const uint64_t bytes = TRY(directory->prune(doomed, options.dry_run));
+    if (directory->ids().empty())
+        caller.tell(
+            "no backup was found, so no chunk is deleted. The next backup uses these chunks, and a "
+            "prune after it deletes the rest");
     const size_t kept = directory->ids().size() - doomed.size();
     if (caller.json) {
         std::puts(fmt::format(R"({{"deleted":{},"kept":{},"freed_bytes":{},"dry_run":{}}})",

@@ -329,7 +329,7 @@ Result<int> cancel(const BackupOptions& options, const Caller& caller) {
 
 Result<int> restore_backup(const BackupOptions& options, const Caller& caller) {
     if (options.cancel) return cancel(options, caller);
-    const auto directory = TRY(BackupDirectory::open(options, BackupDirectory::Use::Read));
+    const auto directory = TRY(BackupDirectory::open(options, caller, BackupDirectory::Use::Read));
     const auto manifest = TRY(choose(*directory, options));
     const std::string& id = manifest.id;
     const auto parts = TRY(parts_of(manifest, options));
