@@ -107,7 +107,7 @@ class S3:
         self.rclone("copy", "--retries=5", directory, f"far:bucket/{name}")
 
     def download(self, name):
-        self.rclone("copy", f"far:bucket/{name}", f"downloads/{name}")
+        self.rclone("sync", f"far:bucket/{name}", f"downloads/{name}")
         return pathlib.Path("downloads", name)
 
 

@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """Backups in a store that fails: nothing is lost, and no command reports what is not so.
 
-    backup_store.py                  the requests that decide what is deleted fail in turn; locks
-    backup_store.py webdav|s3        every request of every command fails in turn, in several ways
+    backup_store.py                         the requests that decide most fail in turn; locks
+    backup_store.py webdav|s3 [COMMAND...]  every request fails in turn, in several ways
 """
 import contextlib
 import itertools
@@ -26,6 +26,7 @@ from _tap import Claims, Failure, equal, expect, poll
 
 FAILED, DAMAGED, REFUSED = 1, 4, 5
 DAY = 24 * 3600
+COMMANDS = ("prune", "backup", "first backup", "verify", "list", "restore")
 
 
 def files(directory):
@@ -257,7 +258,7 @@ def two_first_backups(w):
     equal(len(done("backup", "verify", "raced", env=env)["whole"]), 2, "whole backups")
 
 
-def every_request(claims, w):
+def every_request(claims, w, commands):
     def writes(request):
         return not request.startswith((*READS, "LIST"))
 
@@ -268,7 +269,7 @@ def every_request(claims, w):
         "an empty listing": (EMPTY, is_listing),
         "404 for 12 requests": (404, lambda request: True, 12),
     }
-    for command in ("prune", "backup", "first backup", "verify", "list", "restore"):
+    for command in commands:
         more = {"a lost answer": (LOST, writes)} if command.endswith(("prune", "backup")) else {}
         for text, way in (ways | more).items():
             with claims.claim(f"{command}: {text}, at each request in turn"):
@@ -292,7 +293,7 @@ def main():
         world = World(cluster, server)
         if sys.argv[1:]:
             claims.run([header, many_errors, without_deletion], world)
-            every_request(claims, world)
+            every_request(claims, world, sys.argv[2:] or COMMANDS)
         else:
             claims.run([prune, verify, header, lost_answer, many_errors, few_rights], world)
             claims.run([stale_locks, signals, long_backup, two_first_backups], world)
