@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """asterias kv and bench: every answer and exit code, over plain, locked and TLS doors, and while a
 node is lost."""
+import contextlib
 import json
 import os
 import pathlib
@@ -9,6 +10,7 @@ import select
 import signal
 import subprocess
 import sys
+import tty
 
 from _cluster import ASTERIAS, HOST, Cluster, free_ports, run
 from _tap import Claims, equal, expect, poll
@@ -88,6 +90,49 @@ def any_bytes(cluster):
     kv(cluster, "put", "odd", "--file", "-", input=large)
     expect(kv(cluster, "get", "odd") == large + "\n", "5 MiB came back changed")
     kv(cluster, "del", "odd")
+
+
+def on_terminal(*arguments):
+    """What a command writes to a terminal, as text."""
+    parent, child = pty.openpty()
+    tty.setraw(child)
+    command = subprocess.Popen([ASTERIAS, *arguments], stdout=child, stderr=child)
+    with command, open(parent, "rb", 0) as screen:
+        os.close(child)
+        seen = b""
+        with contextlib.suppress(OSError):  # the end of a terminal is EIO
+            while more := screen.read(65536):
+                seen += more
+    return seen.decode()
+
+
+def control_codes(cluster):
+    """a terminal and a log receive escapes in place of control codes, and a pipe the exact bytes"""
+    codes, escapes = "\x1b[2J\r\x7f\x9b", r"\x1b[2J\x0d\x7f\xc2\x9b"
+    text, node = "a\tb\n" + "€" * 5000, doors(cluster.nodes)
+    value = (codes + text).encode() + b"\x00\x9b\xe2\x82"
+    with cluster.nodes[0].resp_client() as client:
+        client.call("MSET", "codes", value, "codes:json", codes)
+    equal(on_terminal("kv", "get", "codes", "--raw", *node), escapes + text + r"\x00\x9b\xe2\x82")
+    equal(subprocess.check_output([ASTERIAS, "kv", "get", "codes", "--raw", *node]), value)
+    equal(json.loads(on_terminal("kv", "get", "codes:json", "--json", *node))["value"], codes)
+    missing = f"{cluster.directory}/{codes}"
+    for words in (["kv", "put", "k", "--file", missing, *node], ["check-config", missing],
+                  ["help", codes], ["status", "--" + codes], ["sim", "--" + codes]):
+        for told in (on_terminal(*words), run(*words).stderr):
+            expect(escapes in told and not set(told) & set("\x1b\x7f\x9b"), f"{words}: {told!r}")
+
+
+def log_lines(cluster):
+    """a name in the log of a node can neither steer a terminal nor begin a line"""
+    file = pathlib.Path(cluster.directory, "a\x1b[2J\nb.toml")
+    file.touch()
+    with Cluster(nodes=1, options=["--config", str(file)]) as own:
+        node = own.nodes[0]
+        file.unlink()
+        node.process.send_signal(signal.SIGHUP)
+        poll(lambda: "b.toml" in node.log(), 20, "the complaint about the file")
+        expect(r"a\x1b[2J\nb.toml" in node.log(), repr(node.log()))
 
 
 def ttl(cluster):
@@ -387,7 +432,7 @@ def main():
         claims.run(
             [
                 put_get_del, any_bytes, ttl, scan, watch, refusals, unreadable_and_unwritable,
-                bench, bench_interrupted, bench_loses_a_node,
+                control_codes, log_lines, bench, bench_interrupted, bench_loses_a_node,
             ],
             cluster,
         )

@@ -7,6 +7,7 @@
 
 #include "app/commands.h"
 #include "app/load/generator.h"
+#include "app/terminal.h"
 #include "app/text.h"
 
 namespace asterias::app {
@@ -72,7 +73,8 @@ private:
                    all = options_.seconds](const load::Figures& f) mutable {
             if (tty && f.seconds >= told + 0.5) {
                 told = f.seconds;
-                std::fprintf(stderr, "\r%4.1f of %.0f s, %llu done ", f.seconds, all,
+                write_controls(stderr, "\r");
+                std::fprintf(stderr, "%4.1f of %.0f s, %llu done ", f.seconds, all,
                              static_cast<unsigned long long>(f.acknowledged));
                 line_begun_ = true;
             }
@@ -117,7 +119,7 @@ private:
     }
 
     void clear_line() const {
-        if (line_begun_) std::fputs("\r\x1b[K", stderr);
+        if (line_begun_) write_controls(stderr, "\r\x1b[K");
     }
 
     void print(const load::Figures& f) const {

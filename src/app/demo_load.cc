@@ -4,6 +4,8 @@
 #include <cstdlib>
 #include <thread>
 
+#include "base/text.h"
+
 namespace asterias::app {
 namespace {
 
@@ -71,22 +73,6 @@ void raise_to(std::atomic<int64_t>& most, int64_t value) {
     int64_t seen = most.load();
     while (value > seen && !most.compare_exchange_weak(seen, value)) {
     }
-}
-
-bool valid_utf8(std::string_view text) {
-    for (size_t i = 0; i < text.size();) {
-        const auto lead = static_cast<unsigned char>(text[i]);
-        const size_t length = lead < 0x80                   ? 1
-                              : lead >= 0xc2 && lead < 0xe0 ? 2
-                              : lead >= 0xe0 && lead < 0xf0 ? 3
-                              : lead >= 0xf0 && lead < 0xf5 ? 4
-                                                            : 0;
-        if (length == 0 || i + length > text.size()) return false;
-        for (size_t k = 1; k < length; ++k)
-            if ((static_cast<unsigned char>(text[i + k]) & 0xc0) != 0x80) return false;
-        i += length;
-    }
-    return true;
 }
 
 }  // namespace
@@ -178,18 +164,14 @@ Result<std::vector<int64_t>> read_counts(const LocalCluster& cluster, size_t nod
 
 std::string shown(const std::string& word) {
     constexpr size_t kMost = 32;
-    const bool text = valid_utf8(word);
-    size_t end = std::min(word.size(), kMost);
-    // Not inside of a character.
-    while (text && end < word.size() && (static_cast<unsigned char>(word[end]) & 0xc0) == 0x80)
-        --end;
-    std::string out;
-    for (size_t i = 0; i < end; ++i) {
-        const auto c = static_cast<unsigned char>(word[i]);
-        const bool c1 = c == 0xc2 && i + 1 < end && static_cast<unsigned char>(word[i + 1]) < 0xa0;
-        if (c1) ++i;
-        out += c < 0x20 || c == 0x7f || c1 || (c >= 0x80 && !text) ? '?' : word[i];
+    size_t end = 0;
+    while (end < word.size()) {
+        const size_t size =
+            std::max<size_t>(character_bytes(std::string_view(word).substr(end)), 1);
+        if (end + size > kMost) break;
+        end += size;
     }
+    const std::string out = without_controls(word.substr(0, end));
     if (end == word.size()) return "'" + out + "'";
     return "'" + out + "...' (" + std::to_string(word.size()) + " bytes)";
 }

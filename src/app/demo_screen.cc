@@ -6,6 +6,8 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "app/terminal.h"
+#include "base/text.h"
 #include "service/node/json.h"
 
 namespace asterias::app {
@@ -233,17 +235,15 @@ void DemoScreen::redraw(const DemoPicture& picture) {
     std::string out = drawn_lines_ ? "\x1b[" + std::to_string(drawn_lines_) + "A" : "";
     for (const auto& line : lines) {
         const std::string colour = kColours[static_cast<size_t>(line.colour)];
-        out += "\r" + colour + cut_to(line.text, size.ws_col - 1) +
+        out += "\r" + colour + cut_to(without_controls(line.text), size.ws_col - 1) +
                (colour.empty() ? "" : "\x1b[0m") + "\x1b[K\n";
     }
     drawn_lines_ = lines.size();
-    std::fputs(out.c_str(), stdout);
-    std::fflush(stdout);
+    write_controls(stdout, out);
 }
 
 void DemoScreen::clear() {
-    if (drawn_lines_) std::printf("\x1b[%zuA\r\x1b[J", drawn_lines_);
-    std::fflush(stdout);
+    if (drawn_lines_) write_controls(stdout, "\x1b[" + std::to_string(drawn_lines_) + "A\r\x1b[J");
     drawn_lines_ = 0;
 }
 

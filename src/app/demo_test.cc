@@ -154,11 +154,11 @@ TEST(DemoScreen, NumbersAndLinesAreMadeToFit) {
 }
 
 TEST(DemoScreen, AWordThatIsShownCommandsNoTerminal) {
-    EXPECT_EQ(shown("a\x1b[2Jb"), "'a?[2Jb'");
+    EXPECT_EQ(shown("a\x1b[2Jb"), "'a\\x1b[2Jb'");
     EXPECT_EQ(shown("a\xc2\x9b"
                     "b"),
-              "'a?b'");
-    EXPECT_EQ(shown("caf\xe9"), "'caf?'");
+              "'a\\xc2\\x9bb'");
+    EXPECT_EQ(shown("caf\xe9"), "'caf\\xe9'");
     EXPECT_EQ(shown("caf\xc3\xa9"), "'caf\xc3\xa9'");
     EXPECT_EQ(shown(std::string(40, 'x')), "'" + std::string(32, 'x') + "...' (40 bytes)");
     EXPECT_EQ(shown(std::string(31, 'x') + "\xc3\xa9"),

@@ -5,6 +5,7 @@
 #include <spdlog/spdlog.h>
 
 #include "app/text.h"
+#include "base/text.h"
 
 namespace asterias::app {
 namespace {
@@ -55,7 +56,7 @@ private:
                          json_string(room), json_string(text));
         else
             logger_->log(level_of(level), "{}{}{}: {}", prefix_, prefix_.empty() ? "" : " ", room,
-                         text);
+                         without_controls(text));
     }
 
     const LogLevel lowest_;

@@ -11,6 +11,7 @@
 #include "app/command_line.h"
 #include "app/commands.h"
 #include "app/config/settings.h"
+#include "app/terminal.h"
 #include "app/text.h"
 #include "sim/command.h"
 
@@ -575,5 +576,6 @@ int told_whole(int code) {
 }  // namespace asterias::app
 
 int main(int argc, char** argv) {
+    asterias::app::escape_standard_streams();
     return asterias::app::told_whole(asterias::app::run(argc, argv));
 }

@@ -13,7 +13,9 @@
 
 #include "app/commands.h"
 #include "app/picture.h"
+#include "app/terminal.h"
 #include "app/text.h"
+#include "base/text.h"
 
 namespace asterias::app {
 namespace {
@@ -142,12 +144,11 @@ public:
             raw.c_lflag &= ~static_cast<tcflag_t>(ECHO | ICANON);
             ::tcsetattr(STDIN_FILENO, TCSANOW, &raw);
         }
-        std::fputs("\x1b[?1049h\x1b[?25l", stdout);
+        write_controls(stdout, "\x1b[?1049h\x1b[?25l");
     }
     ~Screen() {
         if (!live_) return;
-        std::fputs("\x1b[?25h\x1b[?1049l", stdout);
-        std::fflush(stdout);
+        write_controls(stdout, "\x1b[?25h\x1b[?1049l");
         if (keys_) ::tcsetattr(STDIN_FILENO, TCSANOW, &before_);
     }
     bool live() const { return live_; }
@@ -161,13 +162,12 @@ public:
         std::string out = "\x1b[H";
         const size_t room = lines.size() + 1 > rows ? rows - 2 : lines.size();
         for (size_t i = 0; i < room; ++i)
-            out += cut(lines[i], columns) + "\x1b[K\n";
+            out += cut(without_controls(lines[i]), columns) + "\x1b[K\n";
         if (room < lines.size())
             out += "... and " + std::to_string(lines.size() - room) + " more lines\x1b[K\n";
         out += cut(keys_ ? "q quits" : "Ctrl-C quits (no terminal to read keys from)", columns) +
                "\x1b[K\x1b[J";
-        std::fputs(out.c_str(), stdout);
-        std::fflush(stdout);
+        write_controls(stdout, out);
     }
     // Until then; false: it is to end.
     bool wait(SteadyClock::time_point until) const {

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "app/commands.h"
+#include "app/terminal.h"
 #include "app/text.h"
 
 namespace asterias::app {
@@ -19,7 +20,7 @@ Progress::Progress(const char* doing, uint64_t total)
 }
 
 Progress::~Progress() {
-    if (terminal_) std::fputs(kEraseLine, stderr);
+    if (terminal_) write_controls(stderr, kEraseLine);
 }
 
 void Progress::show(uint64_t done, uint64_t keys) {
@@ -35,7 +36,7 @@ void Progress::show(uint64_t done, uint64_t keys) {
     }
     line += keys_text(keys);
     // A message that interrupts the bar begins at the left edge.
-    std::fputs((terminal_ ? kEraseLine + line + "\r" : line + "\n").c_str(), stderr);
+    write_controls(stderr, terminal_ ? kEraseLine + line + "\r" : line + "\n");
 }
 
 std::string keys_text(uint64_t count) {

@@ -5,6 +5,8 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "base/text.h"
+
 namespace asterias {
 namespace {
 thread_local int trap_depth = 0;
@@ -14,6 +16,7 @@ CheckTrap::CheckTrap() { ++trap_depth; }
 CheckTrap::~CheckTrap() { --trap_depth; }
 
 void last_words(std::string text) {
+    text = without_controls(text);
     text.resize(std::min<size_t>(text.size(), 4095));  // a pipe that is ready takes so much at once
     text += '\n';
     pollfd ready{STDERR_FILENO, POLLOUT, 0};
