@@ -45,7 +45,8 @@ uint64_t memory_allowed(const ReadFile& read, uint64_t machine) {
         if (controllers == std::string::npos || path == std::string::npos) continue;
         const std::string names = "," + line.substr(controllers + 1, path - controllers - 1) + ",";
         if (line.starts_with("0::"))
-            least = std::min(least, least_limit(read, kRoot, line.substr(path + 1), "memory.max"));
+            least = std::min({least, least_limit(read, kRoot, line.substr(path + 1), "memory.max"),
+                              least_limit(read, kRoot, line.substr(path + 1), "memory.high")});
         else if (names.find(",memory,") != std::string::npos)
             least = std::min(least, least_limit(read, kRoot + std::string("/memory"),
                                                 line.substr(path + 1), "memory.limit_in_bytes"));

@@ -37,6 +37,15 @@ TEST(memory, the_least_limit_on_the_way_up_counts) {
     EXPECT_EQ(allowed(files), 512 * kMiB);
 }
 
+TEST(memory, the_limit_at_which_the_kernel_throttles_counts_too) {
+    std::map<std::string, std::string> files = {{"/proc/self/cgroup", "0::/a/b\n"},
+                                                {"/sys/fs/cgroup/a/b/memory.max", "1073741824\n"},
+                                                {"/sys/fs/cgroup/a/b/memory.high", "max\n"}};
+    EXPECT_EQ(allowed(files), 1024 * kMiB);
+    files["/sys/fs/cgroup/a/memory.high"] = "268435456\n";
+    EXPECT_EQ(allowed(files), 256 * kMiB);
+}
+
 TEST(memory, a_container_sees_its_limit_at_the_root) {
     EXPECT_EQ(
         allowed({{"/proc/self/cgroup", "0::/\n"}, {"/sys/fs/cgroup/memory.max", "268435456\n"}}),
