@@ -412,6 +412,8 @@ def stopped_is_named(ward, patient):
     places = engine_places(pathlib.Path(patient.healthy))
     place = next(place for place in places if place.name.startswith("largest table, a data block"))
     equal(judged(patient, place, read_everything), "stopped", place.name)
+    damaged = 'asterias_keyspace_damaged{keyspace="default"} 1'
+    poll(lambda: damaged in fetch(ward.node.http, "/metrics"), 20, "the metric of damage")
     for node in ward.cluster.nodes:
         told = run("why", "--node", f"{HOST}:{node.http[1]}").stdout
         for words in (f"node {ward.number}", "default", "stopped"):

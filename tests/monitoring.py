@@ -26,8 +26,8 @@ def of_keyspace(node, metric, keyspace):
 def alerts(_cluster):
     """promtool: each alert is silent while all is well, and fires for its own trouble"""
     equal(promtool("check", "rules", ALERTS) + promtool("test", "rules", CASES), "")
-    equal(re.findall(r'alertname="(\w+)"', CASES.read_text()),
-          re.findall(r"alert: (\w+)", ALERTS.read_text()), "alerts with a case")
+    equal(set(re.findall(r'alertname="(\w+)"', CASES.read_text())),
+          set(re.findall(r"alert: (\w+)", ALERTS.read_text())), "alerts with a case")
 
 
 def panels(cluster):

@@ -1,9 +1,21 @@
-# Alert rules for Prometheus, which scrapes every node in the job "asterias" (docs/metrics.md).
+# Alert rules for Prometheus, which scrapes every node (docs/metrics.md).
 groups:
   - name: asterias
     rules:
+      # The targets of the job "asterias", and those of other jobs that have answered as a node.
+      - record: asterias:up
+        expr: >-
+          up{job="asterias"}
+          or up and on (job, instance) (asterias_journal_no_space or last_over_time(asterias:up[1h]))
+      - alert: AsteriasClusterDown
+        expr: sum by (job) (asterias:up) == 0 or absent(asterias:up)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No node of the cluster answers.
+          description: Start the nodes. If they run, check the targets of Prometheus.
       - alert: AsteriasNodeDown
-        expr: up{job="asterias"} == 0
+        expr: asterias:up == 0
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -39,19 +51,20 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is full."
           description: Delete keys, or make room on the disk.
+      # A quantile is a guess within its bucket, so these two limits are bounds of buckets.
       - alert: AsteriasDiskSlow
-        expr: histogram_quantile(0.99, rate(asterias_journal_sync_seconds_bucket[5m])) > 0.1
+        expr: histogram_quantile(0.99, rate(asterias_journal_sync_seconds_bucket[5m])) > 0.131072
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Syncs of the journal on {{ $labels.instance }} take more than 100 ms."
+          summary: "Syncs of the journal on {{ $labels.instance }} take more than 131 ms."
           description: Find what else uses the disk, or move the node to a faster one.
       - alert: AsteriasFollowerLags
-        expr: histogram_quantile(0.5, rate(asterias_keyspace_lag_seconds_bucket[5m])) > 10
+        expr: histogram_quantile(0.5, rate(asterias_keyspace_lag_seconds_bucket[5m])) > 8.388608
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "A copy of {{ $labels.keyspace }} is more than 10 seconds behind."
+          summary: "A copy of {{ $labels.keyspace }} is more than 8 seconds behind."
           description: Run asterias replica list, and check the disk and the network of that node.
       - alert: AsteriasLeaderUnstable
         expr: max by (job, keyspace) (increase(asterias_keyspace_leader_changes_total[15m])) > 5
@@ -63,6 +76,7 @@ groups:
         expr: >-
           increase(asterias_journal_damaged_total[1h]) > 0
           or increase(asterias_group_corrupt_entries_total[1h]) > 0
+          or asterias_keyspace_damaged == 1
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} found bytes that changed on a disk or on the network."

@@ -15,6 +15,8 @@ HealthMetrics::Keyspace::Keyspace(Registry& registry, const std::string& labels)
       missing(registry.gauge("asterias_keyspace_copies_missing",
                              "Copies that the keyspace should have and this node does not reach.",
                              labels)),
+      damaged(registry.gauge("asterias_keyspace_damaged",
+                             "1 if the copy on this node has found damaged data, else 0.", labels)),
       lag_entries(registry.gauge(
           "asterias_keyspace_lag_entries",
           "Committed log entries that the slowest follower lacks, or 0 unless this node leads.",
@@ -30,6 +32,7 @@ void HealthMetrics::Keyspace::observe(const Copy& copy, const Report& report) {
     leads.set(copy.leader == report.node);
     leaderless.set(copy.leader == 0);
     missing.set(static_cast<int64_t>(copy.wanted - std::min(copy.up, copy.wanted)));
+    damaged.set(copy.damaged);
     lag_entries.set(static_cast<int64_t>(copy.lag_entries));
     if (copy.leader && std::exchange(led_term, copy.term) != copy.term) elections.add();
     if (copy.leader != report.node) return marks.clear();
@@ -44,7 +47,7 @@ void HealthMetrics::observe(const Report& report) {
     std::erase_if(keyspaces_, [&](const auto& entry) {
         const auto& [name, k] = entry;
         if (report.copies.contains(name)) return false;
-        for (Gauge* gauge : {&k.leads, &k.leaderless, &k.missing, &k.lag_entries})
+        for (Gauge* gauge : {&k.leads, &k.leaderless, &k.missing, &k.damaged, &k.lag_entries})
             gauge->set(0);
         return true;
     });

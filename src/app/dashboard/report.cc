@@ -44,6 +44,7 @@ Copy copy_of(const json::Value& group) {
     copy.wanted = number_in(group, "wanted");
     copy.up = number_in(group, "heard");
     copy.commit = number_in(group, "commit");
+    copy.damaged = !text_in(group, "damage").empty();
     uint64_t slowest = copy.commit;
     for (const auto& peer : list_in(group, "peers"))
         slowest = std::min(slowest, number_in(peer, "match"));

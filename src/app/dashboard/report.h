@@ -33,6 +33,7 @@ struct Copy {
     uint64_t leader = 0, term = 0, wanted = 0, up = 0, commit = 0;
     uint64_t lag_entries = 0;  // of the slowest follower; only the leader knows it
     std::set<uint64_t> nodes;
+    bool damaged = false;
 };
 
 struct Report {
