@@ -8,6 +8,7 @@
 #include <openssl/hmac.h>
 #include <openssl/rand.h>
 #include <span>
+#include <tuple>
 #include <vector>
 
 #include "base/check.h"
@@ -109,28 +110,57 @@ bool matches(const PasswordHash& hash, std::string_view password) {
 // Shared with the jobs, which may outlive who asked.
 struct Users::Impl {
     using Mac = std::array<uint8_t, 32>;
+    // The user, the key of the hash that is compared, and the password.
+    using Question = std::tuple<std::string, decltype(PasswordHash::key), Mac>;
+    struct Caller {
+        port::Shard* shard;
+        Asker asker;
+        std::move_only_function<void(Verdict)> done;
+
+        bool waits() const { return !asker.gone || !asker.gone->load(std::memory_order_relaxed); }
+    };
     mutable std::mutex mutex;
     Table table;                       // under mutex
     std::map<std::string, Mac> right;  // under mutex: of the last right password of each user
-    size_t waiting = 0;                // under mutex
-    std::map<std::string, size_t> waiting_of;  // under mutex: the same, by host
+    std::map<Question, std::vector<Caller>> waiting;  // under mutex
+    std::map<std::string, size_t> waiting_of;  // under mutex: questions, by the first caller's host
     PasswordHash nobody;                       // under mutex: compared when there is no such user
     Mac secret{};
     Workers thread{"ast-password", 1};
 
     // Under mutex. False: too many wait, of all or of this host.
     bool enter(const std::string& host) {
-        if (waiting >= kWaitingMax) return false;
+        if (waiting.size() >= kWaitingMax) return false;
         size_t& of_host = waiting_of[host];
         if (of_host >= kWaitingOfHostMax) return false;
         ++of_host;
-        ++waiting;
         return true;
     }
-    void leave(const std::string& host) {
-        --waiting;
-        const auto it = waiting_of.find(host);
+    // Under mutex.
+    void answer(const Question& question, Verdict verdict) {
+        std::vector<Caller> callers = std::move(waiting.extract(question).mapped());
+        const auto it = waiting_of.find(callers.front().asker.host);
         if (--it->second == 0) waiting_of.erase(it);
+        for (Caller& caller : callers)
+            caller.shard->submit(
+                caller.shard->id(),
+                [verdict, done = std::move(caller.done)]() mutable { done(verdict); });
+    }
+
+    // On the thread.
+    void compute(const Question& question, const PasswordHash& hash, std::string_view password) {
+        std::unique_lock lock(mutex);
+        if (std::ranges::none_of(waiting.at(question), &Caller::waits))
+            return answer(question, Verdict::Busy);
+        lock.unlock();
+        const bool matched = matches(hash, password);
+        lock.lock();
+        // A table that came meanwhile may not know this password any more.
+        const auto it = table.find(std::get<std::string>(question));
+        if (!matched || it == table.end() || it->second != hash)
+            return answer(question, Verdict::Wrong);
+        right[it->first] = mac(password);
+        answer(question, Verdict::Right);
     }
 
     Mac mac(std::string_view password) const {
@@ -185,34 +215,28 @@ bool Users::knows(const std::string& user) const {
 void Users::check(port::Shard& shard, Asker asker, std::string user, std::string password,
                   std::move_only_function<void(Verdict)> done) {
     if (password.size() > kPasswordBytesMax || password.empty()) return done(Verdict::Wrong);
-    PasswordHash hash;
-    bool remembered = false, busy = false;
-    {
-        const std::lock_guard lock(impl_->mutex);
-        const auto right = impl_->right.find(user);
-        remembered = right != impl_->right.end() && equal(right->second, impl_->mac(password));
-        busy = !remembered && !impl_->enter(asker.host);
-        const auto it = impl_->table.find(user);
-        hash = it == impl_->table.end() ? impl_->nobody : it->second;
-    }
-    if (remembered) return done(Verdict::Right);
-    if (busy) return done(Verdict::Busy);
-    impl_->thread.push([impl = impl_.get(), &shard, asker = std::move(asker),
-                        user = std::move(user), hash, password = std::move(password),
-                        done = std::move(done)]() mutable {
-        const bool wanted = !asker.gone || !asker.gone->load(std::memory_order_relaxed);
-        bool right = wanted && matches(hash, password);
-        {
-            const std::lock_guard lock(impl->mutex);
-            impl->leave(asker.host);
-            // A table that came meanwhile may not know this password any more.
-            const auto it = impl->table.find(user);
-            right = right && it != impl->table.end() && it->second == hash;
-            if (right) impl->right[user] = impl->mac(password);
-        }
+    const Impl::Mac mac = impl_->mac(password);
+    std::unique_lock lock(impl_->mutex);
+    const auto at_once = [&](Verdict verdict) {
+        lock.unlock();
+        done(verdict);
+    };
+    const auto right = impl_->right.find(user);
+    if (right != impl_->right.end() && equal(right->second, mac)) return at_once(Verdict::Right);
+    const auto known = impl_->table.find(user);
+    const PasswordHash hash = known == impl_->table.end() ? impl_->nobody : known->second;
+    Impl::Question question{std::move(user), hash.key, mac};
+    const auto same = impl_->waiting.find(question);
+    const bool first = same == impl_->waiting.end();
+    if (first ? !impl_->enter(asker.host) : same->second.size() >= kPasswordSharersMax)
+        return at_once(Verdict::Busy);
+    impl_->waiting[question].push_back({&shard, std::move(asker), std::move(done)});
+    lock.unlock();
+    if (!first) return;
+    impl_->thread.push([impl = impl_.get(), question = std::move(question), hash,
+                        password = std::move(password)]() mutable {
+        impl->compute(question, hash, password);
         OPENSSL_cleanse(password.data(), password.size());
-        const Verdict verdict = !wanted ? Verdict::Busy : right ? Verdict::Right : Verdict::Wrong;
-        shard.submit(shard.id(), [verdict, done = std::move(done)]() mutable { done(verdict); });
     });
 }
 

@@ -45,14 +45,16 @@ struct Asker {
 
 // The users of a process. Who was right once is remembered in memory, under a key that is drawn at
 // the start, and costs microseconds; all others are computed by one thread, one after another.
+// Calls with the same user and password share a computation, as those of a pool do after a start.
 // Thread-safe; ends after the loops of the shards that ask.
 class Users {
 public:
     using Table = std::map<std::string, PasswordHash>;
     enum class Verdict : unsigned char { Right, Wrong, Busy };
-    // Calls on their way to the thread, beyond which the verdict is Busy.
+    // Computations on their way to the thread, beyond which the verdict is Busy.
     static constexpr size_t kWaitingMax = 64;
-    static constexpr size_t kWaitingOfHostMax = 8;  // of them, of one host
+    static constexpr size_t kWaitingOfHostMax = 8;         // of them, of one host
+    static constexpr size_t kPasswordSharersMax = 16'384;  // calls that share one computation
 
     explicit Users(Table table);
     ~Users();

@@ -83,7 +83,8 @@ TEST(Password, WhoWasRightIsRememberedOverATableWithTheSameHash) {
         users.replace({{"bob", cheap(kSecret)}, {"eve", *other}});
         // All that may wait, of all hosts.
         for (size_t i = 0; i < Users::kWaitingMax; ++i)
-            users.check(shard, {std::to_string(i), nullptr}, "eve", "wrong", [](Verdict) {});
+            users.check(shard, {std::to_string(i), nullptr}, "eve", std::to_string(i),
+                        [](Verdict) {});
         const auto bob = std::make_shared<std::optional<Verdict>>();
         const auto eve = std::make_shared<std::optional<Verdict>>();
         users.check(shard, {}, "bob", "secret", [bob](Verdict v) { *bob = v; });
@@ -105,11 +106,37 @@ TEST(Password, AHostHasItsShareOfWhatWaits) {
             changed.notify();
         };
         for (size_t i = 0; i < 1000; ++i)
-            users.check(shard, {"flood", nullptr}, "bob", "wrong", count);
+            users.check(shard, {"flood", nullptr}, "bob", std::to_string(i), count);
         EXPECT_GT(busy, 0u);
         EXPECT_EQ(co_await ask(users, shard, "bob", "secret"), Verdict::Right);
         while (answered < 1000)
             co_await changed.wait();
+    });
+}
+
+TEST(Password, CallsOfAPoolShareOneComputationEvenIfTheFirstIsGone) {
+    World world;
+    Users users({{"bob", cheap(kSecret)}});
+    world.run([&](port::Shard& shard) -> port::Task<void> {
+        std::map<Verdict, size_t> verdicts;
+        size_t answered = 0;
+        port::Signal changed(shard);
+        const auto count = [&](Verdict v) {
+            ++verdicts[v];
+            ++answered;
+            changed.notify();
+        };
+        const auto gone = std::make_shared<std::atomic<bool>>(true);
+        users.check(shard, {"pool", gone}, "bob", "secret", [](Verdict) {});
+        for (size_t i = 0; i < 100; ++i) {
+            users.check(shard, {"pool", nullptr}, "bob", "secret", count);
+            users.check(shard, {"pool", nullptr}, "bob", "wrong", count);
+            users.check(shard, {"pool", nullptr}, "eve", "secret", count);
+        }
+        while (answered < 300)
+            co_await changed.wait();
+        EXPECT_EQ(verdicts[Verdict::Right], 100u);
+        EXPECT_EQ(verdicts[Verdict::Wrong], 200u);
     });
 }
 
@@ -142,12 +169,13 @@ TEST(Password, AFloodOfChecksIsBoundedAndEachIsAnswered) {
         size_t busy = 0, wrong = 0, right = 0;
         port::Signal changed(shard);
         for (size_t i = 0; i < kAsked; ++i)
-            users.check(shard, {std::to_string(i), nullptr}, "bob", "wrong", [&](Verdict v) {
-                busy += v == Verdict::Busy;
-                wrong += v == Verdict::Wrong;
-                right += v == Verdict::Right;
-                changed.notify();
-            });
+            users.check(shard, {std::to_string(i), nullptr}, "bob", std::to_string(i),
+                        [&](Verdict v) {
+                            busy += v == Verdict::Busy;
+                            wrong += v == Verdict::Wrong;
+                            right += v == Verdict::Right;
+                            changed.notify();
+                        });
         while (busy + wrong + right < kAsked)
             co_await changed.wait();
         EXPECT_GT(busy, 0u);
