@@ -50,6 +50,15 @@ def web_pages(node):
         api.ask("GET", page, host="any.test").ok()
 
 
+def behind_a_proxy(node):
+    """a page behind a proxy that changes Host is served, if its own name is known"""
+    api = Http(node, content_type=JSON, asterias_page="1")
+    equal(api.call("PING", origin="https://db.test:8443"), "PONG")
+    api.command("PING", origin="http://evil.test").refused(403, "'evil.test' is not a name")
+    for headers in ({"origin": "null"}, {"origin": "http://db.test", "sec_fetch_site": "same-site"}):
+        api.command("PING", **headers).refused(403, "another origin")
+
+
 def bad_requests(node):
     """two lengths, slow bytes, huge bodies, deep JSON and mistyped words are refused by name"""
     chunked = b"Transfer-Encoding: chunked\r\n\r\n"
@@ -124,6 +133,19 @@ class Secured(Sealed):
         return done.returncode, done.stderr
 
 
+def pool(secured):
+    """50 first requests at once are all served; a page is not asked for the scheme Basic"""
+    clients = [Http(secured.node, authorization=basic("bob", "wow")) for _ in range(50)]
+    for client in clients:  # one by one, because this node takes four new connections at a time
+        client.ask("GET", "/livez").ok()
+    for client in clients:
+        client.send("GET", "/v1/whoami")
+    equal({client.answer().status for client in clients}, {200})
+    for headers, scheme in (({}, "Basic"), ({"asterias_page": "1"}, "Asterias-Page")):
+        answer = Http(secured.node, **headers).command("PING").refused(401)
+        equal(answer.headers["WWW-Authenticate"].split()[0], scheme)
+
+
 def users(secured):
     """data needs a user, with and without TLS on one port; the pages that were open stay open"""
     for api in (Http(secured.node), Http(secured.node, secured.tls)):
@@ -192,9 +214,9 @@ def main():
     claims = Claims()
     options = ["--http-names", "other.test, db.test", "--http-request-timeout", "1s"]
     with Cluster(nodes=1, options=options) as cluster:
-        claims.run([web_pages, bad_requests, descriptors], cluster.nodes[0])
+        claims.run([web_pages, behind_a_proxy, bad_requests, descriptors], cluster.nodes[0])
     with Secured() as secured:
-        claims.run([users, readers, command_line, client_certificates], secured)
+        claims.run([pool, users, readers, command_line, client_certificates], secured)
     claims.end()
 
 

@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """The HTTP API of a cluster: commands, transactions, keys with conditions, pages and traces."""
+import email.utils
 import json
 import math
 import re
@@ -10,7 +11,7 @@ import jsonschema
 
 from _cluster import Cluster, fetch, run
 from _drawn import Draw, names
-from _http import Http, as_json
+from _http import Http, as_json, raw
 from _replies import Client
 from _tap import Claims, equal, expect, poll
 
@@ -174,16 +175,47 @@ def idempotency(cluster):
     equal(api.call("GET", "once", idempotency_key="a"), "3")
 
 
+def quoted_idempotency_keys(cluster):
+    """an Idempotency-Key in quotes is the same key as without them"""
+    api = Http(cluster.nodes[0])
+    for key, count in [("q", 1), ('"q"', 1), ('"q', 2), (r'"\"q"', 2), ('"q"r', 3)]:
+        equal(api.call("INCR", "quoted", idempotency_key=key), count, key)
+    api.command("INCR", "quoted", idempotency_key='""').refused(400, "1 to 256")
+
+
+def key_in_query(cluster):
+    """?key= names any key, also one that a proxy would rewrite in a path"""
+    api = Http(cluster.nodes[0])
+    for key in (b"page:http://a/b", b"u/../v", b"..", b"a+b &\xff", b""):
+        path = "/v1/kv?" + urllib.parse.urlencode({"key": key})
+        tag = api.ask("PUT", path + "&ttl=100", "v", if_none_match="*").ok().headers["ETag"]
+        equal((api.call("GET", key), api.ask("GET", path).ok().body), ("v", b"v"))
+        api.ask("DELETE", path, if_match=tag).ok()
+        api.ask("GET", path).refused(404)
+    api.ask("DELETE", "/v1/kv?prefix=a").refused(400, "key is missing")
+    for path in ("/v1/kv/a?key=b", "/v1/kv?key=a&prefix=b"):
+        api.ask("GET", path).refused(400, "unknown parameter")
+
+
+def forms_of_the_standard(cluster):
+    """answers have a Date; an empty line may precede a request; two If-Match lines are a list"""
+    node, head = cluster.nodes[0], b" HTTP/1.1\r\nHost: localhost\r\n"
+    date = raw(node, b"\r\nGET /livez" + head + b"\r\n").ok().headers["Date"]
+    equal(email.utils.format_datetime(email.utils.parsedate_to_datetime(date), True), date)
+    raw(node, b"GET /v1/kv/a" + head + b"If-Match: a\r\nIf-Match: b\r\n\r\n").refused(400, "one")
+
+
 def conditions(cluster):
     """an ETag matches until its key changes, and never after a deletion or a move"""
     api, path, tags = Http(cluster.nodes[0]), "/v1/kv/cart:1", []
 
     def expect_new_tag():
         tag = api.ask("GET", path).ok().headers["ETag"]
-        for old in [*tags, "W/" + tag, '"1' + tag[1:]]:
+        for old in [*tags, *("W/" + t for t in tags), '"1' + tag[1:]]:
             for method in ("PUT", "DELETE", "GET"):
                 api.ask(method, path, if_match=old).refused(412)
         equal(api.ask("GET", path, if_none_match=tag).status, 304)
+        api.ask("GET", path, if_match="W/" + tag).ok()
         tags.append(tag)
 
     def keyspace(*words):
@@ -315,6 +347,7 @@ def main():
     claims = Claims()
     with Cluster(keyspaces=["orders"], shards=2) as cluster:
         claims.run([every_row, drawn_commands, transactions, idempotency, conditions], cluster)
+        claims.run([quoted_idempotency_keys, key_in_query, forms_of_the_standard], cluster)
         claims.run([no_lost_update, pages, waiting, traces, durations], cluster)
         claims.run([text_stays_text, stopping], cluster)
     claims.end()

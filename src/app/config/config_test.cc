@@ -310,12 +310,12 @@ TEST(Config, AUserWithoutAHashIsRefusedAndNotTold) {
 TEST(Config, SizesAndTimesHaveUnits) {
     const Loaded l = of_file(
         "unsent-bytes-max = \"2MiB\"\ninflight-bytes-max = 33554432\n"
-        "command-timeout = \"1500ms\"\nhttp-idle-timeout = \"2min\"\n");
+        "command-timeout = \"1500ms\"\nhttp-idle-timeout = \"3min\"\n");
     EXPECT_EQ(problems(l), "");
     EXPECT_EQ(l.settings.resp.unsent_bytes_max, 2u << 20);
     EXPECT_EQ(l.settings.resp.inflight_bytes_max, 32u << 20);
     EXPECT_EQ(l.settings.resp.command_timeout, milliseconds(1500));
-    EXPECT_EQ(l.settings.http.idle_timeout, seconds(120));
+    EXPECT_EQ(l.settings.http.idle_timeout, seconds(180));
     EXPECT_EQ(get(*find_row("command-timeout"), l.settings), "1500ms");
     EXPECT_EQ(get(*find_row("inflight-bytes-max"), l.settings), "32MiB");
 }

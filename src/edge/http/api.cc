@@ -75,6 +75,11 @@ port::Task<Response> run_commands(Calls& calls, Request& request) {
     co_return std::move(response);
 }
 
+port::Task<Response> list_or_serve_key(Calls& calls, Request& request) {
+    const bool one = request.changes() || request.query.contains("key");
+    return one ? serve_key(calls, request) : list_keys(calls, request);
+}
+
 port::Task<Response> show_user(const Request& request) {
     const edge::User& user = request.user;
     return at_once(
@@ -92,8 +97,8 @@ void add_api(Door& door, Store store, const Log& log) {
     };
     add("/v1/command", "POST", run_commands);
     add("/v1/transaction", "POST", run_commands);
-    add("/v1/kv", "GET", list_keys);
-    add("/v1/kv/", "GET", list_keys);
+    add("/v1/kv", "GET, PUT, DELETE", list_or_serve_key);
+    add("/v1/kv/", "GET, PUT, DELETE", list_or_serve_key);
     add("/v1/kv/*", "GET, PUT, DELETE", serve_key);
     door.add({"/v1/whoami", "GET", Rule::Data, show_user});
     door.add({"/v1/openapi.json", "GET", Rule::File,

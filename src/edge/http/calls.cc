@@ -59,6 +59,18 @@ uint64_t fingerprint_of(const edge::Call& call) {
     return hash | execute::kFingerprint;
 }
 
+// The content of a String of RFC 8941, section 3.3.3. Any other text stands for itself.
+std::string unquoted(std::string_view text) {
+    if (!text.starts_with('"')) return std::string(text);
+    std::string content;
+    for (size_t i = 1; i < text.size(); ++i) {
+        if (text[i] == '"') return i + 1 == text.size() ? content : std::string(text);
+        if (text.substr(i, 2) == "\\\"" || text.substr(i, 2) == "\\\\") ++i;
+        content += text[i];
+    }
+    return std::string(text);
+}
+
 // Returns the error, or an empty text.
 std::string complete(edge::Call& call, const Request& request) {
     call.peer = request.peer;
@@ -68,14 +80,13 @@ std::string complete(edge::Call& call, const Request& request) {
         if (!number) return "ERR db takes the number of a database, not '" + given->second + "'";
         call.database = static_cast<uint16_t>(std::min<uint64_t>(*number, UINT16_MAX));
     }
-    const auto key = request.header("idempotency-key");
+    const auto key = request.header("idempotency-key").transform(unquoted);
     if (!key || !writes(call)) return "";
     if (key->empty() || key->size() > kIdempotencyKeyMax)
         return "ERR an Idempotency-Key has 1 to 256 bytes (idempotency-key-bytes-max)";
     if (has_command(call, [](auto& spec) { return spec.by != resp::CommandClass::Keyed; }))
         return "ERR an Idempotency-Key works only for commands that name their keys";
-    call.once = {Bytes::copy("http:" + call.user.name + ":" + std::string(*key)),
-                 fingerprint_of(call)};
+    call.once = {Bytes::copy("http:" + call.user.name + ":" + *key), fingerprint_of(call)};
     return "";
 }
 

@@ -69,7 +69,8 @@ void Door::shed() {
 }
 
 void Door::accept(bool encrypted, std::unique_ptr<port::Connection> connection) {
-    if (parts_->sessions.size() >= room() && !close_idle()) return turn_away(*connection);
+    if (parts_->sessions.size() >= room() && !close_idle())
+        return turn_away(*connection, shard().clock().wall());
     const uint64_t id = next_session_++;
     parts_->sessions.try_emplace(id, *parts_, id, std::move(connection), encrypted);
 }

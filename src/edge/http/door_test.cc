@@ -125,7 +125,7 @@ TEST(HttpDoor, AHeadWithoutAnEndIsRefusedAtItsBound) {
 
 TEST(HttpDoor, BytesThatCanBeNoRequestAreRefusedAtOnce) {
     for (const std::string bytes :
-         {"\x16\x03\x01", "\r", "\n", " GET", "GET / HTTP/1.1\n", "GET /\x01", "GE\xc3\xa4",
+         {"\x16\x03\x01", "\rG", "\n", " GET", "GET / HTTP/1.1\n", "GET /\x01", "GE\xc3\xa4",
           "GET / HTTP/1.1\r\nHost: s\n", "GET / HTTP/1.1\rX", "*3\r\n", "GET /\r\n"}) {
         Bench b;
         auto& c = b.ask(bytes);
@@ -152,10 +152,11 @@ TEST(HttpDoor, ARequestThatDoesNotEndInTimeIsRefusedHoweverItTrickles) {
 
 TEST(HttpDoor, AConnectionBetweenRequestsIsKeptForItsTimeAndThenClosed) {
     Bench b;
-    for (const char* before : {"", "GET /status HTTP/1.1\r\nHost: s\r\n\r\n"}) {
+    for (const char* before : {"", "GET /status HTTP/1.1\r\nHost: s\r\n\r\n",
+                               "GET /status HTTP/1.1\r\nHost: s\r\n\r\n\r\n"}) {
         auto& c = b.ask(before);
         c.received.clear();
-        b.world.run_for(seconds(59));
+        b.world.run_for(seconds(119));
         EXPECT_FALSE(c.ended || c.closed) << before;
         b.world.run_for(seconds(2));
         EXPECT_TRUE(c.ended || c.closed) << before;

@@ -9,6 +9,8 @@
 namespace asterias::edge_http {
 namespace {
 
+constexpr std::string_view kPageHeader = "asterias-page";
+
 // The name in "Node.example.:8080", or in a pasted URL.
 std::string name_of(std::string_view host) {
     if (const size_t scheme = host.find("://"); scheme != host.npos) host.remove_prefix(scheme + 3);
@@ -17,24 +19,24 @@ std::string name_of(std::string_view host) {
     return http::lower(host);
 }
 
+Response unknown_name(std::string_view host) {
+    return problem(403, "NOPERM '" + name_of(host) +
+                            "' is not a name of this node. Use its numeric address, or add "
+                            "the name to the setting http-names");
+}
+
 bool is_json(const Request& request) {
     const std::string_view type = request.header("content-type").value_or("");
     return http::lower(http::trimmed(type.substr(0, type.find(';')))) == kJson;
 }
 
-std::optional<Response> check_origin(const Request& request, std::string_view host) {
-    const auto origin = request.header("origin");
-    const std::string_view site = request.header("sec-fetch-site").value_or("none");
-    const auto is = [&](const char* scheme) {
-        return http::lower(origin.value_or("")) == scheme + http::lower(host);
-    };
-    // A proxy may have taken TLS off, but it never adds it.
-    const bool same = !origin || is("https://") || (!request.encrypted && is("http://"));
-    if (!same || (site != "none" && site != "same-origin"))
-        return problem(403, "NOPERM a web page of another origin may not use this node");
-    if (origin && (request.method == "POST" || request.has_body()) && !is_json(request))
-        return problem(415, "a request with Origin needs Content-Type: application/json");
-    return std::nullopt;
+// A browser answers the scheme Basic with its own dialog, which would hide the form of a page.
+Response unauthorized(const Request& request, std::string_view detail) {
+    Response response = problem(401, detail);
+    response.headers = std::string("WWW-Authenticate: ") +
+                       (request.header(kPageHeader) ? "Asterias-Page" : "Basic") +
+                       " realm=\"asterias\", charset=\"UTF-8\"\r\n";
+    return response;
 }
 
 // "user:password" (RFC 7617).
@@ -66,6 +68,26 @@ bool Gate::is_own(std::string_view host) const {
                                                       [&](auto n) { return name_of(n) == name; });
 }
 
+std::optional<Response> Gate::check_origin(const Request& request, std::string_view host) const {
+    const auto origin = request.header("origin");
+    const std::string_view site = request.header("sec-fetch-site").value_or("none");
+    const auto is = [&](const char* scheme) {
+        return http::lower(origin.value_or("")) == scheme + http::lower(host);
+    };
+    // A proxy may have taken TLS off, but it never adds it.
+    bool same = !origin || is("https://") || (!request.encrypted && is("http://"));
+    if (!same && request.header(kPageHeader) && origin->contains("://")) {
+        const std::string_view seen = origin->substr(origin->find("://") + 3);
+        if (!is_own(seen)) return unknown_name(seen);
+        same = true;
+    }
+    if (!same || (site != "none" && site != "same-origin"))
+        return problem(403, "NOPERM a web page of another origin may not use this node");
+    if (origin && (request.method == "POST" || request.has_body()) && !is_json(request))
+        return problem(415, "a request with Origin needs Content-Type: application/json");
+    return std::nullopt;
+}
+
 std::optional<Response> Gate::check(const Request& request, Rule rule) const {
     const std::string& peer = request.peer.address;
     const Plain plain = options_.plain();
@@ -83,10 +105,7 @@ std::optional<Response> Gate::check(const Request& request, Rule rule) const {
         return std::nullopt;
     }
     const std::string_view host = request.header("host").value_or("");
-    if (!is_own(host))
-        return problem(403, "NOPERM '" + name_of(host) +
-                                "' is not a name of this node. Use its numeric address, or add "
-                                "the name to the setting http-names");
+    if (!is_own(host)) return unknown_name(host);
     if (http::lower(request.header("content-encoding").value_or("identity")) != "identity")
         return problem(415, "a body cannot be compressed; send it without Content-Encoding");
     return rule == Rule::File ? std::nullopt : check_origin(request, host);
@@ -96,7 +115,8 @@ port::Task<std::optional<Response>> Gate::authenticate(Request& request, Rule ru
     using Verdict = edge::Guard::Verdict;
     const auto given = credentials_of(request);
     if (!given)
-        co_return problem(401, std::string(resp::kAuthenticationRequired) +
+        co_return unauthorized(request,
+                               std::string(resp::kAuthenticationRequired) +
                                    " Send a user and password with HTTP Basic (curl -u NAME).");
     const size_t colon = given->find(':');
     const std::string user = colon == 0 ? edge::kDefaultUser : given->substr(0, colon);
@@ -108,7 +128,7 @@ port::Task<std::optional<Response>> Gate::authenticate(Request& request, Rule ru
     if (verdict == Verdict::Wrong) {
         wrong_passwords_.add(request.peer.address, shard_.clock().now());
         co_await port::sleep(shard_, edge::wait_after_wrong_password(1));
-        co_return problem(401, resp::kWrongPassword);
+        co_return unauthorized(request, resp::kWrongPassword);
     }
     request.user = {user, options_.guard->reads_only(user)};
     if (request.user.reads_only && request.changes() && rule != Rule::Data)

@@ -6,6 +6,8 @@
 //    So Host must be a numeric address, localhost, or one of Options::names.
 // 3. An Order takes any Host. Its POST needs the header `Asterias-Command`, which a page cannot
 //    send to another origin, and must not have `Origin`, which a page cannot leave out.
+// 4. A proxy may change Host, so that it differs from Origin. A page then shows that it is of the
+//    same origin by the header `Asterias-Page`, and rule 2 applies to the name in Origin.
 // Threading: one shard.
 #pragma once
 
@@ -28,6 +30,7 @@ public:
 private:
     bool is_protected(const Request& request, Rule rule) const;
     bool is_own(std::string_view host) const;
+    std::optional<Response> check_origin(const Request& request, std::string_view host) const;
 
     port::Shard& shard_;
     const Options& options_;

@@ -30,7 +30,9 @@ std::string tag_of(const Store& store, int64_t version) {
 }
 
 // Returns nullopt for a tag that this cluster has not made. A shell often removes the quotes.
+// A proxy that compresses marks a tag as weak, but the tag still names one exact value.
 std::optional<int64_t> version_of(const Store& store, std::string_view tag) {
+    if (tag.starts_with("W/")) tag.remove_prefix(2);
     if (tag.size() > 2 && tag.starts_with('"') && tag.ends_with('"'))
         tag = tag.substr(1, tag.size() - 2);
     if (!tag.starts_with(store.cluster + '-')) return std::nullopt;
@@ -82,17 +84,29 @@ std::string pattern_of(std::string_view prefix, std::string_view rest) {
     return pattern.append(rest.empty() ? "*" : rest);
 }
 
+// Proxies rewrite slashes and dots in a path, so the key may stand in the query instead.
+std::expected<std::string, Response> take_key(Request& request) {
+    if (request.path.size() > kPrefix.size()) {
+        auto key = http::percent_decoded(std::string_view(request.path).substr(kPrefix.size()));
+        if (key) return std::move(*key);
+        return std::unexpected(
+            problem(400, "ERR the key has a broken escape; write a percent sign as %25"));
+    }
+    if (auto given = request.query.extract("key")) return std::move(given.mapped());
+    return std::unexpected(
+        problem(400, "ERR the key is missing; use /v1/kv/KEY or /v1/kv?key=KEY"));
+}
+
 }  // namespace
 
 port::Task<Response> serve_key(Calls& calls, Request& request) {
     const bool put = request.method == "PUT", deletes = request.method == "DELETE";
+    const auto key = take_key(request);
+    if (!key) co_return key.error();
     auto refusal = put ? check_query(request, {"db", "ttl"}) : check_query(request, {"db"});
     if (refusal) co_return std::move(*refusal);
     if (put && request.header("content-range"))
         co_return problem(400, "ERR PUT replaces the whole value; to change a part, use SETRANGE");
-    const auto key = http::percent_decoded(std::string_view(request.path).substr(kPrefix.size()));
-    if (!key)
-        co_return problem(400, "ERR the key has a broken escape; write a percent sign as %25");
     edge::Call call = call_of({put ? "SET" : deletes ? "DEL" : "GET", *key});
     call.wants_version = true;
     if (put) call.commands[0].push_back(std::exchange(request.body, {}));

@@ -30,7 +30,8 @@ struct Options {
     size_t body_bytes_max = 32 * 1024 * 1024;
     size_t buffers_bytes_max = 256 * 1024 * 1024;  // of all bodies, and as much of unread answers
     Duration request_timeout = seconds(10);
-    Duration idle_timeout = seconds(60);
+    // Longer than proxies keep an idle connection, or they would send requests into closing ones.
+    Duration idle_timeout = seconds(120);
 };
 
 }  // namespace asterias::edge_http

@@ -22,8 +22,6 @@ Response problem(int code, std::string_view detail, std::string_view members) {
                           ",\"detail\":" + json::quoted(detail) + std::string(members) + "}",
                       code);
     response.type = kProblem;
-    if (code == 401)
-        response.headers = "WWW-Authenticate: Basic realm=\"asterias\", charset=\"UTF-8\"\r\n";
     if (code == 503) response.headers = "Retry-After: 1\r\n";
     return response;
 }

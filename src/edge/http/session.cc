@@ -29,9 +29,11 @@ bool allows(const Route& route, std::string_view method) {
     return std::ranges::count(http::items_of(route.methods), method == "HEAD" ? "GET" : method) > 0;
 }
 
-void write(Chain& out, const Response& response, const http::Head& asked, bool closes) {
+void write(Chain& out, const Response& response, const http::Head& asked, bool closes,
+           WallTime now) {
     const auto put = [&out](const auto&... texts) { (out.append(std::string_view(texts)), ...); };
     put("HTTP/1.1 ", std::to_string(response.code), " ", http::reason_of(response.code), "\r\n");
+    put("Date: ", http::date_of(now.millis() / 1000), "\r\n");
     if (!response.stream) put("Content-Length: ", std::to_string(response.body.size()), "\r\n");
     if (response.stream && !asked.old_version) put("Transfer-Encoding: chunked\r\n");
     if (!response.type.empty()) put("Content-Type: ", response.type, "\r\n");
@@ -42,10 +44,10 @@ void write(Chain& out, const Response& response, const http::Head& asked, bool c
 
 }  // namespace
 
-void turn_away(port::Connection& connection) {
+void turn_away(port::Connection& connection, WallTime now) {
     write(connection.out(),
           problem(503, "TRYAGAIN all connections of this node are in use (http-connections-max)"),
-          {}, true);
+          {}, true, now);
     connection.close_after_flush();
 }
 
@@ -88,7 +90,8 @@ bool Session::read_head(const Bytes& input, size_t& at) {
         return true;
     }
     if (!*head) {
-        if (!std::exchange(in_head_, true)) expect_rest();
+        // An empty line after a request does not begin the next one.
+        if (at < input.size() && !std::exchange(in_head_, true)) expect_rest();
         return false;
     }
     in_head_ = false;
@@ -180,7 +183,7 @@ void Session::answer(const Response& response) {
     if (lost_) return end();
     const bool streams = response.stream && request_.method == "GET" && !closing_;
     closing_ = closing_ || !request_.keep_alive || response.stream;
-    write(connection_->out(), response, request_, closing_);
+    write(connection_->out(), response, request_, closing_, door_.shard.clock().wall());
     charge(door_.body_bytes, body_bytes_, 0);
     request_.body = {};
     if (streams) {

@@ -85,6 +85,6 @@ struct DoorParts {
 };
 
 // Answers a connection for which the door has no room.
-void turn_away(port::Connection& connection);
+void turn_away(port::Connection& connection, WallTime now);
 
 }  // namespace asterias::edge_http

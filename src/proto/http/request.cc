@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <chrono>
 
 namespace asterias::http {
 namespace {
@@ -66,6 +67,18 @@ Parsed<Head> with_framing(Head head) {
     return head;
 }
 
+// The lines of a list are one field (RFC 9110, section 5.3).
+void add_field(Pairs& fields, std::string name, std::string_view value) {
+    if (name == "if-match" || name == "if-none-match" || name == "content-encoding") {
+        const auto earlier = std::ranges::find(fields, name, &Pairs::value_type::first);
+        if (earlier != fields.end()) {
+            earlier->second.append(", ").append(value);
+            return;
+        }
+    }
+    fields.emplace_back(std::move(name), value);
+}
+
 Parsed<Head> parse_head(std::string_view text) {
     Head head;
     std::string_view line = cut(text, "\r\n");
@@ -86,7 +99,7 @@ Parsed<Head> parse_head(std::string_view text) {
             return refuse(400, "a header is not of the form 'Name: value'");
         if (head.fields.size() == kFieldsMax)
             return refuse(431, "the request has too many headers (http-headers-max)");
-        head.fields.emplace_back(lower(name), trimmed(line));
+        add_field(head.fields, lower(name), trimmed(line));
     }
     return with_framing(std::move(head));
 }
@@ -112,7 +125,10 @@ bool HeadReader::fits_first_line(uint8_t c) {
 // Bytes of another protocol are refused at once, because their sender waits for an answer.
 Parsed<Head> HeadReader::next(const Bytes& input, size_t& at, size_t bytes_max) {
     constexpr std::string_view kEnd = "\r\n\r\n";
+    while (scanned_ == 0 && input.view().substr(at).starts_with("\r\n"))
+        at += 2;
     const std::string_view text = input.view().substr(at);
+    if (text == "\r") return std::nullopt;
     for (; scanned_ < text.size(); ++scanned_) {
         if (scanned_ >= bytes_max + kEnd.size())
             return refuse(431, "the head of the request is longer than http-head-bytes-max");
@@ -159,7 +175,10 @@ bool BodyReader::take_line(std::string_view line) {
         stage_ = Stage::Size;
         return line.empty();
     }
-    const auto size = number_of(cut(line, ";"), 16);
+    // Blanks may stand before an extension, and nowhere else.
+    const size_t digits = line.find_first_of(" \t;");
+    if (digits != kNone && !trimmed(line.substr(digits)).starts_with(';')) return false;
+    const auto size = number_of(line.substr(0, digits), 16);
     left_ = size.value_or(0);
     stage_ = left_ > 0 ? Stage::Chunk : Stage::Trailer;
     return size.has_value();
@@ -244,6 +263,23 @@ std::string_view reason_of(int code) {
     for (const auto& [known, reason] : kReasons)
         if (known == code) return reason;
     return "Internal Server Error";
+}
+
+std::string date_of(int64_t unix_seconds) {
+    namespace chrono = std::chrono;
+    constexpr std::string_view kDays = "SunMonTueWedThuFriSat";
+    constexpr std::string_view kMonths = "JanFebMarAprMayJunJulAugSepOctNovDec";
+    const chrono::sys_seconds moment{chrono::seconds(unix_seconds)};
+    const auto day = chrono::floor<chrono::days>(moment);
+    const chrono::year_month_day date(day);
+    const chrono::hh_mm_ss of_day(moment - day);
+    const auto two = [](int64_t n) { return (n < 10 ? "0" : "") + std::to_string(n); };
+    std::string out(kDays.substr(size_t{3} * chrono::weekday(day).c_encoding(), 3));
+    out.append(", ").append(two(static_cast<unsigned>(date.day()))).append(" ");
+    out.append(kMonths.substr(size_t{3} * (static_cast<unsigned>(date.month()) - 1), 3));
+    out.append(" ").append(std::to_string(static_cast<int>(date.year()))).append(" ");
+    out.append(two(of_day.hours().count())).append(":").append(two(of_day.minutes().count()));
+    return out.append(":").append(two(of_day.seconds().count())).append(" GMT");
 }
 
 }  // namespace asterias::http

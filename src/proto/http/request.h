@@ -33,13 +33,15 @@ struct Head {
     bool old_version = false;  // HTTP/1.0
     bool keep_alive = true;
 
-    // The first field of this name, which is given in lower case.
+    // The first field of this name, which is given in lower case. Several lines of If-Match,
+    // If-None-Match or Content-Encoding are one field, whose values are separated by commas.
     std::optional<std::string_view> header(std::string_view name) const;
     bool has_body() const { return chunked || length > 0; }
     bool changes() const { return method != "GET" && method != "HEAD"; }
 };
 
-// Both readers start at input[at], and move `at` behind what they have consumed.
+// Both readers start at input[at], and move `at` behind what they have consumed. Empty lines before
+// a request are consumed.
 class HeadReader {
 public:
     Parsed<Head> next(const Bytes& input, size_t& at, size_t bytes_max);
@@ -83,5 +85,7 @@ std::optional<std::string> percent_decoded(std::string_view text);
 std::optional<Pairs> parse_query(std::string_view text);
 // "Not Found" for 404.
 std::string_view reason_of(int code);
+// "Sun, 06 Nov 1994 08:49:37 GMT" (RFC 9110, section 5.6.7).
+std::string date_of(int64_t unix_seconds);
 
 }  // namespace asterias::http

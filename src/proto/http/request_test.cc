@@ -20,6 +20,31 @@ TEST(HttpRequest, RequestsFollowEachOtherHoweverTheyAreCut) {
                 "PUT / [\r\n\r\n];PUT / [ab0123456789];GET /a+/ b=c + d= [];");
 }
 
+TEST(HttpRequest, EmptyLinesBeforeARequestAreIgnored) {
+    expect_read("\r\n" + kPut + "Content-Length: 1\r\n\r\na\r\n\r\n" + kPut + "\r\n\r\n",
+                "PUT / [a];PUT / [];");
+    expect_read("\r\n\r" + kPut + "\r\n", "400");
+}
+
+TEST(HttpRequest, BlanksMayStandOnlyBeforeTheExtensionOfAChunk) {
+    expect_read(kChunked + "1 \t;x=y\r\na\r\n0 ;z\r\n\r\n", "PUT / [a];");
+    for (const char* size : {"1 \r\n", " 1\r\n", "1 1;x\r\n", " ;x\r\n"})
+        expect_read(kChunked + size, "PUT / 400");
+}
+
+TEST(HttpRequest, TheLinesOfAListAreOneField) {
+    const std::string text = kPut + "If-Match: a\r\nOther: x\r\nif-match: b\r\n\r\n";
+    size_t at = 0;
+    const auto head = HeadReader().next(Bytes::copy(text), at, text.size());
+    ASSERT_TRUE(head && *head);
+    EXPECT_EQ((*head)->header("if-match"), "a, b");
+}
+
+TEST(HttpDate, HasTheFixedFormOfTheStandard) {
+    EXPECT_EQ(date_of(784111777), "Sun, 06 Nov 1994 08:49:37 GMT");
+    EXPECT_EQ(date_of(1709251199), "Thu, 29 Feb 2024 23:59:59 GMT");
+}
+
 TEST(HttpRequest, AHeadThatTwoServersCouldReadDifferentlyIsRefused) {
     for (const char* fields :
          {"Content-Length: 1\r\nContent-Length: 1", "Content-Length: 1, 1", "Content-Length: +1",
