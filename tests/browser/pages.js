@@ -16,6 +16,7 @@ import {
   redis,
   see,
 } from "./harness.js";
+import { startProxy } from "./proxy.js";
 
 const PAGES = {
   Overview: "Break it",
@@ -92,16 +93,15 @@ await claim("a sample of 40 nodes in zones, with gaps in their numbers, fits the
     zone: `<b>${i % 3}`,
     state: i === 5 ? "draining" : "active",
   }));
-  await page.route("**/v1/events", (route) =>
-    route.fulfill({ body: `event: sample\ndata: ${JSON.stringify(sample)}\n\n` }),
+  const events = `event: sample\ndata: ${JSON.stringify(sample)}\n\n`;
+  await page.goto(
+    await startProxy(
+      places.nodes[2],
+      ({ url }, answer) => url.endsWith("v1/events") && answer.end(events),
+    ),
   );
-  try {
-    await page.goto(places.nodes[2]);
-    for (const text of ["Zone <b>2", "Node 79", "draining"]) await see(text, card("Map"));
-    await audit();
-  } finally {
-    await page.unroute("**/v1/events");
-  }
+  for (const text of ["Zone <b>2", "Node 79", "draining"]) await see(text, card("Map"));
+  await audit();
 });
 
 await claim(
@@ -126,6 +126,15 @@ await claim(
     await confirm("Save", { "Maximum size": " 1.5 gb" });
     await see("1.5 GiB", card("shop"));
     assert.equal((await ask("keyspace?name=shop")).keyspaces[0].bytes_max, 1.5 * 2 ** 30);
+
+    await press("Limit", card("shop"));
+    await fetch(`${places.nodes[1]}v1/admin/keyspace?op=set&name=shop&bytes_max=${2 ** 31}`, {
+      method: "POST",
+    });
+    await press("Save");
+    await see("has changed since it was shown", dialog);
+    await press("Cancel");
+    await see("2 GiB", card("shop"));
 
     await press("Transfer lead", card("shop"));
     const [node] = await dialog.getByRole("combobox").selectOption({ index: 1 });

@@ -1,6 +1,15 @@
 // Runs the claims in turn, in one tab. tests/dashboard.py starts this.
 import { browser } from "./harness.js";
 
-for (const name of ["story", "pages", "data", "access", "faults", "joining"])
+for (const name of [
+  "story",
+  "pages",
+  "data",
+  "stale",
+  "connections",
+  "access",
+  "faults",
+  "joining",
+])
   await import(`./${name}.js`);
 await browser.close();

@@ -1,40 +1,57 @@
-// Requests to the process that served this page. The password stays in this module's memory.
+// Requests to the process that served this page. The password stays in memory.
 import { base64Of } from "./bytes.js";
 
-let authorization = {};
+const ROOT = new URL("..", import.meta.url); // a proxy may serve the node under any path
+
+export let authorization = "";
 
 export function useCredentials(user, password) {
-  authorization = { Authorization: `Basic ${base64Of(`${user}:${password}`)}` };
+  authorization = `Basic ${base64Of(`${user}:${password}`)}`;
 }
 
-// Throws an Error with the words of the server and its `status`.
-export async function request(path, body, signal = AbortSignal.timeout(30e3)) {
-  const response = await fetch(path, {
+// Throws an Error with the words of the server and its `status`. It has a `code` only if the node
+// itself has answered, and not a proxy.
+export async function request(path, { body, signal, credentials = authorization }) {
+  const response = await fetch(new URL(path, ROOT), {
     method: body ? "POST" : "GET",
     body: body && JSON.stringify(body),
-    headers: { "Content-Type": "application/json", ...authorization },
-    credentials: "omit", // the browser would open its own dialog for a password
+    headers: {
+      "Content-Type": "application/json",
+      "Asterias-Page": "1", // see edge/http/gate.h
+      ...(credentials && { Authorization: credentials }),
+    },
     cache: "no-store",
-    signal,
+    signal: signal ?? AbortSignal.timeout(30e3),
   }).catch(() => {
     throw new Error("The node did not answer. A change may or may not have taken effect.");
   });
   if (response.ok) return response;
-  const problem = await response.json().catch(() => ({}));
-  const reason = problem.detail ?? problem.error ?? `The node answered ${response.status}.`;
-  throw Object.assign(new Error(reason), { status: response.status });
+  const { status } = response;
+  const { detail, error, code } = await response.json().catch(() => ({}));
+  throw Object.assign(new Error(detail ?? error ?? refusalOfProxy(status, body)), { status, code });
+}
+
+function refusalOfProxy(status, body) {
+  const answered = `A proxy answered ${status}.`;
+  if (status === 401 || status === 403) return `${answered} Reload the page to sign in there.`;
+  return body ? `${answered} A change may or may not have taken effect.` : answered;
 }
 
 const json = async (path, query, body) =>
-  (await request(`/v1/${path}?${new URLSearchParams(query)}`, body)).json();
+  (await request(`v1/${path}?${new URLSearchParams(query)}`, { body })).json();
 
 export const look = (page) => json(`admin/${page}`, {});
 export const order = (page, query) => json(`admin/${page}`, query, {});
 export const orderDev = (query) => json("dev", query, {});
-export const command = async (db, words) => (await json("command", { db }, words)).result;
+const command = async (db, words) => (await json("command", { db }, words)).result;
+export const runIn =
+  (db) =>
+  (...words) =>
+    command(db, words);
 
 export async function transaction(db, commands) {
   const { results } = await json("transaction", { db }, commands);
   const failed = results.find((reply) => reply.error);
   if (failed) throw new Error(failed.error);
+  return results.map((reply) => reply.result);
 }

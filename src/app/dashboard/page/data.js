@@ -1,5 +1,5 @@
 // The data browser: keys on the left, the value of one of them on the right.
-import { command } from "./api.js";
+import { runIn } from "./api.js";
 import { bytesOf, identity, isPlain, shown } from "./bytes.js";
 import { h, redraw } from "./dom.js";
 import { addRow, createKey, editRow, removeKey, removeRow, setExpiry } from "./editors.js";
@@ -27,11 +27,6 @@ const PREVIEW = 20000;
 // Each is replaced by the next search or choice, so that a late answer changes nothing in view.
 let list = { db: 0, text: "" };
 let item = null;
-
-const runIn =
-  (db) =>
-  (...words) =>
-    command(db, words);
 
 async function moreKeys(into) {
   const run = runIn(into.db);
@@ -71,7 +66,9 @@ async function open(key) {
   const run = runIn(list.db);
   const next = { db: list.db, key, cursor: "0", rows: [] };
   wanted = next;
-  [next.type, next.ttl] = await Promise.all([run("TYPE", key), run("PTTL", key)]);
+  [next.type, next.ttl, next.deadline] = await Promise.all(
+    ["TYPE", "PTTL", "PEXPIRETIME"].map((name) => run(name, key)),
+  );
   if (TYPES[next.type])
     [next.length] = await Promise.all([run(TYPES[next.type].length, key), moreRows(next)]);
   if (wanted !== next || next.db !== list.db) return;

@@ -1,6 +1,15 @@
-// The dialogs that change data. `item` is { db, key, type }; `done` reads it again afterwards.
-import { command, transaction } from "./api.js";
-import { base64Of, escaped, identity, isPlain, shown, unescaped } from "./bytes.js";
+// The dialogs that change data. `item` is the key as the page shows it; `done` reads it again
+// afterwards. Each dialog first checks that what it changes is still as it was shown.
+import { runIn, transaction } from "./api.js";
+import { base64Of, escaped, isPlain, shown, unescaped } from "./bytes.js";
+import {
+  changed,
+  expectAbsent,
+  expectContent,
+  expectDeadline,
+  expectKey,
+  expectRow,
+} from "./checks.js";
 import { h } from "./dom.js";
 import { parseSeconds } from "./format.js";
 import { checkbox, dialog, field, input, select } from "./parts.js";
@@ -27,18 +36,20 @@ function cellOf(form, name) {
   return form.escapes ? unescaped(form[name]) : form[name];
 }
 
-async function expectUnchanged({ db, key, type }, row) {
-  const words = TYPES[type].current?.(key, row);
-  if (words && identity(await command(db, words)) !== identity(row.at(-1))) {
-    throw new Error("Nothing was done: the value has changed since it was shown. Reload the key.");
-  }
+function same(name, cell, old) {
+  const score = (text) => Number(text.replace(/inf(inity)?$/i, "Infinity"));
+  return name === "Score"
+    ? cell !== "" && score(cell) === score(old)
+    : base64Of(cell) === base64Of(old);
 }
 
 // `commands` makes a transaction of the values of the form.
 function changeDialog({ db }, done, { commands, ...looks }) {
   async function submit(form) {
     const all = await commands(form);
-    if (all.length > 0) await transaction(db, all);
+    if (all.length === 0) return "Nothing was changed.";
+    const replies = await transaction(db, all);
+    if (replies.length === 1 && !replies[0]) throw changed("the key");
     await done(form);
     return looks.danger ? "Deleted." : "Saved.";
   }
@@ -63,9 +74,10 @@ export function createKey(db, done) {
     ],
     async commands(form) {
       const key = cellOf(form, "key");
-      if (await command(db, ["EXISTS", key]))
+      if (await runIn(db)("EXISTS", key))
         throw new Error("This key exists. Choose another name, or edit it.");
-      return TYPES[form.type].add(
+      const { add, create = add } = TYPES[form.type];
+      return create(
         key,
         askedOf(form.type).map((name) => cellOf(form, name)),
       );
@@ -78,11 +90,12 @@ export function addRow(item, done) {
   changeDialog(item, done, {
     title: `Add to ${shown(item.key, 40)}`,
     body: [names.map((name) => cellField(name)), checkbox("escapes", ESCAPES)],
-    commands: (form) =>
-      TYPES[item.type].add(
-        item.key,
-        names.map((name) => cellOf(form, name)),
-      ),
+    async commands(form) {
+      const row = names.map((name) => cellOf(form, name));
+      await expectKey(item);
+      if (item.type !== "list") await expectAbsent(item, row);
+      return TYPES[item.type].add(item.key, row);
+    },
   });
 }
 
@@ -99,8 +112,10 @@ export function editRow(item, row, done) {
     ],
     async commands(form) {
       const cell = cellOf(form, name);
-      await expectUnchanged(item, row);
-      return base64Of(cell) === base64Of(old) ? [] : change(item.key, row.with(-1, cell), row);
+      await expectRow(item, row);
+      if (same(name, cell, old)) return [];
+      if (name === "Member") await expectAbsent(item, [cell]);
+      return change(item.key, row.with(-1, cell), row);
     },
   });
 }
@@ -112,7 +127,7 @@ export function removeRow(item, row, done) {
     body: h("code.stored", row.map((cell) => shown(cell)).join(": ")),
     danger: true,
     async commands() {
-      await expectUnchanged(item, row);
+      await expectRow(item, row);
       return remove(item.key, row);
     },
   });
@@ -121,9 +136,15 @@ export function removeRow(item, row, done) {
 export function removeKey(item, done) {
   changeDialog(item, done, {
     title: "Delete this key?",
-    body: h("code.stored", shown(item.key)),
+    body: [
+      h("code.stored", shown(item.key)),
+      checkbox("any", "Delete it even if it has changed since it was shown"),
+    ],
     danger: true,
-    commands: () => [["DEL", item.key]],
+    async commands({ any }) {
+      await (any ? expectKey(item) : expectContent(item));
+      return [["DEL", item.key]];
+    },
   });
 }
 
@@ -136,8 +157,11 @@ export function setExpiry(item, done) {
       input("time", { value }),
       "Such as 90 s, 15 min or 2 days. Leave it empty for never.",
     ),
-    commands: ({ time }) => [
-      time.trim() ? ["EXPIRE", item.key, String(parseSeconds(time))] : ["PERSIST", item.key],
-    ],
+    async commands(form) {
+      const time = form.time.trim();
+      if (time === value) return []; // to set it again would prolong the key
+      await expectDeadline(item);
+      return [time ? ["EXPIRE", item.key, String(parseSeconds(time))] : ["PERSIST", item.key]];
+    },
   });
 }

@@ -71,7 +71,18 @@ function create() {
   });
 }
 
-function limit({ name, bytes_max: most, evict }) {
+// Refuses if the keyspace is gone, or if one of these fields is no longer as the page showed it.
+async function expectUnchanged(seen, fields) {
+  const now = (await look("keyspace")).keyspaces.find(({ name }) => name === seen.name);
+  if (now && fields.every((name) => now[name] === seen[name])) return;
+  await refresh();
+  throw new Error(
+    `Nothing was done: ${seen.name} has changed since it was shown. Close this dialog to see how.`,
+  );
+}
+
+function limit(keyspace) {
+  const { name, bytes_max: most, evict } = keyspace;
   const exact = parseSize(size(most)) === most ? size(most) : most;
   dialog({
     title: `Limit ${name}`,
@@ -84,16 +95,19 @@ function limit({ name, bytes_max: most, evict }) {
       checkbox("evict", "Beyond it, delete the oldest keys instead of refusing writes", evict),
     ],
     verb: "Save",
-    submit: (form) =>
-      change(
+    async submit(form) {
+      await expectUnchanged(keyspace, ["id", "bytes_max", "evict"]);
+      return change(
         "keyspace",
         { op: "set", name, bytes_max: parseSize(form.most), evict: form.evict ? 1 : 0 },
         `Saved the limit of ${name}.`,
-      ),
+      );
+    },
   });
 }
 
-function drop({ name }) {
+function drop(keyspace) {
+  const { name } = keyspace;
   dialog({
     title: `Drop ${name}`,
     body: [
@@ -102,8 +116,9 @@ function drop({ name }) {
     ],
     verb: "Drop",
     danger: true,
-    submit({ typed, force }) {
+    async submit({ typed, force }) {
       if (typed.trim() !== name) throw new Error(`Type ${name} to drop it.`);
+      await expectUnchanged(keyspace, ["id"]);
       return change(
         "keyspace",
         { op: "drop", name, ...(force && { force: 1 }) },

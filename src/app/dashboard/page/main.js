@@ -39,7 +39,7 @@ function frame(current) {
     );
   const open = live.connection === "open" && live.sample;
   return [
-    h("a.brand", { href: "#overview" }, h("img", { src: "/ui/icon.svg", alt: "" }), "Asterias"),
+    h("a.brand", { href: "#overview" }, h("img", { src: "ui/icon.svg", alt: "" }), "Asterias"),
     h("nav", Object.keys(PAGES).map(tab)),
     actions(
       open

@@ -1,10 +1,9 @@
-// Follows /v1/events and keeps what it has reported in `live`. EventSource cannot send a password,
-// so this reads the stream with fetch.
-import { request } from "./api.js";
+// Keeps in `live` what /v1/events has reported. The worker relay.js reads the stream.
+import { authorization } from "./api.js";
 import { redraw } from "./dom.js";
 
 export const WINDOW_MS = 120e3;
-const SILENCE_MS = 6e3;
+const RELAY_SILENCE_MS = 15e3; // a worker that lives reports much sooner, if only a loss
 const TIMELINE_MAX = 500;
 
 export const live = {
@@ -30,37 +29,42 @@ function receive(name, data) {
   else if (name === "dev") live.dev = data;
 }
 
-async function read(abort) {
-  let watchdog = setTimeout(() => abort.abort(), SILENCE_MS);
-  const response = await request("/v1/events", undefined, abort.signal);
-  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
-  let rest = "";
-  for (let piece = await reader.read(); !piece.done; piece = await reader.read()) {
-    clearTimeout(watchdog);
-    watchdog = setTimeout(() => abort.abort(), SILENCE_MS);
-    const blocks = (rest + piece.value).split("\n\n");
-    rest = blocks.pop();
-    for (const block of blocks) {
-      const event = /event: (\w+)\ndata: ([^\n]*)/.exec(block);
-      if (event) receive(event[1], JSON.parse(event[2]));
-    }
-    live.connection = "open";
-    redraw();
-  }
+let relay = null;
+let watchdog;
+
+function update({ connection, trouble = "", events = [] }) {
+  Object.assign(live, { connection, trouble });
+  for (const [name, data] of events) receive(name, data);
+  expectMessage(connection !== "locked");
+  redraw();
 }
 
-let current = null;
+// The worker may end with another page that crashes.
+function expectMessage(expected) {
+  clearTimeout(watchdog);
+  if (expected && !document.hidden) watchdog = setTimeout(replaceRelay, RELAY_SILENCE_MS);
+}
 
-// A hidden tab does not follow: the node can rest, and the browser has only six connections to it.
-export async function follow() {
-  current?.abort();
-  const abort = new AbortController();
-  current = abort;
-  if (document.hidden) return;
-  const error = await read(abort).catch((thrown) => thrown);
-  if (current !== abort) return;
-  live.connection = error?.status === 401 ? "locked" : "lost";
-  live.trouble = error?.status ? error.message : "";
-  if (live.connection === "lost") setTimeout(() => current === abort && follow(), 1000);
-  redraw();
+function replaceRelay() {
+  relay?.postMessage({ wanted: false });
+  relay = null;
+  update({ connection: "lost" });
+  setTimeout(follow, 1000);
+}
+
+function startRelay() {
+  // Some browsers of phones have no shared workers, but they show only one page at a time.
+  const Kind = globalThis.SharedWorker ?? Worker;
+  const worker = new Kind(new URL("relay.js", import.meta.url), { type: "module" });
+  worker.onerror = replaceRelay;
+  const port = worker.port ?? worker;
+  port.onmessage = ({ data }) => update(data);
+  return port;
+}
+
+// A hidden tab does not follow, so that the node can rest.
+export function follow() {
+  relay ??= startRelay();
+  relay.postMessage({ credentials: authorization, wanted: !document.hidden });
+  expectMessage(true);
 }

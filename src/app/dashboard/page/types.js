@@ -1,7 +1,9 @@
 // How each type of value is read and changed. A row has one cell for each of `columns`.
 //   page:    reads rows from a cursor, and returns the next cursor ("0" at the end) and the rows
-//   add, change, remove:    the commands of one transaction
-//   current: the command that reads the last cell of a row again, to notice a change since `page`
+//   current: reads the last cell of a row again, or returns null if the row is gone
+//   add, change, remove:    the commands of one transaction. A single command answers null or 0 if
+//            the row was not there, or if it was there and should not be; it has then done nothing
+//   create:  takes the place of `add` for a new key
 const PAGE = 100;
 
 const pairs = (flat) => flat.flatMap((first, i) => (i % 2 ? [] : [[first, flat[i + 1]]]));
@@ -14,9 +16,9 @@ export const TYPES = {
     unit: "byte",
     length: "STRLEN",
     page: async (run, key) => ["0", [[(await run("GET", key)) ?? ""]]],
-    current: (key) => ["GET", key],
-    add: (key, [value]) => [["SET", key, value]],
-    change: (key, [value]) => [["SET", key, value, "KEEPTTL"]],
+    current: (run, key) => run("GET", key),
+    add: (key, [value]) => [["SET", key, value, "NX"]],
+    change: (key, [value]) => [["SET", key, value, "XX", "KEEPTTL"]],
   },
   hash: {
     columns: ["Field", "Value"],
@@ -26,9 +28,9 @@ export const TYPES = {
       const [next, flat] = await run("HSCAN", key, cursor, "COUNT", String(PAGE));
       return [next, pairs(flat)];
     },
-    current: (key, [field]) => ["HGET", key, field],
-    add: (key, row) => [["HSET", key, ...row]],
-    change: (key, row) => [["HSET", key, ...row]],
+    current: (run, key, [field]) => run("HGET", key, field),
+    add: (key, row) => [["HSETNX", key, ...row]],
+    change: (key, row) => [["HSETEX", key, "FXX", "KEEPTTL", "FIELDS", "1", ...row]],
     remove: (key, [field]) => [["HDEL", key, field]],
   },
   list: {
@@ -42,8 +44,9 @@ export const TYPES = {
         values.map((value, i) => [String(Number(from) + i), value]),
       );
     },
-    current: (key, [index]) => ["LINDEX", key, index],
-    add: (key, [value]) => [["RPUSH", key, value]],
+    current: (run, key, [index]) => run("LINDEX", key, index),
+    create: (key, [value]) => [["RPUSH", key, value]],
+    add: (key, [value]) => [["RPUSHX", key, value]],
     change: (key, row) => [["LSET", key, ...row]],
     remove(key, [index]) {
       // No command removes by index, and the same value may stand at other places.
@@ -62,6 +65,7 @@ export const TYPES = {
       const [next, members] = await run("SSCAN", key, cursor, "COUNT", String(PAGE));
       return [next, members.map((member) => [member])];
     },
+    current: async (run, key, [member]) => ((await run("SISMEMBER", key, member)) ? member : null),
     add: (key, [member]) => [["SADD", key, member]],
     // Adding comes first: a set that is empty for a moment loses its expiry.
     change: (key, [member], [old]) => [
@@ -81,8 +85,9 @@ export const TYPES = {
         pairs(scored.flat()).map(([member, score]) => [member, String(score)]),
       );
     },
-    add: (key, [member, score]) => [["ZADD", key, score, member]],
-    change: (key, [member, score]) => [["ZADD", key, score, member]],
+    current: async (run, key, [member]) => (await run("ZSCORE", key, member))?.toString() ?? null,
+    add: (key, [member, score]) => [["ZADD", key, "NX", score, member]],
+    change: (key, [member, score]) => [["ZADD", key, "XX", "CH", score, member]],
     remove: (key, [member]) => [["ZREM", key, member]],
   },
 };
