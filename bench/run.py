@@ -30,6 +30,7 @@ import time
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path[:0] = [os.path.join(ROOT, "bench"), os.path.join(ROOT, "tests")]
 import data_types  # noqa: E402
+import default_tests  # noqa: E402
 import doors  # noqa: E402
 import http_port  # noqa: E402
 import sizes  # noqa: E402
@@ -287,6 +288,9 @@ class Bench:
                     least=least,
                 )
 
+    def group_redis_benchmark(self):
+        default_tests.default_tests(self)
+
     def gap(self, system):
         """The longest time without an acknowledged write around the leader's kill -9, in ms."""
         with self.running(system):
@@ -489,7 +493,7 @@ class Bench:
 
 GROUPS = (
     "etcd replicated pipeline hotkey single leader failover idle floor sim build test"
-    " tls connections http sizes cold habits types large"
+    " tls connections http sizes cold habits types large redis-benchmark"
 ).split()
 ON_REQUEST = ["run-tests"]
 
@@ -519,7 +523,8 @@ def main():
         "--keys-max",
         type=int,
         default=10_000_000,
-        help="the most keys of the rows sizes and cold, and elements of the rows types and large",
+        help="the most keys of the rows sizes and cold, elements of the rows types and large, and"
+        " requests of a test of redis-benchmark",
     )
     parser.add_argument("--runs", type=int, default=5)
     parser.add_argument("--seconds", type=float, default=5)

@@ -25,13 +25,15 @@ def options() -> argparse.Namespace:
     parser.add_argument(
         "--seconds", type=float, help="how long a load runs, instead of its default"
     )
-    parser.add_argument("--rate", type=int, default=20_000, help="writes offered each second")
+    parser.add_argument("--rate", type=int, default=20_000, help="commands offered each second")
     parser.add_argument(
         "--size",
         type=int,
         default=1_000_000,
-        help="hashes of small-hashes, fields of deleted-hash; eviction has room for a quarter",
+        help="hashes of small-hashes, fields of deleted-hash; eviction has room for a quarter;"
+        " memory writes ten times as many keys",
     )
+    parser.add_argument("--cache-mib", type=int, default=256, help="the setting cache, for memory")
     parser.add_argument("--asterias", default=str(ROOT / "build/release/asterias"))
     parser.add_argument("--load", default=str(ROOT / "build/release/bench/asterias-load"))
     parser.add_argument("--serve", default="", help="more options of each node, as one word")
@@ -47,9 +49,10 @@ def main() -> int:
     # Only now: they read $ASTERIAS.
     from _tap import Claims
     from processes import end_orderly
-    from soak import checks, growth, space, workers
+    from soak import ageing, checks, growth, memory, space, workers
 
     known = checks.CHECKS | growth.CHECKS | space.CHECKS | workers.CHECKS
+    known |= ageing.CHECKS | memory.CHECKS
     if chosen.names == ["list"]:
         for name, check in known.items():
             print(f"{name:14}{check.takes:>7}   {check.shows}")

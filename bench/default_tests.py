@@ -1,0 +1,45 @@
+"""The rows `redis-benchmark`: its default tests, on one durable node and on one durable Redis."""
+import csv
+import functools
+import os
+import statistics
+import subprocess
+import typing
+
+from systems import Redis
+
+if typing.TYPE_CHECKING:
+    from run import Bench
+
+REQUESTS = 100_000  # of each test, as by default
+# By depth of the pipeline: the least ratio of a row, and of the geometric mean.
+LEAST = {1: (0.5, 0.85), 16: (None, 0.5)}
+
+
+def rates(bench: "Bench", ours: bool, pipeline: int) -> dict[str, float]:
+    """Requests per second by test. The server starts empty, since the tests build on each other."""
+    system = bench.node() if ours else bench.make(Redis, 0)
+    with bench.running(system):
+        command = ["redis-benchmark", "-h", "127.0.0.1", "-p", str(system.ports[0]), "--csv"]
+        command += ["-r", "100000", "-d", "64", "-P", str(pipeline)]
+        command += ["-n", str(min(REQUESTS, bench.options.keys_max))]
+        os.sync()
+        done = subprocess.run(command, capture_output=True, text=True, timeout=1800, check=False)
+    found = {row["test"]: float(row["rps"]) for row in csv.DictReader(done.stdout.splitlines())}
+    if done.returncode or not found:
+        raise RuntimeError(f"redis-benchmark on {system.name}: {done.stderr.strip()[-300:]}")
+    bench.raw.append(dict(found, system=system.name, mode="redis-benchmark", pipeline=pipeline))
+    return found
+
+
+def default_tests(bench: "Bench") -> None:
+    for pipeline, (row_least, mean_least) in LEAST.items():
+        ours, redis = bench.alternate(
+            functools.partial(rates, bench, True, pipeline),
+            functools.partial(rates, bench, False, pipeline),
+        )
+        about = f"one durable node, -P {pipeline}: "
+        for test in redis:
+            bench.table.compare(about + test, ours, redis, test, least=row_least)
+        means = [{"mean": statistics.geometric_mean(each.values())} for each in (ours, redis)]
+        bench.table.compare(about + "geometric mean", means[0], means[1], "mean", least=mean_least)
