@@ -227,7 +227,7 @@ port::Task<> Writer::write_out() {
             co_return;
         }
         durable_ = {begin.segment, begin.offset + flying_.part_bytes(part)};
-        last_sync_ = shard_.clock().now() - from;
+        last_sync_ = shard_.disk().last_sync().value_or(shard_.clock().now() - from);
         const auto micros = static_cast<uint64_t>(last_sync_ / microseconds(1));
         metrics_.sync.record_micros(micros);
         metrics_.sync_seconds.record_micros(micros);

@@ -10,11 +10,13 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "base/bytes.h"
 #include "base/result.h"
+#include "base/time.h"
 #include "port/task.h"
 
 namespace asterias::port {
@@ -68,6 +70,9 @@ public:
     virtual Task<Result<void>> sync_directory(std::string path) = 0;
     // Names of the entries, sorted.
     virtual Task<Result<std::vector<std::string>>> list(std::string path) = 0;
+    // What the device took for the latest synced write, if that is measured. The shard's clock
+    // would add the work of the event loop.
+    virtual std::optional<Duration> last_sync() const { return std::nullopt; }
     // Of the file system that holds `path`.
     virtual Task<Result<Space>> space(std::string path) = 0;
     // Makes the file if it is missing. Does not wait. Errors: Conflict when another process holds

@@ -60,6 +60,12 @@ public:
     virtual void on_turn_end() = 0;
 };
 
+// The work of an event loop in the last seconds. Time spent waiting for the disk does not count.
+struct LoopLoad {
+    int busy_percent = 0;
+    Duration longest_turn{};
+};
+
 class Shard {
 public:
     virtual ~Shard() = default;
@@ -81,6 +87,9 @@ public:
     // `hook` is called at every turn end until removed; it must be removed before it dies.
     virtual void add_turn_hook(TurnPhase phase, TurnHook& hook) = 0;
     virtual void remove_turn_hook(TurnHook& hook) = 0;
+
+    // Zero where work takes no time, as in the simulator.
+    virtual LoopLoad loop_load() const { return {}; }
 
     // True while the node is being torn down as if by kill -9 (simulator only): Scopes then destroy
     // their tasks instead of waiting for them.

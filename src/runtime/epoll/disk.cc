@@ -93,6 +93,7 @@ EpollDisk::~EpollDisk() = default;
 void EpollDisk::record_sync(Duration took, bool was_inline) {
     const bool before = pace_.run_inline();
     pace_.record(took);
+    last_sync_ = took;
     (was_inline ? inline_syncs_ : thread_syncs_).add();
     sync_time_.record_micros(static_cast<uint64_t>(std::max<int64_t>(took.count(), 0)) / 1000);
     if (was_inline) shard_.counts().inline_sync += took;

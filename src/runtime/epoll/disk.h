@@ -28,6 +28,8 @@ public:
     port::Task<Result<port::Space>> space(std::string path) override;
     Result<std::unique_ptr<port::FileLock>> lock(std::string path) override;
 
+    std::optional<Duration> last_sync() const override { return last_sync_; }
+
     const StallFlag& sync_flag() const { return sync_flag_; }
 
     // For the files.
@@ -44,6 +46,7 @@ private:
     Counter &inline_syncs_, &thread_syncs_;
     Histogram& sync_time_;
     SyncPace pace_;
+    std::optional<Duration> last_sync_;
     StallFlag sync_flag_;
     Workers sync_thread_;
 };

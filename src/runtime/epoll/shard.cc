@@ -25,6 +25,11 @@ EpollShard::Metrics::Metrics(Registry& r, const std::string& l)
     : turns(r.counter("asterias_loop_turns_total", "Turns of the event loop.", l)),
       slow_turns(r.counter("asterias_loop_slow_turns_total",
                            "Turns of the event loop that took more than 10 ms.", l)),
+      busy_microseconds(
+          r.counter("asterias_loop_busy_microseconds_total",
+                    "Time that the event loop worked, without its waits for the "
+                    "disk. A rate near 1,000,000 a second means that it is overloaded.",
+                    l)),
       receives(r.counter("asterias_net_receives_total", "Calls to receive from a connection.", l)),
       received_bytes(
           r.counter("asterias_net_received_bytes_total", "Bytes received from connections.", l)),
@@ -203,6 +208,10 @@ void EpollShard::end_turn() {
     count(metrics_.accepts, counts_.accepts);
     count(metrics_.accept_errors, counts_.accept_errors);
     const Instant end = monotonic_now();
+    const Duration work = std::max(end - now_ - counts_.inline_sync, Duration::zero());
+    load_.record(end, work);
+    count(metrics_.busy_microseconds,
+          static_cast<uint64_t>(std::chrono::round<microseconds>(work).count()));
     if (end - now_ > common_.options.slow_turn) {
         metrics_.slow_turns.add();
         uint64_t held_back = 0;

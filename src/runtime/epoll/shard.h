@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/metrics.h"
 #include "port/shard.h"
+#include "runtime/epoll/load_meter.h"
 #include "runtime/epoll/poller.h"
 #include "runtime/epoll/runtime.h"
 #include "runtime/epoll/stall.h"
@@ -67,6 +68,7 @@ public:
     size_t shard_count() const override { return common_.shards.size(); }
     void add_turn_hook(port::TurnPhase phase, port::TurnHook& hook) override;
     void remove_turn_hook(port::TurnHook& hook) override;
+    port::LoopLoad loop_load() const override { return load_.load(now_); }
     [[noreturn]] void fatal(const char* why) override;
 
     // Below: for the other files of this room.
@@ -95,8 +97,8 @@ public:
 
 private:
     struct Metrics {
-        Counter &turns, &slow_turns, &receives, &received_bytes, &sends, &sent_bytes, &accepts,
-            &accept_errors, &wakeups;
+        Counter &turns, &slow_turns, &busy_microseconds, &receives, &received_bytes, &sends,
+            &sent_bytes, &accepts, &accept_errors, &wakeups;
         Metrics(Registry& registry, const std::string& label);
     };
     EpollShard(Common& common, ShardId id, Poller poller, Fd wake);
@@ -121,6 +123,7 @@ private:
     Poller poller_;
     Fd wake_;
     Instant now_;
+    LoadMeter load_{now_};
     std::thread::id loop_thread_;
     bool stopping_ = false;
     TimerHeap timers_{*this};

@@ -105,6 +105,15 @@ inline constexpr std::string_view kTooSlow =  // only for reads
     "send the command again";
 inline constexpr std::string_view kTryAgain =
     "TRYAGAIN nothing was done: the leader changed while the command was under way; send it again";
+inline constexpr std::string_view kOverdue =
+    "TRYAGAIN nothing was done: the leader is busy, and did not get to the command in time "
+    "(command-timeout). Run asterias why to see the reason";
+inline constexpr std::string_view kSilentLeader =
+    "TRYAGAIN nothing was done: the leader did not respond for some seconds, because it is busy or "
+    "cannot be reached. Run asterias why to see the reason";
+inline constexpr std::string_view kKeyspaceChanged =
+    "TRYAGAIN nothing was done: a keyspace was being created or dropped while the command was "
+    "under way; send it again";
 inline constexpr std::string_view kBusy =
     "TRYAGAIN nothing was done: too many commands are unanswered (router-inflight-max); "
     "send the command again";

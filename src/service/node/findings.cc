@@ -13,6 +13,8 @@ namespace asterias::node {
 namespace {
 
 constexpr double kHitRateLow = 0.8;
+constexpr int kBusyPercent = 90;
+constexpr Duration kLongTurn = milliseconds(500);
 constexpr microseconds kCertificateSoon = std::chrono::days(14);
 constexpr std::string_view kStartThem = "Start the missing nodes. Their logs say why they ended.";
 constexpr std::string_view kAskAgain = "Run asterias why again in a second.";
@@ -80,6 +82,14 @@ public:
             say({}, Severity::Warning,
                 "the disk is slow: the last sync took " + millis(shard.journal.last_sync),
                 "Check the disk of this node. Meanwhile other nodes lead its keyspaces.");
+        if (shard.loop.busy_percent >= kBusyPercent || shard.loop.longest_turn >= kLongTurn)
+            say({}, Severity::Warning,
+                "an event loop is busy, so commands wait: it worked for " +
+                    std::to_string(shard.loop.busy_percent) +
+                    " % of the last seconds, and for up to " + millis(shard.loop.longest_turn) +
+                    " without a break",
+                "Find the costly commands with SLOWLOG GET, and check whether other programs take "
+                "the processor. More keyspaces spread the load over nodes and shards.");
         if (shard.journal.no_space)
             say({}, Severity::Critical,
                 "the disk is full: writes that need space are refused, but reads and deletions are "
@@ -350,7 +360,11 @@ Finding finding_of_silent(const catalogue::Member& member, const Error& error,
                  ", which still serves.";
         return f;
     }
-    f.next =
+    if (contact.connected && error.code == Errc::Timeout)
+        f.next =
+            "The node is still connected. If its process runs, its event loop is busy or the "
+            "process is suspended: see its log, and run asterias why again. If it has ended: ";
+    f.next +=
         "Start the node as before: asterias serve --data ITS_DIRECTORY, with its ports "
         "(--peer-port " +
         std::to_string(member.peer.port) +

@@ -235,6 +235,17 @@ TEST(Findings, AStoppedCopySaysWhyAndNothingElseOfItsGroup) {
     EXPECT_FALSE(says(b.found(), "empty directory")) << "that would be the end of it";
 }
 
+TEST(Findings, ABusyLoopIsNamedAndTheDiskIsNot) {
+    Bench b;
+    b.shards[0].loop = {.busy_percent = 60, .longest_turn = milliseconds(30)};
+    EXPECT_EQ(b.found(), "");
+    b.shards[0].loop.busy_percent = 97;
+    EXPECT_TRUE(says(b.found(), "an event loop is busy, so commands wait: it worked for 97 %"));
+    b.shards[0].loop = {.busy_percent = 30, .longest_turn = milliseconds(900)};
+    EXPECT_TRUE(says(b.found(), "up to 900 ms"));
+    EXPECT_FALSE(says(b.found(), "disk"));
+}
+
 TEST(Findings, ADiskThatIsSlowOrNearlyFullIsNamed) {
     Bench b;
     b.shards[0].journal.last_sync = milliseconds(1200);
@@ -259,6 +270,7 @@ TEST(Findings, ASilentNodeIsNamedWithItsAddressAndSinceWhen) {
     EXPECT_TRUE(says(json({false, true, then}, ""),
                      "at n3:7: no answer; not connected since 2023-11-14 22:13:20 UTC, 5 min ago"))
         << json({false, true, then}, "");
+    EXPECT_TRUE(says(json({true, true, then}, ""), "its event loop is busy"));
     EXPECT_TRUE(
         says(json({false, false, then}, ""), "not seen since the node that you asked started"));
     EXPECT_FALSE(says(json({true, true, then}, ""), "since"));

@@ -344,6 +344,7 @@ ShardStatus NodeShard::status() const {
     for (const auto& [node, through] : relayed_)
         s.contacts[node].through = through;
     s.refused = refused_;
+    s.loop = shard_.loop_load();
     return s;
 }
 

@@ -109,6 +109,7 @@ struct ShardStatus {
     std::map<GroupId, NodeId> leaders;
     std::map<NodeId, Contact> contacts;
     std::map<NodeId, std::string> refused;  // old copies that came lately, and why
+    port::LoopLoad loop{};
 };
 
 // The replica of that group on this node, or nullptr.

@@ -223,7 +223,7 @@ void Router::release(uint64_t serial, Parked what, const Wanted& wanted) {
     // Later commands of its connection may have been done there meanwhile; whoever asks for all
     // keys sends none.
     if (what.refused_by == wanted.keyspace->group && !what.command.on_all_keys())
-        return fail_later(std::move(what.done), execute::kTryAgain);
+        return fail_later(std::move(what.done), execute::kKeyspaceChanged);
     what.command.keyspace = wanted.keyspace->id;
     depart(groups_.at(wanted.keyspace->group), serial, std::move(what), false);
 }

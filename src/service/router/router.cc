@@ -15,11 +15,6 @@ using replica::Answer;
 
 namespace {
 constexpr size_t kHopsMax = 2;  // from hint to hint without a pause
-
-std::string_view why_refused(Answer::Kind kind) {
-    if (kind == Answer::Kind::Busy) return execute::kBusyLeader;
-    return kind == Answer::Kind::Full ? execute::kDiskFull : execute::kTryAgain;
-}
 }  // namespace
 
 Router::Router(port::Shard& shard, NodeId self, Catalogue catalogue,
@@ -40,6 +35,9 @@ Router::Router(port::Shard& shard, NodeId self, Catalogue catalogue,
       unavailable_(
           registry.counter("asterias_router_unavailable_total",
                            "Commands answered with CLUSTERDOWN or TRYAGAIN: they did not happen.")),
+      overdue_(registry.counter("asterias_router_overdue_total",
+                                "Commands that failed because their leader did not get to them "
+                                "within command-timeout.")),
       moved_(registry.counter("asterias_router_moved_total",
                               "Commands refused by a group because their keys belong to another "
                               "group.")) {
@@ -187,7 +185,7 @@ void Router::give_up_overtaken_reads(Group& g) {
         } else if (f.epoch && !f.resolved && overtaken.contains(f.stream) &&
                    !MUTANT(router_reads_overtaken)) {
             f.resolved = true;
-            fail_later(std::move(f.done), execute::kTryAgain);
+            fail_later(std::move(f.done), f.unheard ? execute::kSilentLeader : execute::kTryAgain);
         }
     }
     drop_resolved(g);
@@ -244,6 +242,8 @@ void Router::on_answer(GroupId group, NodeId from, replica::Answered answered) {
     if (from == g.target) g.heard = shard_.clock().now();
     if (f.resolved) return;
     Answer& a = answered.answer;
+    if (from == self_ && (answered.epoch == g.epoch || a.kind == Answer::Kind::Lost))
+        g.busy_here = false;
     switch (a.kind) {
         case Answer::Kind::Done:
             // A write happens once, whichever copy of it did. A read that waits to be sent again
@@ -276,12 +276,22 @@ void Router::on_answer(GroupId group, NodeId from, replica::Answered answered) {
     send_again(g, a.leader == from ? NodeId{} : a.leader);
 }
 
+// The answer Refused has no reason. The deadline at the leader is never earlier than the one here.
+std::string_view Router::why_refused(const Flight& f, Answer::Kind kind) const {
+    if (kind == Answer::Kind::Busy) return execute::kBusyLeader;
+    if (kind == Answer::Kind::Full) return execute::kDiskFull;
+    if (f.deadline <= shard_.clock().now()) return execute::kOverdue;
+    return f.unheard ? execute::kSilentLeader : execute::kTryAgain;
+}
+
 // The leader will never evaluate this copy.
 void Router::refused(Group& g, size_t index, const replica::Answered& answered) {
     const Flight& f = g.flights[index];
     // One that an earlier epoch refused may be on its way again.
     if (answered.epoch != f.epoch) return;
     if (answered.epoch == g.epoch) accepted(g);
+    const std::string_view why = why_refused(f, answered.answer.kind);
+    if (why == execute::kOverdue) overdue_.add();
     // Who refuses speaks for one copy; another may be on its way to a later leader (R4).
     if (f.write && f.doubtful) {
         unknown_.add();
@@ -289,7 +299,7 @@ void Router::refused(Group& g, size_t index, const replica::Answered& answered) 
         return resolve(g, index, {kv::Reply::error(execute::kUnknown), {}});
     }
     unavailable_.add();
-    resolve(g, index, {kv::Reply::error(why_refused(answered.answer.kind)), {}});
+    resolve(g, index, {kv::Reply::error(why), {}});
 }
 
 // The target leads: what waited for that may follow.
@@ -301,6 +311,7 @@ void Router::on_leader(GroupId group, NodeId leader) {
     const auto it = groups_.find(group);
     if (it == groups_.end() || !leader) return;
     Group& g = it->second;
+    g.busy_here &= leader == self_;
     if (g.target == leader && !g.suspended) return accepted(g);
     if (g.target && g.target != leader && g.unsent > 0) send_again(g, leader);
     g.target = leader;
@@ -344,10 +355,12 @@ void Router::tick() {
             if (unknown) g.given_up = std::max(g.given_up, f.sequence);
             const size_t before = g.flights.size();
             const bool led = g.target && !g.suspended && !g.guessed && i < g.unsent && !f.refused;
+            if (led || g.busy_here) overdue_.add();
             resolve(g, i,
-                    {kv::Reply::error(unknown ? execute::kUnknown
-                                      : led   ? execute::kTooSlow
-                                              : execute::kClusterDown),
+                    {kv::Reply::error(unknown       ? execute::kUnknown
+                                      : led         ? execute::kTooSlow
+                                      : g.busy_here ? execute::kOverdue
+                                                    : execute::kClusterDown),
                      {}});
             const size_t popped = before - g.flights.size();
             i = i >= popped ? i - popped : static_cast<size_t>(-1);
@@ -355,6 +368,9 @@ void Router::tick() {
         // A machine that lost its power says no word, and no local replica may be there to notice.
         if (!g.suspended && g.unsent > 0 && now - g.heard > options_.silence_max) {
             g.silent = g.target;
+            g.busy_here = g.target == self_;
+            for (size_t i = 0; i < g.unsent; ++i)
+                g.flights[i].unheard = true;
             send_again(g, {});
         }
         if (!g.suspended && g.unsent < g.flights.size()) wake();

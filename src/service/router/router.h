@@ -114,6 +114,7 @@ private:
         bool write = false;
         bool refused = false;   // the newest copy, by one who does not lead: it is gone for good
         bool doubtful = false;  // an earlier copy may be on its way, or have been done
+        bool unheard = false;   // it was sent again because its leader was silent
         bool resolved = false;
         bool told = false;  // a read that was answered with what is stored
         bool internal = false;
@@ -128,6 +129,7 @@ private:
         NodeId target;           // 0: unknown
         bool suspended = false;  // wait for retry_at, or for news of a leader
         bool guessed = false;    // target is nobody's word, and has taken nothing yet
+        bool busy_here = false;  // the leader on this node fell silent, and has not answered since
         Instant retry_at;
         size_t next_member = 0;
         Instant heard;    // from target, or when this epoch's first command left
@@ -176,6 +178,7 @@ private:
     void give_up_overtaken_reads(Group& group);
     void accepted(Group& group);
     void refused(Group& group, size_t index, const replica::Answered& answered);
+    std::string_view why_refused(const Flight& flight, replica::Answer::Kind kind) const;
     void resolve(Group& group, size_t index, execute::Outcome outcome);
     void drop_resolved(Group& group);
     void fail_later(execute::Completion done, std::string_view literal);
@@ -200,7 +203,7 @@ private:
     size_t stranded_ = 0;                                      // at the last tick
     std::map<uint64_t, Parked> parked_;                        // by serial
     std::map<std::string, Unsettled, std::less<>> unsettled_;  // names whose keys are parked
-    Counter &commands_, &resent_, &unknown_, &unavailable_, &moved_;
+    Counter &commands_, &resent_, &unknown_, &unavailable_, &overdue_, &moved_;
 };
 
 }  // namespace asterias::router

@@ -517,6 +517,33 @@ TEST(Router, R4ARefusalOfTheOnlyCopySaysThatNothingWasDone) {
     }
 }
 
+TEST(Router, ACommandThatTheLeaderDropsAtItsDeadlineBlamesTheLoad) {
+    Bench b;
+    b.command(1, kv::Op::Set, "k", 1, milliseconds(3));
+    b.turn();
+    b.shard.timers().after(milliseconds(4), [&b] { b.answer(b.sent[0], 0, Kind::Refused); });
+    b.run_for(milliseconds(5));
+    EXPECT_EQ(b.text(1), execute::kOverdue);
+}
+
+TEST(Router, ALeaderOnThisNodeThatFallsSilentIsBusyAndNotOutOfReach) {
+    Bench b;
+    b.router->on_leader(kGroup, NodeId(9));
+    b.write(1);
+    b.run_for(milliseconds(2100));
+    b.command(2, kv::Op::Set, "k", 1, milliseconds(100));
+    b.run_for(milliseconds(200));
+    EXPECT_EQ(b.text(2), execute::kOverdue);
+}
+
+TEST(Router, AReadThatIsGivenUpAfterSilenceDoesNotClaimAChangeOfLeader) {
+    Bench b;
+    b.read(1);
+    b.write(2);
+    b.run_for(seconds(3));
+    EXPECT_EQ(b.text(1), execute::kSilentLeader);
+}
+
 // The first copy may still be on its way to a node that leads by the time it gets there.
 TEST(Router, R4ARefusalOfACopySaysNothingAboutTheOtherCopies) {
     for (const Kind kind : {Kind::Refused, Kind::Busy}) {
@@ -636,7 +663,7 @@ TEST(Router, R5WhatGoesBackToTheGroupThatRefusedItIsForTheClientToTryAgain) {
     tell(b, 2, GroupId());
     tell(b, 3, std::nullopt);
     b.run_for(milliseconds(40));
-    EXPECT_EQ(b.text(1), execute::kTryAgain);
+    EXPECT_EQ(b.text(1), execute::kKeyspaceChanged);
     EXPECT_EQ(b.sent.size(), 1u);
     b.command(2, kv::Op::Set, "cart:1");
     b.turn();
