@@ -130,6 +130,23 @@ def round_trip(source):
         poll(lambda: expired(new) == 40, 60, "expiry of keys that were restored too late")
 
 
+def replaced_results(_source):
+    """a restore replaces the results of requests, also by none; a refused one keeps them"""
+    first, second = [("ASTERIAS.REQUEST", name, 1, "INCR", "sold") for name in ("first", "second")]
+    with Cluster(nodes=1) as new:
+        done("backup", "of-nothing", *resp(new))
+        equal(ask(new, first), [1])
+        done("backup", "of-first", *resp(new))
+        equal(ask(new, second), [2])
+        refused(REFUSED, "holds keys", "restore", "of-first", *resp(new))
+        equal(ask(new, second, ("GET", "sold")), [2, b"2"], "after a refusal")
+        for name, sold in (("of-first", b"1"), ("of-nothing", None)):
+            write(new, ("FLUSHALL",))
+            done("restore", name, *resp(new))
+            equal(ask(new, ("GET", "sold")), [sold], name)
+            equal(ask(new, first, second, ("GET", "sold")), [1, 2, b"2"], name)
+
+
 def increments(source):
     """a backup writes only what has changed, and prune keeps what the others need"""
     first = done("backup", "steps", *resp(source))
@@ -418,7 +435,7 @@ def main():
         fill_much(source, "cart:")
         claims.run([killed_backup, round_trip, increments, one_moment, damage, mistakes], source)
         claims.run([remote, killed_restore, released_views, moving_keys, another_name], source)
-        claims.run([by_name, moving_copy], source)
+        claims.run([by_name, moving_copy, replaced_results], source)
     claims.run([locked])
     beside.join()
     shutil.rmtree(directory)

@@ -5,14 +5,14 @@
 #include "base/mutant.h"
 #include "core/catalogue/catalogue.h"
 #include "core/catalogue/restore.h"
-#include "core/kv/request_result.h"
+#include "core/catalogue/results.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
 namespace asterias::catalogue {
 namespace {
 
-constexpr uint8_t kFormat = 1, kRestoringFormat = 2;
+constexpr uint8_t kFormat = 1, kRestoringFormat = 2, kTrackingFormat = 3;
 constexpr size_t kKeyspaceAt = 1;  // of an engine key: behind its space
 
 bool is_data(const Bytes& key) {
@@ -77,6 +77,28 @@ bool clear(const Order& order, const Boundary& now, Place place, std::vector<kv:
     return true;
 }
 
+void end_tracking(const Order& order, Boundary& next, Place place, std::vector<kv::Write>& writes) {
+    if (std::erase(next.tracked, order.name) == 0) return;
+    const Bytes prefix = tracked_prefix(place.keyspace, order.name);
+    writes.push_back({prefix, {}, kv::after_prefix(prefix)});
+}
+
+void write_names(wire::Writer& out, const std::vector<std::string>& names) {
+    out.varint(names.size());
+    for (const auto& name : names)
+        out.bytes(name);
+}
+
+std::vector<std::string> read_names(wire::Reader& in) {
+    std::vector<std::string> names;
+    for (uint64_t n = in.varint(); n > 0 && in.ok(); --n) {
+        std::string name = in.bytes().str();
+        if (!names.empty() && name <= names.back()) in.set_failed();
+        names.push_back(std::move(name));
+    }
+    return names;
+}
+
 Decided refusal(std::string_view why) { return {{kv::Reply::error(why), {}}, std::nullopt}; }
 
 }  // namespace
@@ -102,10 +124,10 @@ bool Boundary::refuses(const kv::Command& command) const {
 
 Bytes encode(const Boundary& b) {
     wire::Writer out(32);
-    out.u8(b.restoring ? kRestoringFormat : kFormat);
-    out.varint(b.generation).varint(b.since).u8(b.closed).varint(b.fenced.size());
-    for (const auto& name : b.fenced)
-        out.bytes(name);
+    out.u8(!b.tracked.empty() ? kTrackingFormat : b.restoring ? kRestoringFormat : kFormat);
+    out.varint(b.generation).varint(b.since).u8(b.closed);
+    write_names(out, b.fenced);
+    if (!b.tracked.empty()) write_names(out, b.tracked);
     if (const Restoring& r = b.restoring)
         out.bytes(r.label).varint(r.position).bytes(r.collection).u8(r.sealed);
     return out.take();
@@ -114,19 +136,19 @@ Bytes encode(const Boundary& b) {
 Result<Boundary> decode_boundary(const Bytes& bytes) {
     wire::Reader in(bytes);
     const uint8_t format = in.u8();
-    if (in.ok() && format != kFormat && format != kRestoringFormat)
+    if (in.ok() && (format < kFormat || format > kTrackingFormat))
         return fail(Errc::Unsupported, "boundary format " + std::to_string(format));
     Boundary b;
     b.generation = in.varint();
     b.since = in.varint();
     const uint8_t closed = in.u8();
     b.closed = closed == 1;
-    for (uint64_t n = in.varint(); n > 0 && in.ok(); --n) {
-        b.fenced.push_back(in.bytes().str());
-        const size_t size = b.fenced.size();
-        if (size > 1 && b.fenced[size - 1] <= b.fenced[size - 2]) in.set_failed();
+    b.fenced = read_names(in);
+    if (format == kTrackingFormat) {
+        b.tracked = read_names(in);
+        if (b.tracked.empty()) in.set_failed();
     }
-    if (format == kRestoringFormat) {
+    if (format == kRestoringFormat || (format == kTrackingFormat && !in.at_end())) {
         b.restoring = {in.bytes().str(), in.varint(), in.bytes().str(), in.u8() != 0};
         if (!b.restoring) in.set_failed();
     }
@@ -153,7 +175,7 @@ Result<Order> decode_order(const Bytes& bytes) {
     wire::Reader in(bytes);
     Order order;
     const uint8_t what = in.u8();
-    if (what < 1 || what > 7) in.set_failed();
+    if (what < 1 || what > 8) in.set_failed();
     order.what = static_cast<Order::What>(what);
     order.generation = in.varint();
     order.name = in.bytes().str();
@@ -198,7 +220,15 @@ Decided evaluate(const Boundary& now, const kv::Command& command, Place place,
             next.fenced.insert(at, order->name);
             next.since = next.generation;
             break;
+        case Order::What::Track:
+            if (!check_name(order->name)) return refusal(kNoOrder);
+            if (now.restoring.position) return refusal(kRestoring);  // its results still change
+            if (!std::ranges::binary_search(next.tracked, order->name))
+                next.tracked.insert(std::ranges::lower_bound(next.tracked, order->name),
+                                    order->name);
+            break;
         case Order::What::Lift:
+            end_tracking(*order, next, place, writes);
             if (!there) break;
             next.fenced.erase(at);
             next.since = next.generation;
@@ -219,6 +249,7 @@ Decided evaluate(const Boundary& now, const kv::Command& command, Place place,
             break;
         case Order::What::Clear:
             if (!clear(*order, now, place, writes)) return refusal(kNoOrder);
+            end_tracking(*order, next, place, writes);
             break;
     }
     writes.push_back({boundary_key(place.group), encode(next)});

@@ -36,6 +36,7 @@ struct Boundary {
     bool closed = false;              // serves nobody
     std::vector<std::string> fenced;  // names, ascending: their keys are refused
     Restoring restoring{};
+    std::vector<std::string> tracked{};  // names, ascending: see results.h
     bool operator==(const Boundary&) const = default;
 
     bool fences(std::string_view user_key) const;
@@ -66,6 +67,9 @@ struct Order {
         // record (kv::kHeadBytes), which name the collection that goes with it.
         Clear = 6,
         Await = 7,  // serve no client until the restore with the label `name` is finished
+        // Store the results of requests on `name` a second time, until Clear or Lift (results.h).
+        // Needs kv::Level::Overtaking.
+        Track = 8,
     };
     What what = What::Fence;
     uint64_t generation = 0;  // of the catalogue that it follows from

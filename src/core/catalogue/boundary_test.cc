@@ -88,7 +88,7 @@ TEST(Boundary, AnOrderOfAnEarlierGenerationIsLate) {
 TEST(Boundary, WhatIsTakenInKeepsItsDeadline) {
     const kv::Record record{kv::Type::String, HybridTime(3), kv::Revision(4), 5000,
                             Bytes::literal("v")};
-    const Bytes result = kv::encode_request_result(8, kv::Reply::ok());
+    const Bytes result = kv::encode(kv::RequestResult{8, kv::Reply::ok()});
     const Order order{What::Import,
                       2,
                       "cart",

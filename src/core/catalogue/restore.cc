@@ -39,9 +39,22 @@ struct Restorer {
         if (step.label != state.label) return {};
         if (step.what == What::Cancel) cancel();
         if (step.position != state.position) return {};
+        const bool completes = step.what == What::Finish && state.sealed;
+        if (state.position == 0 && (step.what == What::Load || completes)) TRY(forget_results());
         if (step.what == What::Seal) state.sealed = true;
         if (step.what == What::Finish) state = {};
         return step.what == What::Load ? load(step.items) : Result<>();
+    }
+
+    // They tell of writes that the restore takes back.
+    Result<> forget_results() {
+        if (!boundary.tracked.empty())
+            return fail(Errc::Conflict,
+                        "keyspace " + boundary.tracked.front() +
+                            " is being created. Wait until it serves (asterias keyspace list)");
+        const Bytes all = kv::request_key(place.keyspace, "");
+        writes.push_back({all, {}, kv::after_prefix(all)});
+        return {};
     }
 
     void cancel() {
@@ -60,8 +73,11 @@ struct Restorer {
             if (item.space == kv::Space::Data) {
                 TRY(load_key(item));
             } else if (item.space == kv::Space::Requests) {
-                if (!kv::decode_request_result(item.value)) return malformed();
-                writes.push_back({kv::request_key(place.keyspace, item.key.view()), item.value});
+                auto result = kv::decode_request_result(item.value);
+                if (!result) return malformed();
+                if (context.level < kv::Level::Overtaking) result->prefix.reset();
+                writes.push_back(
+                    {kv::request_key(place.keyspace, item.key.view()), kv::encode(*result)});
             } else {
                 std::string key = boundary.restoring.collection;
                 if (key.empty()) return malformed();

@@ -6,6 +6,8 @@
 //    entry. So every step may be sent twice, and a later run continues where an earlier one ended.
 // 3. A step with another label than that of Begin does nothing.
 // 4. Keys get the revision of their Load, and collections get new ids.
+// 5. The results of requests are replaced by those of the backup. The first Load deletes the old
+//    ones, or a sealed Finish if the backup has nothing to load.
 #pragma once
 
 #include "core/catalogue/boundary.h"

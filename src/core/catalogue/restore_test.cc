@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "core/catalogue/results.h"
 #include "core/kv/items.h"
 
 namespace asterias::catalogue {
@@ -30,6 +31,8 @@ protected:
 
     Boundary boundary{.restoring = {.label = "a"}};
     kv::Context context{};
+    const Bytes results = kv::request_key(kPlace.keyspace, "");
+    const kv::Write results_deleted{results, {}, kv::after_prefix(results)};
     const Bytes set =
         encoded({kv::Space::Data, Bytes::literal({"\0\0k", 3}),
                  kv::encode(kv::Record{.type = kv::Type::Set,
@@ -39,7 +42,7 @@ protected:
 
 TEST_F(RestoreTest, AnElementJoinsTheNewIdOfAKeyFromAnEarlierLoad) {
     EXPECT_TRUE(take({What::Load, "a", 0, member}).empty());
-    const kv::Write head = take({What::Load, "a", 0, set}).at(1);
+    const kv::Write head = take({What::Load, "a", 0, set}).at(2);
     const Bytes id = kv::collection_id(kPlace.group, context.revision, 0);
     EXPECT_EQ(kv::collection_of(head.record.view()), id.view());
     EXPECT_EQ(take({What::Load, "a", 1, member}).at(0).key,
@@ -69,6 +72,45 @@ TEST_F(RestoreTest, CancelBeforeTheFirstLoadDeletesNothing) {
     EXPECT_FALSE(boundary.restoring);
 }
 
+TEST_F(RestoreTest, OnlyTheFirstLoadDeletesTheResultsOfRequests) {
+    EXPECT_EQ(take({What::Load, "a", 0, set}).at(0), results_deleted);
+    EXPECT_EQ(take({What::Load, "a", 1, member}).size(), 1u);
+    EXPECT_TRUE(take({What::Seal, "a", 2}).empty());
+    EXPECT_TRUE(take({What::Finish, "a", 2}).empty());
+}
+
+TEST_F(RestoreTest, AnEmptyBackupDeletesTheResultsOnlyWhenItsRestoreIsComplete) {
+    EXPECT_TRUE(take({What::Finish, "a", 0}).empty()) << "refused, because a client was faster";
+    for (const What end : {What::Cancel, What::Finish}) {
+        EXPECT_TRUE(take({What::Begin, "a"}).empty());
+        EXPECT_TRUE(take({What::Seal, "a", 0}).empty());
+        EXPECT_EQ(take({end, "a", 0}), std::vector(end == What::Finish ? 1u : 0u, results_deleted));
+    }
+}
+
+TEST_F(RestoreTest, ResultsAreNotReplacedWhileANewKeyspaceCopiesThem) {
+    const auto order = [this](Order::What what) {
+        return evaluate(boundary, command_of({what, 1, "cart", {}}, kPlace.keyspace), kPlace,
+                        context);
+    };
+    boundary = order(Order::What::Track).boundary.value();
+    EXPECT_EQ(decode_boundary(encode(boundary)).value(), boundary);
+    EXPECT_TRUE(take({What::Load, "a", 0, set}).empty());
+    for (const auto end : {Order::What::Clear, Order::What::Lift})
+        EXPECT_EQ(order(end).evaluation.writes.at(0).key, tracked_prefix(kPlace.keyspace, "cart"));
+    boundary = order(Order::What::Lift).boundary.value();
+    EXPECT_FALSE(take({What::Load, "a", 0, set}).empty());
+    EXPECT_FALSE(order(Order::What::Track).boundary);
+}
+
+TEST_F(RestoreTest, AResultLosesItsPrefixUntilTheUpgradeIsFinalized) {
+    const kv::RequestResult result{1, kv::Reply::ok(), 5, Bytes::literal("cart")};
+    const Bytes item = encoded({kv::Space::Requests, Bytes::literal("me"), kv::encode(result)});
+    EXPECT_FALSE(may_concern("other", take({What::Load, "a", 0, item}).at(1).record));
+    context.level = kv::Level::Collections;
+    EXPECT_TRUE(may_concern("other", take({What::Load, "a", 1, item}).at(0).record));
+}
+
 TEST_F(RestoreTest, NoKeysMoveOutOfAHalfRestoredKeyspace) {
     const kv::Command fence = command_of({Order::What::Fence, 1, "cart", {}}, kPlace.keyspace);
     EXPECT_TRUE(evaluate(boundary, fence, kPlace, context).boundary);
@@ -79,7 +121,7 @@ TEST_F(RestoreTest, NoKeysMoveOutOfAHalfRestoredKeyspace) {
 TEST(Items, EverySpaceOfAGroupIsBackedUpOrFollowsFromTheOthers) {
     using enum kv::Space;
     std::vector<kv::Space> known = kv::element_spaces();
-    known.insert(known.end(), {Data, Requests, Garbage, Census, Deadlines});
+    known.insert(known.end(), {Data, Requests, Tracked, Garbage, Census, Deadlines});
     for (const Bytes& prefix : kv::content_prefixes(kPlace.group, kPlace.keyspace))
         EXPECT_EQ(std::ranges::count(known, static_cast<kv::Space>(prefix[0])), 1) << prefix[0];
 }

@@ -50,9 +50,9 @@ void records(const Bytes& data) {
     }
     (void)has_expiry(data);
     if (auto r = decode_request_result(data)) {
-        auto same =
-            decode_request_result(encode_request_result(r->sequence, r->reply, r->deadline_ms));
+        auto same = decode_request_result(encode(*r));
         require(same && same->sequence == r->sequence && same->reply == r->reply);
+        require(same->prefix == r->prefix);
         require(same->deadline_ms == r->deadline_ms && r->deadline_ms == deadline_of_result(data));
     }
 }

@@ -25,6 +25,7 @@ enum class Space : uint8_t {
     Meta = 'm',       // state of groups: applied index, session windows
     Order = 'o',      // members by their score, fields by their deadline, long values of lists
     Requests = 'r',   // results of ASTERIAS.REQUEST, one per client id
+    Tracked = 't',    // recent results for a keyspace that is being created (catalogue/results.h)
     Deadlines = 'x',  // keys by their deadline (deadlines.h)
 };
 

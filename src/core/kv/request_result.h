@@ -2,6 +2,8 @@
 // written in the same entry as the data that the request changed.
 #pragma once
 
+#include <optional>
+
 #include "core/kv/command.h"
 
 namespace asterias::kv {
@@ -10,10 +12,12 @@ struct RequestResult {
     uint64_t sequence;
     Reply reply;
     int64_t deadline_ms = 0;  // from then on it may be deleted; 0: never
+    // Of the keys of the request, or empty if they have none. Only with a deadline.
+    std::optional<Bytes> prefix{};
 };
 
-// A deadline needs Level::Collections.
-Bytes encode_request_result(uint64_t sequence, const Reply& reply, int64_t deadline_ms = 0);
+// A deadline needs Level::Collections, and a prefix needs Level::Overtaking.
+Bytes encode(const RequestResult& result);
 Result<RequestResult> decode_request_result(const Bytes& bytes);
 
 inline constexpr size_t kResultHeadBytes = 9;

@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
-#include "core/catalogue/boundary.h"
+#include "core/catalogue/results.h"
 #include "port/sync.h"
 #include "service/node/keyspaces.h"
 #include "service/node/node_shard.h"
@@ -15,6 +15,7 @@ namespace {
 
 constexpr Duration kFlushInterval = milliseconds(200);
 constexpr port::ScanLimit kSlice{.entries = 256, .bytes = 256 * 1024};
+constexpr port::ScanLimit kResultsSlice{.entries = 2048, .bytes = 256 * 1024};
 
 // This node's own record, while the first release may be started again. Later it is in the identity
 // file, which is quicker to write, and can be read before the engine is open.
@@ -24,6 +25,39 @@ Bytes own_record_key() { return kv::meta_key(GroupId(0), "catalogue"); }
 Result<catalogue::Catalogue> read_record(const Founding& founding, const Bytes& record) {
     const auto stored = TRY(kv::decode_record(record));
     return read_catalogue(founding, stored.value);
+}
+
+// The engine and the shard outlive the task. The pairs have the keys of results, also if they were
+// read from the tracked ones.
+port::Task<Result<NodeShard::Slice>> slice_of_results(port::Engine& engine, port::Shard& shard,
+                                                      std::shared_ptr<port::EngineSnapshot> view,
+                                                      NodeShard::SliceOf what) {
+    const KeyspaceId keyspace = catalogue::keyspace_of(what.group);
+    Bytes prefix = kv::request_key(keyspace, "");
+    if (what.part == NodeShard::SliceOf::Part::RecentResults) {
+        const Bytes key = catalogue::boundary_key(what.group);
+        const auto stored =
+            co_await engine.scan_view(shard, view, key, replica::key_behind(key), kSlice);
+        if (!stored) co_return std::unexpected(stored.error());
+        for (const auto& record : *stored) {
+            const auto boundary = catalogue::decode_boundary(record.value);
+            if (!boundary) co_return std::unexpected(boundary.error());
+            if (std::ranges::binary_search(boundary->tracked, what.name))
+                prefix = catalogue::tracked_prefix(keyspace, what.name);
+        }
+    }
+    if (!what.from.empty() && !what.from.view().starts_with(prefix.view()))
+        co_return fail(Errc::Conflict, "keyspace " + what.name + " is no longer being created");
+    const auto found = co_await engine.scan_view(shard, view, std::max(what.from, prefix),
+                                                 kv::after_prefix(prefix), kResultsSlice);
+    if (!found) co_return std::unexpected(found.error());
+    NodeShard::Slice slice;
+    if (kResultsSlice.reached_by(*found)) slice.next = replica::key_behind(found->back().key);
+    for (const auto& [key, value] : *found)
+        if (catalogue::may_concern(what.name, value))
+            slice.pairs.push_back(
+                {kv::request_key(keyspace, key.view().substr(prefix.size())), value});
+    co_return slice;
 }
 
 }  // namespace
@@ -227,16 +261,9 @@ port::Task<Result<NodeShard::Slice>> NodeShard::slice_here(SliceOf what) {
         co_return std::unexpected(elsewhere);
     const KeyspaceId keyspace = catalogue::keyspace_of(what.group);
     const std::shared_ptr<port::EngineSnapshot> view = engine_.snapshot();
+    if (what.part != SliceOf::Part::Keys)
+        co_return co_await slice_of_results(engine_, shard_, view, std::move(what));
     Slice slice;
-    if (what.requests) {
-        const Bytes first = kv::request_key(keyspace, "");
-        auto found = co_await engine_.scan_view(shard_, view, what.from.empty() ? first : what.from,
-                                                kv::after_prefix(first), kSlice);
-        if (!found) co_return std::unexpected(found.error());
-        if (kSlice.reached_by(*found)) slice.next = replica::key_behind(found->back().key);
-        slice.pairs = std::move(*found);
-        co_return slice;
-    }
     if (!what.collection.empty()) {
         // Behind a data key that may be of any length.
         const std::string_view id =

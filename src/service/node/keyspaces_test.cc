@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <ranges>
 
+#include "service/execute/fingerprint.h"
 #include "service/node/node_test_cluster.h"
 
 namespace asterias::node {
@@ -173,6 +174,53 @@ TEST(Keyspaces, WhatAClientIsToldBeforeTheMoveIsToldAgainBehindIt) {
     EXPECT_EQ(c.execute(1, get("cart:n")).text.view(), "1");
 }
 
+kv::Command increment(const std::string& key, const std::string& client, uint64_t sequence) {
+    kv::Command c = command(kv::Op::IncrBy, {key});
+    c.request = {Bytes::copy(client), sequence};
+    return c;
+}
+
+TEST(Keyspaces, NoRequestRunsTwiceWheneverDuringTheCreationItWasFirstSent) {
+    for (uint64_t seed = 1; seed <= 4; ++seed) {
+        Running c(4, seed);
+        const auto nth = [](int64_t n) {
+            const uint64_t sequence = n % 2 == 0 ? execute::kFingerprint : 1;
+            return increment("cart:n", "client-" + std::to_string(n), sequence);
+        };
+        const auto heard = c.begin({What::Create, "cart", 3, {}, true, false});
+        int64_t sent = 0;
+        while (!heard->has_value()) {
+            ++sent;
+            ASSERT_EQ(c.execute(1, nth(sent)), kv::Reply::number(sent));
+        }
+        ASSERT_TRUE(c.settled("cart", true));
+        for (int64_t n = 1; n <= sent; ++n)
+            ASSERT_EQ(c.execute(2, nth(n)), kv::Reply::number(n)) << "seed " << seed;
+    }
+}
+
+TEST(Keyspaces, ANewKeyspaceGetsOnlyTheResultsThatMayConcernIt) {
+    Running c;
+    c.execute(0, increment("cart:n", "own", execute::kFingerprint));
+    c.execute(0, increment("other:n", "other", execute::kFingerprint));
+    c.execute(0, increment("n", "plain", execute::kFingerprint));
+    c.execute(0, increment("other:n", "numbered", 2));
+    c.execute(0, command(kv::Op::Del, {"cart:n"}));
+    ASSERT_TRUE(c.create("cart"));
+    ASSERT_TRUE(c.settled("cart", true));
+    auto told = std::make_shared<std::optional<Result<NodeShard::Slice>>>();
+    Process* p = c.processes[c.follower_of(kCart)];
+    const NodeShard::SliceOf all{kCart, {}, "", NodeShard::SliceOf::Part::Results, {}};
+    for (const auto& [name, count] : {std::pair{"", 1u}, {"other", 1u}, {"cart", 2u}}) {
+        NodeShard::SliceOf what = all;
+        what.name = name;
+        c.world.run_for(seconds(1));
+        p->scope.spawn("slice", c.note(p->node->member(ShardId(0)).slice(what), told));
+        ASSERT_TRUE(c.world.run_until([&] { return told->has_value(); }, seconds(5)));
+        EXPECT_EQ(std::exchange(*told, {})->value().pairs.size(), count) << name;
+    }
+}
+
 TEST(Keyspaces, OrdersThatCannotBeAreRefusedWithTheWayOut) {
     Running c;
     EXPECT_EQ(c.create("default").error().code, Errc::InvalidArgument);
@@ -287,8 +335,8 @@ TEST(Keyspaces, AReplicaThatIsRemovedMeanwhileTellsAllOfItsKeysOrNone) {
         seconds(100)));
     auto told = std::make_shared<std::optional<Result<NodeShard::Slice>>>();
     Process* p = c.processes[slow];
-    p->scope.spawn(
-        "slice", c.note(p->node->member(ShardId(0)).slice({kQ, LogIndex(1), "", false, {}}), told));
+    p->scope.spawn("slice",
+                   c.note(p->node->member(ShardId(0)).slice({kQ, LogIndex(1), "", {}, {}}), told));
     change(c, (slow + 1) % 4, {Order::What::Remove, "q", c.id(slow), {}, false, true});
     ASSERT_TRUE(c.world.run_until([&] { return told->has_value(); }, seconds(20)));
     EXPECT_FALSE(c.replica(slow, kQ)) << "it went before it told";

@@ -16,6 +16,7 @@ namespace {
 
 using What = catalogue::Order::What;
 using catalogue::State;
+using Part = NodeShard::SliceOf::Part;
 
 constexpr Duration kPause = milliseconds(100);
 constexpr Duration kSliceTime = seconds(3);  // until some replica is far enough
@@ -24,6 +25,11 @@ constexpr GroupId kDefaultGroup{2};
 
 std::string holds(std::string_view who, uint64_t keys) {
     return std::string(who) + " holds " + std::to_string(keys) + (keys == 1 ? " key" : " keys");
+}
+
+bool is_still(const catalogue::Catalogue& catalogue, const catalogue::Keyspace& before) {
+    const auto* now = catalogue.find(before.id);
+    return now && now->state == before.state;
 }
 
 }  // namespace
@@ -41,7 +47,7 @@ port::Task<std::optional<LogIndex>> KeyspaceMover::tell(GroupId group, catalogue
 Bytes encode_slice_of(const NodeShard::SliceOf& what) {
     wire::Writer out(64);
     out.varint(what.group.value).varint(what.index.value).bytes(what.name);
-    out.u8(what.requests).bytes(what.from).bytes(what.collection);
+    out.u8(static_cast<uint8_t>(what.part)).bytes(what.from).bytes(what.collection);
     return out.take();
 }
 
@@ -51,7 +57,8 @@ port::Task<Result<Bytes>> KeyspaceMover::answer_slice(Bytes payload) {
     what.group = GroupId(in.varint());
     what.index = LogIndex(in.varint());
     what.name = in.bytes().str();
-    what.requests = in.u8() != 0;
+    what.part = static_cast<Part>(in.u8());
+    if (what.part > Part::RecentResults) in.set_failed();
     what.from = in.bytes();
     what.collection = in.bytes();
     if (!what.collection.empty() && what.collection.size() < kv::kElementPrefixBytes)
@@ -95,7 +102,7 @@ port::Task<std::optional<NodeShard::Slice>> KeyspaceMover::read_slice(NodeShard:
 port::Task<std::optional<uint64_t>> KeyspaceMover::count_keys(GroupId group, std::string name,
                                                               LogIndex index) {
     uint64_t keys = 0;
-    NodeShard::SliceOf what{group, index, std::move(name), false, {}};
+    NodeShard::SliceOf what{group, index, std::move(name), Part::Keys, {}};
     do {
         const auto slice = co_await read_slice(what);
         if (!slice) co_return std::nullopt;
@@ -105,12 +112,21 @@ port::Task<std::optional<uint64_t>> KeyspaceMover::count_keys(GroupId group, std
     co_return keys;
 }
 
-// What `default` has of it, and the results of clients' requests, into its group.
+// Runs before the fence, so that no command waits for it (core/catalogue/results.h).
+port::Task<bool> KeyspaceMover::copy_results_ahead(catalogue::Keyspace keyspace,
+                                                   uint64_t generation) {
+    const auto tracked = co_await tell(kDefaultGroup, {What::Track, generation, keyspace.name, {}});
+    if (!tracked) co_return false;
+    co_return co_await copy_slices(keyspace, generation,
+                                   {kDefaultGroup, *tracked, keyspace.name, Part::Results, {}});
+}
+
+// What `default` has of it, and the results of clients' requests that it lacks, into its group.
 port::Task<bool> KeyspaceMover::copy_all(catalogue::Keyspace keyspace, uint64_t generation,
                                          LogIndex index) {
-    for (const bool requests : {false, true})
+    for (const Part part : {Part::Keys, Part::RecentResults})
         if (!co_await copy_slices(keyspace, generation,
-                                  {kDefaultGroup, index, keyspace.name, requests, {}}))
+                                  {kDefaultGroup, index, keyspace.name, part, {}}))
             co_return false;
     co_return true;
 }
@@ -118,11 +134,12 @@ port::Task<bool> KeyspaceMover::copy_all(catalogue::Keyspace keyspace, uint64_t 
 port::Task<bool> KeyspaceMover::copy_slices(catalogue::Keyspace keyspace, uint64_t generation,
                                             NodeShard::SliceOf what) {
     do {
+        if (!is_still(*access_.catalogue(), keyspace)) co_return false;  // it was called off
         auto slice = co_await read_slice(what);
         if (!slice) co_return false;
         catalogue::Order import{What::Import, generation, keyspace.name, {}};
         for (const auto& [key, value] : slice->pairs) {
-            const bool is_key = what.collection.empty() && !what.requests;
+            const bool is_key = what.collection.empty() && what.part == Part::Keys;
             const std::string_view id =
                 is_key ? kv::collection_of(value.view()) : std::string_view();
             if (id.empty()) continue;
@@ -143,7 +160,7 @@ port::Task<bool> KeyspaceMover::copy_slices(catalogue::Keyspace keyspace, uint64
 
 port::Task<bool> KeyspaceMover::clear_all(catalogue::Keyspace keyspace, uint64_t generation,
                                           LogIndex index) {
-    NodeShard::SliceOf what{kDefaultGroup, index, keyspace.name, false, {}};
+    NodeShard::SliceOf what{kDefaultGroup, index, keyspace.name, Part::Keys, {}};
     do {
         auto slice = co_await read_slice(what);
         if (!slice) co_return false;
@@ -151,8 +168,9 @@ port::Task<bool> KeyspaceMover::clear_all(catalogue::Keyspace keyspace, uint64_t
         for (auto& pair : slice->pairs)
             clear.items.push_back(
                 {std::move(pair.key), Bytes::copy(pair.value.view().substr(0, kv::kHeadBytes))});
-        if (!clear.items.empty() && !co_await tell(kDefaultGroup, std::move(clear)))
-            co_return false;
+        // The first order is sent even without keys, since it ends the tracking of results.
+        const bool needed = !clear.items.empty() || what.from.empty();
+        if (needed && !co_await tell(kDefaultGroup, std::move(clear))) co_return false;
         what.from = slice->next;
     } while (!what.from.empty());
     co_return true;
@@ -173,7 +191,11 @@ port::Task<std::optional<catalogue::Catalogue>> KeyspaceMover::step(catalogue::C
             hello.op = kv::Op::Exists;
             hello.keys.push_back(Bytes::literal("-"));
             const auto led = co_await access_.ask(k.group(), std::move(hello));
-            if (!led || led->reply.kind != kv::Reply::Kind::Integer) break;
+            if (!led) break;
+            const bool closed = led->reply.text.view() == execute::kMoved;  // by an earlier copy
+            if (!closed && led->reply.kind != kv::Reply::Kind::Integer) break;
+            if (now.level >= kv::Level::Overtaking && !co_await copy_results_ahead(k, generation))
+                break;
             co_return catalogue::advanced(now, k.id);
         }
         case State::Fencing: {
@@ -252,11 +274,13 @@ port::Task<Result<bool>> KeyspaceMover::store_step(ClusterAccess::Recorded recor
                                                    catalogue::Keyspace k,
                                                    catalogue::Catalogue next) {
     auto stored = co_await access_.store_record(recorded.version, std::move(next));
-    while (stored && !*stored && k.state == State::Copying && !access_.closing()) {
+    const bool copied =
+        k.state == State::Copying ||
+        (k.state == State::Founding && recorded.catalogue.level >= kv::Level::Overtaking);
+    while (stored && !*stored && copied && !access_.closing()) {
         const auto newer = co_await access_.read_record();
         if (!newer) co_return std::unexpected(newer.error());
-        const auto* now = newer->catalogue.find(k.id);
-        if (!now || now->state != State::Copying) break;
+        if (!is_still(newer->catalogue, k)) break;
         stored = co_await access_.store_record(newer->version, advanced(newer->catalogue, k.id));
     }
     co_return stored;

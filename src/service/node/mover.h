@@ -20,6 +20,7 @@ private:
     port::Task<std::optional<LogIndex>> tell(GroupId group, catalogue::Order order);
     port::Task<std::optional<NodeShard::Slice>> read_slice(NodeShard::SliceOf what);
     port::Task<std::optional<uint64_t>> count_keys(GroupId group, std::string name, LogIndex index);
+    port::Task<bool> copy_results_ahead(catalogue::Keyspace keyspace, uint64_t generation);
     port::Task<bool> copy_all(catalogue::Keyspace keyspace, uint64_t generation, LogIndex index);
     port::Task<bool> copy_slices(catalogue::Keyspace keyspace, uint64_t generation,
                                  NodeShard::SliceOf what);

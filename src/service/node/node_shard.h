@@ -156,9 +156,14 @@ public:
     struct SliceOf {
         GroupId group;
         LogIndex index;
-        std::string name;       // of whose keys
-        bool requests = false;  // else: the results of clients' requests
-        Bytes from;             // Slice::next of the one before
+        std::string name;  // of whose keys
+        enum class Part : uint8_t {
+            Keys = 0,
+            Results = 1,        // of the requests of clients that may concern those keys
+            RecentResults = 2,  // those stored since the name is tracked, or all if it is not
+        };
+        Part part = Part::Keys;
+        Bytes from;  // Slice::next of the one before
         // Not empty: the elements of one collection, whose data key this is, and behind it its id.
         Bytes collection{};
     };

@@ -3,6 +3,7 @@
 
 #include "base/mutant.h"
 #include "core/catalogue/restore.h"
+#include "core/catalogue/results.h"
 #include "core/kv/items.h"
 #include "core/kv/request_result.h"
 #include "service/execute/execute.h"
@@ -446,11 +447,13 @@ void Evaluator::complete(const Incoming& request, const std::vector<const kv::Re
     for (const bool refuses : {too_many, true}) {
         if (refuses)
             evaluation = {kv::Reply::error(too_many ? kTooManyRecords : kv::kEffectsTooLong), {}};
-        if (!command.request.client.empty() && !is_for_now(evaluation.reply))
-            evaluation.writes.push_back(
-                {lookups_.head().request_key,
-                 kv::encode_request_result(command.request.sequence, evaluation.reply,
-                                           result_deadline(command, context_of(request, round)))});
+        if (!command.request.client.empty() && !is_for_now(evaluation.reply)) {
+            const kv::Context context = context_of(request, round);
+            catalogue::store_result(
+                bounds(), command,
+                {command.request.sequence, evaluation.reply, result_deadline(command, context)},
+                context.level, evaluation.writes);
+        }
         if (logged_bytes(evaluation) <= kv::kEffectsBytesMax) return;
     }
 }

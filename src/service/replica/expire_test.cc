@@ -47,7 +47,8 @@ TEST(Spaces, EachGoesAlongWithSnapshotsFlushesAndTheEndOfAGroup) {
     ASSERT_EQ(a.await(5).reply, kv::Reply::number(600));
     a.run_for(milliseconds(100));
     for (const Bytes& prefix : kv::content_prefixes(kGroup, kKeyspace))
-        if (prefix[0] != static_cast<uint8_t>(kv::Space::Garbage))
+        if (prefix[0] != static_cast<uint8_t>(kv::Space::Garbage) &&
+            prefix[0] != static_cast<uint8_t>(kv::Space::Tracked))
             EXPECT_GT(count_under(a, prefix), 0u) << "space " << prefix.view()[0];
 
     MadeSnapshot made = make_snapshot(100, 0);
