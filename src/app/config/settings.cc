@@ -31,7 +31,7 @@ const Row kRows[] = {
     {"Node", "replace", Kind::Number, 0, 65535, "", kStart, "Number of the node whose place this one takes because its disk is lost, or 0 for none; needs join and an empty directory", AT(replace)},
     {"Node", "shards", Kind::Number, 1, 64, "", kStart, "Event loops, each with its own thread; a start with another number rewrites the journal", AT(shards)},
     {"Node", "memtable-mib", Kind::Number, 1, 1024, "", kStart, "Write buffer of the storage engine in MiB", AT(memtable_mib)},
-    {"Node", "cache", Kind::Bytes, 0, 1024 * kGiB, "", kStart, "Memory for data that is read from files, allocated as needed: at least 32MiB, or 0 for a quarter of what the process may use", AT(cache)},
+    {"Node", "cache", Kind::Bytes, 0, 1024 * kGiB, "", kStart, "Memory for recently used data, allocated as needed: at least 32MiB, or 0 for a quarter of what the process may use", AT(cache)},
     {"Node", "salvage", Kind::Flag, 0, 0, "", kStart, "Start on a damaged storage engine to read out what is still readable; the engine is not compacted meanwhile", AT(salvage)},
     {"Node", "insecure", Kind::Flag, 0, 0, "", kStart, "Allow the node to listen beyond loopback without TLS and users", AT(insecure)},
     {"Node", "private-network", Kind::Flag, 0, 0, "", kStart, "Confirm that only nodes and operators reach the peer port, which has neither TLS nor passwords, and the open routes of the HTTP port", AT(private_network)},

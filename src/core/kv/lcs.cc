@@ -72,6 +72,7 @@ Reply lcs(Run& run) {
         (first ? text_size(*first) + 1 : 1) * (second ? text_size(*second) + 1 : 1);
     if (cells > run.allowance.lcs_cells) return Reply::error(kLcsTooLong);
     run.allowance.lcs_cells -= cells;
+    run.elements.expect(cells * sizeof(uint32_t));
     const Bytes a = first ? read_text(run, 0, *first) : Bytes();
     const Bytes b = second ? read_text(run, 1, *second) : Bytes();
     const Table table(a.view(), b.view());

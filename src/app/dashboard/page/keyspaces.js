@@ -92,7 +92,7 @@ function limit(keyspace) {
         input("most", { value: most ? exact : "" }),
         "Such as 512 MiB. Leave it empty for no limit.",
       ),
-      checkbox("evict", "Beyond it, delete the oldest keys instead of refusing writes", evict),
+      checkbox("evict", "Beyond it, evict unused keys instead of refusing writes", evict),
     ],
     verb: "Save",
     async submit(form) {
