@@ -18,6 +18,8 @@ namespace asterias::kv {
 // From so many neighbouring elements on, one write removes their range. The engine reads more slowly
 // while it has many such writes.
 inline constexpr uint64_t kCutLeast = 8192;
+// No disk holds more elements. Sizes up to this one can be added and negated without an overflow.
+inline constexpr uint64_t kElementsMost = uint64_t{1} << 48;
 
 class Collection {
 public:

@@ -7,6 +7,8 @@ namespace {
 
 constexpr size_t kChildrenMost = 64;
 constexpr size_t kKeyBytesMost = 2048;  // in a node, unless it has only a few children
+// A root is only divided when it has six children, so each level takes three times the insertions.
+constexpr uint64_t kLevelsMost = 40;
 
 }  // namespace
 
@@ -18,6 +20,7 @@ Bytes Counts::key_of(uint64_t node) const {
 template <typename IsBehind>
 Counts::Stretch Counts::descend(IsBehind is_behind) {
     Stretch found;
+    CHECK(shape.levels <= kLevelsMost, "a tree is as high as its elements need");
     path_.resize(shape.levels);
     uint64_t node = 0;
     for (Step& step : path_) {
@@ -28,6 +31,7 @@ Counts::Stretch Counts::descend(IsBehind is_behind) {
         children.clear();
         children.reserve(kChildrenMost + 1);
         for (std::string_view left = step.record.view(); !left.empty();) {
+            CHECK(children.size() < kChildrenMost, "a full node is divided");
             const uint64_t elements = take_varint(left), child = take_varint(left);
             children.push_back({elements, child, take_text(left)});
         }

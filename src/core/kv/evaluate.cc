@@ -101,7 +101,7 @@ bool has_fields_due(const Record* record, const Context& context) {
 Reply expire_fields(Run& run) {
     if (run.stored(0)->type == Type::SortedSet) {
         SortedSet set(run, 0);
-        if (set.size() > 0) set.sweep();
+        if (set.size() > 0 && run.allowance.fields > 0) set.sweep();
         set.store();
         return Reply::ok();
     }
@@ -109,6 +109,10 @@ Reply expire_fields(Run& run) {
     run.allowance.fields -= hash.expire(run.context.now_ms, run.allowance.fields);
     hash.store();
     return Reply::ok();
+}
+
+bool deletes(const Command& command) {
+    return command.op == Op::Del || std::ranges::any_of(command.batch, deletes);
 }
 
 // The commands of a batch: each is evaluated as if it were alone, against what the engine has under
@@ -124,11 +128,10 @@ public:
     }
 
     Evaluation run() {
-        for (const auto& [key, now] : state_) {
-            if (!has_fields_due(now.record, context_)) continue;
-            keys_ = {key};
-            step(batch_, expire_fields);
-        }
+        // DEL only has to know whether a field is left. The elements become garbage anyway.
+        if (batch_.op == Op::Del) allowance_.fields = 0;
+        for (const auto& [key, now] : state_)
+            if (has_fields_due(now.record, context_)) expire_fields_of(key);
         Evaluation out = batch_.op == Op::Batch ? in_turn() : concluded(one(batch_));
         out.expired = allowance_.expired;
         out.work = work_of(allowance_) + written_ + answered_ + flushed_over_ * kFlushWork;
@@ -150,6 +153,16 @@ private:
     }
     void expect(uint64_t bytes) override { under_.expect(bytes); }
     bool serves(std::string_view user_key) override { return under_.serves(user_key); }
+
+    // A collection that contradicts itself can still be deleted. A step that throws has no effect.
+    void expire_fields_of(const Bytes& key) {
+        keys_ = {key};
+        try {
+            step(batch_, expire_fields);
+        } catch (const std::exception&) {
+            if (!deletes(batch_)) throw;
+        }
+    }
 
     Evaluation in_turn() {
         Reply replies = Reply::list();

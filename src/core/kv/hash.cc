@@ -1,11 +1,14 @@
 #include "core/kv/hash.h"
 
+#include "base/check.h"
+
 namespace asterias::kv {
 namespace {
 
 constexpr int kDeadlineBytes = 6;
 
 int64_t deadline_in(const Bytes& bytes, size_t at) {
+    CHECK(bytes.size() >= at + kDeadlineBytes, "a deadline is stored whole");
     int64_t deadline = 0;
     for (size_t i = at; i < at + kDeadlineBytes; ++i)
         deadline = deadline << 8 | bytes[i];
@@ -41,7 +44,9 @@ Hash::Hash(Collection collection)
       was_spread_(collection_.is_spread()) {
     wire::Reader rest = members_.rest();
     if (rest.at_end()) return;
-    horizon_ms_ = static_cast<int64_t>(rest.varint());
+    const uint64_t horizon_ms = rest.varint();
+    CHECK(horizon_ms <= kFieldDeadlineMax, "the horizon is a possible deadline");
+    horizon_ms_ = static_cast<int64_t>(horizon_ms);
     order_.emplace(collection_, Space::Order, rest);
 }
 

@@ -77,11 +77,11 @@ uint64_t element_bytes(Run& run, const Record& record, Space space) {
     return all + *median * (spread_size(record) - sizes.size());
 }
 
-int64_t element_bytes(Run& run, const Record& record) {
+uint64_t element_bytes(Run& run, const Record& record) {
     if (spread_id(record).empty()) return 0;
-    if (record.in_pieces) return static_cast<int64_t>(spread_size(record));
+    if (record.in_pieces) return spread_size(record);
     const uint64_t order = record.type == Type::List ? 0 : element_bytes(run, record, Space::Order);
-    return static_cast<int64_t>(element_bytes(run, record, Space::Elements) + order);
+    return element_bytes(run, record, Space::Elements) + order;
 }
 
 }  // namespace
@@ -152,7 +152,7 @@ Reply copy(Run& run) {
 }
 
 Reply object(Run& run) {
-    constexpr int64_t kHeldBytes = 64;  // by the engine, for a key, beside key and record
+    constexpr uint64_t kHeldBytes = 64;  // by the engine, for a key, beside key and record
     const Record* r = run.live(0);
     if (!r) return Reply::nil();
     switch (static_cast<Asked>(run.c.number)) {
@@ -167,9 +167,8 @@ Reply object(Run& run) {
         case Asked::Frequency:
             return Reply::error(kNoFrequency);
         case Asked::Bytes:
-            return Reply::number(kHeldBytes +
-                                 static_cast<int64_t>(run.keys[0].size() + encoded_bytes(*r)) +
-                                 element_bytes(run, *r));
+            return Reply::number(static_cast<int64_t>(kHeldBytes + run.keys[0].size() +
+                                                      encoded_bytes(*r) + element_bytes(run, *r)));
     }
     return Reply::error("ERR nobody asks an object this");
 }

@@ -44,6 +44,7 @@ uint64_t number_at(std::string_view position, size_t offset) {
 Bytes between(const Bytes& left, const Bytes& right) {
     BytesBuilder position;
     for (bool free_above = false;;) {
+        CHECK(free_above || position.size() < right.size(), "the positions of neighbours differ");
         const bool free_below = position.size() >= left.size();
         const uint64_t low = number_at(left.view(), position.size());
         const uint64_t high = free_above ? UINT64_MAX : number_at(right.view(), position.size());
@@ -144,7 +145,7 @@ std::vector<Pair> List::next(Side from, const Bytes& behind, uint64_t count) {
     auto found = from == Side::Left ? order_->range(behind.empty() ? "" : next_key(behind).view(),
                                                     "", count, Direction::Up)
                                     : order_->range("", behind.view(), count, Direction::Down);
-    CHECK(!found.empty(), "an order has as many elements as it counts");
+    CHECK(found.size() == count, "an order has as many elements as it counts");
     return found;
 }
 
@@ -244,7 +245,7 @@ std::optional<std::vector<Bytes>> List::pop(Side side, uint64_t count) {
 // Requires: at least one element stays.
 void List::drop(Side side, uint64_t count) {
     if (cuts(count)) {
-        const Bytes border = order_->at(side == Side::Left ? count : size() - count, 1).front().key;
+        const Bytes border = order_->at(side == Side::Left ? count : size() - count, 1).at(0).key;
         return side == Side::Left ? cut(Bytes::copy(order_->low()), border)
                                   : cut(border, Bytes::copy(order_->high()));
     }

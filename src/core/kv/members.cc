@@ -16,6 +16,7 @@ constexpr size_t kSweptMost = 1024;
 constexpr int64_t kSweepPauseMs = 10;
 
 uint64_t place_in(const Bytes& key) {
+    CHECK(key.size() >= kNameAt, "the key of a member has a place");
     uint64_t place = 0;
     for (size_t i = kElementPrefixBytes; i < kNameAt; ++i)
         place = place << 8 | key[i];
@@ -26,12 +27,15 @@ uint64_t place_in(const Bytes& key) {
 
 Members::Members(Collection& collection, Values values) : collection_(collection), values_(values) {
     wire::Reader in = collection.content();
-    if (in.at_end()) return;
-    size_ = in.varint();
     if (!collection.is_spread()) {
+        if (in.at_end()) return;
+        size_ = in.varint();
         packed_ = in.raw(in.remaining());
+        CHECK(size_ <= packed_.size(), "each member takes at least one byte");
         return;
     }
+    size_ = in.varint();
+    CHECK(size_ <= kElementsMost, "the members fit on a disk");
     prefix_ = collection.prefix(Space::Elements);
     if (collection.type() == Type::SortedSet && collection.fields_due_ms()) {
         leftovers_ = in.varint();
@@ -149,6 +153,7 @@ bool Members::remove(std::string_view name) {
 }
 
 void Members::erase(std::string_view name) {
+    CHECK(size_ > 0, "a member that is erased was counted");
     --size_;
     if (collection_.is_spread()) return collection_.elements().remove(key_of(name));
     const auto old = find(name);
@@ -157,6 +162,7 @@ void Members::erase(std::string_view name) {
 }
 
 void Members::leave_over(uint64_t count) {
+    CHECK(count <= size_, "the members of the order were counted");
     size_ -= count;
     leftovers_ += count;
     collection_.set_fields_due_ms(collection_.now_ms() + kSweepPauseMs);
@@ -206,27 +212,33 @@ std::vector<Member> Members::scan(uint64_t& cursor, size_t count) const {
 
 // Draws one of equally large stretches of places, and then one of kSeats seats in it, until a
 // member sits there. The few stretches with more members than seats are drawn a little too seldom.
-Member Members::choose_spread(Prng& random) const {
+// `crowded` becomes true if the names were chosen to meet in few places. Then the next member will
+// do, or the last one.
+Member Members::choose_spread(Prng& random, bool& crowded) const {
     constexpr uint64_t kAverage = 12, kSeats = 18, kMost = 64;
     constexpr int kTriesMax = 100;
     const uint64_t stretches = size_ / kAverage + 1;
     const uint64_t width = (uint64_t{1} << kPlaceBits) / stretches;
     for (int tries = 0;; ++tries) {
         const uint64_t stretch = random.below(stretches);
-        // If the names were chosen to meet in few places, the next member will do.
-        const bool crowded = tries > kTriesMax;
+        crowded = crowded || tries > kTriesMax;
         const Bytes to = crowded || stretch + 1 == stretches ? after_prefix(prefix_)
                                                              : key_at((stretch + 1) * width);
         const auto found =
             collection_.elements().range(key_at(stretch * width), to, kMost, Direction::Up);
         const uint64_t seat = random.below(std::max<uint64_t>(crowded ? 1 : kSeats, found.size()));
         if (seat < found.size()) return member_of(found[seat]);
+        if (!crowded) continue;
+        const auto last = collection_.elements().range(next_key(prefix_), to, 1, Direction::Down);
+        CHECK(!last.empty(), "a collection that counts members has one");
+        return member_of(last.front());
     }
 }
 
 std::vector<Member> Members::choose(size_t count, bool distinct, Prng& random) const {
     constexpr uint64_t kDrawCost = 32;     // of choose_spread(), in members that are read
     constexpr uint64_t kChosenWork = 256;  // as View::expect() counts
+    constexpr size_t kRepeatsMost = 32;
     std::vector<Member> chosen;
     size_t bytes = 0;
     const auto wants_more = [&] { return chosen.size() < count && bytes <= kReplyBytesMax; };
@@ -236,26 +248,30 @@ std::vector<Member> Members::choose(size_t count, bool distinct, Prng& random) c
     };
     if (size_ == 0) return chosen;
     collection_.elements().expect(kChosenWork * std::min(count, distinct ? size_ : count));
+    bool crowded = false;
     if (!distinct) {
         const std::vector<Member> small = unpacked();
         while (wants_more())
-            take(collection_.is_spread() ? choose_spread(random)
+            take(collection_.is_spread() ? choose_spread(random, crowded)
                                          : small.at(random.below(small.size())));
         return chosen;
     }
-    if (!collection_.is_spread() || count > size_ / kDrawCost) {
-        uint64_t left = size_;  // members that are still to be visited
-        visit([&](const Member& member) {
-            if (random.below(left--) < count - chosen.size()) take(member);
-            return left > 0 && wants_more();
-        });
-        random.shuffle(chosen);
-        return chosen;
+    if (collection_.is_spread() && count <= size_ / kDrawCost) {
+        // Draws reach only a few members of a crowded collection, so they may repeat without end.
+        std::unordered_set<Bytes> seen;
+        for (size_t draws = 0; wants_more() && draws < 2 * chosen.size() + kRepeatsMost; ++draws)
+            if (Member member = choose_spread(random, crowded); seen.insert(member.name).second)
+                take(std::move(member));
+        if (!wants_more()) return chosen;
+        chosen.clear();
+        bytes = 0;
     }
-    std::unordered_set<Bytes> seen;
-    while (wants_more())
-        if (Member member = choose_spread(random); seen.insert(member.name).second)
-            take(std::move(member));
+    uint64_t left = size_;  // members that are still to be visited
+    visit([&](const Member& member) {
+        if (random.below(left--) < count - chosen.size()) take(member);
+        return left > 0 && wants_more();
+    });
+    random.shuffle(chosen);
     return chosen;
 }
 

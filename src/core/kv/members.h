@@ -74,7 +74,7 @@ private:
     Bytes key_of(std::string_view name) const;
     Bytes key_at(uint64_t place) const;
     Member member_of(const Pair& pair) const;
-    Member choose_spread(Prng& random) const;
+    Member choose_spread(Prng& random, bool& crowded) const;
     bool is_leftover(std::string_view name, const Bytes& value) const {
         return leftovers_ && !is_ordered(collection_, name, value);
     }

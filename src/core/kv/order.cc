@@ -1,5 +1,7 @@
 #include "core/kv/order.h"
 
+#include "base/check.h"
+
 namespace asterias::kv {
 namespace {
 
@@ -21,6 +23,7 @@ Order::Order(Collection& collection, Space space, wire::Reader& in)
     : collection_(collection), elements_(collection.prefix(space)), counts_(collection) {
     if (in.at_end()) return;
     size_ = in.varint();
+    CHECK(size_ <= kElementsMost, "the elements fit on a disk");
     counts_.shape.levels = in.u8();
     counts_.shape.last_node = in.varint();
     low_ = in.bytes().str();
@@ -94,6 +97,7 @@ void Order::divide(const std::vector<Pair>& elements) {
         if (i == 0) continue;
         const std::string_view left = elements[begin - 1].key.view(),
                                right = elements[begin].key.view();
+        CHECK(left < right, "no element occurs twice");
         parts[i].from.assign(right.begin(), std::ranges::mismatch(left, right).in2 + 1);
     }
     counts_.replace(parts);
@@ -132,6 +136,7 @@ void Order::erase(const std::vector<Pair>& neighbours) {
         const Counts::Stretch stretch = end ? Counts::Stretch() : stretch_at(it->key.view());
         do {
             collection_.elements().remove(element_key(elements_, it->key.view()));
+            CHECK(size_ > 0, "an element that is erased was counted");
             --size_;
         } while (++it != neighbours.end() && !end &&
                  (stretch.to.empty() || it->key.view() < stretch.to));
@@ -157,6 +162,7 @@ uint64_t Order::cut(std::string_view from, std::string_view to) {
         const Bytes first_whole = element_key(elements_, stretch.to);
         for (at = stretch.to; ends_inside(stretch = stretch_at(at)); at = stretch.to) {
             collection_.elements().expect(kStretchWork);
+            CHECK(stretch.elements <= size_, "a stretch is a part of its order");
             size_ -= stretch.elements;
             recount(stretch, -static_cast<int64_t>(stretch.elements));
         }
@@ -193,6 +199,8 @@ std::vector<Pair> Order::at(uint64_t place, size_t count) {
     if (place > kUnsettledMost) stretch = counts_.find(place - first_.change);
     if (!stretch.from.empty()) place -= stretch.before + first_.change;
     auto found = range(stretch.from, "", place + count, Direction::Up);
+    CHECK(place <= found.size(), "the counts lead to the stretch of a place");
+    CHECK(found.size() - place == count, "an order has as many elements as it counts");
     found.erase(found.begin(), found.begin() + static_cast<std::ptrdiff_t>(place));
     return found;
 }

@@ -5,6 +5,8 @@
 #include <cstdlib>
 #include <unordered_map>
 
+#include "base/check.h"
+
 namespace asterias::kv {
 namespace {
 
@@ -75,6 +77,7 @@ size_t change_bytes(const Bytes& member) {
 double score_of(const Bytes& value) {
     double score = 0;
     if (value.size() >= sizeof score) std::memcpy(&score, value.data(), sizeof score);
+    CHECK(!std::isnan(score), "scores can be sorted");
     return score;
 }
 

@@ -131,8 +131,8 @@ Reply pop_one(Run& run, Direction direction) {
     Reply popped = pop_first(run, direction, 1, key);
     if (popped.kind != Reply::Kind::Pairs) return popped;
     Reply reply = Reply::list();
-    reply.items = {Reply::bulk(run.c.keys[key]), std::move(popped.items[0]),
-                   std::move(popped.items[1])};
+    reply.items = {Reply::bulk(run.c.keys[key]), std::move(popped.items.at(0)),
+                   std::move(popped.items.at(1))};
     return reply;
 }
 
