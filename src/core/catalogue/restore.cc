@@ -70,6 +70,8 @@ struct Restorer {
         const auto items = TRY(kv::decode_items(encoded));
         if (items.size() > kLoadItemsMax) return malformed();
         for (const kv::Item& item : items) {
+            if (!kv::is_loadable(item))
+                return fail(Errc::Corrupt, "an item is forged or damaged; restore another backup");
             if (item.space == kv::Space::Data) {
                 TRY(load_key(item));
             } else if (item.space == kv::Space::Requests) {

@@ -2,8 +2,11 @@
 
 #include <gtest/gtest.h>
 
+#include "base/check.h"
 #include "core/catalogue/results.h"
+#include "core/kv/calls.h"
 #include "core/kv/items.h"
+#include "core/kv/request_result.h"
 
 namespace asterias::catalogue {
 namespace {
@@ -116,6 +119,97 @@ TEST_F(RestoreTest, NoKeysMoveOutOfAHalfRestoredKeyspace) {
     EXPECT_TRUE(evaluate(boundary, fence, kPlace, context).boundary);
     take({What::Load, "a", 0, set});
     EXPECT_FALSE(evaluate(boundary, fence, kPlace, context).boundary);
+}
+
+// The record of a spread collection, with these numbers behind its id.
+kv::Record spread(kv::Type type, std::initializer_list<uint64_t> numbers) {
+    wire::Writer out;
+    out.raw(std::string(kv::kCollectionHeadBytes, '\1'));
+    for (const uint64_t number : numbers)
+        out.varint(number);
+    return {.type = type, .value = out.take()};
+}
+
+kv::Item key_item(const kv::Record& record) {
+    return {kv::Space::Data, Bytes::literal({"\0\0k", 3}), kv::encode(record)};
+}
+
+class ForgedTest : public RestoreTest {
+protected:
+    // False if the item is refused.
+    bool load(const kv::Item& item) {
+        const auto writes = take({What::Load, "a", boundary.restoring.position, encoded(item)});
+        for (const kv::Write& write : writes)
+            state[write.key] = write.record;
+        return !writes.empty();
+    }
+    bool load_result(const kv::Reply& reply) {
+        return load(
+            {kv::Space::Requests, Bytes::literal("c"), kv::encode(kv::RequestResult{1, reply})});
+    }
+
+    // Evaluates the command on the key that was loaded.
+    kv::Reply run(kv::Command command) {
+        command.keyspace = kPlace.keyspace;
+        command.keys = {Bytes::literal("k")};
+        const std::vector<Bytes> keys = kv::keys_read(command);
+        const kv::Record record = kv::decode_record(state.at(keys[0])).value();
+        kv::MapView view(state);
+        const CheckTrap trap;
+        return kv::evaluate(command, keys, {&record}, {.now_ms = 1000, .view = &view}).reply;
+    }
+    kv::Reply call(std::string_view name, std::string_view argument) {
+        kv::Command command{.op = kv::Op::Call, .values = {Bytes::copy(argument)}};
+        while (!kv::find_call(command.number) || kv::find_call(command.number)->name != name)
+            ++command.number;
+        return run(std::move(command));
+    }
+
+    std::map<Bytes, Bytes> state;
+};
+
+TEST_F(ForgedTest, RecordsThatNoCommandStoresAreRefused) {
+    const auto in_pieces = [](kv::Record record) {
+        record.in_pieces = true;
+        return key_item(record);
+    };
+    EXPECT_TRUE(load(in_pieces(spread(kv::Type::String, {kv::kValueBytesMax}))));
+    EXPECT_FALSE(load(in_pieces(spread(kv::Type::String, {kv::kValueBytesMax + 1}))));
+    EXPECT_FALSE(load(in_pieces({.value = Bytes::copy(std::string(20, '\0'))})));
+    EXPECT_FALSE(load(key_item(spread(kv::Type::Set, {}))));
+    EXPECT_FALSE(load(key_item({.expiry_ms = -1})));
+    const Bytes large = Bytes::copy(std::string(kv::kInlineRecordMost + 1, '\0'));
+    EXPECT_TRUE(load(key_item({.value = large})));
+    EXPECT_FALSE(load(key_item({.type = kv::Type::List, .value = large})));
+}
+
+TEST_F(ForgedTest, RepliesThatADoorCannotWriteAreRefused) {
+    using enum kv::Reply::Kind;
+    EXPECT_TRUE(load_result({.kind = Map, .items = {kv::Reply::status("a"), kv::Reply::nil()}}));
+    EXPECT_FALSE(load_result({.kind = Map, .items = {kv::Reply::nil()}}));
+    EXPECT_FALSE(load_result({.kind = Array, .items = {kv::Reply::status("a\r\nb")}}));
+    EXPECT_FALSE(load_result(kv::Reply::error("MOVED to another keyspace")));
+}
+
+TEST_F(ForgedTest, DrawsFromASetWithTooFewMembersEnd) {
+    ASSERT_TRUE(load(key_item(spread(kv::Type::Set, {1'000'000}))));
+    EXPECT_THROW(call("srandmember", "1"), CheckFailed);
+    ASSERT_TRUE(load({kv::Space::Elements, Bytes::literal("placesm"), kv::kPresent}));
+    EXPECT_EQ(call("srandmember", "-5").items.size(), 5U);
+    EXPECT_LE(call("srandmember", "5").items.size(), 1U);
+}
+
+TEST_F(ForgedTest, AListWithTooFewElementsFailsACheck) {
+    ASSERT_TRUE(load(key_item(spread(kv::Type::List, {10, 0, 0, 0, 0}))));
+    EXPECT_THROW(call("lindex", "0"), CheckFailed);
+    EXPECT_THROW(call("lindex", "5"), CheckFailed);
+}
+
+TEST_F(ForgedTest, AHashWhoseFieldsCannotExpireIsDeleted) {
+    ASSERT_TRUE(load(key_item(
+        {.type = kv::Type::Hash, .value = Bytes::literal({"\0\1\1f", 4}), .fields_due_ms = 1})));
+    EXPECT_THROW(call("hget", "f"), CheckFailed);
+    EXPECT_EQ(run({.op = kv::Op::Del}), kv::Reply::number(1));
 }
 
 TEST(Items, EverySpaceOfAGroupIsBackedUpOrFollowsFromTheOthers) {

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "core/kv/evaluate.h"
+#include "core/kv/request_result.h"
+
 namespace asterias::kv {
 namespace {
 constexpr size_t kKeyspaceEnd = 5;  // in an engine key
@@ -11,7 +14,37 @@ bool is_well_formed(const Item& item) {
     if (item.space == Space::Data) return item.key.size() >= 2 && decode_record(item.value);
     return item.space == Space::Requests || std::ranges::count(element_spaces(), item.space);
 }
+
+bool is_loadable(const Record& record) {
+    if (record.expiry_ms < 0 || record.fields_due_ms < 0) return false;
+    if (record.type == Type::String && !record.in_pieces) return true;
+    if (record.value.size() > kInlineRecordMost) return false;
+    if (spread_id(record).empty()) return !record.in_pieces;
+    const uint64_t size = spread_size(record);
+    return size > 0 && (!record.in_pieces || size <= kValueBytesMax);
+}
+
+// A door writes a stored reply as it is, and a router takes MOVED for a message to itself.
+bool is_loadable(const Reply& reply) {
+    using enum Reply::Kind;
+    const std::string_view text = reply.text.view();
+    if (reply.kind == Status || reply.kind == Double)
+        return text.find_first_of("\r\n") == std::string_view::npos;
+    if (reply.kind == Error) return !text.starts_with("MOVED");
+    if ((reply.kind == Map || reply.kind == Pairs) && reply.items.size() % 2 != 0) return false;
+    return std::ranges::all_of(reply.items, [](const Reply& item) { return is_loadable(item); });
+}
 }  // namespace
+
+bool is_loadable(const Item& item) {
+    if (item.space == Space::Data) {
+        const auto record = decode_record(item.value);
+        return record && is_loadable(*record);
+    }
+    if (item.space != Space::Requests) return true;
+    const auto result = decode_request_result(item.value);
+    return result && is_loadable(result->reply);
+}
 
 void encode(wire::Writer& out, const Item& item) {
     out.u8(static_cast<uint8_t>(item.space)).bytes(item.key).bytes(item.value);

@@ -27,6 +27,10 @@ void encode(wire::Writer& out, const Item& item);
 // The items are slices of `bytes`. Errors: Corrupt.
 Result<std::vector<Item>> decode_items(const Bytes& bytes);
 
+// False for an item that no command stores, and that could harm a node outside the evaluation of a
+// command. Whether the items of a collection agree is checked by the commands that read them.
+bool is_loadable(const Item& item);
+
 // The spaces in which collections have elements, in ascending order.
 const std::vector<Space>& element_spaces();
 // Changes the id in the record of a spread collection.
