@@ -87,12 +87,12 @@ rocksdb::SstFileMetaData table(std::string first, std::string last, uint64_t new
 }
 
 // The span from "b" to "y" was deleted by a batch with the numbers 9 to 12.
-TablePlan plan_for(std::vector<rocksdb::SstFileMetaData> upper,
-                   std::vector<rocksdb::SstFileMetaData> lower) {
+TablePlan plan_for(const std::vector<rocksdb::SstFileMetaData>& upper,
+                   const std::vector<rocksdb::SstFileMetaData>& lower) {
     rocksdb::ColumnFamilyMetaData tables;
     tables.levels.emplace_back(0, 0, std::vector<rocksdb::SstFileMetaData>());
-    tables.levels.emplace_back(1, 0, std::move(upper));
-    tables.levels.emplace_back(2, 0, std::move(lower));
+    tables.levels.emplace_back(1, 0, std::vector(upper));
+    tables.levels.emplace_back(2, 0, std::vector(lower));
     return plan_tables({{"b", "y", 9, 12}}, tables);
 }
 
