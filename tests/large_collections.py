@@ -33,7 +33,8 @@ def long_commands(cluster):
     other = client_of(node)
     push(other, "q", 200_000)
     busy = other.connection_pool.get_connection("")
-    busy.send_packed_command(busy.pack_commands([("LREM", "q", 1, "absent")] * 20 + [("INCR", "n")]))
+    commands = [("LREM", "q", 1, "absent")] * 20 + [("INCR", "n")]
+    busy.send_packed_command(busy.pack_commands(commands))
     equal(busy.read_response(), 0, "the first LREM")
     equal(other.incr("n"), 1, "the other client's INCR")
     equal([busy.read_response() for _ in range(20)], [0] * 19 + [2], "the pipeline")
@@ -53,7 +54,8 @@ def shrinking(cluster):
     leader.start()
     cluster.wait_ready()
     client = client_of(cluster.nodes[0])
-    equal((client.zcard("z"), client.zscore("z", "m7"), client.zrank("z", "m135007")), (5000, None, 7))
+    found = client.zcard("z"), client.zscore("z", "m7"), client.zrank("z", "m135007")
+    equal(found, (5000, None, 7))
     equal(len(list(client.zscan_iter("z", count=1000))), 5000, "members by ZSCAN")
     equal((client.llen("q"), client.lindex("q", 0), client.lindex("q", -1)),
           (270_000, b"135000", b"404999"))

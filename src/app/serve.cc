@@ -510,8 +510,8 @@ private:
     const std::shared_ptr<runtime::Tls> tls_;  // null: the Redis door is plain
     runtime::Runtime& runtime_;
     Registry& registry_;
-    Gauge& cache_bytes_ = registry_.gauge("asterias_engine_cache_bytes",
-                                          "Memory used to cache data, in bytes.");
+    Gauge& cache_bytes_ =
+        registry_.gauge("asterias_engine_cache_bytes", "Memory used to cache data, in bytes.");
     Gauge& cache_bytes_max_ = registry_.gauge(
         "asterias_engine_cache_bytes_max", "Maximum size of the cache, in bytes (setting cache).");
     Counter& cache_reads_ =

@@ -11,15 +11,15 @@ namespace {
 
 // Before the sort, because the writes of busy keys are most of a batch.
 void keep_last_of_each_key(std::vector<EngineBatch::Op*>& ops) {
-    std::vector<EngineBatch::Op*> table(std::bit_ceil(2 * ops.size()));
-    for (EngineBatch::Op* op : ops) {
+    std::vector<EngineBatch::Op**> table(std::bit_ceil(2 * ops.size()));
+    for (EngineBatch::Op*& op : ops) {
         size_t at = std::hash<Bytes>{}(op->key) & (table.size() - 1);
-        while (table[at] && table[at]->key != op->key)
+        while (table[at] && (*table[at])->key != op->key)
             at = (at + 1) & (table.size() - 1);
-        table[at] = op;
+        if (table[at]) *table[at] = nullptr;
+        table[at] = &op;
     }
-    std::erase(table, nullptr);
-    ops = std::move(table);
+    std::erase(ops, nullptr);
 }
 
 }  // namespace

@@ -54,8 +54,8 @@ public:
         ops_.insert(ops_.end(), std::move_iterator(other.ops_.begin()),
                     std::move_iterator(other.ops_.end()));
     }
-    // Between two range deletions: drops every Put and Delete that a later one of its key overrides,
-    // and orders the rest by key, which a sorted store takes in faster.
+    // Between two range deletions: drops every Put and Delete that a later one of its key
+    // overrides, and orders the rest by key, which a sorted store takes in faster.
     void keep_last_writes();
     const std::vector<Op>& ops() const { return ops_; }
     bool empty() const { return ops_.empty(); }

@@ -15,8 +15,8 @@
 
 namespace asterias::kv {
 
-// From so many neighbouring elements on, one write removes their range. The engine reads more slowly
-// while it has many such writes.
+// From so many neighbouring elements on, one write removes their range. The engine reads more
+// slowly while it has many such writes.
 inline constexpr uint64_t kCutLeast = 8192;
 // No disk holds more elements. Sizes up to this one can be added and negated without an overflow.
 inline constexpr uint64_t kElementsMost = uint64_t{1} << 48;
@@ -84,14 +84,18 @@ inline std::string_view take_text(std::string_view& bytes) {
     return text;
 }
 
-// Visits what is in the range, until the visitor returns false.
+// Visits what is in the range, until the visitor returns false. Large values are read a few at a
+// time.
 template <typename Visit>
 void for_each(View& view, Bytes from, const Bytes& to, Visit visit) {
     constexpr size_t kStep = 512;
-    for (size_t step = 32;; step = std::min(2 * step, kStep)) {
+    size_t largest = 1;
+    for (size_t step = 16;; step = std::min({2 * step, kStep, kValueBytesMax / largest + 1})) {
         const std::vector<Pair> found = view.range(from, to, step, Direction::Up);
-        for (const Pair& pair : found)
+        for (const Pair& pair : found) {
             if (!visit(pair)) return;
+            largest = std::max(largest, pair.value.size());
+        }
         if (found.size() < step) return;
         from = next_key(found.back().key);
     }

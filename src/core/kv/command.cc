@@ -6,6 +6,7 @@
 #include <iterator>
 
 #include "core/kv/calls.h"
+#include "core/kv/evaluate.h"
 
 namespace asterias::kv {
 
@@ -202,7 +203,9 @@ void encode(wire::Writer& out, const Reply& r) {
     }
 }
 
-Reply decode_reply(wire::Reader& in, int depth) {
+namespace {
+
+Reply decode_reply(wire::Reader& in, int depth, size_t& items_left) {
     constexpr int kDepthMax = 5;  // a batch of Lcs with kIndexes
     Reply r;
     const uint8_t kind = in.u8();
@@ -230,13 +233,27 @@ Reply decode_reply(wire::Reader& in, int depth) {
                 break;
             }
             // An item is many times larger here than there: grow with what is really read.
-            for (size_t n = checked_count(in); n > 0 && in.ok(); --n)
-                r.items.push_back(decode_reply(in, depth + 1));
+            if (const size_t count = checked_count(in); count <= items_left) {
+                items_left -= count;
+                for (size_t n = count; n > 0 && in.ok(); --n)
+                    r.items.push_back(decode_reply(in, depth + 1, items_left));
+            } else {
+                in.set_failed();
+            }
             break;
         default:
             in.set_failed();
     }
     return r;
+}
+
+}  // namespace
+
+// An item takes one byte here and 64 in memory. kReplyBytesMax counts at least 8 for each value,
+// and an array around each pair of them adds half as many items again.
+Reply decode_reply(wire::Reader& in) {
+    size_t items_left = kReplyBytesMax / reply_bytes(0) * 3 / 2 + 16;
+    return decode_reply(in, 0, items_left);
 }
 
 }  // namespace asterias::kv

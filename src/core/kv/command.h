@@ -201,6 +201,6 @@ void encode(wire::Writer& out, const Command& command);
 void encode(wire::Writer& out, const Reply& reply);
 // The reader turns failed on bad bytes.
 Command decode_command(wire::Reader& in, int depth = 0);
-Reply decode_reply(wire::Reader& in, int depth = 0);
+Reply decode_reply(wire::Reader& in);
 
 }  // namespace asterias::kv

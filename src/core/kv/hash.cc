@@ -6,6 +6,7 @@ namespace asterias::kv {
 namespace {
 
 constexpr int kDeadlineBytes = 6;
+constexpr size_t kNameBytesUsual = 1024;
 
 int64_t deadline_in(const Bytes& bytes, size_t at) {
     CHECK(bytes.size() >= at + kDeadlineBytes, "a deadline is stored whole");
@@ -143,11 +144,16 @@ size_t Hash::expire(int64_t now_ms, size_t most) {
     }
     horizon_ms_ = std::max(horizon_ms_, std::min(now_ms, kFieldDeadlineMax));
     if (most == 0 || size() == 0) return 0;
-    const auto due = order_->range("", position_of(horizon_ms_ + 1).view(), most, Direction::Up);
+    auto due = order_->range("", position_of(horizon_ms_ + 1).view(), most, Direction::Up);
+    // A long name counts as several, so that the deletions fit into an entry.
+    size_t spent = 0, count = 0;
+    for (; count < due.size() && spent < most; ++count)
+        spent += 1 + due[count].key.size() / kNameBytesUsual;
+    due.resize(count);
     order_->erase(due);
     for (const Pair& pair : due)
         members_.erase(pair.key.view().substr(kDeadlineBytes));
-    return due.size();
+    return std::min(spent, most);
 }
 
 // For a hash that was small before this command. Returns its earliest deadline, or 0.

@@ -43,7 +43,7 @@ public:
     bool put(const Field& field);
     bool remove(const Bytes& name);
     // Fields whose deadline has passed become absent. Deletes up to `most` records, and returns
-    // their number.
+    // how much of `most` that has used.
     size_t expire(int64_t now_ms, size_t most);
     // Writes or deletes the record of the key, if something changed. Called once.
     void store();

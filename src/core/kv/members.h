@@ -58,8 +58,8 @@ public:
     // Some `count` of them from the cursor on, 0 for the beginning. `cursor` becomes that of the
     // next call, or 0.
     std::vector<Member> scan(uint64_t& cursor, size_t count) const;
-    // Requires: no leftovers. Chosen at random. `distinct`: none twice, and no more than there are. It stops
-    // behind the name with which they exceed kReplyBytesMax.
+    // Requires: no leftovers. Chosen at random. `distinct`: none twice, and no more than there are.
+    // It stops behind the name with which they exceed kReplyBytesMax.
     std::vector<Member> choose(size_t count, bool distinct, Prng& random) const;
 
     // It has become too large for the record of its key.

@@ -31,8 +31,8 @@ public:
     // These are there, ascend, and have no others between them.
     void erase(const std::vector<Pair>& neighbours);
 
-    // Erases those with from <= own key < to, where an empty `to` stands for the end, and reads only
-    // a few of them. Returns their number. Requires: Collection::can_cut().
+    // Erases those with from <= own key < to, where an empty `to` stands for the end, and reads
+    // only a few of them. Returns their number. Requires: Collection::can_cut().
     uint64_t cut(std::string_view from, std::string_view to);
 
     // How many elements have a smaller key.

@@ -37,8 +37,8 @@ public:
     // descending.
     virtual std::vector<Pair> range(const Bytes& from, const Bytes& to, size_t limit,
                                     Direction direction) = 0;
-    // So many bytes are about to be read, or something else takes as long. A view that would give up
-    // half-way may do so now.
+    // So many bytes are about to be read, or something else takes as long. A view that would give
+    // up half-way may do so now.
     virtual void expect(uint64_t /*bytes*/) {}
     // False if the key belongs to another keyspace.
     virtual bool serves(std::string_view /*user_key*/) { return true; }

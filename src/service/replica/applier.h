@@ -2,8 +2,9 @@
 //
 // Applying is cheap and answering does not wait for the engine: an entry's effects are collected in
 // memory, and go to the engine sorted, by the key's last write, when they are many (engine_bytes)
-// or a tick has passed. The engine takes them on a thread of its own, one batch at a time. A reader of the engine meanwhile must not miss them: a leader's overlay
-// keeps its own until then, and what it did not propose itself is written before it evaluates.
+// or a tick has passed. The engine takes them on a thread of its own, one batch at a time. A reader
+// of the engine meanwhile must not miss them: a leader's overlay keeps its own until then, and what
+// it did not propose itself is written before it evaluates.
 #pragma once
 
 #include <deque>
@@ -43,10 +44,16 @@ public:
     bool wants_turn() const {
         return !to_apply_.empty() && !engine_stalled_ && !is_ahead_of_engine() && !still_to_come();
     }
-    // True if the engine has all that was applied. `needs_all`: background work waits for that.
+    // These return true if the engine has all that was applied, and background work may begin.
+    // `needs_all`: some of that work is due.
     bool tick(bool needs_all);
-    // The same, and it waits for the engine to take it.
+    bool end_turn();
+    // True if the engine has all that was applied. If it is still writing, nothing more is applied,
+    // and the group is woken for a turn in which this is true.
+    bool catch_up();
+    // The same, but it holds up the shard until the engine has taken or refused it.
     bool write_to_engine();
+    bool is_writing() const { return writing_ != nullptr; }
     // A reader of the engine finds at least these entries there.
     LogIndex in_engine() const {
         const LogIndex first = writing_ && handed_.from ? handed_.from : unwritten_.from;
@@ -85,6 +92,9 @@ private:
     void complete_unwritten();
     void begin_write();
     void finish_write();
+    void finish_if_done();
+    port::Task<> poll();
+    void start_background_work();
     // False if the engine has refused the batch.
     bool note_written(const Result<port::EngineSeq>& written, const Unwritten& what);
     void poisoned(const wire::Entry& entry, std::string why);
@@ -117,8 +127,8 @@ private:
     std::unique_ptr<port::PendingWrite> writing_;  // of handed_, which comes before unwritten_
     bool engine_stalled_ = false;                  // it refused the last write for want of space
     Instant stalled_since_, next_engine_try_;
-    Instant next_engine_write_;  // by a tick
-    Instant needs_all_since_;
+    Instant next_engine_write_;            // by a tick
+    bool pauses_ = false, polls_ = false;  // for catch_up()
     std::deque<std::pair<port::EngineSeq, LogIndex>> flushing_;
     LogIndex durable_applied_;
     bool installing_ = false;

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "port/sync.h"
 #include "service/replica/applier.h"
 
 namespace asterias::replica {
@@ -12,11 +13,11 @@ constexpr size_t kSliceBytes = 1024 * 1024;          // the entry that passes it
 constexpr Duration kEngineRetry = milliseconds(20);  // and once more for so many bytes:
 constexpr int64_t kEngineRetryBytes = 8 * 1024 * 1024;
 constexpr int64_t kWindowBytesPerMicrosecond = 32;
-// The larger a sorted batch, the less of its memtable the engine searches for each key, and the more
-// of its writes never reach the engine. So a busy replica collects for longer.
+// The larger a sorted batch, the less of its memtable the engine searches for each key, and the
+// more of its writes never reach the engine. So a busy replica collects for longer.
 constexpr size_t kBusyWrites = 64;
 constexpr Duration kBusyTime = milliseconds(150);
-constexpr Duration kPatience = milliseconds(500);  // of background work
+constexpr Duration kFirstPoll = microseconds(100), kLastPoll = milliseconds(2);
 constexpr size_t kAheadFactor = 4;  // times engine_bytes are applied while a batch is written
 }  // namespace
 
@@ -60,24 +61,23 @@ void Applier::begin_install() {
 }
 
 bool Applier::tick(bool needs_all) {
-    if (writing_ && writing_->is_done()) finish_write();
+    finish_if_done();
     // Background work begins only when the engine has everything.
     needs_all =
         needs_all || (!is_witness() && (reaper_.is_due(group_.now()) || indexes_.wants_walk()));
     const bool collects = unwritten_.batch.ops().size() >= kBusyWrites && !needs_all;
     if (!engine_stalled_ && group_.now() < next_engine_write_ + (collects ? kBusyTime : Duration()))
         return false;
-    // To wait for a large batch would hold up the shard, so a quieter moment is preferred.
-    if (!needs_all) needs_all_since_ = group_.now();
-    const bool is_quick = !writing_ && unwritten_.bytes < group_.parts.engine_bytes;
-    if (engine_stalled_ ||
-        (needs_all && (is_quick || group_.now() > needs_all_since_ + kPatience))) {
-        if (!write_to_engine()) return false;
-    } else {
+    if (!needs_all && !engine_stalled_) {
         if (!writing_ && !installing_ && has_unwritten()) begin_write();
-        if (writing_ || has_unwritten()) return false;
+        return false;
     }
-    needs_all_since_ = group_.now();
+    if (!catch_up()) return false;
+    start_background_work();
+    return true;
+}
+
+void Applier::start_background_work() {
     const auto damaged = [this](const Error& error) {
         group_.note_damage("the engine cannot read its keys", error);
     };
@@ -85,7 +85,45 @@ bool Applier::tick(bool needs_all) {
         group_.scope.spawn("replica.reap", reaper_.run(group_.scope, damaged));
     if (indexes_.wants_walk() && !is_witness())
         group_.scope.spawn("replica.walk", indexes_.walk(group_.scope, damaged));
-    return true;
+}
+
+bool Applier::catch_up() {
+    finish_if_done();
+    if (!writing_ && (engine_stalled_ || installing_)) return write_to_engine();
+    // A walk makes rows all the time, which must not prolong a pause.
+    if (!writing_ && (pauses_ ? unwritten_.through != LogIndex() : has_unwritten())) begin_write();
+    if (!writing_) return !engine_stalled_;
+    pauses_ = true;
+    if (!std::exchange(polls_, true)) group_.scope.spawn("replica.catch_up", poll());
+    return false;
+}
+
+port::Task<> Applier::poll() {
+    for (Duration rest = kFirstPoll;
+         writing_ && !group_.scope.stop_requested() && !group_.stopped();
+         rest = std::min(2 * rest, kLastPoll)) {
+        co_await port::sleep(group_.parts.shard, rest);
+        if (writing_ && writing_->is_done()) break;
+    }
+    polls_ = false;
+    if (!group_.scope.stop_requested()) group_.wake();
+}
+
+bool Applier::end_turn() {
+    if (!pauses_) return false;
+    // If the engine has more to write, the pause goes on. If it refuses, the pause ends.
+    const bool had_all = !writing_ && !unwritten_.through && !engine_stalled_;
+    if (!had_all && (catch_up() || writing_)) {
+        if (!writing_) group_.wake();
+        return false;
+    }
+    pauses_ = false;
+    if (had_all) start_background_work();
+    return had_all;
+}
+
+void Applier::finish_if_done() {
+    if (writing_ && writing_->is_done()) finish_write();
 }
 
 void Applier::note_flushes() {
@@ -112,7 +150,7 @@ void Applier::drop_overlay() {
 
 void Applier::begin_turn() {
     // Of earlier turns: their answers are out, so that no client waits for the engine.
-    if (writing_ && writing_->is_done()) finish_write();
+    finish_if_done();
     if (!writing_ && !installing_ &&
         unwritten_.bytes >= std::max(group_.parts.engine_bytes, window_bytes()))
         engine_stalled_ ? void(write_to_engine()) : begin_write();
@@ -229,7 +267,7 @@ size_t Applier::window_bytes() const {
 }
 
 bool Applier::is_ahead_of_engine() const {
-    return writing_ && unwritten_.bytes >= kAheadFactor * group_.parts.engine_bytes;
+    return pauses_ || (writing_ && unwritten_.bytes >= kAheadFactor * group_.parts.engine_bytes);
 }
 
 void Applier::begin_write() {
@@ -238,7 +276,7 @@ void Applier::begin_write() {
     next_engine_write_ =
         group_.now() + microseconds(handed_.window_bytes / kWindowBytesPerMicrosecond);
     writing_ = group_.parts.engine.begin_write(std::move(handed_.batch));
-    if (writing_->is_done()) finish_write();
+    finish_if_done();
 }
 
 // What the engine refuses comes before what was applied meanwhile.

@@ -1,5 +1,5 @@
-// service/replica/deadline_index.h: keeps the index by deadline (core/kv/deadlines.h) free of entries
-// that have lost their meaning.
+// service/replica/deadline_index.h: keeps the index by deadline (core/kv/deadlines.h) free of
+// entries that have lost their meaning.
 #pragma once
 
 #include "service/replica/group.h"

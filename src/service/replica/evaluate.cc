@@ -175,8 +175,8 @@ bool Evaluator::may_evaluate() {
     if (answers_.proposed_bytes() > group_.config.uncommitted_bytes_max / 2) return false;
     if (answers_.reply_bytes() > group_.parts.held_replies_max) return false;
     if (full_at_ && answers_.proposed_bytes() >= full_at_) return false;
-    if ((applier_.is_stalled() || applier_.is_uncovered()) && !applier_.write_to_engine()) {
-        if (!space_.full()) return false;
+    if ((applier_.is_stalled() || applier_.is_uncovered()) && !applier_.catch_up()) {
+        if (!space_.full() || applier_.is_writing()) return false;
         applier_.cover_unwritten();
     }
     return true;
@@ -391,8 +391,8 @@ LogIndex Evaluator::stands_on(const Gateway& gateway, bool moved) const {
     return std::max(newest, gateway.stands_on);
 }
 
-// GoesOn: the keys are being fetched, the command has to wait for room or for the next entry, or the
-// group stopped.
+// GoesOn: the keys are being fetched, the command has to wait for room or for the next entry, or
+// the group stopped.
 Evaluator::Step Evaluator::evaluate_one(Incoming& request, Round& round) {
     const kv::Command& command = request.command;
     if (kv::traits(command.op).span) {

@@ -5,10 +5,11 @@
 // census drew at random, say before which moment the oldest part of the keyspace was used. Then a
 // walk over the records, which goes on where the last one ended, finds what is older.
 //
-// A pass reads off the shard: begin(); Survey::draw(); choose_age(); Survey::find_old(); take() says
-// which records to read once more; judge() gets their heads; front() and pop() hand out the
+// A pass reads off the shard: begin(); Survey::draw(); choose_age(); Survey::find_old(); take()
+// says which records to read once more; judge() gets their heads; front() and pop() hand out the
 // deletions, the oldest first. Between take() and pop() touch() is called for every write that the
-// leader proposes: such a key is spared. So a deletion that pop() hands out is right at that moment.
+// leader proposes: such a key is spared. So a deletion that pop() hands out is right at that
+// moment.
 // Threading: one shard; a Survey any thread.
 #pragma once
 

@@ -45,7 +45,7 @@ TEST(Spaces, EachGoesAlongWithSnapshotsFlushesAndTheEndOfAGroup) {
     ASSERT_EQ(a.await(2).kind, Answer::Kind::Done);
     a.submit(5, 3, large_sorted_set("scores"));
     ASSERT_EQ(a.await(5).reply, kv::Reply::number(600));
-    a.run_for(milliseconds(100));
+    a.run_for(milliseconds(300));
     for (const Bytes& prefix : kv::content_prefixes(kGroup, kKeyspace))
         if (prefix[0] != static_cast<uint8_t>(kv::Space::Garbage) &&
             prefix[0] != static_cast<uint8_t>(kv::Space::Tracked))

@@ -1,5 +1,5 @@
-// service/replica/meter.h: the exact size of a keyspace, at its leader: the sum of kv::counted_bytes()
-// over the records of its keys, and over the elements of their collections.
+// service/replica/meter.h: the exact size of a keyspace, at its leader: the sum of
+// kv::counted_bytes() over the records of its keys, and over the elements of their collections.
 //
 // 1. A write adds what it stores, and takes off what it replaces. If that is not in memory, or is a
 //    large collection, it is measured off the shard, in a view from before the write. Until then

@@ -93,8 +93,8 @@ public:
     // Settles with its OverlayMemory, after reads or writes.
     void trim();
 
-    // All unwritten changes of the collections with these prefixes (kv::element_prefix). If `cached`
-    // is set, also much of what else it has of them.
+    // All unwritten changes of the collections with these prefixes (kv::element_prefix). If
+    // `cached` is set, also much of what else it has of them.
     Frozen freeze(const std::vector<Bytes>& prefixes, bool cached);
     // The same, with all other unwritten changes.
     Frozen freeze_all(const std::vector<Bytes>& prefixes, bool cached);

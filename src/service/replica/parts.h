@@ -48,7 +48,8 @@ struct Incoming {
     std::optional<Concluded> concluded{};
     uint64_t given_up = 0;  // of the session: the highest number that its gateway knows nothing of
     uint64_t stream = 0;    // as in Forwarded
-    // Filled in by the replica: the lane that it has waited in, and its evaluation on another thread.
+    // Filled in by the replica: the lane that it has waited in, and its evaluation on another
+    // thread.
     Lane* lane = nullptr;
     std::shared_ptr<Work> work{};
     void turn_away();

@@ -2,9 +2,9 @@
 //
 // Order and exactly once. Requests of a session come in order within an epoch. Once one is refused
 // as NotLeader all later ones of that epoch are; a number below the highest evaluated one that the
-// table does not know is refused for good. So the commands of a session are admitted in the order of
-// their numbers, each once, whatever was sent again. They stand in the log in that order, too, unless
-// one waits in a lane (lanes.h): then those of other streams overtake it.
+// table does not know is refused for good. So the commands of a session are admitted in the order
+// of their numbers, each once, whatever was sent again. They stand in the log in that order, too,
+// unless one waits in a lane (lanes.h): then those of other streams overtake it.
 #pragma once
 
 #include <deque>

@@ -55,7 +55,7 @@ port::Task<> Removals::sweep_pass(Sweeper::Pass pass) {
         co_await group_.parts.engine.scan(group_.parts.shard, pass.from, pass.to, Sweeper::kStep);
     if (group_.stopped() || sweeper_.pass() != pass.number) co_return;
     // What this leader proposed is in its overlay; what others did has to be in the engine.
-    if (found && applier_.is_uncovered() && !applier_.write_to_engine())
+    if (found && applier_.is_uncovered() && !applier_.catch_up())
         co_return sweeper_.give_up(clock.now());
     std::vector<Bytes> keys;
     std::optional<Error> error;

@@ -1,7 +1,7 @@
 // service/replica/removals.h: what a leader deletes although no client asked for it: keys and
-// fields past their deadline (sweeper.h), the least recently used keys of a keyspace that is too large
-// (evictor.h), and old results of requests (result_sweeper.h). They are found off the shard, and
-// each round of evaluation takes a few hundred of them.
+// fields past their deadline (sweeper.h), the least recently used keys of a keyspace that is too
+// large (evictor.h), and old results of requests (result_sweeper.h). They are found off the shard,
+// and each round of evaluation takes a few hundred of them.
 #pragma once
 
 #include "service/replica/applier.h"

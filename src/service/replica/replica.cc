@@ -111,7 +111,9 @@ void Replica::run() {
     evaluator_->evaluate_queue();
     drain();
     evaluator_->spans().start();
-    if (!group_->stopped() && applier_->wants_turn()) group_->wake();
+    if (group_->stopped()) return;
+    if (applier_->end_turn()) evaluator_->removals().search();
+    if (applier_->wants_turn()) group_->wake();
 }
 
 raft::ChangeOutcome Replica::change(const raft::Change& change) {

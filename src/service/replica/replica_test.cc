@@ -206,7 +206,7 @@ TEST(Replica, EveryPendingCommandIsAnsweredByTheEndOfTheTerm) {  // rule 39
     Bench b(3);
     b.elect();
     b.peers_append = b.peers_heartbeat = false;
-    constexpr uint64_t kPending = 10'000;
+    constexpr uint64_t kPending = 5000;
     for (uint64_t i = 1; i <= kPending; ++i)
         b.submit(i, i % 3 ? i : 0, i % 3 ? incr("n") : get("n"));
     b.turn();

@@ -19,7 +19,7 @@ void OutgoingSnapshots::start_snapshot(const raft::SnapshotWanted& wanted) {
     // First, and for as long as others take their time: every turn comes by here.
     if (group_.parts.sending && !group_.parts.sending->take()) return;
     // The view has to be of what is applied, neither more nor less.
-    if (!applier_.write_to_engine()) {
+    if (!applier_.catch_up()) {
         if (group_.parts.sending) group_.parts.sending->give_back();
         return;
     }

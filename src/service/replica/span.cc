@@ -123,7 +123,7 @@ void Spans::start() {
     });
     while (!confirmed_spans_.empty() && reading_spans_.size() < kSpansMax) {
         if (confirmed_spans_.front().depends_on > applier_.applied().index) return;
-        if (!MUTANT(replica_span_before_own_writes) && !applier_.write_to_engine()) return;
+        if (!MUTANT(replica_span_before_own_writes) && !applier_.catch_up()) return;
         // The boundary is that of the view.
         const Incoming& request = confirmed_spans_.front().request;
         if (applier_.boundary().withholds(request.command)) {

@@ -72,7 +72,8 @@ private:
     uint64_t work_ = 0;
 };
 
-// Of the moment at which the overlay was frozen, for another thread, where reads may wait for files.
+// Of the moment at which the overlay was frozen, for another thread, where reads may wait for
+// files.
 class FrozenView final : public PagedView {
 public:
     FrozenView(Overlay::Frozen& frozen, port::EngineSnapshot& engine, NewCollections fresh = {},
