@@ -210,6 +210,21 @@ TEST(Evictor, ABurstOfWritesWaitsInsteadOfPassingTheLimit) {
         ASSERT_EQ(heard.answer.reply, kv::Reply::ok());
 }
 
+TEST(Evictor, ACacheFarAboveANewLimitTakesWritesWhileItShrinks) {
+    Leader leader(1);
+    for (uint64_t i = 0; i < 40; ++i)
+        leader.run(call("rpush", name(i), numbers(0, 3000)));
+    leader.run_for(seconds(1));
+    leader.chill(1);
+    leader.chosen = {100'000, true};
+    ASSERT_TRUE(leader.turns_until([&] { return leader.replica->status().bytes.has_value(); }));
+    EXPECT_EQ(leader.run(set("new", "v")), kv::Reply::ok());
+    EXPECT_GT(leader.replica->status().bytes, 800'000u);
+    leader.run_for(seconds(2));
+    EXPECT_LE(stored_bytes(leader), 100'000u);
+    EXPECT_TRUE(leader.has("new"));
+}
+
 TEST(Evictor, RefusesAValueThatIsLargerThanTheWholeCache) {
     Leader leader(1, {100'000, true});
     leader.run(set_key(0));

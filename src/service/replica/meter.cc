@@ -234,6 +234,7 @@ bool Meter::take_result(Tally& tally, int64_t sign) {
         if (covers(tally.flushed, group_.keyspace, database)) continue;
         sizes_[database] += sign * bytes;
         bytes_ += sign * bytes;
+        if (sign < 0) freed_ += bytes;
     }
     return true;
 }
@@ -309,6 +310,7 @@ void Meter::flush(const port::Span& span) {
 }
 
 void Meter::note(Weight weight) {
+    freed_ += std::max<int64_t>(-weight.growth, 0);
     for (const port::Span& span : weight.flushed)
         flush(span);
     for (const auto& [database, bytes] : weight.change) {

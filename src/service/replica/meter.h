@@ -48,6 +48,8 @@ public:
     bool is_measuring() const { return !measuring_.empty(); }
     bool is_exact() const { return started_ && !counting_ && !is_measuring(); }
     int64_t bytes() const { return bytes_; }
+    // The sum of all that has made the size smaller.
+    int64_t freed() const { return freed_; }
 
     // Both are called before the overlay has the writes. `work` is as in Round.
     Weight weigh(const std::vector<kv::Write>& writes, NewCollections fresh, uint64_t& work);
@@ -74,6 +76,7 @@ private:
     uint64_t run_ = 0;  // changes with start() and stop()
     Sizes sizes_;
     int64_t bytes_ = 0;  // their sum
+    int64_t freed_ = 0;
     std::shared_ptr<Tally> count_;
     std::deque<std::shared_ptr<Tally>> measuring_;
 };

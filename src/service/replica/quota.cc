@@ -29,7 +29,7 @@ void Quota::follow(const catalogue::Boundary& boundary, HybridTime last_label) {
     refused_at_.reset();
     adapting_ = true;
     evicting_ = false;
-    credit_ = 0;
+    credit_ = -meter_.freed() / 2;
     shrunk_at_ = group_.now();
     if (!wants_meter(settings_, boundary)) return meter_.stop();
     if (meter_.is_started()) return;
@@ -56,7 +56,7 @@ void Quota::note(Weight weight) {
     grown_ += weight.growth;
     const bool shrinks = weight.growth < 0 || !weight.unknown.empty();
     if (shrinks || meter_.bytes() <= percent(kWritesWaitAbove)) shrunk_at_ = group_.now();
-    if (adapting_) credit_ -= weight.growth < 0 ? weight.growth / 2 : weight.growth;
+    if (adapting_) credit_ -= std::max<int64_t>(weight.growth, 0);
     if (meter_.is_exact() && meter_.bytes() <= limit()) adapting_ = false;
     meter_.note(std::move(weight));
 }
@@ -85,7 +85,7 @@ Quota::Verdict Quota::judge_growth(const Weight& weight) {
 }
 
 Quota::Verdict Quota::judge_cache() {
-    if (meter_.bytes() <= percent(kWritesWaitAbove) || (adapting_ && credit_ > 0))
+    if (meter_.bytes() <= percent(kWritesWaitAbove) || (adapting_ && credit_ + meter_.freed() / 2 > 0))
         return Verdict::Taken;
     if (meter_.is_measuring()) shrunk_at_ = group_.now();
     return group_.now() < shrunk_at_ + kEvictionPatience ? Verdict::Waits : Verdict::Refused;

@@ -76,7 +76,7 @@ private:
     // From a new limit or count until the size is within the limit. Meanwhile writes may take half
     // of what is evicted, so that the keyspace shrinks and still serves.
     bool adapting_ = false;
-    int64_t credit_ = 0;
+    int64_t credit_ = 0;  // beside half of what the meter has seen freed
     std::optional<int64_t> refused_at_;  // the size
 };
 
