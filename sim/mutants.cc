@@ -165,8 +165,8 @@ std::string caught_by(std::string_view failure) {
 bool control(size_t jobs) {
     for (const char* name :
          {"clocks", "hashes", "hunt", "joint", "keyspaces", "keyspaces_all_keys", "keyspaces_drops",
-          "members", "queues", "reads", "rollbacks", "rot_votes", "snapshots", "spans", "swarm",
-          "votes", "wire", "witness"}) {
+          "lanes", "members", "queues", "reads", "rollbacks", "rot_votes", "snapshots", "spans",
+          "swarm", "votes", "wire", "witness"}) {
         const Scenario scenario = load(name);
         bool clean = true;
         in_processes(

@@ -2,7 +2,7 @@
 """Large and busy collections, and keyspaces with a limit, on three real nodes."""
 import redis
 
-from _cluster import HOST, Cluster, run
+from _cluster import HOST, Cluster, fetch, run
 from _tap import Claims, equal, expect, poll
 
 
@@ -36,6 +36,7 @@ def long_commands(cluster):
     commands = [("LREM", "q", 1, "absent")] * 20 + [("INCR", "n")]
     busy.send_packed_command(busy.pack_commands(commands))
     equal(busy.read_response(), 0, "the first LREM")
+    fetch(node.http, "/readyz")
     equal(other.incr("n"), 1, "the other client's INCR")
     equal([busy.read_response() for _ in range(20)], [0] * 19 + [2], "the pipeline")
     other.flushall()

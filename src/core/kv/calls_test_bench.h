@@ -115,6 +115,7 @@ inline Command CallBench::command_of(const std::vector<std::string>& words) {
     const std::vector<std::string> keys(words.begin() + 1, words.end());
     if (name == "del") return Store::make(Op::Del, keys);
     if (name == "exists") return Store::make(Op::Exists, keys);
+    if (name == "watch") return Store::make(Op::Version, keys);
     if (name == "type") return Store::make(Op::Type, keys);
     if (name == "get") return Store::make(Op::Get, keys);
     if (name == "mget") return Store::make(Op::MGet, keys);

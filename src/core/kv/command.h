@@ -18,7 +18,7 @@ enum class Op : uint8_t {
     Get = 1,
     Set = 2,  // number2: a Verb
     Del = 3,
-    Exists = 4,
+    Exists = 4,  // number: 1 if it counts as a use of the keys (TOUCH)
     IncrBy = 5,  // number: the increment
     MGet = 6,
     MSet = 7,

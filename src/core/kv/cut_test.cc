@@ -107,6 +107,21 @@ void Cuts::compare(const std::set<uint64_t>& model, Prng& prng) {
     EXPECT_EQ(call({"ZUNION", "1", "z"}).items.size(), model.size());
 }
 
+TEST_F(Cuts, ASweepIsNoChangeAndAFewMembersNeedNone) {
+    std::set<uint64_t> model;
+    add(model, 0, 3 * kCutLeast);
+    say({"ZREMRANGEBYRANK", "z", "0", to_string(kCutLeast)});
+    const Reply watched = call({"WATCH", "z"});
+    pass(100);
+    EXPECT_EQ(call({"WATCH", "z"}), watched);
+    EXPECT_GT(last_writes(), 100u);
+    say({"ZREMRANGEBYRANK", "z", "0", "-3"});
+    EXPECT_EQ(say({"COPY", "z", "y"}), "1");
+    EXPECT_EQ(last_writes(), 1u);
+    EXPECT_EQ(say({"ZRANGE", "y", "0", "-1"}), "[m24574, m24575]");
+    EXPECT_EQ(unreachable(), 0u);
+}
+
 TEST_F(Cuts, OfASortedSetLeaveNoMemberBehind) {
     Prng prng(2);
     std::set<uint64_t> model;

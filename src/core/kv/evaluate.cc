@@ -103,6 +103,14 @@ Reply expire_fields(Run& run) {
         SortedSet set(run, 0);
         if (set.size() > 0 && run.allowance.fields > 0) set.sweep();
         set.store();
+        // No member has changed, so WATCH and the order of eviction are not to notice.
+        for (Write& write : run.writes) {
+            if (write.record.empty()) continue;
+            Record record = decode_record(write.record).value();
+            record.version = run.stored(0)->version;
+            record.commit_time = run.stored(0)->commit_time;
+            write.record = encode(record);
+        }
         return Reply::ok();
     }
     Hash hash(run);

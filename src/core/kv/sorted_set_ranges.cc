@@ -225,6 +225,17 @@ Reply count(Run& run, By by) {
     return Reply::number(static_cast<int64_t>(end - begin));
 }
 
+// A set that has become small is written anew, and its leftovers go as garbage.
+void store_rest(Run& run, SortedSet& set) {
+    if (!set.members().has_leftovers() || set.size() > kInlineElementsMax) return set.store();
+    SortedSet rest(Collection::replacing(run, 0, Type::SortedSet, Collection::Deadline::Kept));
+    set.visit({}, Direction::Up, set.size(), [&rest](const Scored& scored) {
+        rest.put(scored.member, std::nullopt, scored.score);
+        return true;
+    });
+    rest.store();
+}
+
 Reply remove(Run& run, By by) {
     Range range{.by = by};
     if (auto error = range.parse(run.c.values[0], run.c.values[1])) return std::move(*error);
@@ -239,7 +250,7 @@ Reply remove(Run& run, By by) {
         if (!gone) return Reply::error(kEffectsTooLong);
         removed = *gone;
     }
-    if (removed) set.store();
+    if (removed) store_rest(run, set);
     return Reply::number(static_cast<int64_t>(removed));
 }
 

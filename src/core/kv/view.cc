@@ -29,7 +29,7 @@ std::vector<Pair> Layer::range_under(Bytes from, Bytes to, size_t limit, Directi
         if (from < first) parts.emplace_back(from, first);
         from = std::max(from, end);
     }
-    if (from < to) parts.emplace_back(from, to);
+    if (from < to) parts.emplace_back(std::move(from), std::move(to));
     if (direction == Direction::Down) std::ranges::reverse(parts);
     std::vector<Pair> found;
     for (const auto& [first, end] : parts)

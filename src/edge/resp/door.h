@@ -74,7 +74,7 @@ struct Process {
     bool evicts = false;
 
     // As Redis 8.6 calls it.
-    std::string_view eviction_policy() const { return evicts ? "allkeys-lrm" : "noeviction"; }
+    std::string_view eviction_policy() const { return evicts ? "allkeys-lru" : "noeviction"; }
 };
 
 class Door;

@@ -333,8 +333,10 @@ Answer keys(const resp::CommandSpec& spec, const Request& request, kv::Command c
         case CommandId::Del:
         case CommandId::Unlink:
             return keys_from(request, 1, 1, with(kv::Op::Del));
-        case CommandId::Exists:
         case CommandId::Touch:
+            command.number = 1;
+            [[fallthrough]];
+        case CommandId::Exists:
             return keys_from(request, 1, 1, with(kv::Op::Exists));
         case CommandId::MemoryUsage:
             if (auto error = resp::check_usage_options(request)) return refused(*error);

@@ -220,7 +220,7 @@ static_assert(router::kCommandBytesMax + 2 * rpc::kBodyBytesGoal < rpc::kFrameBy
 bool NodeShard::forward(NodeId to, const replica::ForwardHead& head,
                         const std::vector<router::Departure>& commands) {
     const auto stream_of = [told = level() >= kv::Level::Overtaking](const router::Departure& c) {
-        return told ? c.stream.value + 1 : 0;
+        return told ? c.stream.value % UINT64_MAX + 1 : 0;
     };
     if (to != identity_.node) {
         const auto header = endpoint_->header(rpc::FrameType::Forward);

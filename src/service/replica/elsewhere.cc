@@ -59,10 +59,20 @@ void Work::evaluate(port::EngineSnapshot& engine) {
     if (!frozen.has_grown || frozen.has_overflowed) frozen = {};
 }
 
+kv::Evaluation Work::take_evaluation() {
+    own_writes = std::min(own_writes, evaluation.writes.size());
+    evaluation.writes.resize(own_writes);
+    return std::move(evaluation);
+}
+
+// The sweep of a sorted set keeps the version, and changes only when the next one is due.
 bool Work::is_current(const std::vector<const kv::Record*>& now) const {
-    for (size_t i = 0; i < now.size(); ++i)
-        if (present[i] != (now[i] != nullptr) || (now[i] && now[i]->version != records[i].version))
+    for (size_t i = 0; i < now.size(); ++i) {
+        if (present[i] != (now[i] != nullptr)) return false;
+        if (now[i] && (now[i]->version != records[i].version ||
+                       now[i]->fields_due_ms != records[i].fields_due_ms))
             return false;
+    }
     return true;
 }
 

@@ -27,6 +27,8 @@ struct Work {
     Work(kv::Command evaluated, const Head& head, std::vector<kv::Record> found,
          const kv::Context& of_round, Overlay& overlay, ServedKeys served_keys, bool takes_long);
     void evaluate(port::EngineSnapshot& engine);
+    // Without what was added to it before it was put back.
+    kv::Evaluation take_evaluation();
     // True if the keys hold what they held when the work began.
     bool is_current(const std::vector<const kv::Record*>& now) const;
 
@@ -44,7 +46,7 @@ struct Work {
     std::optional<Error> damage;
     // Only the shard reads and writes these.
     bool is_done = false;
-    bool is_complete = false;  // the evaluation has all that the leader adds to it
+    size_t own_writes = SIZE_MAX;  // of the evaluation, before the leader has added any
 };
 
 class Elsewhere {

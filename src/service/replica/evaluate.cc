@@ -27,6 +27,7 @@ constexpr size_t kShortReply = 256;
 static_assert(kShortReply > 2 * execute::kUnknownResult.size());
 // Of a write, and of a flush, which forgets what was deleted when.
 constexpr size_t kWriteWork = 1024, kFlushWork = 32 * 1024;
+constexpr uint8_t kSpoiledMax = 2;  // evaluations in vain, before nothing may overtake a command
 // The labels of entries rise, unless they are so far ahead of the leader's clock.
 constexpr uint64_t kLabelAheadMax = uint64_t{60'000'000} << 12;
 
@@ -166,7 +167,10 @@ void Evaluator::lose_leadership() {
 // The commands of lanes come before those of the queue.
 void Evaluator::recall() {
     if (queue_.has_lanes() && !lookups_.head().begun)
-        queue_.recall([this](bool is_long) { return elsewhere_.has_thread(is_long); });
+        queue_.recall([this](Need need) {
+            return need == Need::Quota ? quota_.has_changed()
+                                       : elsewhere_.has_thread(need == Need::LongThread);
+        });
 }
 
 // Back-pressure: the engine stalls, or too much waits for a quorum. The queue waits; what passes
@@ -228,6 +232,7 @@ void Evaluator::evaluate_queue() {
     }
     if (group_.stopped()) return give_up(round);
     // What waits for room is asked for again by a tick, or by the answers that make room.
+    if (swept) recall();
     const bool goes_on = (!queue_.empty() && !lookups_.is_fetching() && step != Step::Waits) ||
                          (swept && (!removals_.empty() || !queue_.empty()));
     if (goes_on && !round.full && !replies_full()) group_.wake();
@@ -418,19 +423,20 @@ Evaluator::Step Evaluator::evaluate_one(Incoming& request, Round& round) {
     if (!command.request.client.empty() && found.back().value &&
         !answer_of_client(command, found.back().value->bytes, answered_before))
         return Step::GoesOn;
-    if (request.work && (answered_before || !request.work->is_current(pointers)))
+    if (request.work && (answered_before || !request.work->is_current(pointers))) {
         request.work = nullptr;
+        ++request.spoiled;
+    }
     if (answered_before)
         return settle(request, {std::move(*answered_before), {}}, depends_on, round);
-    removals_.note_use(command, lookups_.head().keys, round.effects.commit_time);
+    removals_.note_use(command, lookups_.head(), round.effects.commit_time);
     kv::Evaluation evaluation;
     try {
         evaluation = evaluate_head(request, pointers, round, depends_on);
     } catch (const kv::MustWait& wait) {
         return evaluate_elsewhere(request, std::move(records), wait.is_long, round);
     }
-    if (!request.work || !std::exchange(request.work->is_complete, true))
-        complete(request, pointers, evaluation, round);
+    complete(request, pointers, evaluation, round);
     const Step step = settle(request, std::move(evaluation), depends_on, round);
     evaluated_.add(step == Step::Done);
     return step;
@@ -489,8 +495,9 @@ Evaluator::Step Evaluator::settle(Incoming& request, kv::Evaluation evaluation, 
     if (round.full || verdict == Quota::Verdict::Waits) {
         if (request.work) request.work->evaluation = std::move(evaluation);
         if (round.full) return Step::GoesOn;
-        lookups_.advance();  // its keys may be evicted meanwhile
-        return Step::Waits;
+        if (kv::reads_unnamed_keys(request.command)) request.work = nullptr;
+        queue_.hold(!may_be_overtaken(request), Need::Quota);
+        return Step::InLane;
     }
     round.bytes += bytes;
     quota_.note(std::move(weight));
@@ -515,7 +522,7 @@ kv::Evaluation Evaluator::evaluate_head(Incoming& request,
                                         const std::vector<const kv::Record*>& records, Round& round,
                                         LogIndex& stands_on) {
     const kv::Command& command = request.command;
-    if (request.work) return std::move(request.work->evaluation);
+    if (request.work) return request.work->take_evaluation();
     if (lookups_.head().too_long) return {kv::Reply::error(kv::kReplyTooLong), {}};
     kv::Context context = context_of(request, round);
     LiveView view(overlay_, group_.parts.engine, {group_.id(), context.revision},
@@ -548,6 +555,10 @@ ServedKeys Evaluator::served_keys(const kv::Command& command) const {
     };
 }
 
+bool Evaluator::may_be_overtaken(const Incoming& request) const {
+    return request.stream && group_.parts.surroundings.level() >= kv::Level::Overtaking;
+}
+
 // Done: the command only reads, and its answer comes later.
 Evaluator::Step Evaluator::evaluate_elsewhere(Incoming& request, std::vector<kv::Record> records,
                                               bool is_long, Round& round) {
@@ -555,8 +566,8 @@ Evaluator::Step Evaluator::evaluate_elsewhere(Incoming& request, std::vector<kv:
     const bool reads =
         !request.sequence && request.command.request.client.empty() && !request.concluded;
     // It cannot be told afterwards whether the keys that a command does not name have changed.
-    const bool exclusive = !request.stream || (!reads && kv::reads_unnamed_keys(request.command)) ||
-                           group_.parts.surroundings.level() < kv::Level::Overtaking;
+    const bool exclusive = !may_be_overtaken(request) || request.spoiled >= kSpoiledMax ||
+                           (!reads && kv::reads_unnamed_keys(request.command));
     if (elsewhere_.has_thread(is_long)) {
         auto work = std::make_shared<Work>(request.command, lookups_.head(), std::move(records),
                                            context_of(request, round), overlay_,
@@ -575,7 +586,8 @@ Evaluator::Step Evaluator::evaluate_elsewhere(Incoming& request, std::vector<kv:
         elsewhere_.evaluate(std::move(work));
     }
     if (exclusive) lookups_.look_ahead();
-    queue_.hold(exclusive, is_long);
+    const Need thread = is_long ? Need::LongThread : Need::Thread;
+    queue_.hold(exclusive, request.work ? Need::Nothing : thread);
     return Step::InLane;
 }
 

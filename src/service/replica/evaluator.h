@@ -55,6 +55,7 @@ private:
     kv::Context context_of(const Incoming& request, const Round& round) const;
     kv::Evaluation evaluate_head(Incoming& request, const std::vector<const kv::Record*>& records,
                                  Round& round, LogIndex& stands_on);
+    bool may_be_overtaken(const Incoming& request) const;
     Step evaluate_elsewhere(Incoming& request, std::vector<kv::Record> records, bool is_long,
                             Round& round);
     void complete(const Incoming& request, const std::vector<const kv::Record*>& records,

@@ -1,7 +1,6 @@
 #include "service/replica/evictor.h"
 
 #include <algorithm>
-#include <bit>
 
 #include "core/kv/deadlines.h"
 #include "service/replica/sample.h"
@@ -16,16 +15,53 @@ constexpr size_t kOldMax = 8 * 1024;          // keys found by one survey
 constexpr size_t kWalkedMax = 128 * 1024;     // records that it walks over
 constexpr Duration kRest = milliseconds(10);  // after a pass that found nothing
 constexpr uint64_t kAheadMax = uint64_t{3600'000'000} << 12;  // of a record's time, an hour
+constexpr int kUnitBits = 24;                                 // of the time of a read: about 4 ms
+constexpr size_t kBucketsLeast = 128;
+constexpr uint64_t kReadsMost = 2 * 1024 * 1024, kKeyBytesLeast = 32;
 constexpr port::ScanLimit kWalkStep{
     .entries = 1024, .bytes = 1024 * 1024, .value_bytes = kv::kRecordHeadBytes};
 
 }  // namespace
 
-void LastReads::fit(uint64_t bytes_max) {
-    constexpr uint64_t kBytesForPlace = 512, kPlacesLeast = 4096, kPlacesMost = 1024 * 1024;
-    const size_t places =
-        std::bit_floor(std::clamp(bytes_max / kBytesForPlace, kPlacesLeast, kPlacesMost));
-    if (places != places_.size()) places_ = std::vector<HybridTime>(places);
+// --- reads ---------------------------------------------------------------------------------------
+
+HybridTime LastReads::time_of(const Read& read) const {
+    return read.time ? HybridTime(first_.value + (uint64_t{read.time} << kUnitBits)) : HybridTime();
+}
+
+LastReads::Read& LastReads::place_for(uint32_t hash) {
+    Bucket& bucket = buckets_[hash & (buckets_.size() - 1)];
+    const auto own = std::ranges::find(bucket, hash, &Read::hash);
+    return own != bucket.end() ? *own : *std::ranges::min_element(bucket, {}, &Read::time);
+}
+
+void LastReads::grow() {
+    const auto old = std::exchange(buckets_, std::vector<Bucket>(2 * buckets_.size()));
+    for (const Bucket& bucket : old)
+        for (const Read& read : bucket)
+            if (time_of(read) > expired_) place_for(read.hash) = read;
+}
+
+void LastReads::note(const Bytes& key, HybridTime now, uint64_t bytes_max) {
+    // Also if the clock has gone back, or the units have run out after half a year.
+    if (buckets_.empty() || (now.value - first_.value) >> kUnitBits >= UINT32_MAX) {
+        buckets_ = std::vector<Bucket>(kBucketsLeast);
+        first_ = now;
+    }
+    const auto hash = static_cast<uint32_t>(std::hash<Bytes>{}(key));
+    const Read& place = place_for(hash);
+    const uint64_t places_most = std::min(bytes_max / kKeyBytesLeast, kReadsMost);
+    if (place.hash != hash && time_of(place) > expired_ && buckets_.size() * kWays < places_most)
+        grow();
+    place_for(hash) = {hash, static_cast<uint32_t>((now.value - first_.value) >> kUnitBits) + 1};
+}
+
+HybridTime LastReads::of(const Bytes& key) const {
+    if (buckets_.empty()) return {};
+    const auto hash = static_cast<uint32_t>(std::hash<Bytes>{}(key));
+    const Bucket& bucket = buckets_[hash & (buckets_.size() - 1)];
+    const auto own = std::ranges::find(bucket, hash, &Read::hash);
+    return own == bucket.end() ? HybridTime() : time_of(*own);
 }
 
 // --- a survey ------------------------------------------------------------------------------------
@@ -84,7 +120,7 @@ uint64_t Evictor::begin() {
 }
 
 // Without a sample every key is old: their names are too long for the census, or it is being made.
-void Evictor::choose_age(Survey& survey, double surplus) const {
+void Evictor::choose_age(Survey& survey, double surplus) {
     double all = 0, old = 0;
     for (Survey::Key& key : survey.sample) {
         key.used = std::max(key.used, reads_.of(key.data_key));
@@ -97,6 +133,7 @@ void Evictor::choose_age(Survey& survey, double surplus) const {
         old += key.keys;
         survey.used_until = key.used;
     }
+    if (old > 0) reads_.expire(survey.used_until);
     // The walk also finds keys that were read since, so it looks for more than there are.
     survey.wanted = old > 0 ? std::min(static_cast<size_t>(2 * old), kOldMax) : kOldMax;
 }

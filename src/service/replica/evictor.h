@@ -13,6 +13,7 @@
 // Threading: one shard; a Survey any thread.
 #pragma once
 
+#include <array>
 #include <deque>
 #include <optional>
 #include <unordered_map>
@@ -25,23 +26,32 @@
 
 namespace asterias::replica {
 
-// When keys were read last. Keys share places, so it may tell a later time, but no earlier one.
+// When keys were read last, by their hash. It grows while it would have to forget a read that still
+// matters, up to a limit; then it forgets the oldest ones.
 class LastReads {
 public:
-    // For a keyspace of this size. A change forgets everything.
-    void fit(uint64_t bytes_max);
-    // Requires: fit() was called.
-    void note(const Bytes& key, HybridTime now) { places_[place_of(key)] = now; }
-    HybridTime of(const Bytes& key) const {
-        return places_.empty() ? HybridTime() : places_[place_of(key)];
-    }
+    // `bytes_max` is the limit of the keyspace.
+    void note(const Bytes& key, HybridTime now, uint64_t bytes_max);
+    // 0 if no read is known. The time is rounded up.
+    HybridTime of(const Bytes& key) const;
+    // Reads up to this time do not protect a key any more.
+    void expire(HybridTime until) { expired_ = until; }
 
 private:
-    size_t place_of(const Bytes& key) const {
-        return std::hash<Bytes>{}(key) & (places_.size() - 1);
-    }
+    struct Read {
+        uint32_t hash = 0;
+        uint32_t time = 0;  // in units since first_; 0 if the place is free
+    };
+    static constexpr size_t kWays = 8;
+    using Bucket = std::array<Read, kWays>;
 
-    std::vector<HybridTime> places_;
+    HybridTime time_of(const Read& read) const;
+    // The place of the hash, or else the one that was read longest ago.
+    Read& place_for(uint32_t hash);
+    void grow();
+
+    std::vector<Bucket> buckets_;  // a power of two
+    HybridTime first_, expired_;
 };
 
 // One look at the keyspace, against a frozen view.
@@ -87,7 +97,7 @@ public:
     uint64_t pass() const { return pass_; }
     const Bytes& hand() const { return hand_; }
     // `surplus` is the part of the keyspace that has to go, from 0 to 1.
-    void choose_age(Survey& survey, double surplus) const;
+    void choose_age(Survey& survey, double surplus);
     // `spares`: a record that is being written. Returns the records to read.
     std::vector<Bytes> take(Survey& survey, const std::function<bool(const Bytes&)>& spares);
     void judge(const Survey& survey, const std::vector<Bytes>& keys,

@@ -164,7 +164,31 @@ TEST(Quota, TheRoomOfALargeCollectionIsFreeRightAfterItsDeletion) {
     const kv::Command large = set("large", std::string(900'000, 'v'));
     EXPECT_TRUE(is_oom(leader.run(large)));
     leader.post(on_key(kv::Op::Del, "q"));
-    EXPECT_EQ(leader.run(large), kv::Reply::ok());
+    const uint64_t waits = leader.post(large);
+    leader.await(leader.post(get("nosuch"), 2));
+    EXPECT_EQ(leader.answered(waits), 0u) << "the write holds up no other client";
+    EXPECT_EQ(leader.await(waits).reply, kv::Reply::ok());
+}
+
+TEST(Evictor, KeepsManySmallKeysThatAreReadOften) {
+    constexpr uint64_t kHot = 4000, kNewEach = 1500;
+    Leader leader(1, {512 * 1024, true});
+    const auto many = [](kv::Op op, uint64_t from, uint64_t count) {
+        kv::Command command = on_key(op, "");
+        command.keys.clear();
+        for (const std::string& number : numbers(from, from + count))
+            command.keys.push_back(Bytes::copy(number));
+        if (op == kv::Op::MSet) command.values = command.keys;
+        return command;
+    };
+    leader.run(many(kv::Op::MSet, 0, kHot));
+    for (uint64_t round = 0; round < 30; ++round) {
+        leader.run(many(kv::Op::MSet, kHot + round * kNewEach, kNewEach));
+        leader.run(many(kv::Op::MGet, 0, kHot));
+        leader.run_for(milliseconds(200));
+    }
+    EXPECT_GT(leader.run(many(kv::Op::Exists, 0, kHot)).integer, int64_t{kHot * 99 / 100});
+    EXPECT_LT(leader.run(many(kv::Op::Exists, kHot, kNewEach)).integer, 15);
 }
 
 TEST(Evictor, KeepsTheKeysThatWereUsedLast) {
@@ -172,7 +196,9 @@ TEST(Evictor, KeepsTheKeysThatWereUsedLast) {
     Leader leader(1, {kLimit, true});
     for (uint64_t i = 0; i < kKeys; ++i) {
         ASSERT_EQ(leader.run(set_key(i)), kv::Reply::ok());
-        if (i % 100 == 0) ASSERT_TRUE(leader.has(name(0))) << i;
+        if (i % 100 != 0) continue;
+        ASSERT_EQ(leader.run(get(name(0))).text.size(), kValueBytes) << i;
+        leader.has(name(1));
     }
     leader.run_for(seconds(1));
     EXPECT_GT(stored_bytes(leader), kLimit * 95 / 100);

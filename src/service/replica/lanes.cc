@@ -39,12 +39,13 @@ void Lanes::append(Lane& lane, Incoming request) {
 }
 
 void Lanes::forget_keys(Lane& lane) {
-    for (const Bytes& key : std::exchange(lane.keys, {}))
-        if (const auto it = keys_.find(key); it != keys_.end() && it->second == &lane)
-            keys_.erase(it);
+    for (const Bytes& key : std::exchange(lane.keys, {})) {
+        const auto [first, end] = keys_.equal_range(key);
+        keys_.erase(std::find_if(first, end, [&](const auto& one) { return one.second == &lane; }));
+    }
 }
 
-void Lanes::hold(Incoming request, bool exclusive, bool is_long) {
+void Lanes::hold(Incoming request, bool exclusive, Need need) {
     if (!request.lane && !exclusive && lanes_.size() >= kLanesMax)
         return append(lanes_.back(), std::move(request));
     if (!request.lane) enter(lanes_.emplace_back(), request);
@@ -53,20 +54,34 @@ void Lanes::hold(Incoming request, bool exclusive, bool is_long) {
                   std::ranges::find_if(lanes_, [&](const Lane& one) { return &one == &lane; }));
     forget_keys(lane);
     request.command.for_each_key([&](const Bytes& key) {
-        if (keys_.try_emplace(key, &lane).second) lane.keys.push_back(key);
+        const auto [first, end] = keys_.equal_range(key);
+        if (std::any_of(first, end, [&](const auto& one) { return one.second == &lane; })) return;
+        keys_.emplace(key, &lane);
+        lane.keys.push_back(key);
     });
-    lane.waits = true;
-    lane.is_long = is_long;
+    lane.need = need;
     if (exclusive) exclusive_ = &lane;
     note_number(lane.commands.emplace_front(std::move(request)));
 }
 
-std::optional<Incoming> Lanes::next(const std::function<bool(bool)>& has_thread) {
+// A command does not spoil an evaluation that another lane has begun. That one never waits for it.
+bool Lanes::may_go_on(const Lane& lane, const IsThere& is_there) const {
+    const Incoming& first = lane.commands.front();
+    if (exclusive_ && exclusive_ != &lane) return false;
+    if (lane.need != Need::Nothing && !is_there(lane.need)) return false;
+    if (first.work) return first.work->is_done;
+    bool spoils = false;
+    first.command.for_each_key([&](const Bytes& key) {
+        for (auto [it, end] = keys_.equal_range(key); it != end; ++it)
+            spoils |= it->second->need == Need::Nothing && it->second->commands.front().work;
+    });
+    return !spoils || exclusive_;
+}
+
+std::optional<Incoming> Lanes::next(const IsThere& is_there) {
     for (Lane& lane : lanes_) {
-        if (exclusive_ && exclusive_ != &lane) continue;
-        const auto& work = lane.commands.front().work;
-        if (work ? !work->is_done : lane.waits && !has_thread(lane.is_long)) continue;
-        lane.waits = false;
+        if (!may_go_on(lane, is_there)) continue;
+        lane.need = Need::Nothing;
         exclusive_ = nullptr;
         Incoming request = std::move(lane.commands.front());
         lane.commands.pop_front();

@@ -1,8 +1,8 @@
 // service/replica/lanes.h: the commands that have left a leader's queue because one of them is
 // evaluated on another thread. The queue goes on with the commands that do not depend on them.
 //
-// 1. The first command of a lane is being evaluated, or waits for a thread. Behind it wait commands
-//    on its keys, and later commands of every stream (connection) that is in the lane.
+// 1. The first command of a lane is being evaluated, or waits for a thread or for the quota. Behind
+//    it wait commands on its keys, and later commands of every stream (connection) in the lane.
 // 2. A stream is in at most one lane, so its commands take effect in the order sent.
 // 3. Nothing overtakes an exclusive lane, and a command without a stream overtakes no lane.
 // 4. The commands of a lane return to the head of the queue one at a time, and count as part of the
@@ -19,11 +19,14 @@
 
 namespace asterias::replica {
 
+// What the first command of a lane waits for, beside an evaluation that has begun.
+enum class Need : uint8_t { Nothing, Thread, LongThread, Quota };
+using IsThere = std::function<bool(Need)>;
+
 struct Lane {
     std::deque<Incoming> commands;
     std::vector<Bytes> keys;  // of the command that had to wait last
-    bool waits = false;       // its first command needs another thread
-    bool is_long = false;     // as in kv::MustWait
+    Need need = Need::Nothing;
 };
 
 class Lanes {
@@ -38,11 +41,10 @@ public:
     Lane* lane_for(const Incoming& request);
     void append(Lane& lane, Incoming request);
     // The command becomes the first of its lane, or of a new one.
-    void hold(Incoming request, bool exclusive, bool is_long);
+    void hold(Incoming request, bool exclusive, Need need);
 
-    // The next command that may return to the queue. `has_thread(is_long)` is true if an evaluation
-    // could begin now.
-    std::optional<Incoming> next(const std::function<bool(bool)>& has_thread);
+    // The next command that may return to the queue.
+    std::optional<Incoming> next(const IsThere& is_there);
     // A command that next() has returned is done with.
     void leave(const Incoming& request);
     // The write with this number, if it waits here.
@@ -60,11 +62,12 @@ private:
     void enter(Lane& lane, Incoming& request);
     void note_number(Incoming& request);
     void forget_keys(Lane& lane);
+    bool may_go_on(const Lane& lane, const IsThere& is_there) const;
 
     std::list<Lane> lanes_;  // the one that has waited longest is first
     std::map<Numbered, Stream> streams_;
     std::map<Numbered, Incoming*> writes_;
-    std::unordered_map<Bytes, Lane*> keys_;  // user keys, of any database
+    std::unordered_multimap<Bytes, Lane*> keys_;  // user keys, of any database
     size_t commands_ = 0;
     Lane* exclusive_ = nullptr;
 };

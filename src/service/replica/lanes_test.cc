@@ -40,9 +40,9 @@ TEST_F(LongCommands, AreOvertakenOnlyByOtherKeysOfOtherStreams) {
 }
 
 TEST_F(LongCommands, OnManyKeysHoldUpNoOtherKey) {
-    std::vector<uint64_t> tickets;
+    std::vector<uint64_t> tickets(80);
     for (uint64_t i = 0; i < 80; ++i)
-        tickets.push_back(b.post(call("rpush", "l" + std::to_string(i), numbers(0, 9000)), 2 + i));
+        tickets[i] = b.post(call("rpush", "l" + std::to_string(i), numbers(0, 9000)), 2 + i);
     const uint64_t other = b.post(incr("n"), 1);
     EXPECT_LT(place_of(other), place_of(tickets.back()));
     for (const uint64_t ticket : tickets)
@@ -52,6 +52,19 @@ TEST_F(LongCommands, OnManyKeysHoldUpNoOtherKey) {
     for (uint64_t i = 0; i < 80; ++i)
         EXPECT_EQ(b.run(call("lindex", "l" + std::to_string(i), {"0"})).text.str(),
                   std::to_string(i));
+}
+
+TEST_F(LongCommands, AreNotStarvedByWritesFromAnotherLane) {
+    b.run(call("rpush", "other", numbers(0, kElements)));
+    uint64_t last = 0;
+    for (int i = 0; i < 30; ++i) {
+        b.post(call("lrem", "other", {"1", "absent"}), 2);
+        last = b.post(call("rpush", "q", {"x"}), 2);
+    }
+    const uint64_t before = b.counted("asterias_group_background_commands_total");
+    const uint64_t removes = b.post(removal(1), 1);
+    EXPECT_LT(place_of(removes), place_of(last));
+    EXPECT_EQ(b.counted("asterias_group_background_commands_total") - before, 31u);
 }
 
 TEST_F(LongCommands, KeepTheOrderOfTheLogBeforeTheUpgradeIsFinalized) {

@@ -52,6 +52,7 @@ struct Incoming {
     // thread.
     Lane* lane = nullptr;
     std::shared_ptr<Work> work{};
+    uint8_t spoiled = 0;  // evaluations there whose keys had changed afterwards
     void turn_away();
     size_t held() const;  // what `bytes` should be
 };

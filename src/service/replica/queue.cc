@@ -251,11 +251,11 @@ bool Queue::moves_to_lane() {
     return lane != nullptr;
 }
 
-void Queue::hold(bool exclusive, bool is_long) { lanes_.hold(take_head(), exclusive, is_long); }
+void Queue::hold(bool exclusive, Need need) { lanes_.hold(take_head(), exclusive, need); }
 
-void Queue::recall(const std::function<bool(bool)>& has_thread) {
+void Queue::recall(const IsThere& is_there) {
     if (!queue_.empty() && queue_.front().lane) return;
-    if (auto request = lanes_.next(has_thread)) queue_.push_front(std::move(*request));
+    if (auto request = lanes_.next(is_there)) queue_.push_front(std::move(*request));
 }
 
 void Queue::pop() {

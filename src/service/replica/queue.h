@@ -59,9 +59,9 @@ public:
     // True if the head depends on a command in a lane, and has moved there.
     bool moves_to_lane();
     // The head moves to the front of a lane.
-    void hold(bool exclusive, bool is_long);
+    void hold(bool exclusive, Need need);
     // Makes the next command of a lane the head, if one may go on.
-    void recall(const std::function<bool(bool)>& has_thread);
+    void recall(const IsThere& is_there);
     bool has_lanes() const { return !lanes_.empty(); }
 
     enum class Pruned : uint8_t { Nothing, BehindHead, Head };

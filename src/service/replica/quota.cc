@@ -6,7 +6,7 @@ namespace asterias::replica {
 namespace {
 // In percent of the limit.
 constexpr int64_t kEvictedTo = 98, kWritesWaitAbove = 105, kGrowthWhileCounting = 5, kFullFrom = 95;
-constexpr Duration kCountPatience = seconds(1);
+constexpr Duration kCountPatience = seconds(1), kRetry = milliseconds(50);
 // If nothing could be evicted for so long, writes are refused.
 constexpr Duration kEvictionPatience = seconds(2);
 }  // namespace
@@ -64,14 +64,21 @@ void Quota::note(Weight weight) {
 Quota::Verdict Quota::judge(const kv::Command& command, const Weight& weight) {
     if (!meter_.is_started() || weight.growth <= 0 || command.for_group() || !command.grows())
         return Verdict::Taken;
+    const Verdict verdict = verdict_of(weight);
+    if (verdict != Verdict::Waits) return verdict;
+    has_waiter_ = true;
+    waited_in_ = state();
+    retry_at_ = group_.now() + kRetry;
+    return verdict;
+}
+
+Quota::Verdict Quota::verdict_of(const Weight& weight) {
     if (weight.stored > limit()) return Verdict::Refused;  // it would evict all keys, and itself
     const bool may_grow =
         settings_.evict && grown_ + weight.growth <= percent(kGrowthWhileCounting);
     if (meter_.is_counting() && !may_grow && group_.now() < counts_since_ + kCountPatience)
         return Verdict::Waits;
-    const Verdict verdict = settings_.evict ? judge_cache() : judge_growth(weight);
-    has_waiter_ = verdict == Verdict::Waits;
-    return verdict;
+    return settings_.evict ? judge_cache() : judge_growth(weight);
 }
 
 Quota::Verdict Quota::judge_growth(const Weight& weight) {
@@ -85,7 +92,8 @@ Quota::Verdict Quota::judge_growth(const Weight& weight) {
 }
 
 Quota::Verdict Quota::judge_cache() {
-    if (meter_.bytes() <= percent(kWritesWaitAbove) || (adapting_ && credit_ + meter_.freed() / 2 > 0))
+    if (meter_.bytes() <= percent(kWritesWaitAbove) ||
+        (adapting_ && credit_ + meter_.freed() / 2 > 0))
         return Verdict::Taken;
     if (meter_.is_measuring()) shrunk_at_ = group_.now();
     return group_.now() < shrunk_at_ + kEvictionPatience ? Verdict::Waits : Verdict::Refused;

@@ -39,8 +39,9 @@ public:
     bool take_news();
 
     enum class Verdict : uint8_t { Taken, Waits, Refused };
-    // The group is woken when a command that waits may go on, or by the next tick.
     Verdict judge(const kv::Command& command, const Weight& weight);
+    // A command that was told to wait may get another verdict now.
+    bool has_changed() const { return state() != waited_in_ || group_.now() >= retry_at_; }
     // A key is to be evicted now.
     bool evicts();
     // The part of the keyspace that is to be evicted, from 0 to 1.
@@ -62,6 +63,12 @@ private:
     }
     bool wants_meter(const catalogue::Settings& settings,
                      const catalogue::Boundary& boundary) const;
+    // What verdicts depend on, beside the time.
+    using State = std::tuple<int64_t, bool, bool, uint64_t>;
+    State state() const {
+        return {meter_.freed(), meter_.is_counting(), meter_.is_measuring(), settings_.bytes_max};
+    }
+    Verdict verdict_of(const Weight& weight);
     Verdict judge_growth(const Weight& weight);
     Verdict judge_cache();
 
@@ -71,12 +78,14 @@ private:
     Instant counts_since_;
     int64_t grown_ = 0;  // by writes, since then
     bool has_waiter_ = false;
+    State waited_in_;
+    Instant retry_at_;
     bool evicting_ = false;
     Instant shrunk_at_;  // or when there was no need to
     // From a new limit or count until the size is within the limit. Meanwhile writes may take half
     // of what is evicted, so that the keyspace shrinks and still serves.
     bool adapting_ = false;
-    int64_t credit_ = 0;  // beside half of what the meter has seen freed
+    int64_t credit_ = 0;                 // beside half of what the meter has seen freed
     std::optional<int64_t> refused_at_;  // the size
 };
 

@@ -31,15 +31,15 @@ void Removals::search_victims() {
         group_.scope.spawn("replica.evict", evict_pass(evictor_.begin()));
 }
 
-void Removals::note_use(const kv::Command& command, const std::vector<Bytes>& keys,
-                        HybridTime now) {
+void Removals::note_use(const kv::Command& command, const Head& head, HybridTime now) {
     if (!quota_.settings().evict || !quota_.settings().bytes_max) return;
     // As in Redis, to ask about a key is not to use it.
-    if (command.op == kv::Op::Object || command.op == kv::Op::Ttl || command.op == kv::Op::Type)
-        return;
-    evictor_.reads().fit(quota_.settings().bytes_max);
-    for (const Bytes& key : keys)
-        evictor_.reads().note(key, now);
+    using enum kv::Op;
+    const kv::Op op = command.op;
+    if (op == Object || op == Ttl || op == Type || (op == Exists && !command.number)) return;
+    for (size_t i = 0; i < head.keys.size(); ++i)
+        if (head.found[i].value)
+            evictor_.reads().note(head.keys[i], now, quota_.settings().bytes_max);
 }
 
 const std::pair<const Bytes, Evictor::Victim>* Removals::victim() {

@@ -6,6 +6,7 @@
 
 #include "service/replica/applier.h"
 #include "service/replica/evictor.h"
+#include "service/replica/lookups.h"
 #include "service/replica/quota.h"
 #include "service/replica/result_sweeper.h"
 #include "service/replica/sweeper.h"
@@ -40,7 +41,7 @@ public:
     // Begins a pass of the evictor, if one is due.
     void search_victims();
     // A command has looked up these records.
-    void note_use(const kv::Command& command, const std::vector<Bytes>& keys, HybridTime now);
+    void note_use(const kv::Command& command, const Head& head, HybridTime now);
     // The leader proposes this write of a record, or of a range of them.
     void touch(const kv::Write& write);
     void touch_result(const Bytes& key) { results_.touch(key); }
