@@ -25,11 +25,10 @@ EpollShard::Metrics::Metrics(Registry& r, const std::string& l)
     : turns(r.counter("asterias_loop_turns_total", "Turns of the event loop.", l)),
       slow_turns(r.counter("asterias_loop_slow_turns_total",
                            "Turns of the event loop that took more than 10 ms.", l)),
-      busy_microseconds(
-          r.counter("asterias_loop_busy_microseconds_total",
-                    "Time that the event loop worked, without its waits for the "
-                    "disk. A rate near 1,000,000 a second means that it is overloaded.",
-                    l)),
+      busy_seconds(r.counter("asterias_loop_busy_seconds_total",
+                             "Time that the event loop worked, without its waits for the "
+                             "disk. A rate near 1 means that it is overloaded.",
+                             l)),
       receives(r.counter("asterias_net_receives_total", "Calls to receive from a connection.", l)),
       received_bytes(
           r.counter("asterias_net_received_bytes_total", "Bytes received from connections.", l)),
@@ -210,8 +209,9 @@ void EpollShard::end_turn() {
     const Instant end = monotonic_now();
     const Duration work = std::max(end - now_ - counts_.inline_sync, Duration::zero());
     load_.record(end, work);
-    count(metrics_.busy_microseconds,
-          static_cast<uint64_t>(std::chrono::round<microseconds>(work).count()));
+    uncounted_work_ += work;
+    count(metrics_.busy_seconds, static_cast<uint64_t>(uncounted_work_ / seconds(1)));
+    uncounted_work_ %= seconds(1);
     if (end - now_ > common_.options.slow_turn) {
         metrics_.slow_turns.add();
         uint64_t held_back = 0;

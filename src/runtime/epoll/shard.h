@@ -97,8 +97,8 @@ public:
 
 private:
     struct Metrics {
-        Counter &turns, &slow_turns, &busy_microseconds, &receives, &received_bytes, &sends,
-            &sent_bytes, &accepts, &accept_errors, &wakeups;
+        Counter &turns, &slow_turns, &busy_seconds, &receives, &received_bytes, &sends, &sent_bytes,
+            &accepts, &accept_errors, &wakeups;
         Metrics(Registry& registry, const std::string& label);
     };
     EpollShard(Common& common, ShardId id, Poller poller, Fd wake);
@@ -124,6 +124,7 @@ private:
     Fd wake_;
     Instant now_;
     LoadMeter load_{now_};
+    Duration uncounted_work_{};  // less than a second
     std::thread::id loop_thread_;
     bool stopping_ = false;
     TimerHeap timers_{*this};
