@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "core/kv/bounds.h"
 #include "core/kv/items.h"
 
 namespace asterias::replica {
@@ -157,6 +158,7 @@ Bytes Overlay::remember(const Bytes& key, std::string_view value) {
 // --- writing -------------------------------------------------------------------------------------
 
 void Overlay::put(std::span<const kv::Write> writes, LogIndex index) {
+    bool at_edge = false;
     for (auto write = writes.begin(); write != writes.end();) {
         const auto first = write++;
         const std::string_view key = first->key.view();
@@ -172,11 +174,19 @@ void Overlay::put(std::span<const kv::Write> writes, LogIndex index) {
             while (write != writes.end() && write->until.empty() &&
                    kv::is_element(write->key.view()) && std::prev(write)->key < write->key)
                 ++write;
-            if (!MUTANT(replica_elements_not_overlaid)) elements_.put({first, write}, index);
+            if (!MUTANT(replica_elements_not_overlaid))
+                at_edge |= elements_.put({first, write}, index);
         }
         for (const kv::Write& done : std::span(first, write))
             unwritten_.push_back({index, done.key, {}});
     }
+    if (!at_edge) return;
+    // Queues and leaderboards grow at their ends. Each new element there would leave a gap, which
+    // the next read would have to look up in the engine.
+    for (const kv::Write& write : writes)
+        if (write.key[0] == static_cast<uint8_t>(kv::Space::Data) && !write.record.empty())
+            for (const auto& [from, to] : kv::beyond_bounds(write.key, write.record))
+                elements_.fill(from, to, {});
 }
 
 void Overlay::remove_range(const kv::Write& write, LogIndex index) {

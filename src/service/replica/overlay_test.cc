@@ -152,10 +152,22 @@ TEST(Overlay, ABusyCollectionIsNotReadFromTheEngine) {
     const uint64_t elsewhere = leader.counted("asterias_group_background_commands_total");
     EXPECT_GT(elsewhere, 0u);
     leader.chill(0);
-    leader.run(call("zadd", "z", {"1000000", "0"}));
-    leader.run(call("zrevrange", "z", {"0", "19"}));
     const size_t looks = leader.engine->looks;
     round();
+    EXPECT_EQ(leader.engine->looks, looks);
+}
+
+TEST(Overlay, ANewLeaderDoesNotAskTheEngineAboutTheMovingEndsOfAQueue) {
+    Leader leader(3, {}, 1024 * 1024);
+    leader.run(call("rpush", "q", numbers(0, 200)));
+    leader.restart();
+    size_t looks = 0;
+    for (uint64_t i = 0; i < 600; ++i) {
+        if (i == 300) looks = leader.engine->looks;
+        leader.post(call("rpush", "q", numbers(200 + i, 201 + i)));
+        ASSERT_EQ(leader.run(call("lpop", "q")).text.str(), std::to_string(i));
+        ASSERT_EQ(leader.run(call("lindex", "q", {"-1"})).text.str(), std::to_string(200 + i));
+    }
     EXPECT_EQ(leader.engine->looks, looks);
 }
 

@@ -239,7 +239,8 @@ Pages::Map::iterator Pages::split_at(const Bytes& key) {
 
 // --- writing -------------------------------------------------------------------------------------
 
-void Pages::put(std::span<const kv::Write> writes, LogIndex index) {
+bool Pages::put(std::span<const kv::Write> writes, LogIndex index) {
+    bool at_edge = false;
     for (auto write = writes.begin(); write != writes.end();) {
         auto it = at_or_behind(write->key.view());
         if (it == pages_.end() || write->key < it->first)
@@ -247,7 +248,8 @@ void Pages::put(std::span<const kv::Write> writes, LogIndex index) {
         const Page& page = it->second;
         size_t taken = 0;
         for (; write != writes.end() && write->key < page.to; ++write) {
-            const std::string_view key = write->key.view();
+            const std::string_view key = write->key.view(), to = page.to.view();
+            at_edge |= key == it->first.view() || key == to.substr(0, to.size() - 1);
             const size_t at = page.lower_bound(key, taken);
             draft_.add(page, taken, at);
             taken = at + (at < page.size && page.key(at) == key);
@@ -258,6 +260,7 @@ void Pages::put(std::span<const kv::Write> writes, LogIndex index) {
         store(it, index);
         if (shrinks) join_neighbours(it);
     }
+    return at_edge;
 }
 
 void Pages::put_nothing(const Bytes& from, const Bytes& to, LogIndex index) {

@@ -41,8 +41,9 @@ public:
     // False if the reading has stopped at a gap.
     bool read(Reading& reading);
 
-    // Requires: the keys ascend, and no write is of a range.
-    void put(std::span<const kv::Write> writes, LogIndex index);
+    // Requires: the keys ascend, and no write is of a range. True if a key is the first or last
+    // that its page covers, so that a gap may lie next to it.
+    bool put(std::span<const kv::Write> writes, LogIndex index);
     void put_nothing(const Bytes& from, const Bytes& to, LogIndex index);
     // `pairs` ascend and are all that the engine has in that range. Only the gaps take them.
     void fill(const Bytes& from, const Bytes& to, std::span<const port::KeyValue> pairs);
