@@ -56,8 +56,8 @@ bool copy_elements(Run& run, const Record& record, const Bytes& from, const Byte
     return bytes <= kEffectsBytesMax;
 }
 
-// What the records of a collection take in one space. Of a very large one the first are read, and
-// each of the others counts as much as the median of these.
+// The bytes of a collection's records in one space. If the collection is very large, this reads the
+// first records, and counts each further one as their median.
 uint64_t element_bytes(Run& run, const Record& record, Space space) {
     constexpr size_t kReadMost = 100'000, kReadBytesMost = 32 * 1024 * 1024;
     const Bytes prefix = element_prefix(space, run.keys[0], spread_id(record));

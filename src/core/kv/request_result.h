@@ -12,7 +12,7 @@ struct RequestResult {
     uint64_t sequence;
     Reply reply;
     int64_t deadline_ms = 0;  // from then on it may be deleted; 0: never
-    // Of the keys of the request, or empty if they have none. Only with a deadline.
+    // The prefix of the request's keys, or empty if they have none. Requires a deadline.
     std::optional<Bytes> prefix{};
 };
 

@@ -25,7 +25,7 @@ constexpr std::string_view kTooManyRecords =
 // Kept in any case: what would stand for it is no shorter.
 constexpr size_t kShortReply = 256;
 static_assert(kShortReply > 2 * execute::kUnknownResult.size());
-// Of a write, and of a flush, which forgets what was deleted when.
+// The work that a write counts as. A flush counts as more: it forgets when keys were deleted.
 constexpr size_t kWriteWork = 1024, kFlushWork = 32 * 1024;
 constexpr uint8_t kSpoiledMax = 2;  // evaluations in vain, before nothing may overtake a command
 // The labels of entries rise, unless they are so far ahead of the leader's clock.

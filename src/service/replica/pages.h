@@ -19,7 +19,7 @@
 
 namespace asterias::replica {
 
-// What is known of a key.
+// The cache's entry for a key.
 struct Known {
     LogIndex index;  // no later entry wrote it; 0 if it was read from the engine
     Bytes value;     // empty if the key is absent

@@ -72,8 +72,8 @@ private:
     uint64_t work_ = 0;
 };
 
-// Of the moment at which the overlay was frozen, for another thread, where reads may wait for
-// files.
+// Shows the data as it was when the overlay was frozen. Another thread uses it, so its reads may
+// wait for files.
 class FrozenView final : public PagedView {
 public:
     FrozenView(Overlay::Frozen& frozen, port::EngineSnapshot& engine, NewCollections fresh = {},
