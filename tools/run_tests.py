@@ -1,17 +1,10 @@
 #!/usr/bin/python3
-"""Runs every test of a build and closes with one line: `N passed, N failed`.
+"""Builds and runs the tests of a configured build, and closes with `N passed, N failed`.
 
-Called by `./dev test`. Three kinds of test are counted:
-  - ctest's entries that are GoogleTest binaries count case by case;
-  - ctest's other entries (rooms, tidy, headers, ...) count one each;
-  - tests/*.py, real clients against the built program, count their `ok ...`, `not ok ...` and
-    `skip ...` lines, or one by their exit code when they print none. Names that begin with `_` are
-    helpers.
-A binary that dies, or a script that fails without saying `not ok`, counts as one failed. Skipped
-cases are neither; they are named before the last line.
+`./dev test` calls this. The Python tests mostly wait for nodes, so they start as soon as the
+programs are linked. Beside them, at a lower priority, the unit tests are built and ctest runs.
 """
 import argparse
-import concurrent.futures
 import json
 import os
 import pathlib
@@ -21,131 +14,118 @@ import signal
 import subprocess
 import sys
 import time
-import xml.etree.ElementTree as ElementTree
+
+import changed_tests
+from tally import Tally, count_ctest, count_pytest
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-SCRIPT_SECONDS_MAX = 1200
-SCRIPTS_AT_ONCE = 2  # they mostly wait for nodes
+JOBS = int(os.environ.get("JOBS") or len(os.sched_getaffinity(0)))
+PYTEST = [sys.executable, "-m", "pytest"]
+PYTEST_WORKERS = min(2 * JOBS, 8)
+PROGRAMS = ["asterias", "check-history"]  # what the Python tests run
+# Values for nice(1). Some unit tests have threads and real timers, so they must not starve.
+NICE_BACKGROUND, NICE_UNIT_TESTS = 19, 5
 
 
-class Tally:
-    def __init__(self):
-        self.passed = 0
-        self.failures = []
-        self.skipped = []
+def ctest_entries(build: pathlib.Path) -> dict[str, list[str]]:
+    """The labels of each entry, by its name."""
+    command = ["ctest", "--test-dir", str(build), "--show-only=json-v1"]
+    listed = json.loads(subprocess.run(command, capture_output=True, check=True).stdout)
+    return {
+        test["name"]: {p["name"]: p["value"] for p in test["properties"]}.get("LABELS", [])
+        for test in listed["tests"]
+    }
 
-    def failed(self, name):
-        self.failures.append(name)
 
+class Run:
+    def __init__(self, build: pathlib.Path) -> None:
+        self.build = build
+        self.results = build / "test-results"
+        self.tally = Tally()
+        self.environment = {
+            "ASAN_OPTIONS": "detect_leaks=1",
+            "UBSAN_OPTIONS": "print_stacktrace=1",
+            **os.environ,
+            "ASTERIAS": str(build / "asterias"),
+            "TEST_BUILD": str(build),
+        }
+        shutil.rmtree(self.results, ignore_errors=True)
+        (self.results / "gtest").mkdir(parents=True)
 
-def gtest_cases(report, tally):
-    """Adds the cases of one GoogleTest report; returns how many of them failed."""
-    failed = 0
-    for case in ElementTree.parse(report).getroot().iter("testcase"):
-        name = f"{case.get('classname')}.{case.get('name')}"
-        if case.find("failure") is not None:
-            tally.failed(name)
-            failed += 1
-        elif case.get("status") == "notrun" or case.get("result") in ("skipped", "suppressed"):
-            tally.skipped.append(name)
+    def compile(self, what: str, targets: list[str], nice: int) -> bool:
+        if not targets:
+            return True
+        print(f"test: building {what}", flush=True)
+        begin = time.monotonic()
+        command = ["nice", f"-n{nice}", "ninja", "-C", str(self.build), f"-j{JOBS}", *targets]
+        built = subprocess.run(command, check=False).returncode == 0
+        self.tally.seconds[f"building {what}"] = time.monotonic() - begin
+        if not built:
+            self.tally.failed(f"building {what}")
+        return built
+
+    def pytest_items(self) -> list[str]:
+        command = [*PYTEST, "--collect-only", "-q"]
+        listed = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=False)
+        if listed.returncode != 0:
+            print(listed.stdout)
+            self.tally.failed("collecting the Python tests")
+        return re.findall(r"^tests/\S+\.py::.*$", listed.stdout, re.M)
+
+    def ctest(self, names: list[str], nice: int) -> None:
+        if not names:
+            return
+        junit = self.results / f"ctest-nice-{nice}.xml"
+        command = ["nice", f"-n{nice}", "ctest", "--test-dir", str(self.build), f"-j{JOBS}"]
+        command += ["--output-on-failure", "--timeout", "1800", "--output-junit", str(junit)]
+        command += ["-R", f"^({'|'.join(names)})$"]
+        environment = dict(self.environment, GTEST_OUTPUT=f"xml:{self.results / 'gtest'}/")
+        subprocess.run(command, env=environment, check=False)
+        if junit.exists():
+            count_ctest(junit, self.results / "gtest", self.tally)
         else:
-            tally.passed += 1
-    return failed
+            self.tally.failed("ctest (it wrote no report)")
+
+    def start_pytest(self, items: list[str]) -> subprocess.Popen[bytes]:
+        """Its output goes to a file, since ninja and ctest have the terminal meanwhile."""
+        log = self.results / "pytest.log"
+        print(f"test: starting {len(items)} Python tests; {log} shows the progress", flush=True)
+        command = [*PYTEST, "-v", f"-n{min(PYTEST_WORKERS, len(items))}", *items]
+        command += [f"--junitxml={self.results / 'pytest.xml'}"]
+        with open(log, "wb") as output:
+            return subprocess.Popen(
+                command, cwd=ROOT, env=self.environment, stdout=output, stderr=output
+            )
+
+    def finish_pytest(self, process: subprocess.Popen[bytes]) -> None:
+        with open(self.results / "pytest.log", errors="replace") as log:
+            while process.poll() is None:
+                print(log.read(), end="", flush=True)
+                time.sleep(0.2)
+            print(log.read(), end="", flush=True)
+        failed_before = len(self.tally.failures)
+        if (self.results / "pytest.xml").exists():
+            count_pytest(self.results / "pytest.xml", self.tally)
+        if process.returncode != 0 and len(self.tally.failures) == failed_before:
+            self.tally.failed(f"pytest (exit code {process.returncode})")
+
+    def test(self, entries: dict[str, list[str]], items: list[str], whole: bool) -> None:
+        if not self.compile("the programs", PROGRAMS if items else [], NICE_BACKGROUND):
+            return
+        pytest = self.start_pytest(items) if items else None
+        units = [name for name, labels in entries.items() if "unit" in labels]
+        targets = [f"test_{name.replace('/', '_')}" for name in units]
+        targets += ["asterias-sim"] if any("sim" in labels for labels in entries.values()) else []
+        if self.compile("the tests", ["all"] if whole else targets, NICE_BACKGROUND):
+            self.ctest([name for name in entries if name not in units], NICE_BACKGROUND)
+            self.ctest(units, NICE_UNIT_TESTS)
+        elif pytest:
+            pytest.send_signal(signal.SIGINT)
+        if pytest:
+            self.finish_pytest(pytest)
 
 
-def count_ctest(junit, reports, tally):
-    for test in ElementTree.parse(junit).getroot().iter("testcase"):
-        name, status = test.get("name"), test.get("status")
-        report = reports / f"test_{name.replace('/', '_')}.xml"
-        ran_well = status == "run"
-        if status in ("disabled", "notrun") and test.find("failure") is None:
-            tally.skipped.append(name)
-        elif report.exists():
-            if gtest_cases(report, tally) == 0 and not ran_well:
-                tally.failed(f"{name} (its cases passed, the program did not end well)")
-        elif ran_well:
-            tally.passed += 1
-        else:
-            tally.failed(name)
-
-
-def run_ctest(build, only, tally):
-    results = build / "test-results"
-    shutil.rmtree(results, ignore_errors=True)
-    (results / "gtest").mkdir(parents=True)
-    junit = results / "ctest.xml"
-    command = [
-        "ctest",
-        "--test-dir",
-        str(build),
-        "-j",
-        "2",
-        "--output-on-failure",
-        "--timeout",
-        "1800",
-        "--output-junit",
-        str(junit),
-    ]
-    if only:
-        command += ["-R", only]
-    environment = dict(
-        os.environ,
-        GTEST_OUTPUT=f"xml:{results / 'gtest'}/",
-        ASAN_OPTIONS="detect_leaks=1",
-        UBSAN_OPTIONS="print_stacktrace=1",
-    )
-    subprocess.run(command, env=environment, check=False)
-    if junit.exists():
-        count_ctest(junit, results / "gtest", tally)
-    elif not only:
-        tally.failed("ctest (it wrote no report)")
-
-
-def run_script(path, build):
-    """One tests/*.py: (its output, exit code). Its whole process group ends with it."""
-    start = time.monotonic()
-    environment = dict(os.environ, ASTERIAS=str(build / "asterias"), TEST_BUILD=str(build))
-    process = subprocess.Popen(
-        [sys.executable, str(path)],
-        cwd=ROOT,
-        env=environment,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-        errors="replace",
-        start_new_session=True,
-    )
-    try:
-        output, _ = process.communicate(timeout=SCRIPT_SECONDS_MAX)
-        code = process.returncode
-    except subprocess.TimeoutExpired:
-        os.killpg(process.pid, signal.SIGKILL)
-        output, _ = process.communicate()
-        output += f"not ok {path.name}: still running after {SCRIPT_SECONDS_MAX} s\n"
-        code = 1
-    else:
-        try:
-            os.killpg(process.pid, signal.SIGKILL)
-        except ProcessLookupError:
-            pass
-    return f"--- {path.name}, {time.monotonic() - start:.0f} s\n{output.rstrip()}\n", code
-
-
-def count_script(path, output, code, tally):
-    good = len(re.findall(r"^ok\b", output, re.M))
-    bad = re.findall(r"^not ok\b\s*(.*)$", output, re.M)
-    tally.passed += good
-    skipped = re.findall(r"^skip\b\s*(.*)$", output, re.M)
-    tally.skipped += [f"{path.name}: {line}" for line in skipped]
-    for line in bad:
-        tally.failed(f"{path.name}: {line}")
-    if code != 0 and not bad:
-        tally.failed(f"{path.name} (exit code {code})")
-    elif code == 0 and not good and not bad and not skipped:
-        tally.passed += 1
-
-
-def record(path, seconds, tally):
+def record(path: pathlib.Path, seconds: float, tally: Tally) -> None:
     """What the whole suite took, for `./dev bench`."""
     commit = subprocess.run(
         ["git", "-C", str(ROOT), "log", "-1", "--format=%h"],
@@ -163,38 +143,45 @@ def record(path, seconds, tally):
     path.write_text(json.dumps(last) + "\n")
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--build", type=pathlib.Path, required=True)
-    parser.add_argument("--only", default="", help="run only tests whose name matches this")
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="./dev test", description=__doc__.splitlines()[0])
+    parser.add_argument("--build", type=pathlib.Path, required=True, help=argparse.SUPPRESS)
+    parser.add_argument("regex", nargs="?", default="", help="only tests whose name matches")
+    parser.add_argument("--changed", action="store_true", help="only what the changes can affect")
+    parser.add_argument("--list", action="store_true", help="name the tests, and run none")
     arguments = parser.parse_args()
-    build = arguments.build.resolve()
+    try:
+        re.compile(arguments.regex)
+    except re.error as error:
+        parser.error(f"'{arguments.regex}' is not a regular expression: {error}")
 
-    tally = Tally()
     begin = time.monotonic()
-    run_ctest(build, arguments.only, tally)
-    scripts = [
-        path
-        for path in sorted((ROOT / "tests").glob("*.py"))
-        if not path.name.startswith("_") and re.search(arguments.only, path.name)
-    ]
-    with concurrent.futures.ThreadPoolExecutor(SCRIPTS_AT_ONCE) as pool:
-        results = pool.map(lambda path: run_script(path, build), scripts)
-        for path, (output, code) in zip(scripts, results):
-            print(output, end="", flush=True)
-            count_script(path, output, code, tally)
+    run = Run(arguments.build.resolve())
+    # A module or test may have been added since CMake last ran.
+    subprocess.run(["ninja", "-C", run.build, "--quiet", "build.ninja"], check=True)
+    entries, items = ctest_entries(run.build), run.pytest_items()
+    everything = [*entries, *items]
+    chosen = changed_tests.choose(ROOT, run.build, everything) if arguments.changed else everything
+    chosen = [name for name in chosen if re.search(arguments.regex, name)]
+    if arguments.list:
+        print("\n".join(chosen))
+        return 0
+    whole = chosen == everything
+    run.test(
+        {name: labels for name, labels in entries.items() if name in chosen},
+        [name for name in items if name in chosen],
+        whole,
+    )
 
-    print()
-    for name in tally.skipped:
-        print(f"skipped: {name}")
-    for name in tally.failures:
-        print(f"failed: {name}")
+    tally = run.tally
     if not tally.passed and not tally.failures:
-        tally.failed("nothing ran")
-        print("failed: nothing ran")
-    if not arguments.only:
-        record(build / "last-whole-test.json", time.monotonic() - begin, tally)
-    print(f"{tally.passed} passed, {len(tally.failures)} failed", flush=True)
+        tally.failed("nothing ran; `./dev test --list` names the tests")
+    if whole:
+        record(run.build / "last-whole-test.json", time.monotonic() - begin, tally)
+    print()
+    if arguments.changed:
+        print(changed_tests.left_out(everything, chosen))
+    print("\n".join(tally.lines()), flush=True)
     return 1 if tally.failures else 0
 
 
