@@ -75,6 +75,8 @@ def test_changes_are_commits_ahead_of_upstream_edits_and_new_files(tmp_path):
 
 
 def test_every_pattern_of_the_subjects_matches_something():
+    if not pathlib.Path(BUILD, "CTestTestfile.cmake").exists():
+        pytest.skip(f"{BUILD} is not a build directory")
     files = [str(path) for path in tracked_files(ROOT)]
     known = {"files": files, "tests": [*files, *ctest_entries(pathlib.Path(BUILD))]}
     stale = [
