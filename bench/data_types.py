@@ -1,13 +1,10 @@
 """Rows for hashes, lists, sets and sorted sets: beside Redis (`types`), and in a large collection
 against a small one (`large`). The commands are patterns of `asterias-load --commands`."""
 import functools
-import typing
 
+from measuring import Bench
 from sizes import FILL_SECONDS_MAX, Figures
 from systems import Redis, System
-
-if typing.TYPE_CHECKING:
-    from run import Bench
 
 CLIENTS = 50
 SMALL = 100
@@ -50,21 +47,21 @@ COSTS = {
 }
 
 
-def fill(bench: "Bench", system: System, commands: str, count: int) -> None:
+def fill(bench: Bench, system: System, commands: str, count: int) -> None:
     more = ["--commands", commands, *VALUE]
     done = bench.load(system, "fill", 12, FILL_SECONDS_MAX, keys=count, pipeline=8, more=more)
     if done["acknowledged"] < count:
         raise RuntimeError(f"{commands}: {done['acknowledged']} of {count} written")
 
 
-def measure(bench: "Bench", system: System, commands: str, count: int) -> Figures:
+def measure(bench: Bench, system: System, commands: str, count: int) -> Figures:
     done = bench.load(system, "set", CLIENTS, keys=count, more=["--commands", commands, *VALUE])
     if done["failed"] > done["acknowledged"] / 100:
         raise RuntimeError(f"{commands}: {done['failed']} failed: {done['first_failure']}")
     return done
 
 
-def types(bench: "Bench") -> None:
+def types(bench: Bench) -> None:
     ours, redis = bench.asterias(3), bench.make(Redis, 2)
     count = min(ELEMENTS, bench.options.keys_max)
     with bench.running(ours, redis):
@@ -83,7 +80,7 @@ def types(bench: "Bench") -> None:
             bench.table.compare(what + writes * " WAIT 1", a, b, "per_second", least=least)
 
 
-def large(bench: "Bench") -> None:
+def large(bench: Bench) -> None:
     ours = bench.asterias(3)
     sizes = (min(1_000_000, bench.options.keys_max), SMALL)
     with bench.running(ours):

@@ -4,19 +4,16 @@ import functools
 import os
 import statistics
 import subprocess
-import typing
 
+from measuring import Bench
 from systems import Redis
-
-if typing.TYPE_CHECKING:
-    from run import Bench
 
 REQUESTS = 100_000  # of each test, as by default
 # By depth of the pipeline: the least ratio of a row, and of the geometric mean.
 LEAST = {1: (0.5, 0.85), 16: (None, 0.5)}
 
 
-def rates(bench: "Bench", ours: bool, pipeline: int) -> dict[str, float]:
+def rates(bench: Bench, ours: bool, pipeline: int) -> dict[str, float]:
     """Requests per second by test. The server starts empty, since the tests build on each other."""
     system = bench.node() if ours else bench.make(Redis, 0)
     with bench.running(system):
@@ -32,7 +29,7 @@ def rates(bench: "Bench", ours: bool, pipeline: int) -> dict[str, float]:
     return found
 
 
-def default_tests(bench: "Bench") -> None:
+def default_tests(bench: Bench) -> None:
     for pipeline, (row_least, mean_least) in LEAST.items():
         ours, redis = bench.alternate(
             functools.partial(rates, bench, True, pipeline),

@@ -8,6 +8,7 @@ import subprocess
 from functools import partial
 from typing import Any
 
+from measuring import Bench
 from processes import cpu_seconds, free_port_base
 from systems import Asterias, Etcd
 
@@ -27,7 +28,7 @@ def theirs(method: str, key: str) -> str:
     return f"POST\t/v3/kv/{'put' if method == 'PUT' else 'range'}\t{json.dumps(body)}\n"
 
 
-def load(bench: Any, system: Any, ports: list[int], method: str) -> dict[str, float]:
+def load(bench: Bench, system: Any, ports: list[int], method: str) -> dict[str, float]:
     line = theirs if system.protocol == "etcd" else ours
     requests = pathlib.Path(system.directory, "requests")
     requests.write_text("".join(line(method, f"key:{i:012}") for i in range(KEYS)))
@@ -44,7 +45,7 @@ def load(bench: Any, system: Any, ports: list[int], method: str) -> dict[str, fl
     return figures
 
 
-def http(bench: Any) -> None:
+def http(bench: Bench) -> None:
     first = free_port_base(3)
     command = bench.options.asterias.replace("--http-port 0", f"--http-port {first}")
     cluster, etcd = bench.make(Asterias, command, 3, bench.options.port_step), bench.make(Etcd)
@@ -52,11 +53,11 @@ def http(bench: Any) -> None:
         bench.load(cluster, "fill", CLIENTS, seconds=60, keys=KEYS)
         etcd.fill(0, KEYS)
         for method in ("GET", "PUT"):
-            figures = bench.alternate(
+            ours, theirs = bench.alternate(
                 partial(load, bench, cluster, [first, first + 1, first + 2], method),
                 partial(load, bench, etcd, etcd.ports, method),
             )
             what = f"HTTP {method}/s, {CLIENTS} clients, against etcd's JSON gateway"
-            bench.table.compare(what, *figures, "per_second", least=5)
-            bench.table.compare("  CPU us each", *figures, "cpu_us", unit="{:.1f}")
-            bench.table.compare("  p99 us", *figures, "p99_us")
+            bench.table.compare(what, ours, theirs, "per_second", least=5)
+            bench.table.compare("  CPU us each", ours, theirs, "cpu_us", unit="{:.1f}")
+            bench.table.compare("  p99 us", ours, theirs, "p99_us")

@@ -14,13 +14,10 @@ generator beside them; under 20 % difference is a tie. Peers: etcd, Redis (Debia
 clusters live on loopback, data on the disk of --directory, every node syncs before it acknowledges.
 """
 import argparse
-import contextlib
 import json
 import os
 import re
 import shlex
-import shutil
-import statistics
 import subprocess
 import sys
 import tempfile
@@ -34,9 +31,10 @@ import default_tests  # noqa: E402
 import doors  # noqa: E402
 import http_port  # noqa: E402
 import sizes  # noqa: E402
+from measuring import Bench  # noqa: E402
 from processes import cpu_seconds, end_orderly, pss_mib  # noqa: E402
-from systems import Asterias, AsteriasNode, Etcd, Floor, Redis  # noqa: E402
-from table import Table, machine, print_table  # noqa: E402
+from systems import Etcd, Floor, Redis  # noqa: E402
+from table import machine, print_table  # noqa: E402
 
 READ_KEYS = 10_000
 SIM_SEEDS = 20
@@ -46,135 +44,9 @@ DEV = (
 )
 
 
-class Bench:
-    def __init__(self, options, directory):
-        self.options, self.directory = options, directory
-        self.table, self.raw, self.made, self.seed = Table(), [], 0, 0
+class Groups(Bench):
+    """Each method group_NAME measures the rows of `--rows NAME`."""
 
-    # -- systems ------------------------------------------------------------------------------
-    def make(self, kind, *args):
-        self.made += 1
-        return kind(os.path.join(self.directory, "s%d" % self.made), *args)
-
-    def asterias(self, nodes):
-        if not self.options.asterias:
-            return None
-        return self.make(Asterias, self.options.asterias, nodes, self.options.port_step)
-
-    def etcd(self):
-        return self.make(Etcd)
-
-    def node(self, certificate=None):
-        """One durable node of the program itself; None if there is none."""
-        if not self.options.asterias:
-            return None
-        return self.make(AsteriasNode, self.options.program, certificate)
-
-    @contextlib.contextmanager
-    def running(self, *systems):
-        """Starts what is not None; stops it and deletes its data at the end."""
-        systems = [s for s in systems if s]
-        try:
-            for s in systems:
-                s.start()
-            yield
-        finally:
-            for s in systems:
-                s.stop()
-                shutil.rmtree(s.directory, ignore_errors=True)
-
-    # -- one measurement ----------------------------------------------------------------------
-    def load(
-        self, system, mode, clients, seconds=None, nodes=None, keys=100_000, pipeline=1, more=()
-    ):
-        """One run of the generator: its figures, and cpu_us, the servers' CPU per operation."""
-        seconds = seconds or self.options.seconds
-        self.seed += 1
-        command = [
-            self.options.load,
-            "--protocol",
-            system.protocol,
-            "--endpoints",
-            system.endpoints(nodes),
-            "--mode",
-            mode,
-            "--connections",
-            str(clients),
-            "--pipeline",
-            str(pipeline),
-            "--tls",
-            "yes" if system.tls else "no",
-            "--seconds",
-            str(seconds),
-            "--value-bytes",
-            "256",
-            "--keys",
-            str(keys),
-            "--seed",
-            str(self.seed),
-            *more,
-        ]
-        os.sync()  # no measurement pays for what the one before it left to be written
-        pids = system.pids()
-        before = cpu_seconds(pids)
-        done = subprocess.run(command, capture_output=True, text=True, timeout=seconds + 30)
-        if not done.stdout:
-            raise RuntimeError("%s %s: %s" % (system.name, mode, done.stderr.strip()))
-        figures = json.loads(done.stdout)
-        alive = [p for p in pids if os.path.exists("/proc/%d" % p)]
-        if alive == pids:
-            figures["cpu_us"] = (cpu_seconds(pids) - before) * 1e6 / max(figures["acknowledged"], 1)
-        if figures["failed"]:
-            print(
-                "note: %s, %s, %d clients: %d failed (%s)"
-                % (system.name, mode, clients, figures["failed"], figures["first_failure"]),
-                file=sys.stderr,
-            )
-        self.raw.append(
-            dict(figures, system=system.name, mode=mode, clients=clients, pipeline=pipeline)
-        )
-        return figures
-
-    def redis_benchmark(self, system, clients, pipeline, count, test="set", keep=True):
-        """Operations per second, and cpu_us as load(); without `keep` each on a new connection."""
-        command = ["redis-benchmark", "-h", "127.0.0.1", "-p", str(system.ports[0])]
-        command += ["-c", str(clients), "-P", str(pipeline), "-n", str(count), "-t", test, "--csv"]
-        command += ["-r", "1000000", "-d", "256", "-k", str(int(keep))]
-        command += ["--tls", "--insecure"] if system.tls else []
-        os.sync()
-        pids = system.pids()
-        before = cpu_seconds(pids)
-        out = subprocess.run(command, capture_output=True, text=True, timeout=300).stdout
-        rate = re.search(r'^"%s","([0-9.]+)"' % test.upper(), out, re.M)
-        if not rate:
-            raise RuntimeError("redis-benchmark: " + out[-300:])
-        figures = {
-            "per_second": float(rate.group(1)),
-            "cpu_us": (cpu_seconds(pids) - before) * 1e6 / count,
-        }
-        about = {"mode": "redis-benchmark " + test, "clients": clients, "pipeline": pipeline}
-        self.raw.append(dict(figures, system=system.name, keep=keep, **about))
-        return figures
-
-    def alternate(self, *measurements):
-        """Median figures of each callable (None stays None), run in turn."""
-        seen = [[] for _ in measurements]
-        for _ in range(self.options.runs):
-            for i, measure in enumerate(measurements):
-                if measure:
-                    seen[i].append(measure())
-        return [
-            {
-                key: statistics.median(r[key] for r in runs)
-                for key, value in runs[0].items()
-                if isinstance(value, (int, float)) and all(key in r for r in runs)
-            }
-            if runs
-            else None
-            for runs in seen
-        ]
-
-    # -- groups of rows -----------------------------------------------------------------------
     def group_etcd(self):
         ours, etcd = self.asterias(3), self.make(Etcd)
         with self.running(ours, etcd):
@@ -548,7 +420,7 @@ def main():
     print("machine: %s; %d runs of %g s" % (machine(), options.runs, options.seconds))
     failed = []
     with tempfile.TemporaryDirectory(prefix="bench-", dir=options.directory) as directory:
-        bench = Bench(options, directory)
+        bench = Groups(options, directory)
         for group in groups:
             try:
                 getattr(bench, "group_" + group.replace("-", "_"))()

@@ -5,12 +5,9 @@ import os
 import shlex
 import subprocess
 import time
-import typing
 
+from measuring import Bench
 from systems import Asterias, Etcd, Redis
-
-if typing.TYPE_CHECKING:
-    from run import Bench
 
 SIZES = {10_000: "10 thousand", 1_000_000: "1 million", 10_000_000: "10 million"}
 ETCD_SIZES = (10_000, 1_000_000)
@@ -29,7 +26,7 @@ Figures = dict[str, float]
 Seen = dict[str, tuple[Figures, Figures | None]]  # by operation: (ours, etcd's)
 
 
-def knows_cache(bench: "Bench") -> bool:
+def knows_cache(bench: Bench) -> bool:
     """Whether the program that starts the cluster has the setting."""
     told = subprocess.run(
         [*shlex.split(bench.options.asterias)[:2], "--help"],
@@ -41,7 +38,7 @@ def knows_cache(bench: "Bench") -> bool:
     return "--cache " in told.stdout
 
 
-def fill(bench: "Bench", system: Asterias | Etcd, first: int, last: int) -> None:
+def fill(bench: Bench, system: Asterias | Etcd, first: int, last: int) -> None:
     """Keys of 256 bytes with these numbers; on Asterias a counter beside each, too."""
     if first == last:
         return
@@ -61,7 +58,7 @@ def fill(bench: "Bench", system: Asterias | Etcd, first: int, last: int) -> None
     print("note: %s: %d keys filled in %.0f s" % (system.name, last - first, seconds), flush=True)
 
 
-def measure(bench: "Bench", ours: Asterias, etcd: Etcd | None, keys: int) -> Seen:
+def measure(bench: Bench, ours: Asterias, etcd: Etcd | None, keys: int) -> Seen:
     """Median figures by operation: (ours, etcd's). Not of the first seconds: behind a fill or a
     start the servers sort their files and open them."""
     for system in filter(None, (ours, etcd)):
@@ -80,7 +77,7 @@ def measure(bench: "Bench", ours: Asterias, etcd: Etcd | None, keys: int) -> See
     return seen
 
 
-def size_rows(bench: "Bench", about: str, seen: Seen, least: Seen | None, keys: int) -> None:
+def size_rows(bench: Bench, about: str, seen: Seen, least: Seen | None, keys: int) -> None:
     for mode, (ours, peer) in seen.items():
         what = "%s/s over %s keys%s, %d clients" % (mode.upper(), SIZES[keys], about, CLIENTS)
         if peer:
@@ -96,7 +93,7 @@ def size_rows(bench: "Bench", about: str, seen: Seen, least: Seen | None, keys: 
         bench.table.row(what, share, None, None, figure, good, "{:.2f}")
 
 
-def sizes(bench: "Bench") -> None:
+def sizes(bench: Bench) -> None:
     """The same cluster grows from size to size."""
     ours, etcd = bench.asterias(3), bench.etcd()
     if not ours:
@@ -118,7 +115,7 @@ def sizes(bench: "Bench") -> None:
                 small_cache(bench, ours, least, keys)
 
 
-def small_cache(bench: "Bench", ours: Asterias, least: Seen, keys: int) -> None:
+def small_cache(bench: Bench, ours: Asterias, least: Seen, keys: int) -> None:
     """The same data with a cache that holds a small part of it."""
     about = ", --cache " + SMALL_CACHE
     if not knows_cache(bench):
@@ -139,7 +136,7 @@ def drop_caches() -> None:
         file.write("3")
 
 
-def fio(bench: "Bench", engine: str) -> Figures:
+def fio(bench: Bench, engine: str) -> Figures:
     """Reads of 4 KiB each second, 32 under way, from the files of an engine that nobody uses."""
     command = ["fio", "--name=cold", "--rw=randread", "--bs=4k", "--iodepth=32", "--readonly"]
     command += ["--ioengine=libaio", "--direct=1", "--opendir=" + engine, "--output-format=json"]
@@ -151,7 +148,7 @@ def fio(bench: "Bench", engine: str) -> Figures:
     return {"per_second": job["read"]["iops"]}
 
 
-def cold(bench: "Bench") -> None:
+def cold(bench: Bench) -> None:
     """Each run starts the nodes again with nothing of their data in memory."""
     keys = min(max(SIZES), bench.options.keys_max)
     what = "GET/s over %s keys, cold page cache, %d clients, against fio with 32" % (
@@ -199,7 +196,7 @@ HABITS = {  # what, mode, options
 }
 
 
-def habits(bench: "Bench") -> None:
+def habits(bench: Bench) -> None:
     """One durable node and three, beside one Redis that syncs each write, and one that syncs each
     second."""
     ours, three = bench.asterias(1), bench.asterias(3)
