@@ -3,6 +3,7 @@ project(asterias VERSION 0.0.1 LANGUAGES C CXX)
 
 option(ASTERIAS_MUTANTS "compile the planted bugs in (never in a shipped build)" OFF)
 option(ASTERIAS_FUZZ "build the libFuzzer targets" OFF)
+set(ASTERIAS_BATCH 8 CACHE STRING "how many source files compile as one unit")
 set(ASTERIAS_SANITIZE "" CACHE STRING "sanitizers, e.g. address,undefined")
 
 set(CMAKE_CXX_STANDARD 23)
@@ -15,6 +16,8 @@ set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -g1")
 
 add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-conversion
                     -Wno-missing-field-initializers -Werror -fno-omit-frame-pointer)
+# No object names the folder of the clone, so the compiler cache serves other clones too.
+add_compile_options(-fdebug-compilation-dir=.)
 add_link_options(-fuse-ld=lld)
 # crc32c uses the SSE4.2 instruction where the target has it; every x86-64-v2 machine does.
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64")
@@ -45,7 +48,8 @@ find_package(OpenSSL 3.0 REQUIRED)
 
 enable_testing()
 include(cmake/precompiled.cmake)
-include(cmake/rooms.cmake)
+include(cmake/modules.cmake)
+include(cmake/programs.cmake)
 add_subdirectory(bench)
 include(cmake/checks.cmake)
 include(cmake/install.cmake)

@@ -1,6 +1,6 @@
 # cmake -DOUT=FILE -DFILES=A;B -P embed_page.cmake: a .cc that defines dashboard::files().
 file(WRITE ${OUT} "// Made by cmake/embed_page.cmake.
-#include \"app/dashboard/files.h\"
+#include \"edge/dashboard/files.h\"
 
 std::vector<asterias::dashboard::File> asterias::dashboard::files() { return {\n")
 foreach(path IN LISTS FILES)

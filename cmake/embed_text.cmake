@@ -1,4 +1,4 @@
-# cmake -DOUT=FILE -DTEXT=FILE -DHEADER=app/concepts.h -DFUNCTION=app::map_text -P embed_text.cmake:
+# cmake -DOUT=FILE -DTEXT=FILE -DHEADER=HEADER -DFUNCTION=NAME -P embed_text.cmake:
 # a .cc in which this function, which the header declares, returns the text.
 file(READ ${TEXT} text)
 file(WRITE ${OUT} "// Made by cmake/embed_text.cmake.

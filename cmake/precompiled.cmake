@@ -3,14 +3,29 @@
 set(standard_headers
     <algorithm> <array> <atomic> <chrono> <coroutine> <deque> <expected> <functional> <map>
     <memory> <optional> <set> <span> <string> <string_view> <unordered_map> <variant> <vector>)
-add_compile_options("SHELL:-Xclang -fno-pch-timestamp")  # or ccache would never find one again
 
-add_library(precompiled OBJECT cmake/empty_room.cc)
-target_precompile_headers(precompiled PRIVATE ${standard_headers})
+# A precompiled header names absolute paths, so it is never taken from the compiler cache, and the
+# cache knows it by a checksum of the headers that it was made from (CCACHE_PCH_EXTSUM).
+function(precompiled target)
+  add_library(${target} OBJECT cmake/empty_module.cc)
+  target_precompile_headers(${target} PRIVATE ${ARGN})
+  set_target_properties(${target} PROPERTIES CXX_COMPILER_LAUNCHER "")
+  list(TRANSFORM ARGN REPLACE "(.+)" "#include \\1\n")
+  list(JOIN ARGN "" text)
+  set(stem ${CMAKE_BINARY_DIR}/CMakeFiles/${target}.dir/cmake_pch.hxx.pch)
+  file(WRITE ${stem}.cc "${text}")
+  execute_process(COMMAND ${CMAKE_CXX_COMPILER} -std=c++23 -E ${stem}.cc OUTPUT_VARIABLE expanded
+                  COMMAND_ERROR_IS_FATAL ANY)
+  string(REPLACE ${stem} "" expanded "${expanded}")
+  string(SHA256 sum "${expanded}")
+  file(CONFIGURE OUTPUT ${stem}.sum CONTENT ${sum})
+endfunction()
 
-# The code of tests is long and runs once: optimising it more takes longer than it saves.
-set(TEST_OPTIONS -O1)
-add_library(precompiled_tests OBJECT cmake/empty_room.cc)
-target_precompile_headers(precompiled_tests PRIVATE ${standard_headers} <gtest/gtest.h>)
+precompiled(precompiled ${standard_headers})
+set(COLD_OPTIONS -O1)
+
+# The code of tests is long and runs once: optimising it takes longer than it saves.
+set(TEST_OPTIONS -O0)
+precompiled(precompiled_tests ${standard_headers} <gtest/gtest.h>)
 target_compile_options(precompiled_tests PRIVATE ${TEST_OPTIONS})
 target_link_libraries(precompiled_tests PRIVATE GTest::gtest)

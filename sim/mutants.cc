@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
-#include "sim/lab/planted.h"
+#include "lab/experiments/planted.h"
 #include "sim/scenarios.h"
 #include "sim/sweep.h"
 

@@ -4,7 +4,7 @@
     dashboard.py [--screenshots DIRECTORY] [--from-disk] [--only TEXT]
 
 --screenshots docs/images makes the pictures of the README. --from-disk takes the page from
-src/app/dashboard/page instead of the program, which saves building it.
+src/edge/dashboard/page instead of the program, which saves building it.
 """
 import json
 import os

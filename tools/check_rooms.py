@@ -3,13 +3,14 @@
 
     check_rooms.py --root . --rooms build/release/rooms.txt
 
-rooms.txt is written by cmake/rooms.cmake at configure time, one room a line:
+rooms.txt is written by cmake/modules.cmake at configure time, one room a line:
     name|directory|dep;dep|test dep;test dep
 All rooms share one include root, so the compiler accepts any room's header; this is what notices an
 undeclared one. Exceptions stand in tools/rooms_allow.txt, each with its reason; one that is no
 longer needed is an error, too. Prints one line per finding and exits 1 if there was any.
 """
 import argparse
+import graphlib
 import pathlib
 import re
 import sys
@@ -20,19 +21,21 @@ from dataclasses import dataclass, field
 HEAVY = {
     "boost/": set(),
     "rocksdb/": {"engine/rocks"},
-    "openssl/": {"runtime/epoll", "app/tls", "app/archive"},
-    "zstd.h": {"app/archive"},
+    "openssl/": {"runtime/epoll", "client/tls", "tool/archive"},
+    "zstd.h": {"tool/archive"},
     "nghttp2/": {"edge/etcd"},
     "google/": {"edge/etcd"},
     "grpcpp/": set(),
-    "spdlog/": {"app"},
+    "spdlog/": {"client/console"},
     "CLI/": {"app", "sim"},
     "toml++/": {"app/config"},
     "fmt/": None,  # any room
 }
 
-# Rooms that are the outside world's side of the house.
-WORLDLY = {"runtime/epoll", "engine/rocks", "app", "app/tls", "app/load"}
+# Modules and layers that may use the machine.
+WORLDLY = {"runtime/epoll", "engine/rocks", "client", "tool", "app"}
+# Modules of those layers that are pure all the same.
+PURE = {"app/config", "tool/archive"}
 
 
 @dataclass(frozen=True)
@@ -124,6 +127,8 @@ ALL = {r.name for r in RULES}
 REPLAY = {"clock", "thread", "sleep", "random", "socket"}
 BINDING = {
     "sim": REPLAY,
+    "lab/world": REPLAY,
+    "lab/experiments": REPLAY,
     "test_support": REPLAY,
     "engine/conformance": REPLAY,
     "engine/mem": ALL - {"mutex"},
@@ -241,9 +246,9 @@ class Checker:
                     where,
                     "heavy",
                     f"includes <{included}> in a header. Move it to the .cc, "
-                    "behind a factory or a pointer (ARCHITECTURE.md, The house).",
+                    "behind a factory or a pointer (ARCHITECTURE.md, Layers).",
                 )
-        if quote == "<":
+        if quote == "<" or included.endswith(".def"):  # rows are data, and any layer reads them
             return
         target = self.room_of_include(included)
         if target is None:
@@ -256,14 +261,14 @@ class Checker:
         if target.name not in declared:
             self.findings.append(
                 f'{path}:{where[1]} includes "{included}", but {room.name} does not list '
-                f"{target.name}. Add it to room({room.name} DEPS ...) in cmake/rooms.cmake if it "
-                "belongs below; if not, move the shared noun down (ARCHITECTURE.md, The house)."
+                f"{target.name}. Add it to DEPS in {room.directory}/module.cmake if it "
+                "belongs below; if not, move the shared noun down (ARCHITECTURE.md, Layers)."
             )
 
     def check_file(self, relative):
         room = self.room_of_file(relative)
         if room is None:
-            self.findings.append(f"{relative}:1 lies in no room. Declare one in cmake/rooms.cmake.")
+            self.findings.append(f"{relative}:1 lies in no room. Add a module.cmake.")
             return
         text = (self.root / relative).read_text(errors="replace")
         code = NOISE.sub(blank, text)
@@ -272,7 +277,7 @@ class Checker:
             match = INCLUDE.match(line)
             if match and code_line.lstrip().startswith("#"):  # else it is commented out
                 self.check_include((relative, number), room, match.group(1), match.group(2))
-        if room.name in WORLDLY:
+        if {room.name, room.group} & WORLDLY and room.name not in PURE:
             return
         binding = BINDING.get(room.name, BINDING.get(room.group, ALL))
         for rule_ in RULES:
@@ -282,7 +287,17 @@ class Checker:
                 number = code.count("\n", 0, match.start()) + 1
                 self.find((relative, number), rule_.name, rule_.text)
 
+    def check_cycles(self) -> None:
+        try:
+            graphlib.TopologicalSorter({n: room.deps for n, room in self.rooms.items()}).prepare()
+        except graphlib.CycleError as error:
+            self.findings.append(
+                f"{' -> '.join(reversed(error.args[1]))}: these modules depend on each other. "
+                "Move what they share into a module below them."
+            )
+
     def run(self):
+        self.check_cycles()
         directories = [self.root / "src"] + [
             self.root / room.directory
             for room in self.rooms.values()

@@ -11,7 +11,7 @@ import small_tree  # noqa: E402
 ROOMS = """base|src/base||
 port|src/port|base|
 core/raft|src/core/raft|base|
-core/kv|src/core/kv|base|
+core/store|src/core/store|base|
 engine/mem|src/engine/mem|base;port|
 engine/rocks|src/engine/rocks|base;port|engine/mem
 runtime/epoll|src/runtime/epoll|base;port|
@@ -41,12 +41,20 @@ class Includes(Tree):
         self.assert_one("src/core/raft/core.cc:2", "does not list port")
 
     def test_undeclared_sibling_is_found(self):
-        self.write("src/core/raft/core.cc", '#include "core/kv/state.h"\n')
-        self.assert_one("does not list core/kv")
+        self.write("src/core/raft/core.cc", '#include "core/store/state.h"\n')
+        self.assert_one("does not list core/store")
 
     def test_upward_include_is_found(self):
         self.write("src/base/ids.cc", '#include "core/raft/core.h"\n')
         self.assert_one("base does not list core/raft")
+
+    def test_modules_that_depend_on_each_other_are_found(self):
+        self.write("build/rooms.txt", ROOMS.replace("src/base||", "src/base|port|"))
+        self.assert_one("port -> base", "depend on each other")
+
+    def test_rows_may_be_read_from_any_layer(self):
+        self.write("src/base/ids.cc", '#include "core/raft/commands.def"\n')
+        self.assert_clean()
 
     def test_include_without_its_room_is_found(self):
         self.write("src/core/raft/core.cc", '#include "core.h"\n')
@@ -76,7 +84,7 @@ class Includes(Tree):
 class Heavy(Tree):
     def test_heavy_header_in_the_wrong_room_is_found(self):
         self.write("src/service/node/node.cc", "#include <openssl/ssl.h>\n")
-        self.assert_one("src/service/node/node.cc:1", "for app/archive, app/tls, runtime/epoll")
+        self.assert_one("src/service/node/node.cc:1", "for client/tls, runtime/epoll, tool/archive")
 
     def test_heavy_header_in_its_room_is_fine_in_a_cc(self):
         self.write("src/runtime/epoll/net.cc", "#include <openssl/err.h>\n")

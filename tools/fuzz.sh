@@ -11,7 +11,7 @@ cd "${ROOT:?run ./dev fuzz}"
 seconds="$1"
 shift
 
-mapfile -t fuzzers < <(find src sim -name '*_fuzz.cc' 2>/dev/null | sort)
+mapfile -t fuzzers < <(find src sim lab -name '*_fuzz.cc' 2>/dev/null | sort)
 ((${#fuzzers[@]})) || { echo "fuzz: there is no *_fuzz.cc in this checkout" >&2; exit 1; }
 if (($#)); then
     chosen=()

@@ -7,6 +7,8 @@ Prints `file:line text` per finding and exits 1 if there was any; lines that beg
 never fail.
 """
 import argparse
+import collections
+import fnmatch
 import pathlib
 import re
 import subprocess
@@ -15,6 +17,7 @@ import sys
 WIDTH_MAX = 100
 FILE_LINES_WARN, FILE_LINES_MAX = 800, 1000
 FUNCTION_LINES_WARN, FUNCTION_LINES_MAX = 70, 100
+FOLDER_FILES_MAX = 32
 MAP_ROWS = 128
 ADRS = pathlib.PurePosixPath("docs/internals/adr")
 
@@ -194,6 +197,20 @@ class Tidy:
                     "does not know, which type to read first, how to run its tests.",
                 )
 
+    def check_folders(self) -> None:
+        counts = collections.Counter(
+            path.parent
+            for path in self.files
+            if path.suffix in (".h", ".cc") and not re.search(r"_(test|fuzz)(_|$)", path.stem)
+        )
+        for folder, count in sorted(counts.items()):
+            if count > FOLDER_FILES_MAX:
+                self.find(
+                    folder,
+                    1,
+                    f"has {count} source files, over {FOLDER_FILES_MAX}. Split it by subject.",
+                )
+
     def check_architecture(self):
         path = self.root / "ARCHITECTURE.md"
         if not path.is_file():
@@ -214,9 +231,11 @@ class Tidy:
         groups = {name.split("/")[0] for name in self.rooms}
         named = {
             word
-            for word in re.findall(r"`([a-z_]+(?:/[a-z0-9_]+)?)`", section.group(1))
+            for word in re.findall(r"`([a-z_]+(?:/[a-z0-9_*]+)*)`", section.group(1))
             if word.split("/")[0] in groups
         }
+        for pattern in [word for word in named if word.endswith("/*")]:
+            named = named - {pattern} | set(fnmatch.filter(self.rooms, pattern) or [pattern])
         for name in sorted(set(self.rooms) - named):
             self.find(
                 "ARCHITECTURE.md", 1, f"does not name the room `{name}` in its code map. " "Add it."
@@ -226,19 +245,19 @@ class Tidy:
                 "ARCHITECTURE.md",
                 1,
                 f"names `{name}` in its code map, which is no room "
-                "(cmake/rooms.cmake). Remove it.",
+                "(cmake/modules.cmake). Remove it.",
             )
 
     def check_matrix(self):
-        """The table of The house against the MAY_ lines of cmake/rooms.cmake."""
-        architecture, plan = self.root / "ARCHITECTURE.md", self.root / "cmake" / "rooms.cmake"
+        """The table of Layers against the MAY_ lines of cmake/modules.cmake."""
+        architecture, plan = self.root / "ARCHITECTURE.md", self.root / "cmake" / "modules.cmake"
         if not architecture.is_file() or not plan.is_file():
             return
         may = {
             name: set(groups.split())
             for name, groups in re.findall(r"^set\(MAY_(\w+)([^)]*)\)", plan.read_text(), re.M)
         }
-        section = re.search(r"^## The house\n(.*?)(?=^## )", architecture.read_text(), re.M | re.S)
+        section = re.search(r"^## Layers\n(.*?)(?=^## )", architecture.read_text(), re.M | re.S)
         told = {}
         for groups, looks_into in re.findall(
             r"^\| ([\w, ]+) \| ([^|]+) \|", section.group(1) if section else "", re.M
@@ -258,7 +277,7 @@ class Tidy:
                 self.find(
                     "ARCHITECTURE.md",
                     1,
-                    f"does not say what the group {group} looks into. " "Add a row to The house.",
+                    f"does not say what the group {group} looks into. " "Add a row to Layers.",
                 )
             elif told[group] is not None and told[group] != allowed:
                 self.find(
@@ -348,6 +367,7 @@ class Tidy:
             if path.suffix == ".md":
                 self.check_links(path, text)
         self.check_readmes()
+        self.check_folders()
         self.check_architecture()
         self.check_matrix()
         self.check_map()

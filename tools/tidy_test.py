@@ -142,6 +142,18 @@ class House(Tree):
         self.write("src/core/raft/core.cc", "int x;\n")
         self.assert_one("src/core/raft/README.md:1 is not there", "core/raft")
 
+    def test_crowded_folder_is_found(self):
+        for number in range(32):
+            self.write(f"bench/part{number}.cc", "int x;\n")
+            self.write(f"bench/part{number}_test.cc", "int x;\n")
+        self.assert_clean()
+        self.write("bench/more.cc", "int x;\n")
+        self.assert_one("bench:1 has 33 source files")
+
+    def test_code_map_may_name_all_modules_of_a_folder(self):
+        self.write("ARCHITECTURE.md", "## Code map\n`base` `core/*`\n\n## T\n")
+        self.assert_clean()
+
     def test_room_that_the_code_map_forgets_is_found(self):
         self.write("ARCHITECTURE.md", "## Code map\n`base`\n\n## Time\n`core/raft`\n")
         self.assert_one("does not name the room `core/raft`")
@@ -154,9 +166,9 @@ class House(Tree):
 
     def test_matrix_that_differs_from_the_plan_is_found(self):
         row = "| base | std | because |\n| core | {} | because |\n| app | everything | because |\n"
-        text = "## The house\n{}\n## Code map\n`base` `core/raft`\n\n## T\n"
+        text = "## Layers\n{}\n## Code map\n`base` `core/raft`\n\n## T\n"
         self.write(
-            "cmake/rooms.cmake", "set(MAY_base)\nset(MAY_core base core)\nset(MAY_app base)\n"
+            "cmake/modules.cmake", "set(MAY_base)\nset(MAY_core base core)\nset(MAY_app base)\n"
         )
         self.write("ARCHITECTURE.md", text.format(row.format("base, declared sibling cores")))
         self.assert_clean()

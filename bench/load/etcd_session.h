@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "app/load/session.h"
+#include "tool/load/session.h"
 
 namespace asterias::load {
 

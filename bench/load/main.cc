@@ -7,9 +7,9 @@
 #include <string>
 #include <sys/resource.h>
 
-#include "app/load/generator.h"
 #include "load/etcd_session.h"
 #include "load/pattern_session.h"
+#include "tool/load/generator.h"
 
 namespace {
 

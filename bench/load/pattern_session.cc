@@ -3,8 +3,8 @@
 #include <charconv>
 #include <sstream>
 
-#include "app/load/replies.h"
 #include "base/prng.h"
+#include "tool/load/replies.h"
 
 namespace asterias::load {
 namespace {

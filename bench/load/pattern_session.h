@@ -4,8 +4,8 @@
 
 #include <functional>
 
-#include "app/load/session.h"
 #include "base/result.h"
+#include "tool/load/session.h"
 
 namespace asterias::load {
 

@@ -11,9 +11,9 @@
 namespace asterias::sim {
 
 std::string_view to_string(OpKind kind) {
-    static constexpr std::array<std::string_view, 11> kNames = {
+    static constexpr std::array<std::string_view, 11> kOpNames = {
         "get", "set", "del", "incr", "setnx", "setpx", "mset", "mget", "wipe", "push", "pop"};
-    return kNames[static_cast<size_t>(kind)];
+    return kOpNames[static_cast<size_t>(kind)];
 }
 
 Duration Recorder::stamp(Duration now) {

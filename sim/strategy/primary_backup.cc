@@ -1,8 +1,8 @@
 #include "sim/strategy/primary_backup.h"
 
 #include "base/crc32c.h"
-#include "core/kv/evaluate.h"
 #include "edge/resp/door.h"
+#include "facet/all/evaluate.h"
 #include "wire/reader.h"
 
 namespace asterias::sim {

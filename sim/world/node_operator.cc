@@ -6,7 +6,7 @@ namespace asterias::sim {
 namespace {
 
 using catalogue::NodeState;
-using What = NodeWish::What;
+using Wish = NodeWish::What;
 
 constexpr size_t kCopies = 3, kSystemCopies = 5;  // as docs/operations.md promises
 constexpr double kSometimes = 0.35;
@@ -88,7 +88,7 @@ void NodeOperator::plan_move(uint32_t i) {
         if (const auto* entry = entry_of(i); entry && entry->peer.port == at(i).peer.port)
             cluster_.switch_on(i);
         else
-            order(What::Move, i);
+            order(Wish::Move, i);
         return cluster_.ready({i}) ? "" : at(i).name + " is not up at its new address";
     };
     stages_.push_back({"nodes.moved", false, begin, missing});
@@ -107,8 +107,8 @@ void NodeOperator::plan_shards(uint32_t i) {
 }
 
 void NodeOperator::plan_cancel(uint32_t i) {
-    const auto drains = [this, i] { return until_state(NodeState::Draining, What::Drain, i); };
-    const auto stays = [this, i] { return until_state(NodeState::Active, What::Cancel, i); };
+    const auto drains = [this, i] { return until_state(NodeState::Draining, Wish::Drain, i); };
+    const auto stays = [this, i] { return until_state(NodeState::Active, Wish::Cancel, i); };
     stages_.push_back({"nodes.draining", false, {}, drains});
     stages_.push_back({"nodes.cancelled", false, {}, stays});
 }
@@ -122,7 +122,7 @@ void NodeOperator::plan_drain(uint32_t i, std::optional<uint32_t> dies_meanwhile
     // `asterias node remove` also drains.
     const auto drained = [this, i, at_once = prng_.chance(0.5)] {
         const std::string missing =
-            at_once ? until_removed(i) : until_state(NodeState::Draining, What::Drain, i);
+            at_once ? until_removed(i) : until_state(NodeState::Draining, Wish::Drain, i);
         return missing.empty() ? held_by(i) : missing;
     };
     const auto ended = [this, i]() -> std::string {
@@ -155,7 +155,7 @@ void NodeOperator::look() {
     if (stages_.empty() || cluster_.now() < rests_until_) return;
     // An order that was repeated may arrive after the one that cancels it.
     for (uint32_t i = 0; !going_.empty() && i < cluster_.machines().size(); ++i)
-        if (!going_.contains(i)) until_state(NodeState::Active, What::Cancel, i);
+        if (!going_.contains(i)) until_state(NodeState::Active, Wish::Cancel, i);
     Stage& stage = stages_.front();
     if (stage.begin) std::exchange(stage.begin, {})();
     missing_ = stage.missing();
@@ -211,7 +211,7 @@ void NodeOperator::give_up(uint32_t i) {
     cluster_.switch_off(i);
 }
 
-void NodeOperator::order(What what, uint32_t i) {
+void NodeOperator::order(Wish what, uint32_t i) {
     const uint32_t asked = running_[prng_.below(running_.size())];
     if (cluster_.now() < next_order_ || !cluster_.ready({asked})) return;
     next_order_ = cluster_.now() + milliseconds(prng_.between(500, 3000));
@@ -224,7 +224,7 @@ void NodeOperator::order(What what, uint32_t i) {
         [&cluster = cluster_, text](const std::string& fate) { cluster.say(text + ": " + fate); });
 }
 
-std::string NodeOperator::until_state(NodeState state, What what, uint32_t i) {
+std::string NodeOperator::until_state(NodeState state, Wish what, uint32_t i) {
     const catalogue::Member* entry = entry_of(i);
     if (!entry || entry->state == state) return {};
     order(what, i);
@@ -232,7 +232,7 @@ std::string NodeOperator::until_state(NodeState state, What what, uint32_t i) {
 }
 
 std::string NodeOperator::until_removed(uint32_t i) {
-    const std::string missing = until_state(NodeState::Leaving, What::Remove, i);
+    const std::string missing = until_state(NodeState::Leaving, Wish::Remove, i);
     return missing.empty() && entry_of(i) ? at(i).name + " is leaving; " + held_by(i) : missing;
 }
 

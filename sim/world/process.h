@@ -17,7 +17,7 @@
 #include "port/shard.h"
 #include "runtime/sim/disk.h"
 #include "runtime/sim/world.h"
-#include "service/replica/snapshot_send.h"
+#include "service/replica/snapshot/snapshot_send.h"
 #include "service/rpc/frame.h"
 #include "sim/scenario/profile.h"
 

@@ -7,14 +7,14 @@
 #include "base/crc32c.h"
 #include "base/mutant.h"
 #include "core/catalogue/boundary.h"
-#include "core/kv/census.h"
-#include "core/kv/record.h"
-#include "service/replica/state.h"
+#include "core/store/census.h"
+#include "core/store/record.h"
+#include "service/replica/apply/state.h"
 
 namespace asterias::sim {
 namespace {
 
-constexpr std::string_view kDirectory = "data";
+constexpr std::string_view kRaftProcessDirectory = "data";
 constexpr const char* kSnapshotsSent = "asterias_group_snapshots_sent_total";
 
 // Everything that belongs to a group: its state and its content. The indexes among it follow from
@@ -66,7 +66,7 @@ std::shared_ptr<Process> RaftProcess::make(Birth birth) {
 node::Options RaftProcess::options() const {
     const Sizes& sizes = birth_.sizes;
     node::Options o;
-    o.directory = kDirectory;
+    o.directory = kRaftProcessDirectory;
     o.peer_address = birth_.machine.peer;
     o.door_address = birth_.machine.door;
     if (!birth_.machine.founder) o.join = birth_.machines.front()->peer;
@@ -92,7 +92,7 @@ node::Options RaftProcess::options() const {
 
 port::Task<Result<void>> RaftProcess::found() {
     const size_t founders = birth_.sizes.nodes_change ? 1 : birth_.machines.size();
-    auto made = co_await node::init(*birth_.shards[0], std::string(kDirectory),
+    auto made = co_await node::init(*birth_.shards[0], std::string(kRaftProcessDirectory),
                                     static_cast<uint32_t>(founders), birth_.keyspaces,
                                     static_cast<uint32_t>(birth_.shards.size()));
     if (!made && made.error().code == Errc::AlreadyExists) made = Result<void>{};

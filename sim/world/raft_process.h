@@ -1,5 +1,5 @@
-// sim/world/raft_process.h: one node as `asterias serve` runs it (src/app/serve.cc): node::Node and
-// a RESP door on each shard, over the simulated ports and engine/mem.
+// sim/world/raft_process.h: one node as `asterias serve` runs it (src/app/server/serve.cc):
+// node::Node and a RESP door on each shard, over the simulated ports and engine/mem.
 #pragma once
 
 #include "base/metrics.h"

@@ -13,7 +13,7 @@ namespace {
 
 constexpr Duration kDialTimeout = seconds(1);
 constexpr Duration kPatience = seconds(8);  // until the node hangs up
-constexpr Duration kLook = milliseconds(20);
+constexpr Duration kStrangerLook = milliseconds(20);
 constexpr Duration kStormWithin = milliseconds(50);
 constexpr size_t kPrefixBytes = 12;  // of a frame: its length and the checksums
 constexpr size_t kFormatAt = 12, kTypeAt = 14;
@@ -145,12 +145,12 @@ port::Task<> Stranger::visit(port::Address to, Visit kind, Duration first) {
     Call call(std::move(*connection));
     std::string bytes = words(kind);
     if (kind != Visit::Slow) call.say(std::exchange(bytes, {}));
-    for (Duration waited{0}; waited < kPatience && !call.ended(); waited += kLook) {
+    for (Duration waited{0}; waited < kPatience && !call.ended(); waited += kStrangerLook) {
         if (!bytes.empty()) {
             call.say(bytes.substr(0, 1));
             bytes.erase(0, 1);
         }
-        co_await port::sleep(shard_, kLook);
+        co_await port::sleep(shard_, kStrangerLook);
         if (kind == Visit::Truncated) co_return;
     }
     if (call.ended()) faults_.hit(kTurnedAway);

@@ -212,17 +212,17 @@ std::string_view keyspace_of(std::string_view key) {
 
 namespace {
 
-using Words = std::vector<std::string>;
+using Argv = std::vector<std::string>;
 
 // In a transaction the collection moves away and back before.
-std::vector<Words> commands_on_element(const Op& op) {
+std::vector<Argv> commands_on_element(const Op& op) {
     const std::string key = collection_in(op), away = key + "-away";
     if (!is_transaction(op)) return {element_command(op)};
     return {{"RENAME", key, away}, {"RENAME", away, key}, element_command(op)};
 }
 
 // The commands of an operation; `spelling` is any number.
-std::vector<Words> commands_of(const Op& op, uint32_t spelling) {
+std::vector<Argv> commands_of(const Op& op, uint32_t spelling) {
     const std::string& key = op.keys[0];
     if (holder_of(key) != Holder::None) return commands_on_element(op);
     const auto argument = [&op](size_t i) { return op.arguments[i]; };
@@ -256,7 +256,7 @@ std::vector<Words> commands_of(const Op& op, uint32_t spelling) {
             break;
     }
     const bool reads = op.kind == OpKind::MGet, apart = is_transaction(op);
-    std::vector<Words> commands;
+    std::vector<Argv> commands;
     for (size_t i = 0; i < op.keys.size(); ++i) {
         if (apart)
             commands.push_back({reads ? "GET" : "SET", op.keys[i]});
@@ -269,7 +269,7 @@ std::vector<Words> commands_of(const Op& op, uint32_t spelling) {
     return commands;
 }
 
-void append_words(std::string& out, const Words& words) {
+void append_words(std::string& out, const Argv& words) {
     out += "*" + std::to_string(words.size()) + "\r\n";
     for (const std::string& word : words)
         out += "$" + std::to_string(word.size()) + "\r\n" + word + "\r\n";
@@ -278,11 +278,11 @@ void append_words(std::string& out, const Words& words) {
 }  // namespace
 
 Encoded encode_command(const Op& op) {
-    std::vector<Words> commands = commands_of(op, spelling_of(op));
+    std::vector<Argv> commands = commands_of(op, spelling_of(op));
     Encoded asked;
     if (op.request) {
-        Words named{"ASTERIAS.REQUEST", "client" + std::to_string(op.client),
-                    std::to_string(op.request)};
+        Argv named{"ASTERIAS.REQUEST", "client" + std::to_string(op.client),
+                   std::to_string(op.request)};
         named.insert(named.end(), commands[0].begin(), commands[0].end());
         commands[0] = std::move(named);
     }
@@ -291,7 +291,7 @@ Encoded encode_command(const Op& op) {
         commands.insert(commands.begin(), {"MULTI"});
         commands.push_back({"EXEC"});
     }
-    for (const Words& words : commands)
+    for (const Argv& words : commands)
         append_words(asked.bytes, words);
     return asked;
 }

@@ -6,14 +6,17 @@
 
 #include <CLI/CLI.hpp>
 
-#include "app/backup.h"
-#include "app/cluster_commands.h"
-#include "app/command_line.h"
-#include "app/commands.h"
+#include "app/cli/cluster_commands.h"
+#include "app/cli/command_line.h"
+#include "app/cli/commands.h"
 #include "app/config/settings.h"
-#include "app/terminal.h"
-#include "app/text.h"
+#include "app/server/serve.h"
+#include "client/console/terminal.h"
+#include "client/console/text.h"
 #include "sim/command.h"
+#include "tool/backup/backup.h"
+#include "tool/demo/demo.h"
+#include "tool/dev/dev.h"
 
 namespace asterias::app {
 namespace {

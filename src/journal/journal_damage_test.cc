@@ -6,7 +6,7 @@
 
 #include "journal/journal_test_node.h"
 
-namespace asterias::journal {
+namespace asterias::journal::journal_damage_test {
 namespace {
 
 // A journal of some segments with every kind of record, each batch settled before the next.
@@ -188,4 +188,4 @@ TEST_F(Damage, OfASegmentThatIsAnOlderCopyOfItselfOrAnotherIsRefusedByName) {
 }
 
 }  // namespace
-}  // namespace asterias::journal
+}  // namespace asterias::journal::journal_damage_test

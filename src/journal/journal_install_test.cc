@@ -3,7 +3,7 @@
 
 #include "journal/journal_test_node.h"
 
-namespace asterias::journal {
+namespace asterias::journal::journal_install_test {
 namespace {
 
 // Segments of group 2 until none of what stood in the first ones is needed any more, but marks.
@@ -141,4 +141,4 @@ TEST(JournalInstall, EntriesOfAVoidedLogAreNotMoved) {
 }
 
 }  // namespace
-}  // namespace asterias::journal
+}  // namespace asterias::journal::journal_install_test

@@ -6,7 +6,7 @@
 
 #include "journal/journal_test_node.h"
 
-namespace asterias::journal {
+namespace asterias::journal::journal_property_test {
 namespace {
 
 uint64_t number_from(const char* name, uint64_t otherwise) {
@@ -174,4 +174,4 @@ TEST(JournalProperty, WhatWasPersistedComesBackAndTheRestIsAPrefix) {
 }
 
 }  // namespace
-}  // namespace asterias::journal
+}  // namespace asterias::journal::journal_property_test

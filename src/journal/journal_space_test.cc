@@ -3,7 +3,7 @@
 
 #include "journal/journal_test_node.h"
 
-namespace asterias::journal {
+namespace asterias::journal::journal_space_test {
 namespace {
 
 constexpr uint64_t kSegment = 8192;
@@ -217,4 +217,4 @@ TEST(JournalSpace, AFullDiskIsKnownFromTheStart) {
 }
 
 }  // namespace
-}  // namespace asterias::journal
+}  // namespace asterias::journal::journal_space_test

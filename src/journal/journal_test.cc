@@ -7,7 +7,7 @@
 #include "base/crc32c.h"
 #include "journal/journal_test_node.h"
 
-namespace asterias::journal {
+namespace asterias::journal::journal_test {
 namespace {
 
 std::map<std::string, Bytes> everything(const TestNode& node) {
@@ -267,4 +267,4 @@ TEST(Journal, APurgeAboveTheLastEntryBeginsTheLogAnew) {
 }
 
 }  // namespace
-}  // namespace asterias::journal
+}  // namespace asterias::journal::journal_test

@@ -7,7 +7,7 @@
 #include "journal/batch.h"
 #include "journal/replay.h"
 
-namespace asterias::journal {
+namespace asterias::journal::record_test {
 namespace {
 
 constexpr uint64_t kLife = 0x1234;
@@ -241,4 +241,4 @@ TEST(Retention, ASegmentIsNeededUntilItsLastLiveEntryIsPurgedSupersededOrMoved) 
 }
 
 }  // namespace
-}  // namespace asterias::journal
+}  // namespace asterias::journal::record_test

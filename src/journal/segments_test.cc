@@ -8,7 +8,7 @@
 #include "runtime/sim/disk.h"
 #include "runtime/sim/tiny_shard.h"
 
-namespace asterias::journal {
+namespace asterias::journal::segments_test {
 namespace {
 
 using port::Task;
@@ -155,4 +155,4 @@ TEST_P(SparesOnAFullDisk, WhatCouldNotBeRemovedEitherIsRemovedBeforeTheNextTry) 
 }
 
 }  // namespace
-}  // namespace asterias::journal
+}  // namespace asterias::journal::segments_test

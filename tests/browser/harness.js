@@ -35,7 +35,7 @@ let complaints = [];
 page.on("console", (message) => message.type() === "error" && complaints.push(message.text()));
 page.on("pageerror", (error) => complaints.push(error.stack));
 if (flags["from-disk"]) {
-  const folder = fileURLToPath(new URL("../../src/app/dashboard/page/", import.meta.url));
+  const folder = fileURLToPath(new URL("../../src/edge/dashboard/page/", import.meta.url));
   await page.route("**/ui/*", (route) =>
     route.fulfill({ path: folder + route.request().url().split("/").at(-1) }),
   );

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # shows: no data race, in the rooms that have threads and in three nodes of two shards under load
 set -euo pipefail
-./dev build tsan test_base test_runtime_epoll test_engine_rocks test_app asterias
+./dev build tsan test_base test_runtime_epoll test_engine_rocks test_tool_demo asterias
 ./dev build release asterias-load
-suites='^(base|runtime/epoll|engine/rocks|app)$'
+suites='^(base|runtime/epoll|engine/rocks|tool/demo)$'
 for name in runtime_epoll engine_rocks; do
     [[ -x "build/tsan/test_$name" ]] || { echo "build/tsan/test_$name is not there"; exit 1; }
 done

@@ -1,6 +1,6 @@
 // app/config/parameters.h: the table of settings as CONFIG GET and CONFIG SET of the Redis door
 // know it: every row by its name, some by the name that Redis has for it, and what Redis has and is
-// fixed here. Threading: one at a time; app/parameters.h sees to that.
+// fixed here. Threading: one at a time; app/server/parameters.h sees to that.
 #pragma once
 
 #include <functional>

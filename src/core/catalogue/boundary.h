@@ -16,7 +16,7 @@
 #include <string_view>
 #include <vector>
 
-#include "core/kv/evaluate.h"
+#include "core/store/evaluation.h"
 
 namespace asterias::catalogue {
 

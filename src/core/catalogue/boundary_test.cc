@@ -5,9 +5,9 @@
 
 #include <gtest/gtest.h>
 
-#include "core/kv/request_result.h"
+#include "core/store/request_result.h"
 
-namespace asterias::catalogue {
+namespace asterias::catalogue::boundary_test {
 namespace {
 
 constexpr KeyspaceId kFrom{1}, kTo{5};
@@ -149,4 +149,4 @@ TEST(Boundary, AWalkMeetsEveryKeyOfTheNameInEveryDatabase) {
 }
 
 }  // namespace
-}  // namespace asterias::catalogue
+}  // namespace asterias::catalogue::boundary_test

@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "core/catalogue/nodes.h"
-#include "core/kv/record.h"
+#include "core/store/record.h"
 
 namespace asterias::catalogue {
 namespace {

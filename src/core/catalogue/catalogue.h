@@ -26,7 +26,7 @@
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "base/result.h"
-#include "core/kv/level.h"
+#include "core/store/level.h"
 
 namespace asterias::catalogue {
 

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace asterias::catalogue {
+namespace asterias::catalogue::catalogue_test {
 namespace {
 
 Catalogue founded() {
@@ -151,4 +151,4 @@ TEST(Catalogue, RecordsThatContradictThemselvesAreDamaged) {
 }
 
 }  // namespace
-}  // namespace asterias::catalogue
+}  // namespace asterias::catalogue::catalogue_test

@@ -7,7 +7,7 @@ namespace {
 
 // The first release knows format 1, without the tagged fields. It is written while that release may
 // be started again. Format 2 has no address book.
-constexpr uint8_t kFirstFormat = 1, kFormat = 3;
+constexpr uint8_t kFirstFormat = 1, kCodecFormat = 3;
 // Tagged fields of a keyspace, and of the catalogue.
 constexpr uint32_t kBytesMax = 1, kEvict = 2, kRestore = 8;
 constexpr uint32_t kLevel = 1;
@@ -80,7 +80,7 @@ Keyspace read_keyspace(wire::Reader& reader, uint8_t format) {
     if (copies < 1 || copies > kCopiesMax) reader.set_failed();
     k.copies = static_cast<uint32_t>(copies);
     const uint8_t flags = reader.u8();
-    if (flags >= 2 * (format == kFormat ? kPinned : kServed)) reader.set_failed();
+    if (flags >= 2 * (format == kCodecFormat ? kPinned : kServed)) reader.set_failed();
     k.copies_chosen = (flags & kChosen) != 0;
     k.pinned = (flags & kPinned) != 0;
     k.move = (flags & kMove) != 0;
@@ -137,22 +137,23 @@ void read_nodes(wire::Reader& in, Catalogue& c) {
 
 Bytes encode(const Catalogue& c) {
     wire::Writer out(64 + c.keyspaces.size() * 40);
-    const uint8_t format = c.level == kv::Level::Strings ? kFirstFormat : kFormat;
+    const uint8_t format = c.level == kv::Level::Strings ? kFirstFormat : kCodecFormat;
     out.u8(format).varint(c.generation).varint(c.next.value).varint(c.keyspaces.size());
     for (const auto& k : c.keyspaces) {
         out.varint(k.id.value).bytes(k.name).u8(static_cast<uint8_t>(k.state)).varint(k.copies);
         const int placed = (k.copies_chosen ? kChosen : 0) | (k.pinned ? kPinned : 0);
         out.u8(static_cast<uint8_t>((k.move ? kMove : 0) | (k.force ? kForce : 0) |
-                                    (k.served ? kServed : 0) | (format == kFormat ? placed : 0)));
+                                    (k.served ? kServed : 0) |
+                                    (format == kCodecFormat ? placed : 0)));
         out.varint(k.members.size());
         for (const auto& m : k.members)
             out.varint(m.node.value).varint(m.life);
-        if (format == kFormat) out.bytes(encode(k.settings).view());
+        if (format == kCodecFormat) out.bytes(encode(k.settings).view());
     }
     out.varint(c.refusals.size());
     for (const auto& r : c.refusals)
         out.varint(r.id.value).bytes(r.name).bytes(r.why);
-    if (format == kFormat) {
+    if (format == kCodecFormat) {
         wire::Writer rest;
         wire::field(rest, kLevel, static_cast<uint64_t>(c.level));
         out.bytes(rest.take().view());
@@ -164,7 +165,7 @@ Bytes encode(const Catalogue& c) {
 Result<Catalogue> decode_catalogue(const Bytes& bytes) {
     wire::Reader reader(bytes);
     const uint8_t format = reader.u8();
-    if (reader.ok() && (format > kFormat || format < kFirstFormat))
+    if (reader.ok() && (format > kCodecFormat || format < kFirstFormat))
         return fail(Errc::Unsupported, "catalogue format " + std::to_string(format));
     Catalogue c;
     c.generation = reader.varint();
@@ -185,7 +186,7 @@ Result<Catalogue> decode_catalogue(const Bytes& bytes) {
         if (!level) return std::unexpected(level.error());
         c.level = *level;
     }
-    if (format == kFormat) read_nodes(reader, c);
+    if (format == kCodecFormat) read_nodes(reader, c);
     if (!reader.ok() || !reader.at_end() || !plausible(c)) return fail(Errc::Corrupt, "catalogue");
     return c;
 }

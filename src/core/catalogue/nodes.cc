@@ -7,7 +7,7 @@ namespace {
 
 std::string name_of(NodeId node) { return "node " + to_string(node); }
 
-Result<Catalogue> changed(const Catalogue& catalogue) {
+Result<Catalogue> next_generation(const Catalogue& catalogue) {
     if (auto fine = check_changeable(catalogue); !fine) return std::unexpected(fine.error());
     Catalogue next = catalogue;
     ++next.generation;
@@ -133,7 +133,7 @@ std::string_view word_of(NodeState state) {
 Result<Catalogue> joined(const Catalogue& catalogue, Member member) {
     member.node = {};
     if (auto fine = check_address(catalogue, member); !fine) return std::unexpected(fine.error());
-    Catalogue next = TRY(changed(catalogue));
+    Catalogue next = TRY(next_generation(catalogue));
     if (next.nodes.size() >= kNodesMax)
         return fail(Errc::Conflict, "the cluster has " + std::to_string(kNodesMax) +
                                         " nodes, which is the limit. Remove one first (asterias "
@@ -154,14 +154,14 @@ Result<Catalogue> with(const Catalogue& catalogue, const Member& member) {
     if (before.peer != member.peer)
         if (auto fine = check_address(catalogue, member); !fine)
             return std::unexpected(fine.error());
-    Catalogue next = TRY(changed(catalogue));
+    Catalogue next = TRY(next_generation(catalogue));
     in(next, member.node) = member;
     return next;
 }
 
 Result<Catalogue> with(const Catalogue& catalogue, NodeId node, NodeState state, bool force) {
     const Member before = TRY(member_named(catalogue, node));
-    Catalogue next = TRY(changed(catalogue));
+    Catalogue next = TRY(next_generation(catalogue));
     in(next, node).state = state;
     if (before.active() == (state == NodeState::Active)) return next;
     if (before.active())
@@ -175,13 +175,13 @@ Result<Catalogue> removed(const Catalogue& catalogue, NodeId node) {
     const Member member = TRY(member_named(catalogue, node));
     if (member.state != NodeState::Leaving)
         return fail(Errc::Conflict, "the removal of " + name_of(node) + " was cancelled");
-    Catalogue next = TRY(changed(catalogue));
+    Catalogue next = TRY(next_generation(catalogue));
     std::erase(next.nodes, member);
     return next;
 }
 
 Result<Catalogue> with_copies(const Catalogue& catalogue, std::string_view name, uint32_t copies) {
-    Catalogue next = TRY(changed(catalogue));
+    Catalogue next = TRY(next_generation(catalogue));
     Keyspace* k = TRY(keyspace_in(next, name));
     const uint32_t active = active_nodes(next);
     if (copies > active)
@@ -196,7 +196,7 @@ Result<Catalogue> with_copies(const Catalogue& catalogue, std::string_view name,
 }
 
 Result<Catalogue> with_pin(const Catalogue& catalogue, std::string_view name, bool pinned) {
-    Catalogue next = TRY(changed(catalogue));
+    Catalogue next = TRY(next_generation(catalogue));
     if (name == "system") {
         next.system_pinned = pinned;
     } else {
@@ -207,7 +207,7 @@ Result<Catalogue> with_pin(const Catalogue& catalogue, std::string_view name, bo
 }
 
 Result<Catalogue> with_settings(const Catalogue& catalogue, ClusterSettings settings) {
-    Catalogue next = TRY(changed(catalogue));
+    Catalogue next = TRY(next_generation(catalogue));
     next.settings = std::move(settings);
     return next;
 }

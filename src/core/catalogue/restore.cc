@@ -1,9 +1,9 @@
 #include "core/catalogue/restore.h"
 
 #include "core/catalogue/catalogue.h"
-#include "core/kv/items.h"
-#include "core/kv/request_result.h"
-#include "core/kv/span.h"
+#include "core/store/items.h"
+#include "core/store/request_result.h"
+#include "core/store/span.h"
 
 namespace asterias::catalogue {
 namespace {

@@ -26,7 +26,7 @@ struct RestoreStep {
     What what = What::Look;
     std::string label;      // names the backup and its keyspace
     uint64_t position = 0;  // Load, Seal, Finish: the number of items that were loaded before
-    Bytes items{};          // Load: see core/kv/items.h
+    Bytes items{};          // Load: see core/store/items.h
 };
 inline constexpr size_t kLoadItemsMax = 8192, kLabelBytesMax = 128;
 

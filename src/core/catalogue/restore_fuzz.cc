@@ -10,8 +10,9 @@
 
 #include "base/check.h"
 #include "core/catalogue/restore.h"
-#include "core/kv/calls.h"
-#include "core/kv/items.h"
+#include "core/store/calls.h"
+#include "core/store/items.h"
+#include "facet/all/evaluate.h"
 
 using namespace asterias;
 using namespace asterias::kv;

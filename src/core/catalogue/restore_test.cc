@@ -4,11 +4,12 @@
 
 #include "base/check.h"
 #include "core/catalogue/results.h"
-#include "core/kv/calls.h"
-#include "core/kv/items.h"
-#include "core/kv/request_result.h"
+#include "core/store/calls.h"
+#include "core/store/items.h"
+#include "core/store/request_result.h"
+#include "facet/all/evaluate.h"
 
-namespace asterias::catalogue {
+namespace asterias::catalogue::restore_test {
 namespace {
 
 using What = RestoreStep::What;
@@ -221,4 +222,4 @@ TEST(Items, EverySpaceOfAGroupIsBackedUpOrFollowsFromTheOthers) {
 }
 
 }  // namespace
-}  // namespace asterias::catalogue
+}  // namespace asterias::catalogue::restore_test

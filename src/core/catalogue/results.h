@@ -9,7 +9,7 @@
 #pragma once
 
 #include "core/catalogue/boundary.h"
-#include "core/kv/request_result.h"
+#include "core/store/request_result.h"
 
 namespace asterias::catalogue {
 

@@ -6,7 +6,7 @@
 #include "core/raft/core.h"
 #include "core/raft/testing/cluster.h"
 
-namespace asterias::raft::testing {
+namespace asterias::raft::testing::change_test {
 namespace {
 
 const ReplicaId k1(1), k2(2), k3(3);
@@ -348,4 +348,4 @@ TEST(RaftClone, GoesOnAsTheOriginalWould) {
 }
 
 }  // namespace
-}  // namespace asterias::raft::testing
+}  // namespace asterias::raft::testing::change_test

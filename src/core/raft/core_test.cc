@@ -9,7 +9,7 @@
 #include "base/check.h"
 #include "core/raft/testing/cluster.h"
 
-namespace asterias::raft::testing {
+namespace asterias::raft::testing::core_test {
 namespace {
 
 const ReplicaId k1(1), k2(2), k3(3);
@@ -791,4 +791,4 @@ TEST(RaftCore, ACompletionOfAnUnknownWriteSaysNothing) {
 }
 
 }  // namespace
-}  // namespace asterias::raft::testing
+}  // namespace asterias::raft::testing::core_test

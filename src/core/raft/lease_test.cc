@@ -5,7 +5,7 @@
 #include "core/raft/core.h"
 #include "core/raft/testing/cluster.h"
 
-namespace asterias::raft::testing {
+namespace asterias::raft::testing::lease_test {
 namespace {
 
 const ReplicaId k1(1), k2(2), k3(3);
@@ -144,4 +144,4 @@ TEST(RaftRule23, NoReadIsStaleWhileLinksBreakAndReplicasRestart) {
 }
 
 }  // namespace
-}  // namespace asterias::raft::testing
+}  // namespace asterias::raft::testing::lease_test

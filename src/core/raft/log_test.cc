@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/prng.h"
 
-namespace asterias::raft {
+namespace asterias::raft::log_test {
 namespace {
 
 Entry entry(Term term, LogIndex index) {
@@ -68,4 +68,4 @@ TEST(RaftLog, RefusesGapsFallingTermsAndTruncatingWhatIsCommitted) {
 }
 
 }  // namespace
-}  // namespace asterias::raft
+}  // namespace asterias::raft::log_test

@@ -3,7 +3,7 @@
 
 #include "core/raft/memberships.h"
 
-namespace asterias::raft {
+namespace asterias::raft::membership_test {
 namespace {
 
 Member on(uint64_t replica, uint64_t node, bool witness = false) {
@@ -114,4 +114,4 @@ TEST(RaftMemberships, ASnapshotSaysWhatHoldsUpToItsIndex) {
 }
 
 }  // namespace
-}  // namespace asterias::raft
+}  // namespace asterias::raft::membership_test

@@ -14,7 +14,7 @@
 #include "base/check.h"
 #include "core/raft/testing/cluster.h"
 
-namespace asterias::raft::testing {
+namespace asterias::raft::testing::nemesis_test {
 namespace {
 
 uint64_t from_environment(const char* name, uint64_t otherwise) {
@@ -311,4 +311,4 @@ TEST(RaftNemesis, ThreeNodesStaySafeAndComeBack) { run_seeds(3); }
 TEST(RaftNemesis, FiveNodesStaySafeAndComeBack) { run_seeds(5); }
 
 }  // namespace
-}  // namespace asterias::raft::testing
+}  // namespace asterias::raft::testing::nemesis_test

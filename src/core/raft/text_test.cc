@@ -30,7 +30,7 @@
 #include "core/raft/testing/cluster.h"
 #include "test_support/datadriven.h"
 
-namespace asterias::raft::testing {
+namespace asterias::raft::testing::text_test {
 namespace {
 
 using test::DatadrivenCommand;
@@ -321,4 +321,4 @@ INSTANTIATE_TEST_SUITE_P(Checklist, RaftScript,
                          script_name);
 
 }  // namespace
-}  // namespace asterias::raft::testing
+}  // namespace asterias::raft::testing::text_test

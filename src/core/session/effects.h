@@ -5,8 +5,8 @@
 
 #include <vector>
 
-#include "core/kv/evaluate.h"
 #include "core/session/session.h"
+#include "core/store/evaluation.h"
 
 namespace asterias::session {
 

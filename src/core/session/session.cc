@@ -7,7 +7,7 @@
 
 namespace asterias::session {
 namespace {
-constexpr uint8_t kFormat = 1;
+constexpr uint8_t kSessionFormat = 1;
 auto position(const std::deque<Result>& results, uint64_t sequence) {
     return std::lower_bound(results.begin(), results.end(), sequence,
                             [](const Result& r, uint64_t s) { return r.sequence < s; });
@@ -77,7 +77,7 @@ Bytes Table::encode(const SessionId& id) const {
     CHECK(it != windows_.end(), "only known sessions are stored");
     const Window& w = it->second;
     wire::Writer out(32 + w.results.size() * 6);
-    out.u8(kFormat).varint(id.node.value).varint(id.shard.value).varint(w.incarnation.value);
+    out.u8(kSessionFormat).varint(id.node.value).varint(id.shard.value).varint(w.incarnation.value);
     out.varint(w.low_water).varint(w.highest).varint(w.results.size());
     for (const Result& r : w.results) {
         out.varint(r.sequence);
@@ -88,7 +88,7 @@ Bytes Table::encode(const SessionId& id) const {
 
 asterias::Result<void> Table::load(const Bytes& encoded) {
     wire::Reader in(encoded);
-    if (in.u8() != kFormat) return fail(Errc::Unsupported, "session window format");
+    if (in.u8() != kSessionFormat) return fail(Errc::Unsupported, "session window format");
     const NodeId node(in.varint());
     const ShardId shard(in.varint());
     Window w{Incarnation(in.varint()), in.varint(), in.varint(), {}, 0};

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "core/kv/command.h"
+#include "core/store/command.h"
 
 namespace asterias::session {
 

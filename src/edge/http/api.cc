@@ -2,29 +2,29 @@
 
 #include "edge/http/calls.h"
 #include "edge/http/openapi.h"
-#include "proto/json/json.h"
+#include "wire/json/json.h"
 
 namespace asterias::edge_http {
 namespace {
 
-using Kind = json::Value::Kind;
+using JsonKind = json::Value::Kind;
 
 std::unexpected<Error> wrong(const std::string& why) { return fail(Errc::InvalidArgument, why); }
 
 Result<resp::Request> command_of(const json::Value& array) {
-    if (array.kind != Kind::Array || array.items.empty())
+    if (array.kind != JsonKind::Array || array.items.empty())
         return wrong(R"(a command is an array of its name and arguments, such as ["GET","key"])");
     resp::Request command;
     for (const json::Value& item : array.items) {
-        if (item.kind == Kind::String || item.kind == Kind::Number) {
+        if (item.kind == JsonKind::String || item.kind == JsonKind::Number) {
             command.push_back(item.text);
             continue;
         }
-        if (item.kind == Kind::Array && command.empty())
+        if (item.kind == JsonKind::Array && command.empty())
             return wrong("this is an array of commands; send it to /v1/transaction");
         const std::string which = "item " + std::to_string(command.size() + 1) + " of the command";
         const json::Value* encoded = item.items.size() == 2 ? item.find("base64") : nullptr;
-        if (!encoded || encoded->kind != Kind::String)
+        if (!encoded || encoded->kind != JsonKind::String)
             return wrong(which + R"( must be a string, a number or {"base64":"..."})");
         const auto bytes = json::from_base64(encoded->text.view());
         if (!bytes) return wrong(which + " is not valid base64");
@@ -44,7 +44,7 @@ Result<edge::Call> call_of(const Bytes& body, bool transaction) {
         return call;
     }
     const auto& items = parsed->items;
-    if (parsed->kind != Kind::Array || (!items.empty() && items[0].kind != Kind::Array))
+    if (parsed->kind != JsonKind::Array || (!items.empty() && items[0].kind != JsonKind::Array))
         return wrong("a transaction is an array of commands, such as " + example);
     if (items.size() > edge::kTransactionCommandsMax)
         return wrong("a transaction may have at most " +

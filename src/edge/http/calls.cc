@@ -8,8 +8,8 @@
 #include "base/hash.h"
 #include "edge/shared/rows.h"
 #include "port/sync.h"
-#include "proto/json/json.h"
 #include "service/execute/fingerprint.h"
+#include "wire/json/json.h"
 
 namespace asterias::edge_http {
 namespace {

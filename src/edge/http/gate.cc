@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "port/sync.h"
-#include "proto/json/json.h"
 #include "proto/resp/errors.h"
+#include "wire/json/json.h"
 
 namespace asterias::edge_http {
 namespace {

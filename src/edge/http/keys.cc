@@ -6,7 +6,7 @@
 #include <algorithm>
 
 #include "edge/http/calls.h"
-#include "proto/json/json.h"
+#include "wire/json/json.h"
 
 namespace asterias::edge_http {
 namespace {

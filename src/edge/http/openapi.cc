@@ -3,9 +3,9 @@
 #include <cstdlib>
 
 #include "edge/shared/rows.h"
-#include "proto/json/json.h"
 #include "proto/resp/command_info.h"
 #include "proto/resp/command_syntax.h"
+#include "wire/json/json.h"
 
 namespace asterias::edge_http {
 namespace {

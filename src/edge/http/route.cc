@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/hash.h"
-#include "proto/json/json.h"
+#include "wire/json/json.h"
 
 namespace asterias::edge_http {
 

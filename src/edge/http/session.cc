@@ -4,7 +4,7 @@
 #include <array>
 #include <charconv>
 
-#include "proto/json/json.h"
+#include "wire/json/json.h"
 
 namespace asterias::edge_http {
 namespace {

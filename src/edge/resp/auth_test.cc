@@ -4,7 +4,7 @@
 #include "edge/resp/door.h"
 #include "runtime/sim/test_support.h"
 
-namespace asterias::edge_resp {
+namespace asterias::edge_resp::auth_test {
 namespace {
 
 struct Played : execute::Strategy {
@@ -340,4 +340,4 @@ TEST(RespAuth, WithoutUsersTheDoorIsOpenAndAuthAnswersAsRedisDoes) {
 }
 
 }  // namespace
-}  // namespace asterias::edge_resp
+}  // namespace asterias::edge_resp::auth_test

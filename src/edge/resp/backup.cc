@@ -1,6 +1,6 @@
 #include "edge/resp/backup.h"
 
-#include "core/kv/items.h"
+#include "core/store/items.h"
 #include "proto/resp/arguments.h"
 #include "proto/resp/errors.h"
 

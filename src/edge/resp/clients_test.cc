@@ -1,7 +1,7 @@
 // CLIENT about connections: who they are, to end them, to be silent.
 #include "edge/resp/door_test_bench.h"
 
-namespace asterias::edge_resp {
+namespace asterias::edge_resp::clients_test {
 namespace {
 
 TEST(RespClients, AreListedWithWhatTheyDo) {
@@ -125,4 +125,4 @@ TEST(RespClients, HaveShortNamesAndAreListedOnce) {
 }
 
 }  // namespace
-}  // namespace asterias::edge_resp
+}  // namespace asterias::edge_resp::clients_test

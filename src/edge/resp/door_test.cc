@@ -2,7 +2,7 @@
 #include "edge/resp/door_test_bench.h"
 #include "wire/rdb/dump.h"
 
-namespace asterias::edge_resp {
+namespace asterias::edge_resp::door_test {
 namespace {
 
 TEST(RespDoor, RepliesKeepTheOrderOfTheRequestsWhoeverAnswersThem) {
@@ -437,4 +437,4 @@ TEST(RespDoor, WhoHoldsUpOtherUnfinishedRequestsIsClosed) {
 }
 
 }  // namespace
-}  // namespace asterias::edge_resp
+}  // namespace asterias::edge_resp::door_test

@@ -3,7 +3,7 @@
 
 #include "edge/resp/door_test_bench.h"
 
-namespace asterias::edge_resp {
+namespace asterias::edge_resp::pause_test {
 namespace {
 
 bool has(const std::string& text, const std::string& part) {
@@ -334,4 +334,4 @@ TEST(RespTransaction, TakesNoShutdown) {
 }
 
 }  // namespace
-}  // namespace asterias::edge_resp
+}  // namespace asterias::edge_resp::pause_test

@@ -11,7 +11,7 @@ namespace {
 
 constexpr size_t kArgumentsMax = 32;       // of an entry, as in Redis
 constexpr size_t kArgumentBytesMax = 128;  // of one
-constexpr std::string_view kRedacted = "(redacted)";
+constexpr std::string_view kRecordsRedacted = "(redacted)";
 
 // Of CONFIG SET: a name that Redis, or who mistypes it, may mean a password by.
 bool names_secret(std::string_view name) {
@@ -82,7 +82,7 @@ void append_note(std::string& out, const resp::CommandSpec& spec, const resp::Re
     for (size_t i = 0; i < kept; ++i) {
         const bool value = spec.id == resp::CommandId::ConfigSet && i >= 3 && i % 2 == 1;
         const bool hidden = secrets.covers(i) || (value && names_secret(request[i - 1].view()));
-        const std::string_view text = hidden ? kRedacted : request[i].view();
+        const std::string_view text = hidden ? kRecordsRedacted : request[i].view();
         append_number(out, text.size());
         out.append(text.substr(0, kArgumentBytesMax));
     }

@@ -1,7 +1,7 @@
 // What the door notes of the commands that ran, and who asks for it.
 #include "edge/resp/door_test_bench.h"
 
-namespace asterias::edge_resp {
+namespace asterias::edge_resp::records_test {
 namespace {
 
 resp::Request request_of(std::initializer_list<std::string_view> words) {
@@ -361,4 +361,4 @@ TEST_F(Recorded, WhoWaitsForAPauseOrWatchesCommandsIsNotIdle) {
 }
 
 }  // namespace
-}  // namespace asterias::edge_resp
+}  // namespace asterias::edge_resp::records_test

@@ -1,7 +1,7 @@
 // What some clients make of a refused first command: they send the whole pipeline again.
 #include "edge/resp/door_test_bench.h"
 
-namespace asterias::edge_resp {
+namespace asterias::edge_resp::refusals_test {
 namespace {
 
 const kv::Reply kRefused = kv::Reply::error(execute::kTryAgain);
@@ -147,4 +147,4 @@ TEST(RespRefusals, ATransactionBehindItIsRefusedAsAWhole) {
 }
 
 }  // namespace
-}  // namespace asterias::edge_resp
+}  // namespace asterias::edge_resp::refusals_test

@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "core/kv/command.h"
+#include "core/store/command.h"
 #include "edge/shared/guard.h"
 #include "proto/resp/arguments.h"
 #include "proto/resp/command_table.h"

@@ -5,7 +5,7 @@
 #include <iterator>
 
 #include "base/mutant.h"
-#include "core/kv/span.h"
+#include "core/store/span.h"
 #include "edge/resp/admin.h"
 #include "edge/resp/backup.h"
 #include "edge/resp/call_connection.h"

@@ -1,9 +1,9 @@
 // Commands on all keys at the door: which keyspaces are asked, and what the client hears.
-#include "core/kv/record.h"
+#include "core/store/record.h"
 #include "edge/resp/cursors.h"
 #include "edge/resp/door_test_bench.h"
 
-namespace asterias::edge_resp {
+namespace asterias::edge_resp::span_test {
 namespace {
 
 kv::Reply list(std::vector<kv::Reply> items) {
@@ -251,4 +251,4 @@ TEST(Cursors, ScansThatGoOnForLongPileNothingUp) {
 }
 
 }  // namespace
-}  // namespace asterias::edge_resp
+}  // namespace asterias::edge_resp::span_test

@@ -1,7 +1,7 @@
 // Messages: who listens, who publishes, and in which order a connection sees what.
 #include "edge/resp/door_test_bench.h"
 
-namespace asterias::edge_resp {
+namespace asterias::edge_resp::subscriber_test {
 namespace {
 
 std::string pushed(char type, std::initializer_list<std::string_view> words) {
@@ -244,4 +244,4 @@ TEST(RespMessages, NamesAndPatternsAreBounded) {
 }
 
 }  // namespace
-}  // namespace asterias::edge_resp
+}  // namespace asterias::edge_resp::subscriber_test

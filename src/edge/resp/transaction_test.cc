@@ -2,7 +2,7 @@
 #include "edge/resp/door_test_bench.h"
 #include "wire/rdb/dump.h"
 
-namespace asterias::edge_resp {
+namespace asterias::edge_resp::transaction_test {
 namespace {
 
 kv::Reply list(std::vector<kv::Reply> items) {
@@ -319,4 +319,4 @@ TEST(TransactionMemory, WhatANodeTellsInOneIsBounded) {
 }
 
 }  // namespace
-}  // namespace asterias::edge_resp
+}  // namespace asterias::edge_resp::transaction_test

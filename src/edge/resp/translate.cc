@@ -2,7 +2,7 @@
 
 #include <limits>
 
-#include "core/kv/evaluate.h"
+#include "core/store/evaluation.h"
 #include "proto/resp/arguments.h"
 #include "proto/resp/errors.h"
 #include "wire/rdb/dump.h"
@@ -194,7 +194,7 @@ Result<Bytes> inflated(const rdb::Dump& dump, size_t bytes_max) {
     return plain.payload();
 }
 
-// A SET of the string that was dumped, or a call as core/kv/dump.cc describes it.
+// A SET of the string that was dumped, or a call as facet/algebra/dump.cc describes it.
 Answer restore(const resp::CommandSpec& spec, const Request& request, kv::Command command,
                size_t value_bytes_max) {
     auto parsed = resp::parse_restore_options(request);

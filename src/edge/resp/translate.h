@@ -6,7 +6,7 @@
 #include <string>
 #include <variant>
 
-#include "core/kv/command.h"
+#include "core/store/command.h"
 #include "proto/resp/command_table.h"
 #include "proto/resp/reply.h"
 

@@ -1,7 +1,7 @@
 // Clients that send a whole pipeline before they read.
 #include "edge/resp/door_test_bench.h"
 
-namespace asterias::edge_resp {
+namespace asterias::edge_resp::unread_test {
 namespace {
 
 std::string echoes(size_t count, size_t bytes) {
@@ -51,4 +51,4 @@ TEST(RespUnread, BeyondTheRoomOfAllWhoHoldsMostAndReadsNothingIsClosed) {
 }
 
 }  // namespace
-}  // namespace asterias::edge_resp
+}  // namespace asterias::edge_resp::unread_test

@@ -33,12 +33,12 @@ bool is_wrong_type(const kv::Reply& reply) {
 
 // Returns nullopt for a time-out of 0, which means for ever. The store has checked the number.
 std::optional<Duration> timeout_of(const resp::CommandSpec& spec, const kv::Command& command) {
-    constexpr double kLongest = 100.0 * 365 * 24 * 3600;
+    constexpr double kLongestWait = 100.0 * 365 * 24 * 3600;
     const bool first = spec.name.ends_with("mpop");
     const Bytes& text = first ? command.values.front() : command.values.back();
     const double seconds = std::strtod(text.str().c_str(), nullptr);
     if (!(seconds > 0)) return std::nullopt;
-    return microseconds(static_cast<int64_t>(std::ceil(std::min(seconds, kLongest) * 1e6)));
+    return microseconds(static_cast<int64_t>(std::ceil(std::min(seconds, kLongestWait) * 1e6)));
 }
 
 }  // namespace

@@ -1,7 +1,7 @@
 // Commands that wait for an element.
 #include "edge/resp/door_test_bench.h"
 
-namespace asterias::edge_resp {
+namespace asterias::edge_resp::waiting_test {
 namespace {
 
 // Plays a store with one list, whose elements are numbers.
@@ -60,4 +60,4 @@ TEST(RespWaiting, AClientCountsAsBlockedWhileItLooksAndLeavesTheQueueWhenItEnds)
 }
 
 }  // namespace
-}  // namespace asterias::edge_resp
+}  // namespace asterias::edge_resp::waiting_test

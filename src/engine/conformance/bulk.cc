@@ -19,7 +19,7 @@ constexpr size_t kValueBytes = 2000;
 constexpr size_t kRowsInBatch = 16;
 constexpr int kRounds = 3;
 // How often to look again while the engine works in the background, before that is a failure.
-constexpr int kPatience = 200'000;
+constexpr int kBulkPatience = 200'000;
 
 Bytes key_of(char space, uint64_t row) { return Bytes::copy(space + std::to_string(10'000 + row)); }
 
@@ -116,7 +116,7 @@ private:
 
     void write(EngineBatch batch) {
         ++outcome_.steps;
-        for (int i = 0; ok() && i < kPatience; ++i) {
+        for (int i = 0; ok() && i < kBulkPatience; ++i) {
             const auto seq = engine_->write(batch);
             if (seq) return apply_step(state_, {std::nullopt, std::move(batch), *seq});
             if (seq.error().code != Errc::NoSpace) return wrong(seq.error().describe());
@@ -126,7 +126,7 @@ private:
     }
 
     void wait_durable() {
-        for (int i = 0; ok() && i < kPatience; ++i) {
+        for (int i = 0; ok() && i < kBulkPatience; ++i) {
             engine_->request_flush();
             if (engine_->durable() == engine_->written()) return;
             subject_.pause();

@@ -16,7 +16,7 @@
 #include "engine/rocks/rocks_fault_fs_internal.h"
 #include "engine/rocks/rocks_internal.h"
 
-namespace asterias::engine {
+namespace asterias::engine::damage_test {
 namespace {
 
 Bytes b(std::string_view text) { return Bytes::copy(text); }
@@ -242,4 +242,4 @@ TEST_F(RocksDamage, hurts_nobody_but_who_reads_it_without_compactions) {
 }
 
 }  // namespace
-}  // namespace asterias::engine
+}  // namespace asterias::engine::damage_test

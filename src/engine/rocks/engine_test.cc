@@ -17,7 +17,7 @@
 #include "engine/rocks/rocks_fault_fs_internal.h"
 #include "engine/rocks/rocks_internal.h"
 
-namespace asterias::engine {
+namespace asterias::engine::engine_test {
 namespace {
 
 using port::EngineBatch;
@@ -630,4 +630,4 @@ TEST(Rocks, a_read_abandoned_in_flight_resumes_nobody) {
 }
 
 }  // namespace
-}  // namespace asterias::engine
+}  // namespace asterias::engine::engine_test

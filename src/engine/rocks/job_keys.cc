@@ -2,7 +2,7 @@
 // none here. RocksDB 7.8 asks for them also when the compaction failed; was the range tombstone
 // that it began a table for the last thing in it, then the table has no key, and an assertion ends
 // the process. (Later versions ask only after success.) The linker binds the question to these:
-// cmake/rooms.cmake, --wrap. As members of CompactionState they take it as their only argument.
+// module.cmake, --wrap. As members of CompactionState they take it as their only argument.
 #include <rocksdb/slice.h>
 
 namespace asterias::engine {

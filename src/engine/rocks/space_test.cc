@@ -14,7 +14,7 @@
 #include "engine/rocks/space_internal.h"
 #include "port/disk.h"
 
-namespace asterias::engine {
+namespace asterias::engine::space_test {
 namespace {
 
 using port::EngineBatch;
@@ -295,4 +295,4 @@ TEST(Space, an_engine_that_cannot_open_for_lack_of_space_removes_what_no_manifes
 }
 
 }  // namespace
-}  // namespace asterias::engine
+}  // namespace asterias::engine::space_test

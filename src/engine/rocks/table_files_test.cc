@@ -10,7 +10,7 @@
 #include "engine/rocks/engine.h"
 #include "engine/rocks/table_files_internal.h"
 
-namespace asterias::engine {
+namespace asterias::engine::table_files_test {
 namespace {
 
 struct Lines final : LogSink {
@@ -155,4 +155,4 @@ TEST_F(TableFiles, serve_a_shard_whose_data_is_larger_than_the_cache) {
 }
 
 }  // namespace
-}  // namespace asterias::engine
+}  // namespace asterias::engine::table_files_test

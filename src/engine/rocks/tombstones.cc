@@ -2,7 +2,7 @@
 // table cannot be opened, RocksDB 7.8 leaves the pointer to its tombstones as it was: it still
 // points to those of the table before, which are then deleted twice. (Since facebook/rocksdb#12805
 // the pointer owns them.) The linker binds the call to this function, which clears the pointer
-// first: cmake/rooms.cmake, --wrap. The classes in the signature are internal to RocksDB.
+// first: module.cmake, --wrap. The classes in the signature are internal to RocksDB.
 #include <cstddef>
 
 #define TABLE_CACHE_NEW_ITERATOR                                                            \

@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace asterias::engine {
+namespace asterias::engine::worker_test {
 namespace {
 
 TEST(Workers, start_a_thread_for_each_job_that_blocks_and_no_more_than_allowed) {
@@ -50,4 +50,4 @@ TEST(Workers, do_what_was_queued_before_they_are_destroyed) {
 }
 
 }  // namespace
-}  // namespace asterias::engine
+}  // namespace asterias::engine::worker_test

@@ -10,7 +10,7 @@
 namespace asterias::resp {
 namespace {
 
-constexpr int64_t kMax = std::numeric_limits<int64_t>::max();
+constexpr int64_t kLargest = std::numeric_limits<int64_t>::max();
 constexpr int64_t kMin = std::numeric_limits<int64_t>::min();
 
 enum class SetWord : uint8_t { Nx, Xx, Get, KeepTtl, Persist, Ex, Px, ExAt, PxAt, Unknown };
@@ -76,7 +76,7 @@ std::variant<Expiry, ArgumentError> expiry_of(const Bytes& text, std::string_vie
                                               bool seconds, bool relative) {
     int64_t value = 0;
     if (!parse_integer(text.view(), value)) return ArgumentError{std::string(kNotAnInteger)};
-    if (value <= 0 || (seconds && value > kMax / 1000)) return invalid_expire_time(command);
+    if (value <= 0 || (seconds && value > kLargest / 1000)) return invalid_expire_time(command);
     return Expiry{relative ? Expiry::Kind::After : Expiry::Kind::At,
                   seconds ? value * 1000 : value};
 }
@@ -171,7 +171,7 @@ std::variant<ExpireOptions, ArgumentError> parse_expire_options(const Request& r
 
     int64_t value = 0;
     if (!parse_integer(request[2].view(), value)) return ArgumentError{std::string(kNotAnInteger)};
-    if (seconds && (value > kMax / 1000 || value < kMin / 1000))
+    if (seconds && (value > kLargest / 1000 || value < kMin / 1000))
         return invalid_expire_time(command);
     options.milliseconds = seconds ? value * 1000 : value;
     return options;

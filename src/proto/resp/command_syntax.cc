@@ -117,7 +117,7 @@ constexpr Syntax kSyntaxes[] = {
 #define DATA_COMMAND(number, function, id, name, arity, flags, first, last, step, count_at, level, \
                      group, syntax, summary)                                                       \
     {CommandId::id, syntax},
-#include "wire/data_commands.def"
+#include "facet/all/commands.def"
 #undef DATA_COMMAND
 };
 
@@ -137,9 +137,9 @@ std::string_view type_of(std::string_view name) {
 
 bool is_upper(char c) { return c >= 'A' && c <= 'Z'; }
 
-class Parser {
+class SyntaxParser {
 public:
-    explicit Parser(std::string_view text) : text_(text) {}
+    explicit SyntaxParser(std::string_view text) : text_(text) {}
     std::vector<SyntaxPart> sequence() {
         std::vector<SyntaxPart> parts;
         while (skip(' '), !text_.empty() && std::string_view("]}|").find(text_[0]) > 2)
@@ -256,7 +256,9 @@ std::string_view syntax_text(CommandId id) {
     return "";
 }
 
-std::vector<SyntaxPart> command_syntax(CommandId id) { return Parser(syntax_text(id)).sequence(); }
+std::vector<SyntaxPart> command_syntax(CommandId id) {
+    return SyntaxParser(syntax_text(id)).sequence();
+}
 
 size_t words_at_least(const std::vector<SyntaxPart>& parts) {
     size_t words = 0;

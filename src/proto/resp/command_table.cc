@@ -165,7 +165,7 @@ constexpr std::array<CommandSpec, kCommandCount> kTable = {{
 #define DATA_COMMAND(number, function, id, name, arity, flags, first, last, step, count_at, level, \
                      group, syntax, summary)                                                       \
     {id, name, arity, flags, first, last, step, CommandGroup::group, kKeyed, summary, id, count_at, number},
-#include "wire/data_commands.def"
+#include "facet/all/commands.def"
 #undef DATA_COMMAND
 }};
 // clang-format on

@@ -149,7 +149,7 @@ enum class CommandId : uint16_t {
     Unwatch,
     Watch,
 #define DATA_COMMAND(number, function, id, ...) id,
-#include "wire/data_commands.def"
+#include "facet/all/commands.def"
 #undef DATA_COMMAND
     End,
 };
@@ -211,7 +211,7 @@ struct CommandSpec {
     std::string_view summary;
     CommandId container;  // of a subcommand; of all others the command itself
     int8_t count_at = 0;  // position of an argument that says how many keys follow it; 0: none
-    int16_t call = 0;     // the number in wire/data_commands.def; 0: it has no row there
+    int16_t call = 0;     // the number in facet/all/commands.def; 0: it has no row there
 
     constexpr bool is_subcommand() const { return container != id; }
     constexpr bool arity_fits(size_t arguments) const {

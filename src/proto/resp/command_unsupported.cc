@@ -9,7 +9,7 @@ namespace {
 constexpr std::string_view kTypes = "this data type is not stored so far";
 constexpr std::string_view kBits = "there are no bit operations so far";
 constexpr std::string_view kScripts = "there are no scripts and no functions";
-constexpr std::string_view kSlots =
+constexpr std::string_view kUnsupportedSlots =
     "there are no hash slots, and every node accepts commands on every key";
 constexpr std::string_view kSentinel =
     "there is no Sentinel, because every keyspace elects its own leader";
@@ -28,7 +28,7 @@ constexpr std::string_view kRewrite =
     "edit the configuration file instead, because the node does not write it";
 constexpr std::string_view kShutdown = "a node is stopped with SIGTERM, not by clients";
 
-constexpr UnsupportedCommand kTable[] = {
+constexpr UnsupportedCommand kUnsupportedTable[] = {
     {"geoadd", kTypes},
     {"geodist", kTypes},
     {"geohash", kTypes},
@@ -99,37 +99,37 @@ constexpr UnsupportedCommand kTable[] = {
     {"script|help", kScripts},
     {"script|kill", kScripts},
     {"script|load", kScripts},
-    {"asking", kSlots},
-    {"cluster", kSlots},
-    {"cluster|addslots", kSlots},
-    {"cluster|addslotsrange", kSlots},
-    {"cluster|bumpepoch", kSlots},
-    {"cluster|count-failure-reports", kSlots},
-    {"cluster|countkeysinslot", kSlots},
-    {"cluster|delslots", kSlots},
-    {"cluster|delslotsrange", kSlots},
-    {"cluster|failover", kSlots},
-    {"cluster|flushslots", kSlots},
-    {"cluster|forget", kSlots},
-    {"cluster|getkeysinslot", kSlots},
-    {"cluster|help", kSlots},
-    {"cluster|info", kSlots},
-    {"cluster|keyslot", kSlots},
-    {"cluster|links", kSlots},
-    {"cluster|meet", kSlots},
-    {"cluster|myid", kSlots},
-    {"cluster|nodes", kSlots},
-    {"cluster|replicas", kSlots},
-    {"cluster|replicate", kSlots},
-    {"cluster|reset", kSlots},
-    {"cluster|saveconfig", kSlots},
-    {"cluster|set-config-epoch", kSlots},
-    {"cluster|setslot", kSlots},
-    {"cluster|shards", kSlots},
-    {"cluster|slaves", kSlots},
-    {"cluster|slots", kSlots},
-    {"readonly", kSlots},
-    {"readwrite", kSlots},
+    {"asking", kUnsupportedSlots},
+    {"cluster", kUnsupportedSlots},
+    {"cluster|addslots", kUnsupportedSlots},
+    {"cluster|addslotsrange", kUnsupportedSlots},
+    {"cluster|bumpepoch", kUnsupportedSlots},
+    {"cluster|count-failure-reports", kUnsupportedSlots},
+    {"cluster|countkeysinslot", kUnsupportedSlots},
+    {"cluster|delslots", kUnsupportedSlots},
+    {"cluster|delslotsrange", kUnsupportedSlots},
+    {"cluster|failover", kUnsupportedSlots},
+    {"cluster|flushslots", kUnsupportedSlots},
+    {"cluster|forget", kUnsupportedSlots},
+    {"cluster|getkeysinslot", kUnsupportedSlots},
+    {"cluster|help", kUnsupportedSlots},
+    {"cluster|info", kUnsupportedSlots},
+    {"cluster|keyslot", kUnsupportedSlots},
+    {"cluster|links", kUnsupportedSlots},
+    {"cluster|meet", kUnsupportedSlots},
+    {"cluster|myid", kUnsupportedSlots},
+    {"cluster|nodes", kUnsupportedSlots},
+    {"cluster|replicas", kUnsupportedSlots},
+    {"cluster|replicate", kUnsupportedSlots},
+    {"cluster|reset", kUnsupportedSlots},
+    {"cluster|saveconfig", kUnsupportedSlots},
+    {"cluster|set-config-epoch", kUnsupportedSlots},
+    {"cluster|setslot", kUnsupportedSlots},
+    {"cluster|shards", kUnsupportedSlots},
+    {"cluster|slaves", kUnsupportedSlots},
+    {"cluster|slots", kUnsupportedSlots},
+    {"readonly", kUnsupportedSlots},
+    {"readwrite", kUnsupportedSlots},
     {"sentinel", kSentinel},
     {"sentinel|ckquorum", kSentinel},
     {"sentinel|config", kSentinel},
@@ -199,17 +199,17 @@ constexpr UnsupportedCommand kTable[] = {
 };
 
 struct Rows {
-    static constexpr size_t size() { return std::size(kTable); }
-    constexpr const UnsupportedCommand& operator[](size_t i) const { return kTable[i]; }
+    static constexpr size_t size() { return std::size(kUnsupportedTable); }
+    constexpr const UnsupportedCommand& operator[](size_t i) const { return kUnsupportedTable[i]; }
 };
-constexpr NameTable<1024> kNames{Rows{}};
+constexpr NameTable<1024> kUnsupportedNames{Rows{}};
 
 }  // namespace
 
-std::span<const UnsupportedCommand> unsupported_commands() { return kTable; }
+std::span<const UnsupportedCommand> unsupported_commands() { return kUnsupportedTable; }
 
 const UnsupportedCommand* find_unsupported(std::string_view name) {
-    return kNames.find(Rows{}, name);
+    return kUnsupportedNames.find(Rows{}, name);
 }
 
 std::string not_supported(const UnsupportedCommand& command) {

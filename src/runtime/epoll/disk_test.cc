@@ -12,7 +12,7 @@
 #include "runtime/epoll/system.h"
 #include "runtime/epoll/testing.h"
 
-namespace asterias::runtime {
+namespace asterias::runtime::disk_test {
 namespace {
 
 using port::Durability;
@@ -264,4 +264,4 @@ TEST(SyncPace, MovesToTheThreadWhenSlowAndBackOnlyWhenClearlyFast) {
 }
 
 }  // namespace
-}  // namespace asterias::runtime
+}  // namespace asterias::runtime::disk_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace asterias::runtime {
+namespace asterias::runtime::load_meter_test {
 namespace {
 
 struct LoadMeterTest : testing::Test {
@@ -35,4 +35,4 @@ TEST_F(LoadMeterTest, ALongTurnIsReportedAndThenForgotten) {
 }
 
 }  // namespace
-}  // namespace asterias::runtime
+}  // namespace asterias::runtime::load_meter_test

@@ -15,7 +15,7 @@
 #include "runtime/epoll/timers.h"
 #include "runtime/epoll/workers.h"
 
-namespace asterias::runtime {
+namespace asterias::runtime::loop_test {
 namespace {
 
 using port::Shard;
@@ -301,4 +301,4 @@ TEST(Watchdog, CountsAndLogsASlowTurn) {
 }
 
 }  // namespace
-}  // namespace asterias::runtime
+}  // namespace asterias::runtime::loop_test

@@ -13,7 +13,7 @@
 #include "runtime/epoll/system.h"
 #include "runtime/epoll/testing.h"
 
-namespace asterias::runtime {
+namespace asterias::runtime::net_test {
 namespace {
 
 using port::Address;
@@ -676,4 +676,4 @@ TEST(Net, AServiceStopsWhileItsConnectionsAreOpen) {
 }
 
 }  // namespace
-}  // namespace asterias::runtime
+}  // namespace asterias::runtime::net_test

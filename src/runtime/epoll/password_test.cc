@@ -8,7 +8,7 @@
 #include "port/sync.h"
 #include "runtime/epoll/testing.h"
 
-namespace asterias::runtime {
+namespace asterias::runtime::password_test {
 namespace {
 
 // Cheap ones; N = 2^10.
@@ -184,4 +184,4 @@ TEST(Password, AFloodOfChecksIsBoundedAndEachIsAnswered) {
 }
 
 }  // namespace
-}  // namespace asterias::runtime
+}  // namespace asterias::runtime::password_test

@@ -11,7 +11,7 @@
 #include "runtime/epoll/disk.h"
 #include "runtime/epoll/net.h"
 #include "runtime/epoll/shard.h"
-#include "runtime/epoll/tls.h"
+#include "runtime/epoll/tls/tls.h"
 
 namespace asterias::runtime {
 namespace {

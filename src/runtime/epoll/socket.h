@@ -14,7 +14,7 @@
 #include "runtime/epoll/poller.h"
 #include "runtime/epoll/read_buffer.h"
 #include "runtime/epoll/system.h"
-#include "runtime/epoll/tls.h"
+#include "runtime/epoll/tls/tls.h"
 
 namespace asterias::runtime {
 

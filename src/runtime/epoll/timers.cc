@@ -7,8 +7,8 @@
 
 namespace asterias::runtime {
 namespace {
-uint32_t slot_of(uint64_t id) { return static_cast<uint32_t>(id); }
-uint32_t generation_of(uint64_t id) { return static_cast<uint32_t>(id >> 32); }
+uint32_t timer_slot(uint64_t id) { return static_cast<uint32_t>(id); }
+uint32_t timer_generation(uint64_t id) { return static_cast<uint32_t>(id >> 32); }
 }  // namespace
 
 port::TimerId TimerHeap::after(Duration delay, port::Callback fn) {
@@ -30,13 +30,14 @@ port::TimerId TimerHeap::after(Duration delay, port::Callback fn) {
 }
 
 bool TimerHeap::live(uint64_t id) const {
-    return slot_of(id) < slots_.size() && slots_[slot_of(id)].generation == generation_of(id);
+    return timer_slot(id) < slots_.size() &&
+           slots_[timer_slot(id)].generation == timer_generation(id);
 }
 
 port::Callback TimerHeap::release(uint64_t id) {
-    Slot& slot = slots_[slot_of(id)];
+    Slot& slot = slots_[timer_slot(id)];
     if (++slot.generation == 0) slot.generation = 1;
-    free_.push_back(slot_of(id));
+    free_.push_back(timer_slot(id));
     return std::exchange(slot.fn, {});
 }
 

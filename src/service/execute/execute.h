@@ -12,7 +12,7 @@
 
 #include "base/ids.h"
 #include "base/time.h"
-#include "core/kv/command.h"
+#include "core/store/command.h"
 
 namespace asterias::execute {
 

@@ -8,7 +8,7 @@
 namespace asterias::node {
 namespace {
 
-constexpr Duration kPause = milliseconds(50);
+constexpr Duration kAccessPause = milliseconds(50);
 
 kv::Command on_record(kv::Op op, int64_t number = 0) {
     kv::Command c;
@@ -180,7 +180,7 @@ port::Task<Result<catalogue::Catalogue>> ClusterAccess::change_catalogue(Change 
         const auto recorded = co_await read_record();
         if (!recorded) {
             told = recorded.error().context;
-            co_await pause(kPause);
+            co_await pause(kAccessPause);
             continue;
         }
         const auto next = change(recorded->catalogue);

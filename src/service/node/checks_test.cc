@@ -4,7 +4,7 @@
 #include "service/node/keyspaces.h"
 #include "service/node/node_test_cluster.h"
 
-namespace asterias::node {
+namespace asterias::node::checks_test {
 namespace {
 
 using Told = std::shared_ptr<std::optional<std::vector<Check>>>;
@@ -158,4 +158,4 @@ TEST(Checks, AnAnswerThatNoLeaderGaveIsNone) {
 }
 
 }  // namespace
-}  // namespace asterias::node
+}  // namespace asterias::node::checks_test

@@ -11,7 +11,7 @@ namespace {
 
 constexpr Duration kAskEvery = seconds(10);
 constexpr Duration kAskSoon = milliseconds(500);  // until everybody who is connected answered
-constexpr Duration kAnswerTime = seconds(1);
+constexpr Duration kClocksAnswerTime = seconds(1);
 // What took longer tells the time too roughly.
 constexpr Duration kRoundMost = milliseconds(400);
 
@@ -39,7 +39,7 @@ port::Task<std::optional<Duration>> Node::ask_clock(catalogue::Member member) {
     const auto& clock = shards_[0]->clock();
     const Instant asked = clock.now();
     const WallTime before = clock.wall();
-    const auto answer = co_await access_.call(member, kClock, {}, kAnswerTime);
+    const auto answer = co_await access_.call(member, kClock, {}, kClocksAnswerTime);
     const Duration took = clock.now() - asked;
     if (!answer || took > kRoundMost) co_return std::nullopt;
     wire::Reader in(*answer);

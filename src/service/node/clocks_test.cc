@@ -3,7 +3,7 @@
 
 #include "service/node/node_test_cluster.h"
 
-namespace asterias::node {
+namespace asterias::node::clocks_test {
 namespace {
 
 TEST(Clocks, TheMedianIsRightIfMoreThanHalfAgree) {
@@ -72,4 +72,4 @@ TEST(Clocks, AKeyExpiresOnTimeAlthoughTheClockOfItsLeaderWasSetWrong) {
 }
 
 }  // namespace
-}  // namespace asterias::node
+}  // namespace asterias::node::clocks_test

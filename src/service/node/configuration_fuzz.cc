@@ -8,7 +8,7 @@
 #include "service/node/keyspaces.h"
 #include "service/node/orders.h"
 #include "service/node/report.h"
-#include "service/replica/state.h"
+#include "service/replica/apply/state.h"
 
 using namespace asterias;
 using namespace asterias::node;

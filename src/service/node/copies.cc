@@ -5,7 +5,7 @@
 namespace asterias::node {
 namespace {
 
-std::string name_of(NodeId node) { return "node " + to_string(node); }
+std::string node_name(NodeId node) { return "node " + to_string(node); }
 
 // Who goes as a voter with nobody in its place; 0: nobody.
 NodeId goes(const Intent& i) {
@@ -122,7 +122,7 @@ Result<void> unforced(const Intent& i) {
     const NodeId comer = comes(i.change);
     if (comer && !std::binary_search(i.reached.begin(), i.reached.end(), comer) && !m.on(comer))
         return fail(Errc::Conflict,
-                    name_of(comer) +
+                    node_name(comer) +
                         " is not connected to the leader. A copy there could not catch up, and "
                         "would block other changes until it is removed again. Start the node, "
                         "choose another one, or use --force.");

@@ -5,7 +5,7 @@
 
 #include "service/node/keyspaces.h"
 
-namespace asterias::node {
+namespace asterias::node::copies_test {
 namespace {
 
 constexpr GroupId kGroup{2};
@@ -172,4 +172,4 @@ TEST(Copies, PromisesFollowFromThoseThatAreThere) {
 }
 
 }  // namespace
-}  // namespace asterias::node
+}  // namespace asterias::node::copies_test

@@ -14,7 +14,7 @@ namespace asterias::node {
 namespace {
 
 constexpr Duration kFlushInterval = milliseconds(200);
-constexpr port::ScanLimit kSlice{.entries = 256, .bytes = 256 * 1024};
+constexpr port::ScanLimit kSliceLimit{.entries = 256, .bytes = 256 * 1024};
 constexpr port::ScanLimit kResultsSlice{.entries = 2048, .bytes = 256 * 1024};
 
 // This node's own record, while the first release may be started again. Later it is in the identity
@@ -37,7 +37,7 @@ port::Task<Result<NodeShard::Slice>> slice_of_results(port::Engine& engine, port
     if (what.part == NodeShard::SliceOf::Part::RecentResults) {
         const Bytes key = catalogue::boundary_key(what.group);
         const auto stored =
-            co_await engine.scan_view(shard, view, key, replica::key_behind(key), kSlice);
+            co_await engine.scan_view(shard, view, key, replica::key_behind(key), kSliceLimit);
         if (!stored) co_return std::unexpected(stored.error());
         for (const auto& record : *stored) {
             const auto boundary = catalogue::decode_boundary(record.value);
@@ -273,9 +273,9 @@ port::Task<Result<NodeShard::Slice>> NodeShard::slice_here(SliceOf what) {
             const Bytes behind = kv::after_prefix(prefix);
             if (what.from >= behind) continue;
             auto found = co_await engine_.scan_view(shard_, view, std::max(what.from, prefix),
-                                                    behind, kSlice);
+                                                    behind, kSliceLimit);
             if (!found) co_return std::unexpected(found.error());
-            const bool more = kSlice.reached_by(*found);
+            const bool more = kSliceLimit.reached_by(*found);
             if (more) slice.next = replica::key_behind(found->back().key);
             std::ranges::move(*found, std::back_inserter(slice.pairs));
             if (more) break;
@@ -288,7 +288,7 @@ port::Task<Result<NodeShard::Slice>> NodeShard::slice_here(SliceOf what) {
         all ? (what.from.empty() ? kv::data_prefix(keyspace) : replica::key_behind(what.from))
             : catalogue::seek(keyspace, what.name, what.from);
     if (!from) co_return slice;
-    auto found = co_await engine_.scan_view(shard_, view, *from, end, kSlice);
+    auto found = co_await engine_.scan_view(shard_, view, *from, end, kSliceLimit);
     if (!found) co_return std::unexpected(found.error());
     // The walk goes on behind the last key of the name, or where the first that is none leads it.
     for (auto& pair : *found) {

@@ -6,7 +6,7 @@
 #include "service/node/json.h"
 #include "service/node/keyspaces.h"
 
-namespace asterias::node {
+namespace asterias::node::findings_test {
 namespace {
 
 struct Bench {
@@ -291,4 +291,4 @@ TEST(Findings, ANodeIsConnectedIfOneShardIs) {
 }
 
 }  // namespace
-}  // namespace asterias::node
+}  // namespace asterias::node::findings_test

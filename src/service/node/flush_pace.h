@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "service/replica/replica.h"
+#include "service/replica/driver/replica.h"
 
 namespace asterias::node {
 

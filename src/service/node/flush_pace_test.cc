@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace asterias::node {
+namespace asterias::node::flush_pace_test {
 namespace {
 
 constexpr uint64_t kMiB = 1024 * 1024;
@@ -66,4 +66,4 @@ TEST(FlushPace, TooLittleToShortenTheLogIsNotFlushed) {
 }
 
 }  // namespace
-}  // namespace asterias::node
+}  // namespace asterias::node::flush_pace_test

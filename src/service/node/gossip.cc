@@ -7,7 +7,7 @@ namespace asterias::node {
 namespace {
 
 constexpr Duration kInterval = seconds(1);
-constexpr Duration kAnswerTime = seconds(1);
+constexpr Duration kGossipAnswerTime = seconds(1);
 
 // Question and answer. Another cluster may have taken over the address of a node that is gone.
 struct Word {
@@ -40,7 +40,7 @@ port::Task<std::optional<catalogue::Catalogue>> exchange_catalogue(port::Shard& 
     for (const bool whole : {false, true}) {
         rpc::CallBody call{std::string(kCatalogue), word_of(founding, *own, whole)};
         const auto word = read_word(
-            founding, co_await rpc::call_once(shard, address, std::move(call), kAnswerTime));
+            founding, co_await rpc::call_once(shard, address, std::move(call), kGossipAnswerTime));
         if (!word || word->generation == own->generation) break;
         if (auto newer = read_catalogue(founding, word->catalogue)) co_return std::move(*newer);
     }

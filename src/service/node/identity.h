@@ -11,7 +11,7 @@
 
 #include "base/ids.h"
 #include "base/result.h"
-#include "core/kv/level.h"
+#include "core/store/level.h"
 #include "port/disk.h"
 #include "port/net.h"
 #include "service/router/catalogue.h"

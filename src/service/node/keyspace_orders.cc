@@ -15,7 +15,8 @@ namespace {
 using catalogue::Catalogue;
 using catalogue::State;
 
-constexpr Duration kAnswerSoon = seconds(3);  // behind that the answer is that it goes on
+constexpr Duration kKeyspaceOrdersAnswerSoon =
+    seconds(3);  // behind that the answer is that it goes on
 
 std::optional<uint64_t> whole_number(const std::string& text) {
     uint64_t number = 0;
@@ -187,7 +188,7 @@ port::Task<Result<std::string>> Node::change_keyspaces(KeyspaceOrder order) {
 
 port::Task<Result<std::string>> Node::await_keyspace(KeyspaceOrder order, KeyspaceId id,
                                                      uint64_t generation) {
-    const Instant deadline = shards_[0]->clock().now() + kAnswerSoon;
+    const Instant deadline = shards_[0]->clock().now() + kKeyspaceOrdersAnswerSoon;
     const bool drop = order.what == KeyspaceOrder::What::Drop;
     for (uint64_t seen = generation - 1; !access_.closing() && access_.now() < deadline;) {
         co_await access_.pause(deadline - access_.now(), seen);

@@ -7,7 +7,7 @@
 #include "service/execute/fingerprint.h"
 #include "service/node/node_test_cluster.h"
 
-namespace asterias::node {
+namespace asterias::node::keyspaces_test {
 namespace {
 
 using What = KeyspaceOrder::What;
@@ -398,4 +398,4 @@ TEST(Keyspaces, ALostJournalOfAGroupThatWasBornLaterIsRecognised) {
 }
 
 }  // namespace
-}  // namespace asterias::node
+}  // namespace asterias::node::keyspaces_test

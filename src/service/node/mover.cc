@@ -14,11 +14,11 @@
 namespace asterias::node {
 namespace {
 
-using What = catalogue::Order::What;
+using Step = catalogue::Order::What;
 using catalogue::State;
 using Part = NodeShard::SliceOf::Part;
 
-constexpr Duration kPause = milliseconds(100);
+constexpr Duration kMoverPause = milliseconds(100);
 constexpr Duration kSliceTime = seconds(3);  // until some replica is far enough
 constexpr Duration kSlicePause = milliseconds(50);
 constexpr GroupId kDefaultGroup{2};
@@ -115,7 +115,7 @@ port::Task<std::optional<uint64_t>> KeyspaceMover::count_keys(GroupId group, std
 // Runs before the fence, so that no command waits for it (core/catalogue/results.h).
 port::Task<bool> KeyspaceMover::copy_results_ahead(catalogue::Keyspace keyspace,
                                                    uint64_t generation) {
-    const auto tracked = co_await tell(kDefaultGroup, {What::Track, generation, keyspace.name, {}});
+    const auto tracked = co_await tell(kDefaultGroup, {Step::Track, generation, keyspace.name, {}});
     if (!tracked) co_return false;
     co_return co_await copy_slices(keyspace, generation,
                                    {kDefaultGroup, *tracked, keyspace.name, Part::Results, {}});
@@ -137,7 +137,7 @@ port::Task<bool> KeyspaceMover::copy_slices(catalogue::Keyspace keyspace, uint64
         if (!is_still(*access_.catalogue(), keyspace)) co_return false;  // it was called off
         auto slice = co_await read_slice(what);
         if (!slice) co_return false;
-        catalogue::Order import{What::Import, generation, keyspace.name, {}};
+        catalogue::Order import{Step::Import, generation, keyspace.name, {}};
         for (const auto& [key, value] : slice->pairs) {
             const bool is_key = what.collection.empty() && what.part == Part::Keys;
             const std::string_view id =
@@ -164,7 +164,7 @@ port::Task<bool> KeyspaceMover::clear_all(catalogue::Keyspace keyspace, uint64_t
     do {
         auto slice = co_await read_slice(what);
         if (!slice) co_return false;
-        catalogue::Order clear{What::Clear, generation, keyspace.name, {}};
+        catalogue::Order clear{Step::Clear, generation, keyspace.name, {}};
         for (auto& pair : slice->pairs)
             clear.items.push_back(
                 {std::move(pair.key), Bytes::copy(pair.value.view().substr(0, kv::kHeadBytes))});
@@ -182,7 +182,7 @@ port::Task<bool> KeyspaceMover::clear_all(catalogue::Keyspace keyspace, uint64_t
 port::Task<std::optional<catalogue::Catalogue>> KeyspaceMover::step(catalogue::Catalogue now,
                                                                     catalogue::Keyspace k) {
     const uint64_t generation = now.generation;
-    const catalogue::Order fence{What::Fence, generation, k.name, {}};
+    const catalogue::Order fence{Step::Fence, generation, k.name, {}};
     switch (k.state) {
         case State::Serving:
             break;
@@ -212,14 +212,14 @@ port::Task<std::optional<catalogue::Catalogue>> KeyspaceMover::step(catalogue::C
             co_return catalogue::advanced(now, k.id);
         }
         case State::Copying: {
-            const catalogue::Order await{What::Await, generation, k.settings.restore, {}};
+            const catalogue::Order await{Step::Await, generation, k.settings.restore, {}};
             if (!await.name.empty() && !co_await tell(k.group(), await)) break;
             const auto fenced = co_await tell(kDefaultGroup, fence);
             if (!fenced || !co_await copy_all(k, generation, *fenced)) break;
             co_return catalogue::advanced(now, k.id);
         }
         case State::Opening:
-            if (!co_await tell(k.group(), {What::Open, generation, k.name, {}})) break;
+            if (!co_await tell(k.group(), {Step::Open, generation, k.name, {}})) break;
             co_return catalogue::advanced(now, k.id);
         case State::Clearing: {
             if (is_founding_group(access_.identity().founding, k.group()))
@@ -230,7 +230,7 @@ port::Task<std::optional<catalogue::Catalogue>> KeyspaceMover::step(catalogue::C
             co_return catalogue::advanced(now, k.id);
         }
         case State::Closing: {
-            const auto closed = co_await tell(k.group(), {What::Close, generation, k.name, {}});
+            const auto closed = co_await tell(k.group(), {Step::Close, generation, k.name, {}});
             if (!closed) break;
             const bool blind = k.force || MUTANT(node_drop_uncounted);
             const auto keys = blind ? 0 : co_await count_keys(k.group(), {}, *closed);
@@ -243,7 +243,7 @@ port::Task<std::optional<catalogue::Catalogue>> KeyspaceMover::step(catalogue::C
             co_return catalogue::advanced(now, k.id);
         }
         case State::Lifting:
-            if (!co_await tell(kDefaultGroup, {What::Lift, generation, k.name, {}})) break;
+            if (!co_await tell(kDefaultGroup, {Step::Lift, generation, k.name, {}})) break;
             co_return catalogue::gone(now, k.id);
     }
     co_return std::nullopt;
@@ -290,7 +290,7 @@ port::Task<> KeyspaceMover::run() {
     while (!access_.closing()) {
         const CataloguePtr known = access_.catalogue();
         if (known->unsettled() && co_await access_.leads_system()) co_await carry_keyspaces_on();
-        co_await access_.pause(known->unsettled() ? kPause : seconds(60), known->generation);
+        co_await access_.pause(known->unsettled() ? kMoverPause : seconds(60), known->generation);
     }
 }
 

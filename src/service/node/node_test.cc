@@ -10,7 +10,7 @@
 #include "service/node/node_test_cluster.h"
 #include "wire/fields.h"
 
-namespace asterias::node {
+namespace asterias::node::node_test {
 namespace {
 
 Founding sample_founding() {
@@ -729,4 +729,4 @@ TEST(Node, OnlyWhomTheFoundingRecordNamesIsTalkedTo) {
 }
 
 }  // namespace
-}  // namespace asterias::node
+}  // namespace asterias::node::node_test

@@ -10,7 +10,7 @@
 #include "core/raft/core.h"
 #include "service/node/copies.h"
 #include "service/node/identity.h"
-#include "service/replica/replica.h"
+#include "service/replica/driver/replica.h"
 
 namespace asterias::node {
 

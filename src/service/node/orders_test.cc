@@ -5,7 +5,7 @@
 
 #include "service/node/keyspaces.h"
 
-namespace asterias::node {
+namespace asterias::node::orders_test {
 namespace {
 
 using What = Order::What;
@@ -84,4 +84,4 @@ TEST(Orders, AListTellsWhoComesAndWhoGoes) {
 }
 
 }  // namespace
-}  // namespace asterias::node
+}  // namespace asterias::node::orders_test

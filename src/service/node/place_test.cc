@@ -5,7 +5,7 @@
 #include "service/node/calls.h"
 #include "service/node/node_test_cluster.h"
 
-namespace asterias::node {
+namespace asterias::node::place_test {
 namespace {
 
 TEST(Place, AnEmptyDirectoryTakesALostPlaceOnceNobodyCountsOnItAndHoldsNothingByItself) {
@@ -233,4 +233,4 @@ TEST(Place, ANumberThatWasGivenToTheLostDirectoryIsNotHeldByTheNewOne) {
 }
 
 }  // namespace
-}  // namespace asterias::node
+}  // namespace asterias::node::place_test

@@ -2,7 +2,7 @@
 // and each write once, whichever way it went.
 #include "service/node/node_test_cluster.h"
 
-namespace asterias::node {
+namespace asterias::node::relay_test {
 namespace {
 
 constexpr GroupId kDefault{2};
@@ -115,4 +115,4 @@ TEST(Relay, TheOneInTheMiddleMayDie) {
 }
 
 }  // namespace
-}  // namespace asterias::node
+}  // namespace asterias::node::relay_test

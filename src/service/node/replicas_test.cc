@@ -4,7 +4,7 @@
 
 #include "service/node/node_test_cluster.h"
 
-namespace asterias::node {
+namespace asterias::node::replicas_test {
 namespace {
 
 constexpr GroupId kDefault{2};
@@ -317,4 +317,4 @@ TEST(Replicas, ChangesOutliveCrashesAnywhere) {
 }
 
 }  // namespace
-}  // namespace asterias::node
+}  // namespace asterias::node::replicas_test

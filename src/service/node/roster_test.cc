@@ -2,7 +2,7 @@
 #include "service/node/node_test_cluster.h"
 #include "service/node/reshard.h"
 
-namespace asterias::node {
+namespace asterias::node::roster_test {
 namespace {
 
 using What = NodeOrder::What;
@@ -282,4 +282,4 @@ TEST(Reshard, KeepsEveryLogThroughAPowerCutAtAnyMoment) {
 }
 
 }  // namespace
-}  // namespace asterias::node
+}  // namespace asterias::node::roster_test

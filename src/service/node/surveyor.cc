@@ -5,13 +5,13 @@
 #include "service/node/calls.h"
 #include "service/node/findings.h"
 #include "service/node/keyspaces.h"
-#include "service/replica/sample.h"
+#include "service/replica/cleanup/sample.h"
 
 namespace asterias::node {
 namespace {
 
-constexpr Duration kInterval = seconds(1);
-constexpr Duration kAnswerTime = seconds(1);
+constexpr Duration kSurveyorInterval = seconds(1);
+constexpr Duration kSurveyorAnswerTime = seconds(1);
 constexpr Duration kWeighEvery = seconds(5);  // a group that has changed
 constexpr int kWeighingPart = 200;            // of the time is spent on weighing
 constexpr Duration kRestMax = seconds(30);
@@ -23,7 +23,7 @@ constexpr Duration kTransferTold = seconds(10);  // longer than the balancer pau
 
 port::Task<> Surveyor::run() {
     for (Instant before = access_.now(); !access_.closing();) {
-        co_await access_.pause(kInterval);
+        co_await access_.pause(kSurveyorInterval);
         if (access_.closing()) break;
         auto shards = co_await access_.status();
         const Instant now = access_.now();
@@ -36,7 +36,7 @@ port::Task<> Surveyor::run() {
 }
 
 void Surveyor::count_commands(const std::vector<ShardStatus>& shards, Duration passed) {
-    const double time = std::chrono::duration<double>(std::max(passed, kInterval)).count();
+    const double time = std::chrono::duration<double>(std::max(passed, kSurveyorInterval)).count();
     std::map<GroupId, Measured> measured;
     for (const ShardStatus& shard : shards)
         for (const replica::Status& g : shard.groups) {
@@ -71,7 +71,7 @@ port::Task<> Surveyor::weigh(std::vector<ShardStatus> shards) {
     for (const auto& [since, g] : due) {
         const Instant began = access_.now();
         if (access_.closing()) break;
-        if (began + kInterval < next_weighing_ && !is_urgent(*g)) continue;
+        if (began + kSurveyorInterval < next_weighing_ && !is_urgent(*g)) continue;
         const auto bytes = std::make_shared<Result<uint64_t>>(g->bytes.value_or(0));
         if (!g->bytes)
             co_await engine_.visit(access_.shard(), engine_.snapshot(),
@@ -150,7 +150,7 @@ port::Task<ClusterView> Surveyor::survey() {
     ClusterView out;
     out.catalogue = access_.catalogue();
     const auto asked = co_await access_.reachable();
-    const auto answers = co_await access_.call_all(asked, kReport, {}, kAnswerTime);
+    const auto answers = co_await access_.call_all(asked, kReport, {}, kSurveyorAnswerTime);
     std::map<NodeId, NodeReport> reports;
     std::map<GroupId, LedGroup> led;
     for (size_t i = 0; i < asked.size(); ++i) {

@@ -1,7 +1,7 @@
-// The level of the cluster (core/kv/level.h): which one each node knows, and the order that
+// The level of the cluster (core/store/level.h): which one each node knows, and the order that
 // releases the newest. Leaders go by the catalogue, so a level holds from the moment at which it is
 // committed.
-#include "core/kv/level.h"
+#include "core/store/level.h"
 #include "port/sync.h"
 #include "service/node/calls.h"
 #include "service/node/json.h"
@@ -10,7 +10,7 @@
 namespace asterias::node {
 namespace {
 
-constexpr Duration kAnswerTime = seconds(2);
+constexpr Duration kUpgradeAnswerTime = seconds(2);
 
 // The last start of a version that keeps the indexes up to date.
 Bytes indexed_key() { return kv::meta_key(GroupId(0), "indexed"); }
@@ -65,7 +65,7 @@ port::Task<Result<std::string>> Node::upgrade(bool finalize) {
         co_return fail(Errc::Unavailable, "the node is starting or stopping");
     std::string nodes, behind;
     const auto members = keyspaces().nodes;
-    const auto answers = co_await access_.call_all(members, kLevel, {}, kAnswerTime);
+    const auto answers = co_await access_.call_all(members, kLevel, {}, kUpgradeAnswerTime);
     if (access_.closing()) co_return fail(Errc::Closed, "this node is stopping");
     for (size_t i = 0; i < members.size(); ++i) {
         const catalogue::Member& member = members[i];

@@ -1,9 +1,9 @@
 // A cluster that another version founded, and the release of what is new.
-#include "core/kv/calls.h"
-#include "core/kv/evaluate.h"
+#include "core/store/calls.h"
+#include "core/store/evaluation.h"
 #include "service/node/node_test_cluster.h"
 
-namespace asterias::node {
+namespace asterias::node::upgrade_test {
 namespace {
 
 using Heard = std::shared_ptr<std::optional<Result<std::string>>>;
@@ -138,4 +138,4 @@ TEST(Upgrade, ANewClusterHasNothingToRelease) {
 }
 
 }  // namespace
-}  // namespace asterias::node
+}  // namespace asterias::node::upgrade_test

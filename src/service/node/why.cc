@@ -7,9 +7,9 @@
 
 namespace asterias::node {
 namespace {
-constexpr Duration kAnswerTime = seconds(1);
+constexpr Duration kWhyAnswerTime = seconds(1);
 
-void append(std::string& list, const std::string& more) {
+void add_all(std::string& list, const std::string& more) {
     if (!more.empty()) list += (list.empty() ? "" : ",") + more;
 }
 
@@ -45,7 +45,7 @@ port::Task<std::string> Node::findings_json(std::string keyspace) {
                      shards_[0]->clock().wall(), engine_->cache_use(), clocks_, certificate_});
     found.insert(found.end(), balancer_->findings().begin(), balancer_->findings().end());
     for (const auto& f : found)
-        if (keyspace.empty() || !f.group || f.keyspace == keyspace) append(out, to_json(f));
+        if (keyspace.empty() || !f.group || f.keyspace == keyspace) add_all(out, to_json(f));
     co_return out;
 }
 
@@ -67,15 +67,15 @@ port::Task<Result<std::string>> Node::why_json(std::string keyspace) {
     auto others = keyspaces().nodes;
     std::erase_if(others, [this](const auto& member) { return member.node == identity_.node; });
     const auto answers =
-        co_await access_.call_all(others, kWhy, Bytes::copy(keyspace), kAnswerTime);
+        co_await access_.call_all(others, kWhy, Bytes::copy(keyspace), kWhyAnswerTime);
     const auto shards = co_await status();
     std::string all = co_await findings_json(keyspace);
     for (size_t i = 0; i < others.size(); ++i) {
         const NodeId node = others[i].node;
-        append(all, answers[i] ? answers[i]->str()
-                               : to_json(finding_of_silent(
-                                     others[i], answers[i].error(), contact_with(shards, node),
-                                     refusal_of(shards, node), shards_[0]->clock().wall())));
+        add_all(all, answers[i] ? answers[i]->str()
+                                : to_json(finding_of_silent(
+                                      others[i], answers[i].error(), contact_with(shards, node),
+                                      refusal_of(shards, node), shards_[0]->clock().wall())));
     }
     std::string placement;
     if (!keyspace.empty())

@@ -1,7 +1,7 @@
 // Transactions at the leader: a batch is one command, and the versions that WATCH compares.
 #include "service/replica/replica_test_bench.h"
 
-namespace asterias::replica {
+namespace asterias::replica::batch_test {
 namespace {
 
 using Kind = Answer::Kind;
@@ -141,4 +141,4 @@ TEST(ReplicaBatch, AnotherLeadershipKnowsNothingOfDeletionsBeforeIt) {
 }
 
 }  // namespace
-}  // namespace asterias::replica
+}  // namespace asterias::replica::batch_test

@@ -5,9 +5,9 @@
 #include <algorithm>
 
 #include "service/execute/execute.h"
-#include "service/replica/snapshot_test_bench.h"
+#include "service/replica/snapshot/snapshot_test_bench.h"
 
-namespace asterias::replica {
+namespace asterias::replica::boundary_test {
 namespace {
 
 using Kind = Answer::Kind;
@@ -188,4 +188,4 @@ TEST(Fence, AClosedGroupServesNobodyAndTakesOrders) {
 }
 
 }  // namespace
-}  // namespace asterias::replica
+}  // namespace asterias::replica::boundary_test

@@ -1,9 +1,9 @@
 // Collections whose elements are records of their own, at a leader: what it proposed and the engine
 // does not have yet, what it has to read from files, and what becomes of them when their key goes.
-#include "service/replica/reaper.h"
-#include "service/replica/snapshot_test_bench.h"
+#include "service/replica/cleanup/reaper.h"
+#include "service/replica/snapshot/snapshot_test_bench.h"
 
-namespace asterias::replica {
+namespace asterias::replica::collections_test {
 namespace {
 
 constexpr int64_t kHDel = 1, kHGet = 3, kHGetAll = 4, kHLen = 8, kHSet = 13, kHSetEx = 27;
@@ -215,4 +215,4 @@ TEST(ReaperWalk, FindsElementsWithoutTheirKey) {
 }
 
 }  // namespace
-}  // namespace asterias::replica
+}  // namespace asterias::replica::collections_test

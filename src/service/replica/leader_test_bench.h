@@ -1,7 +1,7 @@
 // A leader, and clients that type commands on one key. Included by tests only.
 #pragma once
 
-#include "core/kv/calls.h"
+#include "core/store/calls.h"
 #include "service/replica/replica_test_bench.h"
 
 namespace asterias::replica {

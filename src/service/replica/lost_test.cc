@@ -1,7 +1,7 @@
 // Replicas that their group has lost, and what becomes of what they leave.
 #include "service/replica/replica_test_bench.h"
 
-namespace asterias::replica {
+namespace asterias::replica::lost_test {
 namespace {
 
 bool is_question(const Bench::Sent& sent) {
@@ -111,4 +111,4 @@ TEST(Lost, AJournalWithoutWhatTheEngineHasIsRefusedInWords) {
 }
 
 }  // namespace
-}  // namespace asterias::replica
+}  // namespace asterias::replica::lost_test

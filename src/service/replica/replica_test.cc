@@ -3,7 +3,7 @@
 
 #include "service/replica/replica_test_bench.h"
 
-namespace asterias::replica {
+namespace asterias::replica::replica_test {
 namespace {
 
 using Kind = Answer::Kind;
@@ -934,4 +934,4 @@ TEST(Replica, AnEntryWithAWrongChecksumIsDroppedAndCounted) {
 }
 
 }  // namespace
-}  // namespace asterias::replica
+}  // namespace asterias::replica::replica_test

@@ -17,9 +17,9 @@
 #include "runtime/sim/disk.h"
 #include "runtime/sim/tiny_shard.h"
 #include "service/execute/execute.h"
-#include "service/replica/overlay.h"
-#include "service/replica/poison.h"
-#include "service/replica/replica.h"
+#include "service/replica/cache/overlay.h"
+#include "service/replica/driver/poison.h"
+#include "service/replica/driver/replica.h"
 
 namespace asterias::replica {
 

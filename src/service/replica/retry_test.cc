@@ -1,7 +1,7 @@
 // What comes a second time, and the answers that are kept for it.
 #include "service/replica/replica_test_bench.h"
 
-namespace asterias::replica {
+namespace asterias::replica::retry_test {
 namespace {
 
 using Kind = Answer::Kind;
@@ -84,4 +84,4 @@ TEST(Retry, WhatExpiresIsSweptHoweverLateTheEngineHearsOfIt) {
 }
 
 }  // namespace
-}  // namespace asterias::replica
+}  // namespace asterias::replica::retry_test

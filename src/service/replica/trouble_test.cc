@@ -1,7 +1,7 @@
 // Entries that cannot be applied, damaged state, full disks: one group on one node, in words.
-#include "service/replica/snapshot_test_bench.h"
+#include "service/replica/snapshot/snapshot_test_bench.h"
 
-namespace asterias::replica {
+namespace asterias::replica::trouble_test {
 namespace {
 
 using Kind = Answer::Kind;
@@ -453,4 +453,4 @@ TEST(Trouble, WhomALeaderReplacesHereIsGoneEvenWhenItIsStopped) {
 }
 
 }  // namespace
-}  // namespace asterias::replica
+}  // namespace asterias::replica::trouble_test

@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/mutant.h"
 #include "core/catalogue/boundary.h"
-#include "core/kv/span.h"
+#include "core/store/span.h"
 #include "service/router/router.h"
 
 namespace asterias::router {

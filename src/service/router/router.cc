@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/mutant.h"
 #include "core/catalogue/catalogue.h"
-#include "core/kv/items.h"
+#include "core/store/items.h"
 
 namespace asterias::router {
 

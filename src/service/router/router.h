@@ -26,7 +26,7 @@
 #include "base/metrics.h"
 #include "port/shard.h"
 #include "service/execute/execute.h"
-#include "service/replica/codec.h"
+#include "service/forward/codec.h"
 #include "service/router/catalogue.h"
 
 namespace asterias::router {

@@ -1,1 +1,0 @@
-// A room without .cc files of its own; see room() in rooms.cmake.

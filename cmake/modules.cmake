@@ -1,0 +1,171 @@
+# Modules: each folder with a module.cmake is a static library that declares what it depends on.
+# ARCHITECTURE.md explains the layers, tools/check_rooms.py checks the includes against the
+# declarations, and the link_* targets prove them.
+
+# The layers that the modules of a layer may depend on (ARCHITECTURE.md, Layers).
+set(MAY_base)
+set(MAY_test_support base)
+set(MAY_wire base wire)
+set(MAY_port base)
+set(MAY_core base wire core)
+set(MAY_facet base wire core facet)
+set(MAY_proto base wire)
+set(MAY_journal base wire port)
+set(MAY_runtime base wire port)
+set(MAY_engine base wire port)
+set(MAY_service base wire core facet port journal service)
+set(MAY_edge base wire proto core facet port service edge)
+set(MAY_client base wire proto port runtime client)
+set(MAY_lab base wire core proto runtime lab sim)
+set(MAY_sim base wire core facet proto port journal runtime engine service edge lab sim)
+set(MAY_tool base wire core facet proto port runtime service edge client tool app)
+set(MAY_app base wire core facet proto port journal runtime engine service edge client lab sim tool
+            app)
+
+# Sets `out` to the units that compile `sources`: files that include up to ASTERIAS_BATCH of them.
+# CMake's own unity files name absolute paths, which a second clone would not find in the cache.
+function(batches out target sources)
+  list(LENGTH sources count)
+  if(ASTERIAS_BATCH LESS 2 OR count LESS 2)
+    set(${out} ${sources} PARENT_SCOPE)
+    return()
+  endif()
+  math(EXPR units "(${count} + ${ASTERIAS_BATCH} - 1) / ${ASTERIAS_BATCH}")
+  set(files)
+  foreach(unit RANGE 1 ${units})
+    math(EXPR first "(${unit} - 1) * ${count} / ${units}")
+    math(EXPR length "${unit} * ${count} / ${units} - ${first}")
+    list(SUBLIST sources ${first} ${length} lines)
+    list(TRANSFORM lines REPLACE "^(src/)?(.+)$" "#include \"\\2\"\n")
+    list(JOIN lines "" text)
+    set(file ${CMAKE_BINARY_DIR}/batches/${target}_${unit}.cc)
+    file(CONFIGURE OUTPUT ${file} CONTENT "${text}" @ONLY)
+    list(APPEND files ${file})
+  endforeach()
+  set(${out} ${files} PARENT_SCOPE)
+endfunction()
+
+# Sets `out` to the files of `dir` that match `pattern`, without those of modules inside it.
+function(module_files out dir pattern)
+  file(GLOB_RECURSE files RELATIVE ${CMAKE_SOURCE_DIR} CONFIGURE_DEPENDS ${dir}/${pattern})
+  foreach(other IN LISTS MODULE_DIRS)
+    if(other MATCHES "^${dir}/")
+      list(FILTER files EXCLUDE REGEX "^${other}/")
+    endif()
+  endforeach()
+  set(${out} ${files} PARENT_SCOPE)
+endfunction()
+
+function(targets_of out)
+  list(TRANSFORM ARGN REPLACE "/" "_")
+  list(TRANSFORM ARGN PREPEND asterias_)
+  set(${out} ${ARGN} PARENT_SCOPE)
+endfunction()
+
+# module([COLD] [DEPS module...] [HEAVY target...] [TEST_DEPS module...] [TEST_HEAVY target...])
+#   COLD   no request of a client runs this code, so it is optimised less and compiles sooner.
+#   DEPS   modules whose headers this module may include; linked PUBLIC.
+#   HEAVY  outside libraries of this module only; linked PRIVATE, they never leak into a header.
+#   TEST_DEPS, TEST_HEAVY  more of both for this module's tests, of any layer.
+# The module's name is its folder without src/. Its *_test.cc become one test program, and each
+# *_fuzz.cc a fuzzer.
+function(module)
+  cmake_parse_arguments(M "COLD" "" "DEPS;HEAVY;TEST_DEPS;TEST_HEAVY" ${ARGN})
+  file(RELATIVE_PATH dir ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_LIST_DIR})
+  string(REGEX REPLACE "^src/" "" name ${dir})
+  string(REGEX REPLACE "/.*" "" layer ${name})
+  string(REPLACE "/" "_" id ${name})
+  foreach(dep IN LISTS M_DEPS M_TEST_DEPS)
+    string(REGEX REPLACE "/.*" "" dep_layer ${dep})
+    if(NOT dep IN_LIST MODULE_DIRS AND NOT src/${dep} IN_LIST MODULE_DIRS)
+      message(FATAL_ERROR "${name} lists ${dep}, but that folder has no module.cmake")
+    elseif(dep IN_LIST M_DEPS AND NOT dep_layer IN_LIST MAY_${layer})
+      message(FATAL_ERROR "${name} lists ${dep}, but the layer ${layer} depends only on "
+                          "{${MAY_${layer}}} (ARCHITECTURE.md, Layers)")
+    endif()
+  endforeach()
+  targets_of(libs ${M_DEPS})
+  targets_of(test_libs ${M_TEST_DEPS})
+
+  module_files(sources ${dir} *.cc)
+  module_files(headers ${dir} *.h)
+  set(tests ${sources})
+  set(fuzzers ${sources})
+  list(FILTER tests INCLUDE REGEX "_test\\.cc$")
+  list(FILTER fuzzers INCLUDE REGEX "_fuzz\\.cc$")
+  list(FILTER headers EXCLUDE REGEX "_test_[^/]*\\.h$|/testing/")  # shared by tests
+  list(FILTER sources EXCLUDE REGEX "(_test|_fuzz|/main)\\.cc$")
+
+  batches(units ${id} "${sources}")
+  if(NOT units)
+    set(units cmake/empty_module.cc)
+  endif()
+  add_library(asterias_${id} STATIC ${units})
+  target_precompile_headers(asterias_${id} REUSE_FROM precompiled)
+  if(M_COLD)
+    target_compile_options(asterias_${id} PRIVATE ${COLD_OPTIONS})
+  endif()
+  # The test `headers` compiles each header alone, but not x.h if x.cc includes it first.
+  foreach(source IN LISTS sources)
+    string(REGEX REPLACE "\\.cc$" ".h" own ${source})
+    list(REMOVE_ITEM headers ${own})
+  endforeach()
+  set(include_root .)
+  if(dir MATCHES "^src/")
+    set(include_root src)
+  endif()
+  target_sources(asterias_${id} PUBLIC FILE_SET HEADERS BASE_DIRS ${include_root} FILES ${headers})
+  target_link_libraries(asterias_${id} PUBLIC ${libs} PRIVATE ${M_HEAVY})
+  set_target_properties(asterias_${id} PROPERTIES VERIFY_INTERFACE_HEADER_SETS ON)
+
+  # Link test: the whole module with only what it declares (FoundationDB's trick).
+  add_executable(link_${id} EXCLUDE_FROM_ALL cmake/empty_main.cc)
+  target_link_libraries(link_${id} PRIVATE "$<LINK_LIBRARY:WHOLE_ARCHIVE,asterias_${id}>")
+  set_property(GLOBAL APPEND PROPERTY ASTERIAS_LINK_TESTS link_${id})
+
+  if(tests AND NOT ASTERIAS_FUZZ)
+    batches(units test_${id} "${tests}")
+    add_executable(test_${id} ${units})
+    target_precompile_headers(test_${id} REUSE_FROM precompiled_tests)
+    target_compile_options(test_${id} PRIVATE ${TEST_OPTIONS})
+    target_link_libraries(test_${id} PRIVATE asterias_${id} ${test_libs} ${M_TEST_HEAVY}
+                                             GTest::gtest_main)
+    target_compile_definitions(test_${id} PRIVATE ASTERIAS_TESTDATA="${dir}/testdata")
+    add_test(NAME ${name} COMMAND test_${id} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+    set_tests_properties(${name} PROPERTIES LABELS unit)
+  endif()
+  if(ASTERIAS_FUZZ)
+    foreach(fuzzer IN LISTS fuzzers)
+      get_filename_component(fuzz_name ${fuzzer} NAME_WE)
+      add_executable(${fuzz_name} ${fuzzer})
+      target_link_libraries(${fuzz_name} PRIVATE asterias_${id} ${test_libs})
+      target_link_options(${fuzz_name} PRIVATE -fsanitize=fuzzer)
+    endforeach()
+  endif()
+  set_property(GLOBAL APPEND_STRING PROPERTY ASTERIAS_MODULES
+               "${name}|${dir}|${M_DEPS}|${M_TEST_DEPS}\n")
+endfunction()
+
+# Defines `function` of `header`, which returns the text of `file`, in the library `target`.
+function(embed_text target file header function)
+  string(MAKE_C_IDENTIFIER ${file} name)
+  set(out ${CMAKE_BINARY_DIR}/${name}.cc)
+  add_custom_command(OUTPUT ${out}
+                     COMMAND ${CMAKE_COMMAND} -DOUT=${out} -DTEXT=${CMAKE_SOURCE_DIR}/${file}
+                             -DHEADER=${header} -DFUNCTION=${function}
+                             -P ${CMAKE_SOURCE_DIR}/cmake/embed_text.cmake
+                     DEPENDS ${file} cmake/embed_text.cmake VERBATIM)
+  target_sources(${target} PRIVATE ${out})
+endfunction()
+
+file(GLOB_RECURSE MODULE_DIRS RELATIVE ${CMAKE_SOURCE_DIR} CONFIGURE_DEPENDS
+     src/module.cmake lab/module.cmake sim/module.cmake test_support/module.cmake)
+list(TRANSFORM MODULE_DIRS REPLACE "/module.cmake$" "")
+foreach(dir IN LISTS MODULE_DIRS)
+  include(${dir}/module.cmake)
+endforeach()
+
+get_property(modules GLOBAL PROPERTY ASTERIAS_MODULES)
+file(WRITE ${CMAKE_BINARY_DIR}/rooms.txt "${modules}")
+get_property(link_tests GLOBAL PROPERTY ASTERIAS_LINK_TESTS)
+add_custom_target(link_tests DEPENDS ${link_tests})

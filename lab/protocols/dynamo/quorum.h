@@ -1,0 +1,115 @@
+// lab/protocols/dynamo/quorum.h: a store without a leader, in the manner of Dynamo. Any member
+// coordinates a request: it asks the N owners of the key, and answers after R reads or W writes.
+//
+//   1. If owners are silent, the next members of the ring stand in. An answer counts them
+//      separately, because R + W > N promises an overlap only among owners. Even then the store
+//      is not linearizable.
+//   2. Copies converge in three ways: hints, read repair, and the comparison of Merkle trees.
+//   3. A tombstone is dropped only after all members have confirmed it, since any of them may
+//      hold a hint for the key.
+//   4. To change the ring, place() both rings on every member, wait until no member has hints,
+//      and then place() the new ring alone.
+//
+// The contract is that of lab/protocols/peer. The driver also calls set_time() before each call.
+#pragma once
+
+#include "lab/protocols/dynamo/messages.h"
+
+namespace asterias::quorum {
+
+struct Config {
+    NodeId self;
+    Incarnation incarnation;
+    Placement placement;
+    Conflicts conflicts = Conflicts::KeepSiblings;
+    bool sloppy = true;
+    size_t hints_max = 10'000;    // a stand-in refuses further keys, and drops none
+    uint32_t compare_ticks = 10;  // between two comparisons of trees, or 0 for never
+    uint32_t grace_ticks = 30;    // longer than any request lasts and any message travels
+    Duration clock_lead_max = seconds(60);
+};
+
+struct Put {
+    Key key;
+    std::optional<std::string> value;  // none deletes
+    crdt::VectorClock context;         // of the read that this write is based on
+    uint32_t quorum = 2;               // W
+    Duration time_to_live{};           // or 0 for ever
+};
+struct Get {
+    Key key;
+    uint32_t quorum = 2;        // R
+    crdt::VectorClock session;  // the context of an earlier answer; the read is not older
+};
+struct Answer {
+    RequestId id;
+    bool reached = false;  // a write that has not reached its quorum may still take effect
+    uint32_t owners = 0, stand_ins = 0;
+    std::vector<std::string> values;  // all siblings, also after a write
+    crdt::VectorClock context;
+};
+
+class Core : public peer::Sender<Message> {
+public:
+    Core(Config config, Durable durable);
+
+    void set_time(WallTime wall) { wall_ = wall; }
+    RequestId put(const Put& put);
+    RequestId get(const Get& get);
+    void place(Placement placement);
+    void receive(NodeId from, const Message& message);
+    void tick();
+
+    [[nodiscard]] std::vector<Answer> take_answers() { return std::exchange(answers_, {}); }
+    const Durable& durable() const { return store_.durable(); }
+
+private:
+    struct Request {
+        Key key;
+        bool writes = false;
+        uint32_t quorum = 0;
+        crdt::VectorClock session;
+        Versions versions;
+        std::map<NodeId, uint64_t> digests;  // of the members that have replied
+        uint32_t ticks = 0;
+        bool answered = false;
+    };
+    struct Deletion {
+        RequestId id;
+        uint64_t digest = 0;
+        peer::Members unconfirmed;
+        uint32_t grace_ticks = 0;
+    };
+
+    void on(NodeId from, const Write& write);
+    void on(NodeId from, const Written& written);
+    void on(NodeId from, const Read& read);
+    void on(NodeId from, const Found& found);
+    void on(NodeId from, const Repair& repair);
+    void on(NodeId from, const Branches& branches);
+    void on(NodeId from, const Leaf& leaf);
+    void on(NodeId from, const Confirm& confirm);
+    void on(NodeId from, const Purge& purge);
+
+    RequestId next_id() { return last_id_ = last_id_.next(); }
+    void ask(RequestId id, const peer::Members& members);
+    void answer_if_due(RequestId id, Request& request);
+    bool has_room_for(const Key& key) const;
+    bool accept(const Key& key, Versions versions);
+    void replay_hints();
+    void compare_trees();
+    void purge_tombstones();
+
+    Config config_;
+    Store store_;
+    crdt::HybridClock clock_;
+    WallTime wall_;
+    RequestId last_id_;
+    uint64_t ticks_ = 0;
+    std::map<RequestId, Request> requests_;
+    std::map<Key, Deletion> deletions_;
+    Key next_hint_;
+    std::vector<Answer> answers_;
+};
+
+}  // namespace asterias::quorum

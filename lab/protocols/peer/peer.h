@@ -1,0 +1,92 @@
+// lab/protocols/peer/peer.h: what the cores of protocols between members have in common.
+//
+// Contract. The driver of such a core:
+//   1. calls receive(from, message) for each message of a member, and tick() at a steady rate. A
+//      core counts its timeouts in ticks;
+//   2. stores durable(), if the core has it, before it acts on any output of a call, and passes
+//      the stored value to the constructor after a restart;
+//   3. sends take_messages() after each call. Unless a core says otherwise, its messages may be
+//      lost, duplicated and reordered, but not forged.
+// Threading: none; one owner.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/ids.h"
+#include "base/prng.h"
+
+namespace asterias::peer {
+
+using Value = std::string;
+using Members = std::vector<NodeId>;
+// Returns a random other member, for example from gossip::Cyclon.
+using Sampler = std::function<NodeId()>;
+
+// The place of a member among 2^64 positions. Different members have different places.
+constexpr uint64_t position_of(NodeId member) {
+    uint64_t mixed = member.value;
+    for (int round = 0; round < 3; ++round) {
+        mixed *= 0x9E37'79B9'7F4A'7C15ull;
+        mixed ^= mixed >> 32;
+    }
+    return mixed;
+}
+
+inline bool contains(const Members& members, NodeId wanted) {
+    for (const NodeId member : members)
+        if (member == wanted) return true;
+    return false;
+}
+
+inline size_t majority_of(const Members& members) { return members.size() / 2 + 1; }
+
+// `Variant` lists the messages of a protocol. Each has a kName, for counters and traces.
+template <typename Variant>
+class Sender {
+public:
+    using Message = Variant;
+    struct Envelope {
+        NodeId to;
+        Message message;
+    };
+
+    NodeId self() const { return self_; }
+    [[nodiscard]] std::vector<Envelope> take_messages() { return std::exchange(outbox_, {}); }
+
+protected:
+    explicit Sender(NodeId self) : self_(self) {}
+
+    void send(NodeId to, Message message) { outbox_.push_back({to, std::move(message)}); }
+    void send_to_others(const Members& members, const Message& message, NodeId except = {}) {
+        for (const NodeId member : members)
+            if (member != self_ && member != except) send(member, message);
+    }
+
+private:
+    NodeId self_;
+    std::vector<Envelope> outbox_;
+};
+
+// Expires after a random number of ticks, so that members rarely campaign at the same time.
+class ElectionTimer {
+public:
+    explicit ElectionTimer(Prng prng) : prng_(prng) { reset(); }
+
+    void reset() { ticks_left_ = prng_.between(kTicksMin, kTicksMax); }
+    // True if it has expired; it then starts again.
+    bool tick() {
+        if (--ticks_left_ > 0) return false;
+        reset();
+        return true;
+    }
+
+private:
+    static constexpr uint64_t kTicksMin = 6, kTicksMax = 10;
+    Prng prng_;
+    uint64_t ticks_left_ = 0;
+};
+
+}  // namespace asterias::peer

@@ -1,0 +1,201 @@
+#include "lab/world/copies.h"
+
+#include "lab/protocols/paxos/paxos.h"
+#include "lab/protocols/primary_backup/backup.h"
+#include "lab/protocols/two_phase/commit.h"
+#include "lab/protocols/zab/zab.h"
+#include "lab/world/raft_member.h"
+#include "lab/world/ring_cluster.h"
+
+namespace asterias::lab {
+namespace {
+
+// A log with a leader.
+template <typename Core, typename Durable>
+class LogCopies final : public Copies {
+public:
+    using Boot = std::function<Core(NodeId, const Durable&)>;
+    LogCopies(Network& net, Evidence& evidence, Duration tick, Boot boot)
+        : net_(net),
+          evidence_(evidence),
+          boot_(std::move(boot)),
+          swarm_(
+              net, [this](NodeId member) { return boot_(member, {}); },
+              [this](Core& core) { observe(core); }) {
+        swarm_.start(tick, Ticks::Staggered);
+    }
+
+    bool takes_writes(NodeId member) const override { return swarm_[member].leads(); }
+    void write(NodeId at, const peer::Value& value) override {
+        swarm_.act(at, [&](Core& core) { core.propose(value); });
+    }
+    void restart(NodeId member) override {
+        swarm_.restart(boot_(member, swarm_[member].durable()));
+    }
+    std::set<peer::Value> values(NodeId member) const override {
+        const auto log = swarm_[member].delivered();
+        return {log.begin(), log.end()};
+    }
+
+private:
+    void observe(Core& core) {
+        net_.show(core.self(), core.leads() ? "leads" : "follows");
+        const auto log = core.delivered();
+        for (size_t i = std::exchange(observed_[core.self()], log.size()); i < log.size(); ++i) {
+            evidence_.order.delivered(core.self(), i, log[i]);
+            evidence_.on_done(core.self(), log[i]);
+        }
+    }
+
+    Network& net_;
+    Evidence& evidence_;
+    Boot boot_;
+    std::map<NodeId, size_t> observed_;
+    Swarm<Core> swarm_;
+};
+
+// Each write is a transaction, which the member that receives it coordinates.
+class CommitCopies final : public Copies {
+public:
+    CommitCopies(Network& net, Evidence& evidence, commit::Phases phases)
+        : net_(net),
+          evidence_(evidence),
+          phases_(phases),
+          swarm_(
+              net, [&](NodeId member) { return commit::Core(member, net.members(), phases, {}); },
+              [this](commit::Core& core) { observe(core); }) {
+        swarm_.start(kTick, Ticks::Staggered);
+    }
+
+    void write(NodeId at, const peer::Value& value) override {
+        swarm_.act(at,
+                   [&](commit::Core& core) { core.begin(commit::TransactionId(++last_), value); });
+    }
+    void restart(NodeId member) override {
+        swarm_.restart({member, net_.members(), phases_, swarm_[member].durable()});
+    }
+    std::set<peer::Value> values(NodeId member) const override {
+        return select(member,
+                      [](commit::State state) { return state == commit::State::Committed; });
+    }
+    std::set<peer::Value> in_doubt(NodeId member) const override {
+        return select(member, [](commit::State state) { return !decided(state); });
+    }
+
+private:
+    std::set<peer::Value> select(NodeId member, bool (*wanted)(commit::State)) const {
+        std::set<peer::Value> values;
+        for (const auto& [id, record] : swarm_[member].durable())
+            if (wanted(record.state)) values.insert(record.value);
+        return values;
+    }
+
+    void observe(commit::Core& core) {
+        const commit::Durable& records = core.durable();
+        if (!records.empty()) net_.show(core.self(), to_string(records.rbegin()->second.state));
+        for (const commit::TransactionId id : core.take_decided()) {
+            const bool commits = core.state(id) == commit::State::Committed;
+            evidence_.decisions.decided(core.self(), id.value, commits);
+            if (commits) evidence_.on_done(core.self(), records.at(id).value);
+        }
+    }
+
+    Network& net_;
+    Evidence& evidence_;
+    commit::Phases phases_;
+    uint64_t last_ = 0;
+    Swarm<commit::Core> swarm_;
+};
+
+// Each write has a key of its own.
+class RingCopies final : public Copies {
+public:
+    RingCopies(Network& net, Evidence& evidence, Quorums quorums)
+        : evidence_(evidence),
+          quorums_(quorums),
+          ring_(net, {.placement = {.copies = quorums.n}, .compare_ticks = 3}) {}
+
+    void write(NodeId at, const peer::Value& value) override {
+        ring_.begin_put(at, {.key = value, .value = value, .quorum = quorums_.w},
+                        [this, at, value](const quorum::Answer& answer) {
+                            if (answer.reached) evidence_.on_done(at, value);
+                        });
+    }
+    void restart(NodeId member) override { ring_.restart(member, ring_.disk(member)); }
+    std::set<peer::Value> values(NodeId member) const override {
+        std::set<peer::Value> values;
+        for (const auto& [key, copy] : ring_.disk(member).copies)
+            for (const peer::Value& value : copy.versions.values({}))
+                values.insert(value);
+        return values;
+    }
+    bool owns(NodeId member, const peer::Value& value) const override {
+        return peer::contains(ring_.owners(value), member);
+    }
+
+private:
+    Evidence& evidence_;
+    Quorums quorums_;
+    RingCluster ring_;
+};
+
+template <backup::Mode kMode>
+std::unique_ptr<Copies> make_backup(Network& net, Evidence& evidence, Quorums) {
+    return std::make_unique<LogCopies<backup::Core, backup::Durable>>(
+        net, evidence, kTick, [&net](NodeId member, const backup::Durable& durable) {
+            return backup::Core(member, net.members(), kMode, durable);
+        });
+}
+
+template <commit::Phases kPhases>
+std::unique_ptr<Copies> make_commit(Network& net, Evidence& evidence, Quorums) {
+    return std::make_unique<CommitCopies>(net, evidence, kPhases);
+}
+
+template <typename Core, typename Durable>
+std::unique_ptr<Copies> make_consensus(Network& net, Evidence& evidence, Quorums) {
+    return std::make_unique<LogCopies<Core, Durable>>(
+        net, evidence, kTick, [&net](NodeId member, const Durable& durable) {
+            return Core(member, net.members(), net.prng().split(), durable);
+        });
+}
+
+std::unique_ptr<Copies> make_raft(Network& net, Evidence& evidence, Quorums) {
+    return std::make_unique<LogCopies<RaftMember, raft::Recovered>>(
+        net, evidence, RaftMember::kTickInterval,
+        [&net](NodeId member, const raft::Recovered& durable) {
+            return RaftMember(net, member, durable);
+        });
+}
+
+std::unique_ptr<Copies> make_ring(Network& net, Evidence& evidence, Quorums quorums) {
+    return std::make_unique<RingCopies>(net, evidence, quorums);
+}
+
+constexpr Protocol kProtocols[] = {
+    {"async backup", "backup", Promise::Nothing, 1,
+     "One copy goes to each backup, and none answers.", make_backup<backup::Mode::Asynchronous>},
+    {"sync backup", "backup", Promise::AllCopies, 2, "Each backup answers its copy.",
+     make_backup<backup::Mode::Synchronous>},
+    {"2PC", "commit", Promise::Commit, 4,
+     "The client waits for the votes, but not for the second round.",
+     make_commit<commit::Phases::Two>},
+    {"3PC", "commit", Promise::CommitIfTimely, 6,
+     "A round of precommits lies between the votes and the decision.",
+     make_commit<commit::Phases::Three>},
+    {"Raft", "raft", Promise::Consensus, 4,
+     "The commit travels with the next append or heartbeat, which saves 2n.", make_raft},
+    {"Multi-Paxos", "paxos", Promise::Consensus, 4,
+     "A stable leader skips phase one (2n less), and announces the choice (1n more).",
+     make_consensus<paxos::Core, paxos::Durable>},
+    {"Zab", "zab", Promise::Consensus, 4, "The commit is not answered, which saves 1n.",
+     make_consensus<zab::Core, zab::Durable>},
+    {"quorum ring", "quorum", Promise::Quorum, 2,
+     "Here n is N - 1, and a coordinator that is no owner needs two messages more.", make_ring},
+};
+
+}  // namespace
+
+std::span<const Protocol> protocols() { return kProtocols; }
+
+}  // namespace asterias::lab

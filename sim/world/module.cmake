@@ -1,0 +1,2 @@
+module(DEPS base wire port core/raft core/store core/catalogue proto/resp runtime/sim
+            engine/mem service/rpc service/replica service/node edge/resp sim/check sim/scenario)

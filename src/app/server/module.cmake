@@ -1,0 +1,2 @@
+module(DEPS base wire/json port proto/http runtime/epoll engine/rocks service/node edge/shared
+            edge/resp edge/http edge/dashboard client/console client app/config)

@@ -1,0 +1,33 @@
+// app/server/serve.h: the commands init, serve, config and check-config. Each returns the exit
+// code.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+namespace asterias::app {
+
+struct InitOptions {
+    std::string data = "asterias-data";
+    uint32_t nodes = 1;
+    uint32_t shards = 1;
+    std::vector<std::string> keyspaces;
+    bool json = false;
+};
+int run_init(const InitOptions& options);
+
+// Settings as they were said on the command line; the environment is read with them.
+struct ConfigOptions {
+    std::string file;                          // empty: none
+    std::map<std::string, std::string> flags;  // by the name of their row (app/config)
+    bool markdown = false;
+    bool json = false;
+};
+int run_serve(const ConfigOptions& options);
+int run_config(const ConfigOptions& options);
+// kUsage when something is wrong with it.
+int run_check_config(const std::string& file, bool json);
+
+}  // namespace asterias::app

@@ -1,0 +1,89 @@
+#include "client/access.h"
+
+#include <utility>
+
+#include "client/console/version.h"
+#include "client/login.h"
+#include "client/view.h"
+
+namespace asterias::app {
+namespace {
+
+constexpr Duration kEntryTime = seconds(3);    // a node that hangs is passed by
+constexpr Duration kAnswerTime = seconds(10);  // a node's own command-timeout ends before
+
+}  // namespace
+
+std::expected<RedisDoors, int> RedisDoors::make(const AccessOptions& options,
+                                                const Caller& caller) {
+    RedisDoors doors(caller);
+    doors.named_ = !options.nodes.empty();
+    auto addresses = addresses_of(doors.named_ ? options.nodes : "127.0.0.1:6379", caller);
+    if (!addresses) return std::unexpected(addresses.error());
+    doors.addresses_ = std::move(*addresses);
+    auto access = login();
+    if (!access) return std::unexpected(caller.fail(kUsage, access.error().context));
+    doors.access_ = std::move(*access);
+    return doors;
+}
+
+// Asked of the cluster, not tried port by port: a Redis of somebody else may be there.
+bool RedisDoors::find_others() {
+    if (std::exchange(named_, true)) return false;
+    const auto door = local_door();
+    const auto status =
+        door ? http_get(*door, "/status", kEntryTime) : std::unexpected(door.error());
+    if (!status) return false;
+    std::vector<port::Address> others;
+    for (const auto& member : view_of(*status).members)
+        if (auto address = port::Address::parse(member.door); address && member.connected)
+            others.push_back(std::move(*address));
+    if (others.empty()) return false;
+    addresses_ = std::move(others);
+    at_ = 0;
+    return true;
+}
+
+std::expected<RespClient, int> RedisDoors::enter(bool quiet) {
+    const auto refuse = [&](int code, const std::string& why) {
+        return std::unexpected(quiet ? code : caller_.fail(code, why));
+    };
+    std::string silent;
+    for (size_t tried = 0; tried < addresses_.size(); ++tried, pass_on()) {
+        const port::Address& address = addresses_[at_];
+        auto client = RespClient::connect(address, kEntryTime, access_);
+        if (!client && client.error().code == Errc::Conflict)
+            return refuse(client.error().context.starts_with("TRYAGAIN") ? kFailed : kRefused,
+                          address.describe() + ": " + client.error().context);
+        const auto there =
+            client ? client->call({"PING"}) : Result<resp::Value>(std::unexpect, client.error());
+        if (there && !there->is_error()) {
+            client->set_timeout(kAnswerTime);
+            return std::move(*client);
+        }
+        if (there && there->text.view().starts_with("NOAUTH")) {
+            if (quiet || !access_.password.empty()) return refuse(kRefused, kPasswordWays);
+            access_ = login_with_password().value_or(access_);
+            if (access_.password.empty()) return refuse(kRefused, kPasswordWays);
+            return enter(quiet);
+        }
+        silent += (silent.empty() ? "" : "\n") +
+                  (there ? address.describe() + ": " + there->text.str() : there.error().context);
+        if (!there && there.error().context.find(address.describe()) == std::string::npos)
+            silent += " (" + address.describe() + ")";
+    }
+    if (find_others()) return enter(quiet);
+    return refuse(kUnreachable,
+                  silent + "\nCheck that this is the --resp-port of a node" +
+                      (access_.tls ? ", and that it uses TLS" : " (if it uses TLS, add --tls)") +
+                      ". To ask another node, use " + caller_.flag + ".");
+}
+
+int exit_code_of(const resp::Value& error) {
+    const std::string_view text = error.text.view();
+    for (const char* passing : {"CLUSTERDOWN", "TRYAGAIN", "UNKNOWN", "LOADING"})
+        if (text.starts_with(passing)) return kFailed;
+    return kRefused;
+}
+
+}  // namespace asterias::app

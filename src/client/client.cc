@@ -1,0 +1,248 @@
+#include "client/client.h"
+
+#include <algorithm>
+#include <cctype>
+#include <cerrno>
+#include <chrono>
+#include <cstdio>
+#include <cstdlib>
+#include <cstring>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+#include "client/login.h"
+#include "runtime/epoll/system.h"
+#include "wire/json/json.h"
+
+namespace asterias::app {
+namespace {
+constexpr size_t kHttpAnswerMost = 64 * 1024 * 1024;
+}  // namespace
+
+Result<Socket> Socket::connect(const port::Address& address, Duration timeout,
+                               std::shared_ptr<tls::ClientContext> tls) {
+    std::vector<runtime::SocketAddress> found;
+    if (const auto numeric = runtime::numeric_address(address))
+        found = {*numeric};
+    else
+        found = TRY(runtime::resolve_name(address));
+    Result<Socket> socket =
+        fail(Errc::Unavailable, address.describe() + ": this name has no address");
+    for (const auto& to : found)
+        if (socket = connect(to, timeout); socket) break;
+    if (!socket)
+        return fail(socket.error().code, address.describe() + ": " + socket.error().context);
+    if (tls) {
+        auto stream = tls::ClientStream::connect(std::move(tls), socket->fd_, address.host);
+        if (!stream)
+            return fail(Errc::Unavailable, address.describe() + ": " + stream.error().context);
+        socket->tls_ = std::move(*stream);
+    }
+    return socket;
+}
+
+Result<Socket> Socket::connect(const runtime::SocketAddress& to, Duration timeout) {
+    const int fd = ::socket(to.family(), SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return fail(Errc::Limit, "cannot open a socket: " + std::string(std::strerror(errno)));
+    Socket socket(fd);
+    socket.set_timeout(timeout);
+    const int on = 1;
+    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    if (::connect(fd, to.get(), to.size) != 0)
+        return fail(Errc::Unavailable,
+                    errno == EINPROGRESS ? "no answer in time" : std::strerror(errno));
+    return socket;
+}
+
+Socket::~Socket() {
+    if (fd_ >= 0) ::close(fd_);
+}
+
+void Socket::set_timeout(Duration timeout) {
+    const auto micros = std::chrono::duration_cast<microseconds>(timeout).count();
+    const timeval tv{micros / 1000000, micros % 1000000};
+    setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &tv, sizeof tv);
+    setsockopt(fd_, SOL_SOCKET, SO_SNDTIMEO, &tv, sizeof tv);
+}
+
+std::string Socket::trouble() const {
+    return tls_ && errno == EPROTO ? "TLS: " + tls_->trouble() : std::strerror(errno);
+}
+
+Result<void> Socket::write(std::string_view text) {
+    while (!text.empty()) {
+        const ssize_t n =
+            tls_ ? tls_->send(text) : ::send(fd_, text.data(), text.size(), MSG_NOSIGNAL);
+        if (n < 0 && errno == EINTR) continue;
+        if (n <= 0) return fail(Errc::Unavailable, "send: " + trouble());
+        text.remove_prefix(static_cast<size_t>(n));
+    }
+    return {};
+}
+
+Result<std::string> Socket::read() {
+    char buffer[16384];
+    for (;;) {
+        const ssize_t n =
+            tls_ ? tls_->receive(buffer, sizeof buffer) : ::recv(fd_, buffer, sizeof buffer, 0);
+        if (n >= 0) return std::string(buffer, static_cast<size_t>(n));
+        if (errno == EINTR) continue;
+        if (errno == EAGAIN || errno == EWOULDBLOCK)
+            return fail(Errc::Timeout, "no answer in time");
+        return fail(Errc::Unavailable, "recv: " + trouble());
+    }
+}
+
+Result<RespClient> RespClient::connect(const port::Address& address, Duration timeout,
+                                       const Access& access) {
+    auto socket = Socket::connect(address, timeout, access.tls);
+    if (!socket) return std::unexpected(socket.error());
+    RespClient client(std::move(*socket));
+    if (access.password.empty()) return client;
+    const auto answer = client.call({"AUTH", access.user, access.password});
+    if (!answer) return std::unexpected(answer.error());
+    if (answer->is_error()) return fail(Errc::Conflict, answer->text.str());
+    return client;
+}
+
+Result<resp::Value> RespClient::call(const Command& command) {
+    auto answers = call_all({command});
+    if (!answers) return std::unexpected(answers.error());
+    return std::move(answers->front());
+}
+
+Result<std::vector<resp::Value>> RespClient::call_all(const std::vector<Command>& commands) {
+    std::string request;
+    for (const auto& command : commands) {
+        request += "*" + std::to_string(command.size()) + "\r\n";
+        for (const auto& word : command)
+            request += "$" + std::to_string(word.size()) + "\r\n" + word + "\r\n";
+    }
+    if (auto written = socket_.write(request); !written) return std::unexpected(written.error());
+    std::vector<resp::Value> answers;
+    while (answers.size() < commands.size())
+        answers.push_back(TRY(answer()));
+    return answers;
+}
+
+Result<resp::Value> RespClient::answer() {
+    for (;;) {
+        auto outcome = parser_.next(received_, parsed_);
+        if (auto* value = std::get_if<resp::Value>(&outcome)) return std::move(*value);
+        if (auto* error = std::get_if<resp::ProtocolError>(&outcome))
+            return fail(Errc::Corrupt, error->text);
+        const size_t wanted = std::get<resp::NeedMore>(outcome).wanted;
+        BytesBuilder unread;
+        unread.append(received_.view().substr(parsed_));
+        do {
+            auto more = socket_.read();
+            if (!more) return std::unexpected(more.error());
+            if (more->empty()) return fail(Errc::Closed, "the node closed the connection");
+            unread.append(*more);
+        } while (unread.size() < wanted);
+        received_ = unread.take();
+        parsed_ = 0;
+    }
+}
+
+namespace {
+
+// `request` lacks its empty line.
+Result<HttpAnswer> exchange(const port::Address& address, const std::string& request,
+                            Duration timeout) {
+    const auto deadline = std::chrono::steady_clock::now() + timeout;
+    const auto wrong = [&](const char* what) {
+        return fail(Errc::Unavailable, address.describe() + ": " + what);
+    };
+    auto socket = Socket::connect(address, timeout, TRY(login()).tls);
+    if (!socket) return std::unexpected(socket.error());
+    if (auto sent = socket->write(request + "\r\n"); !sent) return std::unexpected(sent.error());
+    std::string all;
+    for (;;) {
+        const auto left = deadline - std::chrono::steady_clock::now();
+        if (left <= Duration::zero()) return wrong("the answer was not complete in time");
+        socket->set_timeout(std::max<Duration>(left, milliseconds(1)));
+        auto more = socket->read();
+        if (!more) return fail(more.error().code, address.describe() + ": " + more.error().context);
+        if (more->empty()) break;
+        all += *more;
+        if (all.size() > kHttpAnswerMost) return wrong("the answer is longer than 64 MiB");
+    }
+    auto answer = parse_http_answer(all);
+    if (!answer) return wrong(answer.error().context.c_str());
+    return answer;
+}
+
+}  // namespace
+
+// The password is sent only when a node asks for it, because commands also try local ports that may
+// belong to other programs. A request that was refused so has done nothing.
+Result<HttpAnswer> http_ask(const port::Address& address, const std::string& method,
+                            const std::string& path, Duration timeout) {
+    const auto request_to = [&](const port::Address& host) {
+        return method + " " + path + " HTTP/1.1\r\nHost: " + host.describe() +
+               "\r\nAsterias-Command: cli\r\nConnection: close\r\n";
+    };
+    std::string request = request_to(address);
+    auto answer = exchange(address, request, timeout);
+    // A proxy may need the name. A node refuses names that it does not know, to stop web pages.
+    if (answer && denies_access(*answer) && answer->body.contains("http-names")) {
+        const auto numeric = TRY(runtime::resolve_name(address));
+        if (!numeric.empty()) request = request_to(numeric.front().to_address());
+        answer = exchange(address, request, timeout);
+    }
+    if (!answer || !denies_access(*answer) || answer->code != 401) return answer;
+    const Access access = TRY(login_with_password());
+    if (access.password.empty()) return answer;
+    const std::string basic = json::to_base64(access.user + ":" + access.password);
+    return exchange(address, request + "Authorization: Basic " + basic + "\r\n", timeout);
+}
+
+bool denies_access(const HttpAnswer& answer) {
+    if (answer.code != 401 && answer.code != 403) return false;
+    const auto body = json::parse(Bytes::copy(answer.body));
+    const json::Value* code = body ? body->find("code") : nullptr;
+    const std::string_view word = code ? code->text.view() : "";
+    return word == "NOAUTH" || word == "WRONGPASS" || word == "NOPERM";
+}
+
+Result<std::string> http_get(const port::Address& address, const std::string& path,
+                             Duration timeout) {
+    auto answer = http_ask(address, "GET", path, timeout);
+    if (!answer) return std::unexpected(answer.error());
+    if (denies_access(*answer)) return fail(Errc::Conflict, error_in(*answer));
+    if (answer->code != 200)
+        return fail(Errc::Unavailable, address.describe() + path + " answered with status " +
+                                           std::to_string(answer->code));
+    return answer->body;
+}
+
+Result<HttpAnswer> parse_http_answer(const std::string& all) {
+    constexpr std::string_view kStatusLine = "HTTP/1.1 ", kLength = "\r\nContent-Length: ";
+    const size_t head = all.find("\r\n\r\n");
+    if (head == std::string::npos || !all.starts_with(kStatusLine))
+        return fail(Errc::Corrupt, "the answer is not HTTP");
+    const size_t length = all.find(kLength);
+    if (length < head &&
+        std::strtoull(all.c_str() + length + kLength.size(), nullptr, 10) > all.size() - head - 4)
+        return fail(Errc::Corrupt, "the answer is incomplete");
+    return HttpAnswer{std::atoi(all.c_str() + kStatusLine.size()), all.substr(head + 4)};
+}
+
+std::string percent_encoded(const std::string& text) {
+    std::string out;
+    for (const char c : text) {
+        char escape[4];
+        std::snprintf(escape, sizeof escape, "%%%02X", static_cast<unsigned char>(c));
+        if (std::isalnum(static_cast<unsigned char>(c)) || std::strchr("-._~", c))
+            out += c;
+        else
+            out += escape;
+    }
+    return out;
+}
+
+}  // namespace asterias::app

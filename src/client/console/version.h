@@ -1,0 +1,25 @@
+// client/console/version.h: the program's version and its exit codes.
+#pragma once
+
+#include <span>
+#include <string>
+
+namespace asterias::app {
+
+inline constexpr int kDone = 0;
+inline constexpr int kFailed = 1;
+inline constexpr int kUsage = 2;
+inline constexpr int kUnreachable = 3;
+inline constexpr int kCheckFailed = 4;
+inline constexpr int kRefused = 5;
+
+struct ExitCode {
+    int code;
+    const char* means;
+};
+// What help, the manual and docs/cli.md say of them.
+std::span<const ExitCode> exit_codes();
+
+std::string version();
+
+}  // namespace asterias::app

@@ -1,0 +1,163 @@
+// What the commands that ask a node's HTTP door share.
+#include "client/operate.h"
+
+#include <algorithm>
+#include <cstdio>
+
+#include "client/client.h"
+#include "client/console/text.h"
+#include "client/console/version.h"
+#include "client/fields.h"
+#include "client/login.h"
+#include "client/view.h"
+
+namespace asterias::app {
+namespace {
+
+constexpr Duration kOperateSoon = seconds(2);  // a node that hangs is passed by
+constexpr uint16_t kDevHttpPort = 8080, kDevNodesMost = 7;
+constexpr const char* kDevDoor = "127.0.0.1:6379";
+
+Result<void> is_a_node(const port::Address& door) {
+    const auto there = http_ask(door, "GET", "/livez", kOperateSoon);
+    if (!there) return std::unexpected(there.error());
+    if (there->code == 200 && there->body == "ok\n") return {};
+    if (denies_access(*there)) return fail(Errc::Conflict, error_in(*there));
+    // One that is not well says so in words of its own.
+    const bool ill = there->code == 503;
+    return fail(ill ? Errc::Unavailable : Errc::InvalidArgument,
+                door.describe() +
+                    (ill ? " reports that it is not healthy" : " is not the HTTP port of a node"));
+}
+
+Result<port::Address> first_of(const std::vector<port::Address>& doors) {
+    std::string silent;
+    Errc why = Errc::Unavailable;
+    for (const port::Address& door : doors) {
+        const auto there = is_a_node(door);
+        if (there || there.error().code == Errc::Conflict) return door;
+        why = there.error().code;
+        silent += (silent.empty() ? "" : "\n") + there.error().context;
+    }
+    return fail(doors.size() == 1 ? why : Errc::Unavailable, silent);
+}
+
+// The cluster of the node that is silent, not one that happens to be beside it.
+bool has_dev_door(const port::Address& door) {
+    const auto status = http_get(door, "/status", kOperateSoon);
+    return status && std::ranges::any_of(view_of(*status).members,
+                                         [](const auto& m) { return m.door == kDevDoor; });
+}
+
+// People paste addresses as URLs: http://127.0.0.1:8080/, redis://user:word@host:6379/0.
+std::string_view host_and_port(std::string_view text) {
+    while (text.starts_with(' '))
+        text.remove_prefix(1);
+    while (text.ends_with(' '))
+        text.remove_suffix(1);
+    const size_t scheme = text.find("://");
+    if (scheme == text.npos) return text;
+    text.remove_prefix(scheme + 3);
+    text = text.substr(0, text.find_first_of("/?#"));
+    return text.substr(text.rfind('@') + 1);  // 0 if there is none
+}
+
+}  // namespace
+
+void Caller::tell(const std::string& text) const {
+    std::fprintf(stderr, "asterias %s: %s\n", command, text.c_str());
+}
+
+int Caller::fail(int exit_code, const std::string& text) const {
+    tell(text);
+    if (json)
+        std::printf("{\"error\":%s,\"exit_code\":%d}\n", json_string(text).c_str(), exit_code);
+    return exit_code;
+}
+
+std::expected<std::vector<port::Address>, int> addresses_of(const std::string& text,
+                                                            const Caller& caller) {
+    std::vector<port::Address> all;
+    for (size_t at = 0; at <= text.size();) {
+        const size_t comma = std::min(text.find(',', at), text.size());
+        auto address =
+            port::Address::parse(host_and_port(std::string_view(text).substr(at, comma - at)));
+        if (!address)
+            return std::unexpected(
+                caller.fail(kUsage, std::string(caller.flag) + ": " + address.error().context));
+        all.push_back(std::move(*address));
+        at = comma + 1;
+    }
+    return all;
+}
+
+Result<port::Address> local_door() {
+    const port::Address first{"127.0.0.1", kDevHttpPort};
+    if (first_of({first})) return first;
+    std::string strangers;
+    for (uint16_t i = 1; i < kDevNodesMost; ++i) {
+        const port::Address door{"127.0.0.1", static_cast<uint16_t>(kDevHttpPort + i)};
+        if (!is_a_node(door)) continue;
+        if (has_dev_door(door)) return door;
+        strangers += (strangers.empty() ? "" : ", ") + door.describe();
+    }
+    std::string silent = "no node answers at " + first.describe();
+    if (strangers.empty())
+        silent += " to " + std::to_string(kDevHttpPort + kDevNodesMost - 1);
+    else
+        silent += ". Another cluster, which has no node at " + std::string(kDevDoor) +
+                  ", answers at " + strangers;
+    return fail(Errc::Unavailable, silent);
+}
+
+std::expected<port::Address, int> door_of(const std::string& nodes, const Caller& caller) {
+    if (const auto access = login(); !access)
+        return std::unexpected(caller.fail(kUsage, access.error().context));
+    Result<port::Address> door = fail(Errc::Unavailable, "");
+    if (nodes.empty()) {
+        door = local_door();
+    } else {
+        const auto doors = addresses_of(nodes, caller);
+        if (!doors) return std::unexpected(doors.error());
+        door = first_of(*doors);
+        // A single one that is silent or ill is asked all the same: whoever does that hears why.
+        if (!door && doors->size() == 1 && door.error().code != Errc::InvalidArgument)
+            return doors->front();
+    }
+    if (!door) return std::unexpected(unreachable(door.error(), caller));
+    return *door;
+}
+
+int unreachable(const Error& error, const Caller& caller) {
+    if (error.code == Errc::Conflict) return caller.fail(kRefused, error.context);
+    return caller.fail(kUnreachable,
+                       error.context +
+                           "\nCheck that this is the --http-port of a node. To ask another node, "
+                           "use " +
+                           caller.flag +
+                           ". A node that waits for its founding members does not listen yet.");
+}
+
+std::string error_in(const HttpAnswer& answer) {
+    std::string why = json_field(answer.body, "error");
+    if (why.empty()) why = json_field(answer.body, "detail");
+    if (why.starts_with("NOAUTH")) return kPasswordWays;
+    return why.empty() ? "the node answered with status " + std::to_string(answer.code) : why;
+}
+
+int failed(const HttpAnswer& answer, const Caller& caller) {
+    const std::string why = error_in(answer);
+    switch (answer.code) {
+        case 400:
+        case 404:
+            return caller.fail(kUsage, why);
+        case 401:
+        case 403:
+        case 409:
+            return caller.fail(kRefused, why);
+        default:
+            return caller.fail(kFailed, why);
+    }
+}
+
+}  // namespace asterias::app

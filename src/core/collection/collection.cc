@@ -1,0 +1,54 @@
+#include "core/collection/collection.h"
+
+#include "base/check.h"
+
+namespace asterias::kv {
+
+Collection::Collection(Run& run, size_t key, Type type) : run_(run), key_(key), type_(type) {
+    const Record* record = run.live(key);
+    if (!record) return;
+    exists_ = true;
+    expiry_ms_ = record->expiry_ms;
+    other_type_ = record->type != type;
+    if (other_type_ || record->value.empty()) return;
+    fields_due_ms_ = record->fields_due_ms;
+    id_ = record->value.slice(1, spread_id(*record).size());
+    content_ = record->value.suffix(id_.empty() ? 1 : kCollectionHeadBytes);
+}
+
+Collection Collection::replacing(Run& run, size_t key, Type type, Deadline deadline) {
+    Collection fresh(run, key, type);
+    fresh.other_type_ = false;
+    fresh.fields_due_ms_ = 0;
+    fresh.id_ = {};
+    fresh.content_ = {};
+    if (deadline == Deadline::Dropped) fresh.expiry_ms_ = 0;
+    return fresh;
+}
+
+Bytes Collection::prefix(Space space) const {
+    return element_prefix(space, run_.keys[key_], id_.view());
+}
+
+void Collection::spread() {
+    CHECK(id_.empty(), "a collection is spread once");
+    id_ = run_.new_collection_id();
+    elements().put(prefix(Space::Elements), root_of(run_.keys[key_]));
+}
+
+void Collection::store(std::string_view content) {
+    BytesBuilder value(kCollectionHeadBytes + content.size());
+    value.push_back(static_cast<uint8_t>(is_spread() ? Form::Spread : Form::Inline));
+    value.append(id_.view());
+    value.append(content);
+    run_.put(run_.keys[key_], {.type = type_,
+                               .expiry_ms = expiry_ms_,
+                               .value = value.take(),
+                               .fields_due_ms = fields_due_ms_});
+}
+
+void Collection::remove() {
+    if (exists_) run_.remove(key_);
+}
+
+}  // namespace asterias::kv

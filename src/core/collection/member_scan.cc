@@ -1,0 +1,104 @@
+#include "core/collection/member_scan.h"
+
+#include <charconv>
+#include <limits>
+
+#include "base/glob.h"
+#include "core/store/span.h"
+
+namespace asterias::kv {
+namespace {
+
+constexpr size_t kCountUsual = 10;
+
+struct ScanOptions {
+    std::string_view pattern;
+    bool matches = false;
+    size_t count = kCountUsual;
+};
+
+std::optional<Reply> parse_options(const std::vector<Bytes>& arguments, ScanOptions& options) {
+    for (size_t i = 1; i < arguments.size(); i += 2) {
+        if (i + 1 == arguments.size()) return Reply::error(kSyntaxError);
+        if (is_word(arguments[i], "match")) {
+            options.pattern = arguments[i + 1].view();
+            options.matches = true;
+            if (options.pattern.size() > kGlobBytesMax) return Reply::error(kGlobTooLong);
+        } else if (is_word(arguments[i], "count")) {
+            int64_t count = 0;
+            if (!parse_integer(arguments[i + 1].view(), count)) return Reply::error(kNotInteger);
+            if (count < 1) return Reply::error(kSyntaxError);
+            options.count = std::min<size_t>(static_cast<size_t>(count), kScanCountMax);
+        } else {
+            return Reply::error(kSyntaxError);
+        }
+    }
+    return std::nullopt;
+}
+
+Reply reply_of(uint64_t cursor, Reply found) {
+    Reply reply = Reply::list();
+    reply.items.push_back(Reply::bulk(Bytes::copy(std::to_string(cursor))));
+    reply.items.push_back(std::move(found));
+    return reply;
+}
+
+}  // namespace
+
+Reply scan_members(Run& run, Type type, Members::Values values,
+                   const std::function<Reply(const Bytes&)>& shown) {
+    const auto scan = [values](Collection& collection, uint64_t& cursor, size_t count) {
+        return Members(collection, values).scan(cursor, count);
+    };
+    return scan_members(run, type, scan, shown);
+}
+
+Reply scan_members(Run& run, Type type, const MemberScan& scan,
+                   const std::function<Reply(const Bytes&)>& shown) {
+    const std::string_view from = run.c.values[0].view();
+    uint64_t cursor = 0;
+    const auto [end, wrong] = std::from_chars(from.data(), from.data() + from.size(), cursor);
+    if (from.empty() || wrong != std::errc{} || end != from.data() + from.size())
+        return Reply::error("ERR invalid cursor");
+    Collection collection(run, 0, type);
+    if (collection.is_other_type()) return Reply::error(kWrongType);
+    if (collection.content().at_end()) return reply_of(0, Reply::list());
+    ScanOptions options;
+    if (auto error = parse_options(run.c.values, options)) return std::move(*error);
+    const Glob pattern(options.pattern);
+    Reply found = Reply::list();
+    size_t bytes = 0;
+    for (const Member& member : scan(collection, cursor, options.count)) {
+        if (options.matches && !pattern.matches(member.name.view())) continue;
+        bytes += reply_bytes(member.name.size()) + reply_bytes(member.value.size());
+        if (bytes > kReplyBytesMax) return Reply::error(kReplyTooLong);
+        found.items.push_back(Reply::bulk(member.name));
+        if (shown) found.items.push_back(shown(member.value));
+    }
+    return reply_of(cursor, std::move(found));
+}
+
+std::optional<Reply> parse_chosen(const std::vector<Bytes>& arguments, std::string_view with,
+                                  Chosen& chosen) {
+    if (arguments.empty()) return std::nullopt;
+    if (with.empty() && arguments.size() > 1) return Reply::error(kSyntaxError);
+    int64_t count = 0;
+    if (!parse_integer(arguments[0].view(), count)) return Reply::error(kNotInteger);
+    if (count == std::numeric_limits<int64_t>::min())
+        return Reply::error(
+            "ERR value is out of range, value must between -9223372036854775807 and "
+            "9223372036854775807");
+    chosen.values = arguments.size() == 2 && !with.empty() && is_word(arguments[1], with);
+    if (arguments.size() > 2 || (arguments.size() == 2 && !chosen.values))
+        return Reply::error(kSyntaxError);
+    const int64_t most = std::numeric_limits<int64_t>::max() / (chosen.values ? 2 : 1);
+    if (count < -most || count > most) return Reply::error(kOutOfRange);
+    chosen.list = true;
+    chosen.distinct = count >= 0;
+    chosen.count = static_cast<size_t>(count < 0 ? -count : count);
+    if (!chosen.distinct && chosen.count > kReplyBytesMax / reply_bytes(0))
+        return Reply::error(kReplyTooLong);
+    return std::nullopt;
+}
+
+}  // namespace asterias::kv

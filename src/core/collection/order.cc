@@ -1,0 +1,223 @@
+#include "core/collection/order.h"
+
+#include "base/check.h"
+
+namespace asterias::kv {
+namespace {
+
+constexpr uint64_t kStretchMost = 48;  // elements
+constexpr int64_t kUnsettledMost = 32;
+constexpr uint64_t kStretchWork = 4096;  // of a change of the counts, as View::expect() counts
+constexpr size_t kAll = SIZE_MAX / 2;
+constexpr size_t kBoundMost = 40;  // bytes of low_ and high_ that are stored
+
+std::string behind(std::string_view own) {
+    std::string next(own);
+    next.push_back('\0');
+    return next;
+}
+
+}  // namespace
+
+Order::Order(Collection& collection, Space space, wire::Reader& in)
+    : collection_(collection), elements_(collection.prefix(space)), counts_(collection) {
+    if (in.at_end()) return;
+    size_ = in.varint();
+    CHECK(size_ <= kElementsMost, "the elements fit on a disk");
+    counts_.shape.levels = in.u8();
+    counts_.shape.last_node = in.varint();
+    low_ = in.bytes().str();
+    high_ = in.bytes().str();
+    // A state that ends here has no tree. If it needs one, the next change builds it.
+    if (in.at_end()) counts_.shape.levels = 0;
+    if (counts_.shape.levels == 0) return;
+    for (End* end : {&first_, &last_})
+        *end = {in.bytes().str(), static_cast<int8_t>(in.u8())};
+}
+
+// A shorter bound holds, too.
+void Order::write(wire::Writer& out) const {
+    out.varint(size_)
+        .u8(static_cast<uint8_t>(counts_.shape.levels))
+        .varint(counts_.shape.last_node);
+    out.bytes(std::string_view(low_).substr(0, kBoundMost));
+    if (high_.size() <= kBoundMost)
+        out.bytes(std::string_view(high_));
+    else
+        out.bytes(after_prefix(Bytes::copy(std::string_view(high_).substr(0, kBoundMost))));
+    if (counts_.shape.levels == 0) return;
+    for (const End* end : {&first_, &last_})
+        out.bytes(std::string_view(end->bound)).u8(static_cast<uint8_t>(end->change));
+}
+
+// The end that can take one more change at this key, or nullptr.
+Order::End* Order::end_at(std::string_view own) {
+    End* end = own < first_.bound ? &first_ : nullptr;
+    if (!last_.bound.empty() && own >= last_.bound) end = &last_;
+    return end && std::abs(end->change) < kUnsettledMost ? end : nullptr;
+}
+
+void Order::settle() {
+    if (first_.change) recount(counts_.find(""), std::exchange(first_.change, 0));
+    if (last_.change) recount(counts_.find(UINT64_MAX), std::exchange(last_.change, 0));
+}
+
+// Called before the elements change.
+Counts::Stretch Order::stretch_at(std::string_view own) {
+    settle();
+    Counts::Stretch stretch = counts_.find(own);
+    if (counts_.shape.levels == 0) stretch.elements = size_;
+    return stretch;
+}
+
+void Order::recount(Counts::Stretch stretch, int64_t change) {
+    stretch.elements += change;
+    const bool stays = stretch.elements > 0 && stretch.elements <= kStretchMost;
+    const auto known = [stays](const std::string& bound) {
+        return stays && bound.size() <= kBoundMost ? bound : std::string();
+    };
+    const bool is_only = stretch.from.empty() && stretch.to.empty();
+    if (stretch.from.empty()) first_.bound = known(stretch.to);
+    if (stretch.to.empty()) last_.bound = known(stretch.from);
+    // The neighbour of a stretch that goes may be the only one then, and is not both ends.
+    if (stretch.elements == 0) first_.bound = last_.bound = "";
+    if (stretch.elements > kStretchMost)
+        return divide(range(stretch.from, stretch.to, kAll, Direction::Up));
+    if (!is_only || counts_.shape.levels > 0) counts_.replace({&stretch, stays ? 1u : 0u});
+}
+
+// These are all elements of the stretch that was found last. A new stretch begins at the shortest
+// key that lies behind the element before it.
+void Order::divide(const std::vector<Pair>& elements) {
+    const size_t count = elements.size();
+    std::vector<Counts::Stretch> parts((count + kStretchMost - 1) / kStretchMost);
+    for (size_t i = 0; i < parts.size(); ++i) {
+        const size_t begin = count * i / parts.size();
+        parts[i].elements = count * (i + 1) / parts.size() - begin;
+        if (i == 0) continue;
+        const std::string_view left = elements[begin - 1].key.view(),
+                               right = elements[begin].key.view();
+        CHECK(left < right, "no element occurs twice");
+        parts[i].from.assign(right.begin(), std::ranges::mismatch(left, right).in2 + 1);
+    }
+    counts_.replace(parts);
+}
+
+void Order::insert(std::string_view own, Bytes value) {
+    End* end = end_at(own);
+    const Counts::Stretch stretch = end ? Counts::Stretch() : stretch_at(own);
+    if (size_ == 0 || own < low_) low_ = own;
+    if (size_ == 0 || own >= high_) high_ = behind(own);
+    replace(own, std::move(value));
+    ++size_;
+    end ? void(++end->change) : recount(stretch, 1);
+}
+
+void Order::replace(std::string_view own, Bytes value) {
+    collection_.elements().put(element_key(elements_, own), std::move(value));
+}
+
+void Order::fill(const std::vector<Pair>& elements) {
+    if (elements.empty()) return;
+    for (const Pair& element : elements)
+        replace(element.key.view(), element.value);
+    size_ = elements.size();
+    low_ = elements.front().key.str();
+    high_ = behind(elements.back().key.view());
+    divide(elements);
+}
+
+void Order::erase(std::string_view own) { erase({Pair{Bytes::copy(own), {}}}); }
+
+void Order::erase(const std::vector<Pair>& neighbours) {
+    for (auto it = neighbours.begin(); it != neighbours.end();) {
+        const auto first = it;
+        End* end = end_at(it->key.view());
+        const Counts::Stretch stretch = end ? Counts::Stretch() : stretch_at(it->key.view());
+        do {
+            collection_.elements().remove(element_key(elements_, it->key.view()));
+            CHECK(size_ > 0, "an element that is erased was counted");
+            --size_;
+        } while (++it != neighbours.end() && !end &&
+                 (stretch.to.empty() || it->key.view() < stretch.to));
+        low_is_loose_ |= end ? end == &first_ : stretch.from.empty();
+        high_is_loose_ |= end ? end == &last_ : stretch.to.empty();
+        end ? void(--end->change) : recount(stretch, first - it);
+    }
+    if (!neighbours.empty()) narrow(neighbours.front().key.view(), neighbours.back().key.view());
+}
+
+// The first and the last stretch lose their elements one by one, and those between them as a whole.
+uint64_t Order::cut(std::string_view from, std::string_view to) {
+    const uint64_t size_before = size_;
+    const std::string end(to.empty() ? high_ : to);
+    const bool from_low = from <= low_, to_high = end >= high_;
+    const auto ends_inside = [&end](const Counts::Stretch& s) {
+        return !s.to.empty() && s.to < end;
+    };
+    Counts::Stretch stretch = stretch_at(from);
+    std::string at(from);
+    if (ends_inside(stretch)) {
+        erase(range(from, stretch.to, kAll, Direction::Up));
+        const Bytes first_whole = element_key(elements_, stretch.to);
+        for (at = stretch.to; ends_inside(stretch = stretch_at(at)); at = stretch.to) {
+            collection_.elements().expect(kStretchWork);
+            CHECK(stretch.elements <= size_, "a stretch is a part of its order");
+            size_ -= stretch.elements;
+            recount(stretch, -static_cast<int64_t>(stretch.elements));
+        }
+        collection_.elements().remove_range(first_whole, element_key(elements_, at));
+    }
+    erase(range(at, end, kAll, Direction::Up));
+    if (from_low) low_ = std::max(low_, end);
+    if (to_high) high_ = std::min(high_, std::string(from));
+    return size_before - size_;
+}
+
+void Order::narrow(std::string_view first, std::string_view last) {
+    if (first == low_) low_ = behind(last);
+    if (high_ == behind(last)) high_ = first;
+}
+
+void Order::tighten() {
+    if (std::exchange(low_is_loose_, false)) range("", "", 1, Direction::Up);
+    if (std::exchange(high_is_loose_, false)) range("", "", 1, Direction::Down);
+}
+
+uint64_t Order::before(std::string_view own) {
+    if (own <= low_) return 0;
+    if (own >= high_) return size_;
+    const Counts::Stretch stretch = counts_.find(own);
+    const uint64_t earlier = stretch.from.empty() ? 0 : stretch.before + first_.change;
+    return earlier + range(stretch.from, own, kAll, Direction::Up).size();
+}
+
+std::vector<Pair> Order::at(uint64_t place, size_t count) {
+    if (place >= size_) return {};
+    count = std::min<uint64_t>(count, size_ - place);
+    Counts::Stretch stretch;
+    if (place > kUnsettledMost) stretch = counts_.find(place - first_.change);
+    if (!stretch.from.empty()) place -= stretch.before + first_.change;
+    auto found = range(stretch.from, "", place + count, Direction::Up);
+    CHECK(place <= found.size(), "the counts lead to the stretch of a place");
+    CHECK(found.size() - place == count, "an order has as many elements as it counts");
+    found.erase(found.begin(), found.begin() + static_cast<std::ptrdiff_t>(place));
+    return found;
+}
+
+std::vector<Pair> Order::range(std::string_view from, std::string_view to, size_t limit,
+                               Direction direction) {
+    const bool from_low = from <= low_, to_high = to.empty() || to >= high_;
+    const std::string_view first = from_low ? low_ : from, end = to_high ? high_ : to;
+    if (size_ == 0 || first >= end) return {};
+    auto found = collection_.elements().range(element_key(elements_, first),
+                                              element_key(elements_, end), limit, direction);
+    for (Pair& pair : found)
+        pair.key = pair.key.suffix(elements_.size());
+    const bool up = direction == Direction::Up;
+    if (!found.empty() && up && from_low) low_ = found.front().key.str();
+    if (!found.empty() && !up && to_high) high_ = behind(found.front().key.view());
+    return found;
+}
+
+}  // namespace asterias::kv

@@ -1,0 +1,85 @@
+// What the commands of data types share when they parse their arguments.
+#include <charconv>
+#include <cmath>
+#include <cstdio>
+#include <cstdlib>
+
+#include "core/store/calls.h"
+#include "core/store/run.h"
+
+namespace asterias::kv {
+
+bool parse_integer(std::string_view text, int64_t& out) {
+    if (text.empty() || text.size() > 20) return false;
+    const auto [end, ec] = std::from_chars(text.data(), text.data() + text.size(), out);
+    if (ec != std::errc{} || end != text.data() + text.size()) return false;
+    const bool negative = text[0] == '-';
+    const std::string_view digits = text.substr(negative);
+    return digits == "0" ? !negative : digits[0] != '0';
+}
+
+bool parse_float(std::string_view text, long double& out) {
+    char buffer[5 * 1024];  // the largest has 4,933 digits
+    if (text.empty() || text.size() >= sizeof buffer) return false;
+    const char c = text[0];
+    if (c == ' ' || (c >= '\t' && c <= '\r')) return false;
+    text.copy(buffer, text.size());
+    buffer[text.size()] = 0;
+    char* end = nullptr;
+    errno = 0;
+    out = std::strtold(buffer, &end);
+    if (static_cast<size_t>(end - buffer) != text.size() || std::isnan(out)) return false;
+    const bool lost = std::isinf(out) || std::fpclassify(out) == FP_ZERO;
+    return errno != ERANGE || !lost;
+}
+
+Bytes float_text(long double value) {
+    char text[5 * 1024];
+    auto size = static_cast<size_t>(std::snprintf(text, sizeof text, "%.17Lf", value));
+    while (text[size - 1] == '0')
+        --size;
+    if (text[size - 1] == '.') --size;
+    const std::string_view shown(text, size);
+    return Bytes::copy(shown == "-0" ? "0" : shown);
+}
+
+bool is_word(const Bytes& argument, std::string_view lower) {
+    const auto same = [](char a, char b) {
+        return (a >= 'A' && a <= 'Z' ? static_cast<char>(a + 32) : a) == b;
+    };
+    return std::ranges::equal(argument.view(), lower, same);
+}
+
+Reply error_of(std::string_view text) { return {Reply::Kind::Error, 0, Bytes::copy(text), {}}; }
+
+Reply wrong_arity(const Run& run) {
+    const std::string name(find_call(run.c.number)->name);
+    return error_of("ERR wrong number of arguments for '" + name + "' command");
+}
+
+// Beyond some 292 million years Redis' number of milliseconds turns negative.
+std::optional<Reply> timeout_error(const Bytes& argument) {
+    constexpr long double kEnd = 9223372036854775808.0L;
+    long double seconds = 0;
+    if (!parse_float(argument.view(), seconds))
+        return Reply::error("ERR timeout is not a float or out of range");
+    const long double ms = std::ceil(seconds * 1000);
+    if (ms < 0 || ms >= kEnd) return Reply::error("ERR timeout is negative");
+    return std::nullopt;
+}
+
+Reply invalid_expire(const Command& command) {
+    static constexpr std::array<std::string_view, kLastVerb + 1> kTexts = {
+        "ERR invalid expire time in 'set' command",
+        "ERR invalid expire time in 'setex' command",
+        "ERR invalid expire time in 'psetex' command",
+        "ERR invalid expire time in 'getex' command",
+        "ERR invalid expire time in 'expire' command",
+        "ERR invalid expire time in 'pexpire' command"};
+    const auto verb = static_cast<uint64_t>(command.number2);
+    return Reply::error(kTexts[verb < kTexts.size() ? verb : 0]);
+}
+
+bool is_too_long(const Bytes& name) { return name.size() > kKeyBytesMax; }
+
+}  // namespace asterias::kv

@@ -1,0 +1,46 @@
+#include "core/store/calls.h"
+
+#include <array>
+
+namespace asterias::kv {
+
+namespace {
+
+// The flags of the rows that matter here.
+constexpr uint32_t kWrite = 1, kDenyOom = 2, kUnnamedKeys = 4;
+[[maybe_unused]] constexpr uint32_t kReadOnly = 0, kFast = 0, kBlocking = 0, kMovableKeys = 0,
+                                    kNoScript = 0, kDangerous = 0;
+
+// `words` counts the name of the command, and the number of its keys if there is one.
+constexpr CallSize least_size(int words, int first, int last, int step, int count_at) {
+    const int end = last < 0 ? words + last : last;
+    const int keys = (first ? (end - first) / step + 1 : 0) + (count_at ? 1 : 0);
+    const int values = words - 1 - (count_at ? 1 : 0) - keys;
+    return {static_cast<size_t>(keys), static_cast<size_t>(values)};
+}
+
+constexpr std::array<CallRow, kCallNumbersMax> kRows = [] {
+    std::array<CallRow, kCallNumbersMax> rows{};
+#define DATA_COMMAND(n, function, id, name, arity, flags, first, last, step, count_at, level, ...) \
+    if (rows[n].number) throw "a number is given once";                                            \
+    rows[n] = {n,                                                                                  \
+               name,                                                                               \
+               ((flags) & kWrite) != 0,                                                            \
+               ((flags) & kDenyOom) != 0,                                                          \
+               ((flags) & kUnnamedKeys) != 0,                                                      \
+               Level::level,                                                                       \
+               least_size((arity) < 0 ? -(arity) : (arity), first, last, step, count_at)};
+#include "facet/all/commands.def"
+#undef DATA_COMMAND
+    return rows;
+}();
+
+}  // namespace
+
+const CallRow* find_call(int64_t number) {
+    if (number < 0 || number >= kCallNumbersMax || !kRows[static_cast<size_t>(number)].number)
+        return nullptr;
+    return &kRows[static_cast<size_t>(number)];
+}
+
+}  // namespace asterias::kv

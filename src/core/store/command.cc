@@ -1,0 +1,259 @@
+#include "core/store/command.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <iterator>
+
+#include "core/store/calls.h"
+#include "core/store/evaluation.h"
+
+namespace asterias::kv {
+
+namespace {
+
+constexpr uint8_t kTraced = 255;  // stands before the operation
+constexpr size_t kTraceBytes = 32 + 1 + 16;
+constexpr uint8_t kMany = OpTraits::kMany;
+// clang-format off
+constexpr OpTraits kTraits[] = {
+    // keys      values write  grows  needs_values, span, strings
+    {0, 0,       0,     false, false, false, false, false},  // none has number 0
+    {1, 1,       0,     false, false, true, false, true},  // Get
+    {1, 1,       1,     true,  true,  true, false, false},  // Set
+    {1, kMany,   0,     true,  false, false, false, false},  // Del
+    {1, kMany,   0,     false, false, false, false, false},  // Exists
+    {1, 1,       0,     true,  true,  true, false, true},  // IncrBy
+    {1, kMany,   0,     false, false, true, false, false},  // MGet
+    {1, kMany,   kMany, true,  true,  true, false, false},  // MSet
+    {1, 1,       0,     false, false, false, false, false},  // Ttl
+    {1, 1,       0,     true,  false, true, false, false},  // ExpireAt
+    {1, 1,       0,     true,  false, true, false, false},  // Persist
+    {1, 1,       0,     false, false, false, false, false},  // Type
+    {1, 1,       0,     false, false, true, false, true},  // StrLen
+    {1, 1,       1,     true,  true,  true, false, true},  // Append
+    {1, 1,       0,     true,  false, true, false, true},  // GetDel
+    {1, 1,       0,     true,  false, true, false, true},  // GetEx
+    {1, kMany,   kMany, true,  true,  false, false, false},  // MSetNx
+    {1, 1,       1,     true,  true,  true, false, true},  // IncrByFloat
+    {1, 1,       1,     true,  true,  true, false, true},  // SetRange
+    {1, 1,       0,     false, false, true, false, true},  // GetRange
+    {2, 2,       0,     false, false, true, false, true},  // Lcs
+    {2, 2,       0,     true,  true,  true, false, false},  // Rename
+    {2, 2,       0,     true,  true,  true, false, false},  // Copy
+    {1, 1,       0,     false, false, true, false, false},  // Object
+    {1, kMany,   0,     false, false, false, false, false},  // Version
+    {1, 1,       0,     false, false, false, false, false},  // IfVersion
+    {0, 0,       0,     false, false, true, false, false},  // Batch
+    {0, 0,       0,     true,  false, false, false, false},  // Flush
+    {0, 0,       0,     false, false, false, true, false},  // Count
+    {0, 0,       1,     false, false, false, true, false},  // Keys
+    {0, 0,       2,     false, false, false, true, false},  // Scan
+    {0, 0,       0,     false, false, false, true, false},  // RandomKey
+    {0, 0,       1,     true,  false, false, false, false},  // Boundary: but see needs_space()
+    {0, kMany,   kMany, false, false, false, false, false},  // Call: its row says more
+    {0, 0,       1,     false, false, false, true, false},  // Backup
+    {0, 0,       1,     true,  true,  false, false, false},  // Restore
+};
+// clang-format on
+static_assert(std::size(kTraits) == kLastOp + 1);
+
+bool fits(const Command& c) {
+    if (c.op == Op::Call) return c.batch.empty();  // evaluate() says what is wrong with it
+    const OpTraits& t = traits(c.op);
+    const bool many = t.keys_most == kMany;
+    const size_t values = t.values == kMany ? c.keys.size() : t.values;
+    return c.keys.size() >= t.keys_least && (many || c.keys.size() <= t.keys_most) &&
+           c.values.size() == values && (c.op == Op::Batch) == !c.batch.empty();
+}
+}  // namespace
+
+const OpTraits& traits(Op op) { return kTraits[static_cast<uint8_t>(op)]; }
+
+bool Command::is_write() const {
+    if (op == Op::Call) return find_call(number) && find_call(number)->write;
+    return traits(op).write || std::ranges::any_of(batch, &Command::is_write);
+}
+
+bool Command::grows() const {
+    if (op == Op::Call) return find_call(number) && find_call(number)->grows;
+    return traits(op).grows || std::ranges::any_of(batch, &Command::grows);
+}
+
+bool Command::on_all_keys() const { return op == Op::Flush || traits(op).span; }
+
+bool Command::flushes() const {
+    return op == Op::Flush || std::ranges::any_of(batch, &Command::flushes);
+}
+
+namespace {
+uint64_t zigzag(int64_t v) {
+    return (static_cast<uint64_t>(v) << 1) ^ static_cast<uint64_t>(v >> 63);
+}
+int64_t unzigzag(uint64_t v) { return static_cast<int64_t>(v >> 1) ^ -static_cast<int64_t>(v & 1); }
+
+// A count of things that take at least one byte each cannot exceed what is left.
+size_t checked_count(wire::Reader& in) {
+    const uint64_t n = in.varint();
+    if (n > in.remaining()) {
+        in.set_failed();
+        return 0;
+    }
+    return n;
+}
+}  // namespace
+
+size_t Reply::content_bytes() const {
+    size_t bytes = 16 + text.size();
+    for (const auto& item : items)
+        bytes += item.content_bytes();
+    return bytes;
+}
+
+Reply Reply::real(double value) {
+    constexpr double kExact = 9007199254740992;  // from here on not every integer is a double
+    char text[32];
+    std::string_view shown = value > 0 ? "inf" : "-inf";
+    if (std::abs(value) < kExact && value == std::trunc(value)) {
+        const auto end = std::to_chars(text, text + sizeof text, static_cast<int64_t>(value)).ptr;
+        shown = {text, static_cast<size_t>(end - text)};
+    } else if (!std::isinf(value)) {
+        const auto end = std::to_chars(text, text + sizeof text, value).ptr;
+        shown = {text, static_cast<size_t>(end - text)};
+    }
+    return {Kind::Double, 0, Bytes::copy(shown), {}};
+}
+
+void encode(wire::Writer& out, const Command& c) {
+    if (!c.trace.empty()) out.u8(kTraced).bytes(c.trace);
+    out.u8(static_cast<uint8_t>(c.op)).varint(c.flags).varint(c.database).varint(c.keyspace.value);
+    out.varint(zigzag(c.number)).varint(zigzag(c.number2)).varint(c.keys.size());
+    for (const auto& key : c.keys)
+        out.bytes(key);
+    out.varint(c.values.size());
+    for (const auto& value : c.values)
+        out.bytes(value);
+    out.bytes(c.request.client);
+    if (!c.request.client.empty()) out.varint(c.request.sequence);
+    if (c.op == Op::Batch) {
+        out.varint(c.batch.size());
+        for (const auto& command : c.batch)
+            encode(out, command);
+    }
+    if (c.spans()) out.varint(c.generation);
+}
+
+Command decode_command(wire::Reader& in, int depth) {
+    Command c;
+    uint8_t op = in.u8();
+    if (op == kTraced) {
+        c.trace = in.bytes();
+        if (c.trace.size() != kTraceBytes) in.set_failed();
+        op = in.u8();
+    }
+    if (op == 0 || op > kLastOp) in.set_failed();
+    c.op = static_cast<Op>(op);
+    c.flags = static_cast<uint16_t>(in.varint());
+    c.database = static_cast<uint16_t>(in.varint());
+    c.keyspace = KeyspaceId(in.varint());
+    c.number = unzigzag(in.varint());
+    c.number2 = unzigzag(in.varint());
+    for (size_t n = checked_count(in); n > 0 && in.ok(); --n)
+        c.keys.push_back(in.bytes());
+    for (size_t n = checked_count(in); n > 0 && in.ok(); --n)
+        c.values.push_back(in.bytes());
+    c.request.client = in.bytes();
+    if (!c.request.client.empty()) c.request.sequence = in.varint();
+    if (in.ok() && c.op == Op::Batch && depth == 0)
+        for (size_t n = checked_count(in); n > 0 && in.ok(); --n)
+            c.batch.push_back(decode_command(in, depth + 1));
+    if (in.ok() && c.spans()) c.generation = in.varint();
+    const bool inner = depth > 0;
+    if (inner && (!c.request.client.empty() || c.keyspace != KeyspaceId() || c.generation))
+        in.set_failed();
+    if ((c.op == Op::IfVersion) > inner || (c.for_group() && inner) || !in.ok() || !fits(c))
+        in.set_failed();
+    if (inner && in.ok() && traits(c.op).span) in.set_failed();
+    return c;
+}
+
+void encode(wire::Writer& out, const Reply& r) {
+    out.u8(static_cast<uint8_t>(r.kind));
+    switch (r.kind) {
+        case Reply::Kind::Ok:
+        case Reply::Kind::Nil:
+        case Reply::Kind::NilArray:
+            break;
+        case Reply::Kind::Integer:
+            out.varint(zigzag(r.integer));
+            break;
+        case Reply::Kind::Bulk:
+        case Reply::Kind::Status:
+        case Reply::Kind::Error:
+        case Reply::Kind::Double:
+            out.bytes(r.text);
+            break;
+        case Reply::Kind::Array:
+        case Reply::Kind::Map:
+        case Reply::Kind::Set:
+        case Reply::Kind::Pairs:
+            out.varint(r.items.size());
+            for (const auto& item : r.items)
+                encode(out, item);
+    }
+}
+
+namespace {
+
+Reply decode_reply(wire::Reader& in, int depth, size_t& items_left) {
+    constexpr int kDepthMax = 5;  // a batch of Lcs with kIndexes
+    Reply r;
+    const uint8_t kind = in.u8();
+    r.kind = static_cast<Reply::Kind>(kind);
+    switch (r.kind) {
+        case Reply::Kind::Ok:
+        case Reply::Kind::Nil:
+        case Reply::Kind::NilArray:
+            break;
+        case Reply::Kind::Integer:
+            r.integer = unzigzag(in.varint());
+            break;
+        case Reply::Kind::Bulk:
+        case Reply::Kind::Status:
+        case Reply::Kind::Error:
+        case Reply::Kind::Double:
+            r.text = in.bytes();
+            break;
+        case Reply::Kind::Array:
+        case Reply::Kind::Map:
+        case Reply::Kind::Set:
+        case Reply::Kind::Pairs:
+            if (depth == kDepthMax) {
+                in.set_failed();
+                break;
+            }
+            // An item is many times larger here than there: grow with what is really read.
+            if (const size_t count = checked_count(in); count <= items_left) {
+                items_left -= count;
+                for (size_t n = count; n > 0 && in.ok(); --n)
+                    r.items.push_back(decode_reply(in, depth + 1, items_left));
+            } else {
+                in.set_failed();
+            }
+            break;
+        default:
+            in.set_failed();
+    }
+    return r;
+}
+
+}  // namespace
+
+// An item takes one byte here and 64 in memory. kReplyBytesMax counts at least 8 for each value,
+// and an array around each pair of them adds half as many items again.
+Reply decode_reply(wire::Reader& in) {
+    size_t items_left = kReplyBytesMax / reply_bytes(0) * 3 / 2 + 16;
+    return decode_reply(in, 0, items_left);
+}
+
+}  // namespace asterias::kv

@@ -1,0 +1,90 @@
+#include "core/store/items.h"
+
+#include <algorithm>
+
+#include "core/store/evaluation.h"
+#include "core/store/request_result.h"
+
+namespace asterias::kv {
+namespace {
+constexpr size_t kKeyspaceEnd = 5;  // in an engine key
+
+bool is_well_formed(const Item& item) {
+    if (item.key.empty() || item.value.empty()) return false;
+    if (item.space == Space::Data) return item.key.size() >= 2 && decode_record(item.value);
+    return item.space == Space::Requests || std::ranges::count(element_spaces(), item.space);
+}
+
+bool is_loadable(const Record& record) {
+    if (record.expiry_ms < 0 || record.fields_due_ms < 0) return false;
+    if (record.type == Type::String && !record.in_pieces) return true;
+    if (record.value.size() > kInlineRecordMost) return false;
+    if (spread_id(record).empty()) return !record.in_pieces;
+    const uint64_t size = spread_size(record);
+    return size > 0 && (!record.in_pieces || size <= kValueBytesMax);
+}
+
+// A door writes a stored reply as it is, and a router takes MOVED for a message to itself.
+bool is_loadable(const Reply& reply) {
+    using enum Reply::Kind;
+    const std::string_view text = reply.text.view();
+    if (reply.kind == Status || reply.kind == Double)
+        return text.find_first_of("\r\n") == std::string_view::npos;
+    if (reply.kind == Error) return !text.starts_with("MOVED");
+    if ((reply.kind == Map || reply.kind == Pairs) && reply.items.size() % 2 != 0) return false;
+    return std::ranges::all_of(reply.items, [](const Reply& item) { return is_loadable(item); });
+}
+}  // namespace
+
+bool is_loadable(const Item& item) {
+    if (item.space == Space::Data) {
+        const auto record = decode_record(item.value);
+        return record && is_loadable(*record);
+    }
+    if (item.space != Space::Requests) return true;
+    const auto result = decode_request_result(item.value);
+    return result && is_loadable(result->reply);
+}
+
+void encode(wire::Writer& out, const Item& item) {
+    out.u8(static_cast<uint8_t>(item.space)).bytes(item.key).bytes(item.value);
+}
+
+Result<std::vector<Item>> decode_items(const Bytes& bytes) {
+    wire::Reader in(bytes);
+    std::vector<Item> items;
+    while (!in.at_end()) {
+        items.push_back({static_cast<Space>(in.u8()), in.bytes(), in.bytes()});
+        if (!in.ok() || !is_well_formed(items.back()))
+            return fail(Errc::Corrupt, "item " + std::to_string(items.size()) + " is malformed");
+    }
+    return items;
+}
+
+const std::vector<Space>& element_spaces() {
+    static const std::vector<Space> kAll = [] {
+        std::vector<Space> spaces;
+        for (const Bytes& prefix : flushed_prefixes(KeyspaceId(1), std::nullopt))
+            if (const auto space = static_cast<Space>(prefix[0]); space != Space::Data)
+                spaces.push_back(space);
+        return spaces;
+    }();
+    return kAll;
+}
+
+void set_spread_id(Record& record, std::string_view id) {
+    record.value = Bytes::copy(record.value.str().replace(1, kCollectionIdBytes, id));
+}
+
+Result<Item> item_of(const Bytes& key, const Bytes& value) {
+    const auto space = static_cast<Space>(key[0]);
+    if (space == Space::Requests) return Item{space, key.suffix(kKeyspaceEnd), value};
+    if (space != Space::Data) return Item{space, key.suffix(kElementPrefixBytes), value};
+    Record record = TRY(decode_record(value));
+    record.commit_time = {};
+    record.version = {};
+    if (!spread_id(record).empty()) set_spread_id(record, std::string(kCollectionIdBytes, '\0'));
+    return Item{space, key.suffix(kKeyspaceEnd), encode(record)};
+}
+
+}  // namespace asterias::kv

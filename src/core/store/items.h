@@ -1,0 +1,52 @@
+// core/store/items.h: the content of a keyspace as a sequence of items, as a backup holds it
+// (docs/internals/formats/backup.md). An item names no keyspace, revision or collection id, so
+// equal content gives equal bytes, and a restore can put it into any group.
+//
+// The order: each key, followed by the elements of its collection; then the results of numbered
+// requests. Threading: values.
+#pragma once
+
+#include "core/store/command.h"
+#include "core/store/record.h"
+
+namespace asterias::kv {
+
+struct Item {
+    Space space = Space::Data;
+    // Data: the database and the user key. Requests: the client. An element: its own part.
+    Bytes key;
+    Bytes value;
+    bool operator==(const Item&) const = default;
+
+    // Of Data.
+    uint16_t database() const { return static_cast<uint16_t>(key[0] << 8 | key[1]); }
+    std::string_view user_key() const { return key.view().substr(2); }
+};
+
+void encode(wire::Writer& out, const Item& item);
+// The items are slices of `bytes`. Errors: Corrupt.
+Result<std::vector<Item>> decode_items(const Bytes& bytes);
+
+// False for an item that no command stores, and that could harm a node outside the evaluation of a
+// command. Whether the items of a collection agree is checked by the commands that read them.
+bool is_loadable(const Item& item);
+
+// The spaces in which collections have elements, in ascending order.
+const std::vector<Space>& element_spaces();
+// Changes the id in the record of a spread collection.
+void set_spread_id(Record& record, std::string_view id);
+// The item of a record of the engine. Errors: those of decode_record().
+Result<Item> item_of(const Bytes& key, const Bytes& value);
+
+// Command::number of Op::Backup. number2 is the number of the view, which the client chooses.
+enum class ViewStep : uint8_t {
+    Open,   // [log index, estimated keys, label of an unfinished restore]
+    Read,   // value: a cursor, or empty. [next cursor or empty, items, microseconds, log index]
+    Keep,   // renews the lease
+    Close,  // always OK
+};
+inline constexpr std::string_view kNoView =
+    "NOVIEW the leader has changed, or the view was not used for too long (backup-view-lease)";
+inline constexpr std::string_view kNoKeyspace = "NOKEYSPACE this keyspace does not exist any more";
+
+}  // namespace asterias::kv

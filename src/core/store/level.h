@@ -1,0 +1,19 @@
+// core/store/level.h: which formats leaders may write. Every version reads what earlier ones wrote,
+// but an earlier version stops at a format that is newer than itself. So a cluster that was
+// upgraded keeps the level that it had until `asterias upgrade finalize` raises it, and until then
+// the earlier version can be started again. A new cluster begins with the newest level.
+#pragma once
+
+#include <cstdint>
+
+namespace asterias::kv {
+
+enum class Level : uint8_t {
+    Strings = 1,      // what the first release knows
+    Collections = 2,  // hashes, lists, sets, sorted sets; strings in pieces; limits of keyspaces
+    // Commands overtake a long one of another connection; elements are deleted by ranges.
+    Overtaking = 3,
+};
+inline constexpr Level kNewestLevel = Level::Overtaking;
+
+}  // namespace asterias::kv

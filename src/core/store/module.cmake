@@ -1,0 +1,1 @@
+module(DEPS base wire TEST_DEPS facet/all)

@@ -1,0 +1,27 @@
+// core/store/request_result.h: the stored reply to a request that its client may send again. It is
+// written in the same entry as the data that the request changed.
+#pragma once
+
+#include <optional>
+
+#include "core/store/command.h"
+
+namespace asterias::kv {
+
+struct RequestResult {
+    uint64_t sequence;
+    Reply reply;
+    int64_t deadline_ms = 0;  // from then on it may be deleted; 0: never
+    // The prefix of the request's keys, or empty if they have none. Requires a deadline.
+    std::optional<Bytes> prefix{};
+};
+
+// A deadline needs Level::Collections, and a prefix needs Level::Overtaking.
+Bytes encode(const RequestResult& result);
+Result<RequestResult> decode_request_result(const Bytes& bytes);
+
+inline constexpr size_t kResultHeadBytes = 9;
+// Needs only the first kResultHeadBytes.
+int64_t deadline_of_result(const Bytes& head);
+
+}  // namespace asterias::kv

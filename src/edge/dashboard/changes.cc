@@ -1,0 +1,63 @@
+#include "edge/dashboard/changes.h"
+
+namespace asterias::dashboard {
+namespace {
+
+std::string named(uint64_t node) { return "Node " + std::to_string(node); }
+
+void compare_nodes(const Sample& before, const Sample& now, std::vector<Change>& out) {
+    for (const auto& [number, node] : before.nodes)
+        if (!now.nodes.contains(number))
+            out.push_back({"note", named(number) + " left the cluster"});
+    for (const auto& [number, node] : now.nodes) {
+        const auto old = before.nodes.find(number);
+        if (old == before.nodes.end()) {
+            out.push_back({"good", named(number) + " joined the cluster"});
+            continue;
+        }
+        const bool down = node.health == Health::Down,
+                   was_down = old->second.health == Health::Down;
+        if (down && !was_down) out.push_back({"critical", named(number) + " cannot be reached"});
+        if (was_down && !down) out.push_back({"good", named(number) + " is up"});
+        if (node.member.state != old->second.member.state)
+            out.push_back({"note", named(number) + " is " + node.member.state});
+    }
+}
+
+void compare_keyspaces(const Sample& before, const Sample& now, std::vector<Change>& out) {
+    for (const auto& [name, keyspace] : before.keyspaces)
+        if (!now.keyspaces.contains(name))
+            out.push_back({"note", "Keyspace " + name + " was dropped"});
+    for (const auto& [name, keyspace] : now.keyspaces) {
+        const auto old = before.keyspaces.find(name);
+        if (old == before.keyspaces.end()) {
+            out.push_back({"note", "Keyspace " + name + " was created"});
+            continue;
+        }
+        const Copy &was = old->second.copy, &is = keyspace.copy;
+        if (was.nodes.empty() || is.nodes.empty()) continue;  // no copy reported
+        if (is.leader && (is.leader != was.leader || is.term != was.term))
+            out.push_back({"good", named(is.leader) + " leads " + name + " in term " +
+                                       std::to_string(is.term)});
+        if (was.leader && !is.leader)
+            out.push_back({"critical", "Keyspace " + name + " has no leader"});
+        for (const uint64_t node : is.nodes)
+            if (!was.nodes.contains(node))
+                out.push_back({"note", named(node) + " receives a copy of " + name});
+        for (const uint64_t node : was.nodes)
+            if (!is.nodes.contains(node))
+                out.push_back({"note", named(node) + " no longer holds " + name});
+    }
+}
+
+}  // namespace
+
+std::vector<Change> changes_between(const Sample& before, const Sample& now) {
+    std::vector<Change> changes;
+    if (before.nodes.empty()) return changes;
+    compare_nodes(before, now, changes);
+    compare_keyspaces(before, now, changes);
+    return changes;
+}
+
+}  // namespace asterias::dashboard

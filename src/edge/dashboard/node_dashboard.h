@@ -1,0 +1,38 @@
+// edge/dashboard/node_dashboard.h: the dashboard of one node. It serves the page, answers the call
+// `sample`, and is the source of the node's sampler. Threading: shard 0.
+#pragma once
+
+#include "edge/dashboard/gap_probe.h"
+#include "edge/dashboard/health_metrics.h"
+#include "edge/dashboard/sampler.h"
+#include "edge/http/door.h"
+#include "service/node/node.h"
+
+namespace asterias::dashboard {
+
+class NodeDashboard final : Source {
+public:
+    // `node` has started. Close this before `door` and `node`, and destroy it after they closed.
+    NodeDashboard(node::Node& node, Registry& registry, edge_http::Door& door,
+                  const port::Address& http);
+    port::Task<> close();
+
+private:
+    uint64_t self() const override { return node_.identity().node.value; }
+    port::Task<Plan> plan(bool watched) override;
+    port::Task<Result<std::string>> why() override { return node_.why_json(""); }
+    port::Task<Bytes> report(bool watched);
+    Counts count();
+
+    node::Node& node_;
+    node::NodeShard& home_;
+    Registry& registry_;
+    const std::string http_;
+    // Dropped keyspaces stay, so that the sum never falls.
+    std::map<std::string, const Histogram*> durations_;
+    HealthMetrics health_;
+    GapProbe probe_;
+    Sampler sampler_;  // last: it uses the others
+};
+
+}  // namespace asterias::dashboard

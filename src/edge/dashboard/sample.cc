@@ -1,0 +1,170 @@
+#include "edge/dashboard/sample.h"
+
+#include <algorithm>
+#include <cmath>
+#include <numeric>
+#include <tuple>
+
+#include "edge/dashboard/object.h"
+
+namespace asterias::dashboard {
+namespace {
+
+uint64_t rise(uint64_t from, uint64_t to) { return to - std::min(from, to); }
+uint64_t rounded(double value) { return static_cast<uint64_t>(std::llround(value)); }
+
+void list_cluster(Sample& sample, const Sample& before) {
+    const Report* newest = nullptr;
+    sample.generation = before.generation;
+    for (const auto& [node, report] : sample.reports) {
+        if (report.counts.generation < sample.generation) continue;
+        sample.generation = report.counts.generation;
+        newest = &report;
+    }
+    if (newest) {
+        for (const auto& [node, member] : newest->members)
+            sample.nodes[node].member = member;
+        for (const auto& [name, commands] : newest->counts.commands)
+            sample.keyspaces.try_emplace(name);
+        return;
+    }
+    for (const auto& [number, node] : before.nodes)
+        sample.nodes[number].member = node.member;
+    for (const auto& [name, keyspace] : before.keyspaces)
+        sample.keyspaces.try_emplace(name);
+}
+
+void take_contacts(Sample& sample, const Report& report) {
+    Sample::Node& self = sample.nodes[report.node];
+    self.health = Health::Up;
+    self.http = report.http;
+    for (const auto& [number, member] : report.members) {
+        const auto other = sample.nodes.find(number);
+        if (other == sample.nodes.end()) continue;
+        if (!member.connected)
+            self.unreached.push_back(number);
+        else if (other->second.health == Health::Down)
+            other->second.health = Health::Silent;
+    }
+}
+
+// The highest term counts. Within a term, the node that was elected knows whether it still leads.
+Copy best_copy(const Sample& sample, const std::string& keyspace) {
+    Copy best;
+    for (const auto& [node, report] : sample.reports)
+        if (const auto it = report.copies.find(keyspace);
+            it != report.copies.end() &&
+            std::tie(it->second.term, it->second.leader) >= std::tie(best.term, best.leader))
+            best = it->second;
+    if (const auto leader = sample.reports.find(best.leader); leader != sample.reports.end())
+        if (const auto own = leader->second.copies.find(keyspace);
+            own != leader->second.copies.end() && own->second.term == best.term)
+            return own->second;
+    if (const auto leader = sample.nodes.find(best.leader);
+        leader != sample.nodes.end() && leader->second.health == Health::Down)
+        best.leader = 0;
+    return best;
+}
+
+void take_traffic(Sample& sample, const Report& earlier, const Report& report) {
+    const Counts &from = earlier.counts, &to = report.counts;
+    if (earlier.incarnation != report.incarnation || to.clock_ms <= from.clock_ms) return;
+    const auto rate = [&](uint64_t n) {
+        return 1000 * static_cast<double>(n) / static_cast<double>(to.clock_ms - from.clock_ms);
+    };
+    for (Traffic* traffic : {&sample.nodes[report.node].traffic, &sample.total}) {
+        traffic->errors += rate(rise(from.errors, to.errors));
+        traffic->gap_ms = std::max(traffic->gap_ms, to.gap_ms);
+        for (size_t i = 0; i < Histogram::kBuckets; ++i) {
+            traffic->commands += rate(rise(from.latency[i], to.latency[i]));
+            traffic->latency[i] += rise(from.latency[i], to.latency[i]);
+            traffic->sync[i] += rise(from.sync[i], to.sync[i]);
+        }
+    }
+    for (auto& [name, keyspace] : sample.keyspaces)
+        if (from.commands.contains(name) && to.commands.contains(name))
+            keyspace.commands += rate(rise(from.commands.at(name), to.commands.at(name)));
+}
+
+std::string with_traffic(Object& object, const Traffic& traffic) {
+    return object.add("commands_per_second", rounded(traffic.commands))
+        .add("errors_per_second", rounded(traffic.errors))
+        .add("p50_us", quantile(traffic.latency, 0.5))
+        .add("p99_us", quantile(traffic.latency, 0.99))
+        .add("sync_p99_us", quantile(traffic.sync, 0.99))
+        .add("gap_ms", traffic.gap_ms)
+        .text();
+}
+
+std::string node_json(const std::pair<const uint64_t, Sample::Node>& entry) {
+    constexpr std::string_view kHealth[] = {"up", "silent", "down"};
+    const auto& [number, node] = entry;
+    Object object;
+    object.add("node", number)
+        .add("health", kHealth[static_cast<size_t>(node.health)])
+        .add("state", node.member.state)
+        .add("zone", node.member.zone)
+        .add("redis", node.member.redis)
+        .add("http", node.http)
+        .numbers("unreached", node.unreached);
+    return with_traffic(object, node.traffic);
+}
+
+std::string keyspace_json(const std::pair<const std::string, Sample::Keyspace>& entry) {
+    const auto& [copy, commands] = entry.second;
+    return Object()
+        .add("name", entry.first)
+        .add("leader", copy.leader)
+        .add("term", copy.term)
+        .numbers("nodes", copy.nodes)
+        .add("wanted", copy.wanted)
+        .add("up", copy.up)
+        .add("lag_entries", copy.lag_entries)
+        .add("commands_per_second", rounded(commands))
+        .text();
+}
+
+}  // namespace
+
+Sample next_sample(const Sample& before, Reports reports, WallTime at) {
+    Sample sample;
+    sample.at = at;
+    sample.reports = std::move(reports);
+    list_cluster(sample, before);
+    for (const auto& [node, report] : sample.reports) {
+        if (!sample.nodes.contains(node)) continue;  // it has left the cluster
+        take_contacts(sample, report);
+        if (const auto earlier = before.reports.find(node); earlier != before.reports.end())
+            take_traffic(sample, earlier->second, report);
+    }
+    for (auto& [name, keyspace] : sample.keyspaces)
+        keyspace.copy = best_copy(sample, name);
+    return sample;
+}
+
+uint64_t quantile(const Buckets& buckets, double q) {
+    double rank = q * std::accumulate(buckets.begin(), buckets.end(), 0.0);
+    for (size_t i = 0; i < buckets.size(); ++i) {
+        const auto count = static_cast<double>(buckets[i]);
+        if (count > 0 && rank <= count)
+            return rounded(std::ldexp(1 + rank / count, static_cast<int>(i) - 1));
+        rank -= count;
+    }
+    return 0;
+}
+
+std::string total_json(const Sample& sample) {
+    return with_traffic(Object().add("at", static_cast<uint64_t>(sample.at.millis())),
+                        sample.total);
+}
+
+std::string sample_json(const Sample& sample, uint64_t self) {
+    return Object()
+        .add("node", self)
+        .raw("total", total_json(sample))
+        .list("nodes", sample.nodes, node_json)
+        .list("keyspaces", sample.keyspaces, keyspace_json)
+        .text();
+}
+
+}  // namespace asterias::dashboard

@@ -1,0 +1,111 @@
+#include "edge/dashboard/sampler.h"
+
+#include "edge/dashboard/object.h"
+#include "service/node/calls.h"
+#include "service/rpc/call.h"
+
+namespace asterias::dashboard {
+namespace {
+
+constexpr Duration kInterval = seconds(1);
+constexpr Duration kFirstInterval = milliseconds(200);  // a rate needs two reports
+constexpr Duration kAnswerTime = milliseconds(500);
+constexpr Duration kLinger = seconds(120);  // a short absence leaves no hole in the charts
+constexpr size_t kPoints = 120;
+constexpr size_t kTimelineEventsMax = 500;
+
+void keep(std::deque<std::string>& list, std::string item, size_t most) {
+    list.push_back(std::move(item));
+    if (list.size() > most) list.pop_front();
+}
+
+}  // namespace
+
+Sampler::Sampler(port::Shard& shard, Source& source, edge_http::Events& events)
+    : shard_(shard), source_(source), events_(events), due_(shard), scope_(shard) {
+    events_.on_viewer([this] { return greet(); });
+    scope_.spawn("dashboard.sample", sample_loop());
+}
+
+port::Task<> Sampler::close() {
+    scope_.request_stop();
+    due_.notify();
+    co_await scope_.close();
+}
+
+void Sampler::note(const Change& change) {
+    const auto at = static_cast<uint64_t>(shard_.clock().wall().millis());
+    keep(timeline_,
+         Object().add("at", at).add("severity", change.severity).add("text", change.text).text(),
+         kTimelineEventsMax);
+    events_.publish("timeline", timeline_.back());
+}
+
+std::string Sampler::greet() {
+    if (!watched()) due_.notify();
+    watched_until_ = shard_.clock().now() + kLinger;
+    std::string text =
+        edge_http::event_text("history", Object()
+                                             .list("points", points_, std::identity())
+                                             .list("timeline", timeline_, std::identity())
+                                             .text());
+    if (!sample_text_.empty()) text += edge_http::event_text("sample", sample_text_);
+    if (!findings_.empty()) text += edge_http::event_text("findings", findings_);
+    return text;
+}
+
+port::Task<> Sampler::sample_loop() {
+    for (uint64_t watched_rounds = 0; !scope_.stop_requested();) {
+        if (events_.viewers() > 0) watched_until_ = shard_.clock().now() + kLinger;
+        watched_rounds = watched() ? watched_rounds + 1 : 0;
+        const auto timer = shard_.timers().after(watched_rounds == 1 ? kFirstInterval : kInterval,
+                                                 [this] { due_.notify(); });
+        if (watched_rounds % 2 == 1 && !std::exchange(asking_why_, true))
+            scope_.spawn("dashboard.why", ask_why());
+
+        Source::Plan plan = co_await source_.plan(watched_rounds > 0);
+        port::Scope calls(shard_);
+        for (const auto& peer : plan.ask)
+            calls.spawn("dashboard.gather", gather(peer, &plan.known));
+        co_await calls.close();
+
+        Sample next = next_sample(sample_, std::move(plan.known), shard_.clock().wall());
+        for (const Change& change : changes_between(sample_, next))
+            note(change);
+        sample_ = std::move(next);
+        if (watched_rounds > 1) publish();
+        if (watched_rounds == 0) {
+            points_.clear();
+            sample_text_.clear();
+            findings_.clear();
+        }
+        co_await due_.wait();
+        shard_.timers().cancel(timer);
+    }
+}
+
+// The caller keeps `into` until this has completed.
+port::Task<> Sampler::gather(port::Address peer, Reports* into) {
+    rpc::CallBody call{std::string(node::kSample), Bytes::copy(watched() ? kWatched : "")};
+    const auto answer = co_await rpc::call_once(shard_, peer, std::move(call), kAnswerTime);
+    if (!answer) co_return;
+    if (auto report = decode_report(*answer)) {
+        const uint64_t node = report->node;
+        into->emplace(node, std::move(*report));
+    }
+}
+
+void Sampler::publish() {
+    keep(points_, total_json(sample_), kPoints);
+    sample_text_ = sample_json(sample_, source_.self());
+    events_.publish("sample", sample_text_);
+}
+
+port::Task<> Sampler::ask_why() {
+    const auto answer = co_await source_.why();
+    asking_why_ = false;
+    const std::string found = answer.value_or(R"({"findings":null})");
+    if (std::exchange(findings_, found) != found) events_.publish("findings", findings_);
+}
+
+}  // namespace asterias::dashboard

@@ -1,0 +1,134 @@
+// facet/all/calls_test_bench.h: commands of data types as a client types them, on a state that a
+// replica could have. For tests of a type.
+#pragma once
+
+#include <gtest/gtest.h>
+
+#include "core/store/run.h"
+#include "facet/all/kv_test_store.h"
+
+namespace asterias::kv {
+
+class CallBench : public testing::Test {
+protected:
+    // `words`: one command, its name in upper case. command_of() lists the generic ones it knows.
+    Reply call(const std::vector<std::string>& words) { return store_.run(command_of(words)); }
+    std::string say(const std::vector<std::string>& words) { return shown(call(words)); }
+    // All in one transaction.
+    Reply transaction(const std::vector<std::vector<std::string>>& commands) {
+        std::vector<Command> batch;
+        for (const auto& words : commands)
+            batch.push_back(command_of(words));
+        return store_.run(Store::batch(std::move(batch)));
+    }
+    // Items in groups of `width`, sorted: "a=1 b=2 ".
+    static std::string sorted(const Reply& reply, size_t width = 1) {
+        std::vector<std::string> groups;
+        for (size_t i = 0; i < reply.items.size(); i += width) {
+            std::string group = shown(reply.items[i]);
+            for (size_t k = 1; k < width; ++k)
+                group += "=" + shown(reply.items[i + k]);
+            groups.push_back(group);
+        }
+        std::ranges::sort(groups);
+        std::string text;
+        for (const auto& group : groups)
+            text += group + " ";
+        return text;
+    }
+
+    void pass(int64_t ms) { store_.now_ms += ms; }
+    size_t last_writes() const { return store_.last_writes; }
+    // Records in a space.
+    size_t records(Space space) const {
+        return static_cast<size_t>(std::ranges::count_if(store_.state, [space](const auto& pair) {
+            return pair.first[0] == static_cast<uint8_t>(space);
+        }));
+    }
+    size_t garbage() const { return records(Space::Garbage); }
+    size_t elements() const {
+        return records(Space::Elements) + records(Space::Order) + records(Space::Counts);
+    }
+    // Elements whose collection neither a key nor the garbage names.
+    size_t unreachable() const;
+
+private:
+    static Command command_of(const std::vector<std::string>& words);
+
+    Store store_;
+};
+
+inline size_t CallBench::unreachable() const {
+    std::vector<std::string> known;
+    for (const auto& [key, value] : store_.state) {
+        if (key[0] == static_cast<uint8_t>(Space::Data))
+            known.emplace_back(collection_of(value.view()));
+        if (key[0] == static_cast<uint8_t>(Space::Garbage))
+            known.emplace_back(key.view().substr(key.size() - kCollectionIdBytes));
+    }
+    std::ranges::sort(known);
+    size_t unreachable = 0;
+    for (const auto& [key, value] : store_.state) {
+        const auto space = static_cast<Space>(key[0]);
+        if (space != Space::Elements && space != Space::Order && space != Space::Counts) continue;
+        const std::string id(key.view().substr(kDataPrefixBytes, kCollectionIdBytes));
+        unreachable += !std::ranges::binary_search(known, id);
+    }
+    return unreachable;
+}
+
+// A row as doors see it.
+struct TestRow {
+    int64_t number;
+    std::string_view name;
+    int first, last, step, count_at;
+};
+inline constexpr TestRow kTestRows[] = {
+#define DATA_COMMAND(number, function, id, name, arity, flags, first, last, step, count_at, ...) \
+    {number, name, first, last, step, count_at},
+#include "facet/all/commands.def"
+#undef DATA_COMMAND
+};
+
+inline Command CallBench::command_of(const std::vector<std::string>& words) {
+    std::string name = words[0];
+    for (char& c : name)
+        c = static_cast<char>(c + 32);
+    for (const TestRow& row : kTestRows) {
+        if (row.name != name) continue;
+        Command command = Store::make(Op::Call, {}, {}, 0, row.number);
+        const int size = static_cast<int>(words.size());
+        const int last = row.last < 0 ? size + row.last : row.last;
+        const int counted = row.count_at ? std::stoi(words[static_cast<size_t>(row.count_at)]) : 0;
+        for (int i = 1; i < size; ++i) {
+            const bool listed =
+                row.first && i >= row.first && i <= last && (i - row.first) % row.step == 0;
+            const bool is_counted = row.count_at && i > row.count_at && i <= row.count_at + counted;
+            const Bytes word = Bytes::copy(words[static_cast<size_t>(i)]);
+            if (listed || is_counted)
+                command.keys.push_back(word);
+            else if (i != row.count_at || !row.count_at)
+                command.values.push_back(word);
+        }
+        return command;
+    }
+    const std::vector<std::string> keys(words.begin() + 1, words.end());
+    if (name == "del") return Store::make(Op::Del, keys);
+    if (name == "exists") return Store::make(Op::Exists, keys);
+    if (name == "watch") return Store::make(Op::Version, keys);
+    if (name == "type") return Store::make(Op::Type, keys);
+    if (name == "get") return Store::make(Op::Get, keys);
+    if (name == "mget") return Store::make(Op::MGet, keys);
+    if (name == "incr") return Store::make(Op::IncrBy, keys, {}, 0, 1);
+    if (name == "set") return Store::make(Op::Set, {words[1]}, {words[2]});
+    if (name == "rename") return Store::make(Op::Rename, keys);
+    if (name == "copy") return Store::make(Op::Copy, keys);
+    if (name == "expire")
+        return Store::make(Op::ExpireAt, {words[1]}, {}, flag::kRelative,
+                           1000 * std::stoi(words[2]));
+    if (name == "flushdb") return Store::make(Op::Flush, {});
+    ADD_FAILURE() << "the bench does not know " << name;
+    return Store::make(Op::Exists, {"nosuch"});
+}
+
+}  // namespace asterias::kv

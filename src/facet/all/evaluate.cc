@@ -1,0 +1,380 @@
+#include "facet/all/evaluate.h"
+
+#include <algorithm>
+#include <iterator>
+#include <map>
+#include <optional>
+
+#include "base/check.h"
+#include "core/store/calls.h"
+#include "core/store/run.h"
+#include "facet/hash/hash.h"
+#include "facet/string/text.h"
+#include "facet/zset/sorted_set.h"
+
+namespace asterias::kv {
+
+#define DATA_COMMAND(number, function, ...) Reply function(Run& run);
+#include "facet/all/commands.def"
+#undef DATA_COMMAND
+
+namespace {
+
+constexpr auto kCalls = [] {
+    std::array<Reply (*)(Run&), kCallNumbersMax> functions{};
+#define DATA_COMMAND(number, function, ...) functions[number] = &(function);
+#include "facet/all/commands.def"
+#undef DATA_COMMAND
+    return functions;
+}();
+
+// A plain SET and an MSET overwrite whatever there is; their keys are made where they are written.
+bool is_blind(const Command& c) {
+    if (c.op == Op::MSet) return true;
+    // A long string takes the place of the old one's pieces, if it knows them.
+    if (c.op == Op::Set && c.values[0].size() > kPieceBytes) return false;
+    return c.op == Op::Set && !(c.flags & (flag::kNx | flag::kXx | flag::kGet | flag::kKeepTtl));
+}
+
+// A PUT over HTTP: a SET that cannot fail, and the version that it gives its key.
+bool is_blind_with_version(const std::vector<Command>& batch) {
+    return batch.size() == 2 && batch[1].op == Op::Version && is_blind(batch[0]) &&
+           batch[0].flags == 0 && batch[0].keys == batch[1].keys &&
+           batch[0].database == batch[1].database;
+}
+
+// clang-format off
+constexpr Reply (*kHandlers[])(Run&) = {
+    nullptr,
+    get,     set,    del,       exists, incr_by, mget,    mset,
+    ttl,     expire_at, persist, type,  str_len, append,  get_del,
+    get_ex,  mset_nx, incr_by_float, set_range, get_range, lcs, rename,
+    copy,    object, version,   version,
+};
+// clang-format on
+static_assert(std::size(kHandlers) == static_cast<size_t>(Op::Batch), "a batch is not among them");
+
+void append_keys(const Command& c, KeyspaceId keyspace, std::vector<Bytes>& keys) {
+    for (const auto& key : c.keys) {
+        const bool second = c.op == Op::Copy && &key != &c.keys.front();
+        const auto database = second ? static_cast<uint16_t>(c.number) : c.database;
+        keys.push_back(data_key(keyspace, database, key.view()));
+    }
+}
+
+constexpr std::string_view kUnknownCall =
+    "ERR the leader of this key runs a version that does not know this command; upgrade all nodes";
+
+Reply handle(Run& run) {
+    const Op op = run.c.op;
+    if (op == Op::Call) {
+        const CallRow* row = find_call(run.c.number);
+        if (!row) return Reply::error(kUnknownCall);
+        if (run.context.level < row->level) return Reply::error(kNotReleased);
+        const bool is_whole =
+            run.c.keys.size() >= row->least.keys && run.c.values.size() >= row->least.values;
+        return is_whole ? kCalls[static_cast<size_t>(row->number)](run)
+                        : Reply::error(kSyntaxError);
+    }
+    if (op == Op::Flush) return flush(run);
+    if (traits(op).span) return Reply::error(kReadElsewhere);
+    if (traits(op).strings && run.has_other_type(Type::String)) return Reply::error(kWrongType);
+    return kHandlers[static_cast<uint8_t>(op)](run);
+}
+
+// The view of a state without collections.
+class NoElements final : public View {
+    std::optional<Bytes> get(const Bytes&) override { return std::nullopt; }
+    std::vector<Pair> range(const Bytes&, const Bytes&, size_t, Direction) override { return {}; }
+};
+View& view_of(const Context& context) {
+    static NoElements none;
+    return context.view ? *context.view : none;
+}
+
+constexpr uint64_t kFlushWork = 16;  // of each key that a flush in a batch meets
+
+uint64_t work_of(const Allowance& left) {
+    return (kLcsCellsMax - left.lcs_cells) * sizeof(uint32_t);
+}
+
+size_t reply_size(const Reply& reply) {
+    size_t bytes = reply_bytes(reply.text.size());
+    for (const auto& item : reply.items)
+        bytes += reply_size(item);
+    return bytes;
+}
+
+bool has_fields_due(const Record* record, const Context& context) {
+    return record && record->fields_due_ms && record->fields_due_ms <= context.now_ms;
+}
+
+Reply expire_fields(Run& run) {
+    if (run.stored(0)->type == Type::SortedSet) {
+        SortedSet set(run, 0);
+        if (set.size() > 0 && run.allowance.fields > 0) set.sweep();
+        set.store();
+        // No member has changed, so WATCH and the order of eviction are not to notice.
+        for (Write& write : run.writes) {
+            if (write.record.empty()) continue;
+            Record record = decode_record(write.record).value();
+            record.version = run.stored(0)->version;
+            record.commit_time = run.stored(0)->commit_time;
+            write.record = encode(record);
+        }
+        return Reply::ok();
+    }
+    Hash hash(run);
+    run.allowance.fields -= hash.expire(run.context.now_ms, run.allowance.fields);
+    hash.store();
+    return Reply::ok();
+}
+
+bool deletes(const Command& command) {
+    return command.op == Op::Del || std::ranges::any_of(command.batch, deletes);
+}
+
+// The commands of a batch: each is evaluated as if it were alone, against what the engine has under
+// the writes of those before it. The expiry of fields is a step before them, so a single command
+// that meets it is evaluated here too.
+class BatchRun final : View {
+public:
+    BatchRun(const Command& batch, const std::vector<Bytes>& keys,
+             const std::vector<const Record*>& records, const Context& context)
+        : batch_(batch), context_(context), under_(view_of(context)), elements_(*this) {
+        for (size_t i = 0; i < keys.size(); ++i)
+            state_[keys[i]].record = records[i];
+    }
+
+    Evaluation run() {
+        // DEL only has to know whether a field is left. The elements become garbage anyway.
+        if (batch_.op == Op::Del) allowance_.fields = 0;
+        for (const auto& [key, now] : state_)
+            if (has_fields_due(now.record, context_)) expire_fields_of(key);
+        Evaluation out = batch_.op == Op::Batch ? in_turn() : concluded(one(batch_));
+        out.expired = allowance_.expired;
+        out.work = work_of(allowance_) + written_ + answered_ + flushed_over_ * kFlushWork;
+        return out;
+    }
+
+private:
+    // The view under the elements, with the keys that were written so far.
+    std::optional<Bytes> get(const Bytes& key) override {
+        if (key[0] != static_cast<uint8_t>(Space::Data)) return under_.get(key);
+        if (const auto it = state_.find(key); it != state_.end() && it->second.written)
+            return it->second.written->empty() ? std::nullopt : it->second.written;
+        const auto covers = [&key](const Write& w) { return w.key <= key && key < w.until; };
+        return std::ranges::any_of(flushed_, covers) ? std::nullopt : under_.get(key);
+    }
+    std::vector<Pair> range(const Bytes& from, const Bytes& to, size_t limit,
+                            Direction direction) override {
+        return under_.range(from, to, limit, direction);
+    }
+    void expect(uint64_t bytes) override { under_.expect(bytes); }
+    bool serves(std::string_view user_key) override { return under_.serves(user_key); }
+
+    // A collection that contradicts itself can still be deleted. A step that throws has no effect.
+    void expire_fields_of(const Bytes& key) {
+        keys_ = {key};
+        try {
+            step(batch_, expire_fields);
+        } catch (const std::exception&) {
+            if (!deletes(batch_)) throw;
+        }
+    }
+
+    Evaluation in_turn() {
+        Reply replies = Reply::list();
+        for (const auto& command : batch_.batch) {
+            Reply reply = one(command);
+            if (command.op == Op::IfVersion) {
+                const bool same = reply.items[0].integer == command.number;
+                if (!same) return {Reply::nil(), {}};
+                continue;
+            }
+            if (written_ > kEffectsBytesMax) return {Reply::error(kEffectsTooLong), {}};
+            if (flushed_over_ > kFlushedOverMax) return {Reply::error(kFlushedTooMuch), {}};
+            answered_ += reply_size(reply);
+            if (answered_ > kReplyBytesMax) return {Reply::error(kReplyTooLong), {}};
+            replies.items.push_back(std::move(reply));
+        }
+        return concluded(std::move(replies));
+    }
+
+    Evaluation concluded(Reply reply) {
+        Evaluation out{std::move(reply), std::move(flushed_)};
+        for (auto& [key, now] : state_)
+            if (now.written) out.writes.push_back({key, std::move(*now.written)});
+        elements_.move_to(out.writes);
+        return out;
+    }
+
+    struct Now {
+        const Record* record = nullptr;
+        Record own;                    // what `record` points to once it was written here
+        std::optional<Bytes> written;  // encoded; empty: deleted
+    };
+
+    Reply one(const Command& command) {
+        keys_.clear();
+        if (!is_blind(command)) append_keys(command, batch_.keyspace, keys_);
+        return step(command, handle);
+    }
+
+    Reply step(const Command& command, Reply (*function)(Run&)) {
+        records_.clear();
+        for (const auto& key : keys_)
+            records_.push_back(state_[key].record);
+        Layer elements(elements_);
+        Run run(command, batch_.keyspace, keys_, records_, context_, allowance_, elements);
+        Reply reply = function(run);
+        run.finish(reply);
+        written_ += elements.bytes();
+        elements.move_to(elements_);
+        for (auto& write : run.writes) {
+            // What is written over again counts, too: it is work.
+            written_ += write.key.size() + write.record.size();
+            apply(std::move(write));
+        }
+        return reply;
+    }
+
+    // What it deletes is done first, in the entry: of the writes in its range the later ones stay.
+    void flush(Write range) {
+        const auto end = state_.lower_bound(range.until);
+        for (auto it = state_.lower_bound(range.key); it != end; ++it) {
+            it->second.record = nullptr;
+            it->second.written.reset();
+            ++flushed_over_;
+        }
+        elements_.forget_range(range.key, range.until);
+        flushed_.push_back(std::move(range));
+    }
+
+    void apply(Write write) {
+        if (!write.until.empty()) return flush(std::move(write));
+        Now& now = state_[write.key];
+        if (write.record.empty()) {
+            now.record = nullptr;
+        } else {
+            auto record = decode_record(write.record);
+            CHECK(record.has_value(), "it was encoded a moment ago");
+            now.own = std::move(*record);
+            now.record = &now.own;
+        }
+        now.written = std::move(write.record);
+    }
+
+    const Command& batch_;
+    const Context& context_;
+    View& under_;
+    Allowance allowance_;
+    std::map<Bytes, Now> state_;  // of records of keys, by engine key
+    Layer elements_;
+    std::vector<Write> flushed_;
+    std::vector<Bytes> keys_;
+    std::vector<const Record*> records_;
+    size_t written_ = 0, answered_ = 0, flushed_over_ = 0;
+};
+
+// More bytes than any number has that INCR, or INCRBYFLOAT, takes.
+constexpr Part kIntegerText{0, 21}, kFloatText{0, 5 * 1024};
+
+// The bytes that say which collection it is, and how many elements it has.
+constexpr size_t kCollectionPart = kCollectionHeadBytes + 10;
+
+// What its arguments alone cost, as View::expect() counts.
+uint64_t work_of(const Command& command) {
+    constexpr uint64_t kCommandWork = 512, kArgumentWork = 256;
+    uint64_t work = kCommandWork + kArgumentWork * (command.keys.size() + command.values.size());
+    for (const Command& one : command.batch)
+        work += work_of(one);
+    return work;
+}
+
+size_t count_keys(const Command& command) {
+    size_t keys = 0;
+    command.for_each_key([&keys](const Bytes&) { ++keys; });
+    return keys;
+}
+
+}  // namespace
+
+bool reads_whole_values(const Command& command) {
+    switch (command.op) {
+        case Op::Set:
+            return command.flags & flag::kGet;
+        case Op::IncrBy:
+        case Op::IncrByFloat:
+        case Op::StrLen:
+        case Op::GetRange:
+        case Op::Object:
+            return false;
+        default:
+            return traits(command.op).needs_values;
+    }
+}
+
+Part part_read(const Command& command, uint64_t value_bytes) {
+    if (reads_whole_values(command)) return {};
+    switch (command.op) {
+        case Op::IncrBy:
+            return kIntegerText;
+        case Op::IncrByFloat:
+            return kFloatText;
+        case Op::GetRange:
+            return range_of(command, value_bytes);
+        case Op::Object:
+            if (command.number == static_cast<int64_t>(Asked::Encoding))
+                return {0, value_bytes <= kEmbeddedMost ? value_bytes : kCollectionPart};
+            return {0, kCollectionPart};
+        case Op::Call:
+            return {0, kInlineRecordMost};
+        default:
+            return {0, kCollectionPart};
+    }
+}
+
+bool reads_unnamed_keys(const Command& command) {
+    const CallRow* row = command.op == Op::Call ? find_call(command.number) : nullptr;
+    return (row && row->unnamed_keys) || std::ranges::any_of(command.batch, reads_unnamed_keys);
+}
+
+std::vector<Bytes> keys_read(const Command& command) {
+    std::vector<Bytes> keys;
+    if (command.op != Op::Batch) {
+        if (command.keys.size() > kKeysMax || is_blind(command)) return keys;
+        keys.reserve(command.keys.size());
+        append_keys(command, command.keyspace, keys);
+        return keys;
+    }
+    if (count_keys(command) > kKeysMax || is_blind_with_version(command.batch)) return keys;
+    for (const auto& one : command.batch)
+        if (!is_blind(one)) append_keys(one, command.keyspace, keys);
+    std::ranges::sort(keys);
+    keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
+    return keys;
+}
+
+Evaluation evaluate(const Command& command, const std::vector<Bytes>& keys,
+                    const std::vector<const Record*>& records, const Context& context) {
+    CHECK(keys.size() == records.size(), "one record, or its absence, per key read");
+    view_of(context).expect(work_of(command));
+    if (command.op == Op::Batch) {
+        if (count_keys(command) > kKeysMax) return {Reply::error(kTooManyKeys), {}};
+        return BatchRun(command, keys, records, context).run();
+    }
+    CHECK(!command.for_group(), "orders of boundaries are evaluated by core/catalogue");
+    if (command.keys.size() > kKeysMax) return {Reply::error(kTooManyKeys), {}};
+    for (const Record* record : records)
+        if (has_fields_due(record, context)) return BatchRun(command, keys, records, context).run();
+    Allowance allowance;
+    Layer elements(view_of(context));
+    Run run(command, command.keyspace, keys, records, context, allowance, elements);
+    Reply reply = handle(run);
+    run.finish(reply);
+    elements.move_to(run.writes);
+    return {std::move(reply), std::move(run.writes), work_of(allowance), allowance.expired};
+}
+
+}  // namespace asterias::kv

@@ -1,0 +1,27 @@
+// facet/all/evaluate.h: a command against the state it sees, giving a reply and physical writes.
+// Only a leader evaluates, in log order; the log carries the writes, so replicas apply them blindly
+// and no clock, random number or version of this code is asked twice
+// (docs/internals/adr/0003-effects-in-the-log.md).
+#pragma once
+
+#include "core/store/evaluation.h"
+
+namespace asterias::kv {
+
+// The engine keys whose present record evaluate() will ask for, in the order it asks; of a batch
+// each once. None when there are more than kKeysMax: evaluate() refuses such a command.
+std::vector<Bytes> keys_read(const Command& command);
+// It may ask its view for the records of other keys, too.
+bool reads_unnamed_keys(const Command& command);
+
+// What of the values that it reads evaluate() looks at: an excerpt() of each record with that part
+// will do. A part of no bytes: it only asks how large they are, since when and until when there.
+bool reads_whole_values(const Command& command);
+Part part_read(const Command& command, uint64_t value_bytes);
+
+// `records[i]` is the record of keys[i] = keys_read()[i], or nullptr when absent. Records that are
+// past their deadline count as absent, and their deletion is among the writes.
+Evaluation evaluate(const Command& command, const std::vector<Bytes>& keys,
+                    const std::vector<const Record*>& records, const Context& context);
+
+}  // namespace asterias::kv

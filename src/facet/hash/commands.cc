@@ -1,0 +1,182 @@
+// Commands on hashes (t_hash.c of Redis 7.0).
+#include <charconv>
+#include <cmath>
+#include <limits>
+
+#include "core/collection/member_scan.h"
+#include "facet/hash/hash.h"
+
+namespace asterias::kv {
+namespace {
+
+Reply bulk_or_nil(std::optional<Field> field) {
+    return field ? Reply::bulk(std::move(field->value)) : Reply::nil();
+}
+
+// Some of the hash, in the order of its fields.
+Reply all(Run& run, bool names, bool values) {
+    Hash hash(run);
+    if (hash.is_other_type()) return Reply::error(kWrongType);
+    Reply reply = Reply::list(names && values ? Reply::Kind::Map : Reply::Kind::Array);
+    size_t bytes = 0;
+    hash.visit([&](const Field& field) {
+        bytes += reply_bytes(field.name.size()) * names + reply_bytes(field.value.size()) * values;
+        if (names) reply.items.push_back(Reply::bulk(field.name));
+        if (values) reply.items.push_back(Reply::bulk(field.value));
+        return bytes <= kReplyBytesMax;
+    });
+    if (bytes > kReplyBytesMax) return Reply::error(kReplyTooLong);
+    return reply;
+}
+
+}  // namespace
+
+Reply hset(Run& run) {
+    const auto& arguments = run.c.values;
+    if (arguments.size() % 2 != 0) return wrong_arity(run);
+    Hash hash(run);
+    if (hash.is_other_type()) return Reply::error(kWrongType);
+    int64_t created = 0;
+    for (size_t i = 0; i < arguments.size(); i += 2) {
+        if (is_too_long(arguments[i])) return Reply::error(kNameTooLong);
+        created += hash.put({arguments[i], arguments[i + 1]});
+    }
+    hash.store();
+    return Reply::number(created);
+}
+
+Reply hmset(Run& run) {
+    Reply reply = hset(run);
+    return reply.kind == Reply::Kind::Error ? reply : Reply::ok();
+}
+
+Reply hsetnx(Run& run) {
+    Hash hash(run);
+    const Bytes& field = run.c.values[0];
+    if (hash.is_other_type()) return Reply::error(kWrongType);
+    if (is_too_long(field)) return Reply::error(kNameTooLong);
+    if (hash.get(field)) return Reply::number(0);
+    hash.put({field, run.c.values[1]});
+    hash.store();
+    return Reply::number(1);
+}
+
+Reply hget(Run& run) {
+    Hash hash(run);
+    if (hash.is_other_type()) return Reply::error(kWrongType);
+    return bulk_or_nil(hash.get(run.c.values[0]));
+}
+
+Reply hmget(Run& run) {
+    Hash hash(run);
+    if (hash.is_other_type()) return Reply::error(kWrongType);
+    Reply reply = Reply::list();
+    size_t bytes = 0;
+    for (const Bytes& field : run.c.values) {
+        auto value = hash.get(field);
+        bytes += reply_bytes(value ? value->value.size() : 0);
+        if (bytes > kReplyBytesMax) return Reply::error(kReplyTooLong);
+        reply.items.push_back(bulk_or_nil(std::move(value)));
+    }
+    return reply;
+}
+
+Reply hdel(Run& run) {
+    Hash hash(run);
+    if (hash.is_other_type()) return Reply::error(kWrongType);
+    int64_t deleted = 0;
+    for (const Bytes& field : run.c.values)
+        deleted += hash.remove(field);
+    hash.store();
+    return Reply::number(deleted);
+}
+
+Reply hexists(Run& run) {
+    Hash hash(run);
+    if (hash.is_other_type()) return Reply::error(kWrongType);
+    return Reply::number(hash.get(run.c.values[0]).has_value());
+}
+
+Reply hlen(Run& run) {
+    Hash hash(run);
+    if (hash.is_other_type()) return Reply::error(kWrongType);
+    return Reply::number(static_cast<int64_t>(hash.size()));
+}
+
+Reply hstrlen(Run& run) {
+    Hash hash(run);
+    if (hash.is_other_type()) return Reply::error(kWrongType);
+    const auto value = hash.get(run.c.values[0]);
+    return Reply::number(value ? static_cast<int64_t>(value->value.size()) : 0);
+}
+
+Reply hgetall(Run& run) { return all(run, true, true); }
+Reply hkeys(Run& run) { return all(run, true, false); }
+Reply hvals(Run& run) { return all(run, false, true); }
+
+Reply hincrby(Run& run) {
+    int64_t increment = 0, value = 0;
+    if (!parse_integer(run.c.values[1].view(), increment)) return Reply::error(kNotInteger);
+    Hash hash(run);
+    const Bytes& field = run.c.values[0];
+    if (hash.is_other_type()) return Reply::error(kWrongType);
+    if (is_too_long(field)) return Reply::error(kNameTooLong);
+    const auto old = hash.get(field);
+    if (old && !parse_integer(old->value.view(), value))
+        return Reply::error("ERR hash value is not an integer");
+    if (__builtin_add_overflow(value, increment, &value)) return Reply::error(kOverflow);
+    hash.put({field, Bytes::copy(std::to_string(value)), old ? old->deadline_ms : 0});
+    hash.store();
+    return Reply::number(value);
+}
+
+Reply hincrbyfloat(Run& run) {
+    long double increment = 0, value = 0;
+    if (!parse_float(run.c.values[1].view(), increment)) return Reply::error(kNotFloat);
+    if (std::isinf(increment)) return Reply::error("ERR value is NaN or Infinity");
+    Hash hash(run);
+    const Bytes& field = run.c.values[0];
+    if (hash.is_other_type()) return Reply::error(kWrongType);
+    if (is_too_long(field)) return Reply::error(kNameTooLong);
+    const auto old = hash.get(field);
+    if (old && !parse_float(old->value.view(), value))
+        return Reply::error("ERR hash value is not a float");
+    value += increment;
+    if (std::isnan(value) || std::isinf(value)) return Reply::error(kNoNumber);
+    const Bytes text = float_text(value);
+    hash.put({field, text, old ? old->deadline_ms : 0});
+    hash.store();
+    return Reply::bulk(text);
+}
+
+Reply hrandfield(Run& run) {
+    const auto& arguments = run.c.values;
+    Prng random(run.context.random);
+    Chosen how;
+    if (auto error = parse_chosen(arguments, "withvalues", how)) return std::move(*error);
+    Hash hash(run);
+    if (hash.is_other_type()) return Reply::error(kWrongType);
+    auto chosen = hash.choose(how.count, how.distinct, random);
+    if (!how.list) return chosen.empty() ? Reply::nil() : Reply::bulk(chosen[0].name);
+    Reply reply = Reply::list(how.values ? Reply::Kind::Pairs : Reply::Kind::Array);
+    size_t bytes = 0;
+    for (const Field& field : chosen) {
+        bytes += reply_bytes(field.name.size()) + (how.values ? field.value.size() : 0);
+        if (bytes > kReplyBytesMax) return Reply::error(kReplyTooLong);
+        reply.items.push_back(Reply::bulk(field.name));
+        if (how.values) reply.items.push_back(Reply::bulk(field.value));
+    }
+    return reply;
+}
+
+Reply hscan(Run& run) {
+    const auto scan = [](Collection& collection, uint64_t& cursor, size_t count) {
+        std::vector<Member> found;
+        for (Field& field : Hash(collection).scan(cursor, count))
+            found.push_back({std::move(field.name), std::move(field.value)});
+        return found;
+    };
+    return scan_members(run, Type::Hash, scan, Reply::bulk);
+}
+
+}  // namespace asterias::kv

@@ -1,0 +1,160 @@
+// Commands on hashes, against a map from fields to values. Fields are so many that a hash grows out
+// of the record of its key, and comes back as a new one when it was deleted.
+#include <gtest/gtest.h>
+
+#include "base/prng.h"
+#include "facet/all/calls_test_bench.h"
+
+namespace asterias::kv {
+namespace {
+
+using Model = std::map<std::string, std::string>;
+
+class Hashes : public CallBench {
+protected:
+    // Fields and values in turn, sorted by field.
+    std::string all() { return sorted(call({"HGETALL", "h"}), 2); }
+};
+
+std::string shown(const Model& model) {
+    std::vector<std::string> groups;
+    for (const auto& [field, value] : model)
+        groups.push_back(field + "=" + value);
+    std::ranges::sort(groups);
+    std::string text;
+    for (const auto& group : groups)
+        text += group + " ";
+    return text;
+}
+
+TEST_F(Hashes, FollowAMap) {
+    for (uint64_t seed = 1; seed <= 6; ++seed) {
+        SCOPED_TRACE(seed);
+        Prng prng(seed);
+        Model model;
+        say({"DEL", "h"});
+        for (int step = 0; step < 3000; ++step) {
+            const std::string field = "f" + std::to_string(prng.below(seed % 2 ? 400 : 30));
+            const std::string value(prng.below(12), static_cast<char>('a' + prng.below(26)));
+            const bool there = model.contains(field);
+            switch (prng.below(8)) {
+                case 0:
+                case 1:
+                case 2:
+                    ASSERT_EQ(say({"HSET", "h", field, value}), there ? "0" : "1");
+                    model[field] = value;
+                    break;
+                case 3:
+                    ASSERT_EQ(say({"HDEL", "h", field, "nosuch", field}), there ? "1" : "0");
+                    model.erase(field);
+                    break;
+                case 4:
+                    ASSERT_EQ(say({"HGET", "h", field}), there ? model[field] : "(nil)");
+                    break;
+                case 5:
+                    ASSERT_EQ(say({"HSETNX", "h", field, value}), there ? "0" : "1");
+                    model.emplace(field, value);
+                    break;
+                case 6:
+                    ASSERT_EQ(say({"HLEN", "h"}), std::to_string(model.size()));
+                    break;
+                default:
+                    if (prng.chance(0.02)) {
+                        ASSERT_EQ(say({"DEL", "h"}), model.empty() ? "0" : "1");
+                        model.clear();
+                    } else if (prng.chance(0.1)) {
+                        ASSERT_EQ(all(), shown(model));
+                    }
+            }
+        }
+        ASSERT_EQ(all(), shown(model));
+        ASSERT_EQ(say({"EXISTS", "h"}), model.empty() ? "0" : "1");
+    }
+}
+
+TEST_F(Hashes, CountAndAdd) {
+    EXPECT_EQ(say({"HINCRBY", "h", "n", "5"}), "5");
+    EXPECT_EQ(say({"HINCRBY", "h", "n", "-7"}), "-2");
+    EXPECT_EQ(say({"HINCRBYFLOAT", "h", "n", "0.5"}), "-1.5");
+    EXPECT_EQ(say({"HINCRBY", "h", "n", "1"}), "(error) ERR hash value is not an integer");
+    say({"HSET", "h", "t", "text", "m", "9223372036854775807"});
+    EXPECT_EQ(say({"HINCRBY", "h", "m", "1"}), "(error) ERR increment or decrement would overflow");
+    EXPECT_EQ(say({"HINCRBYFLOAT", "h", "t", "1"}), "(error) ERR hash value is not a float");
+}
+
+TEST_F(Hashes, RefuseWrongArguments) {
+    EXPECT_EQ(say({"HSET", "h", "a", "1", "b"}),
+              "(error) ERR wrong number of arguments for 'hset' command");
+    say({"SET", "s", "1"});
+    EXPECT_EQ(say({"HGET", "s", "f"}), "(error) " + std::string(kWrongType));
+    say({"HSET", "h", "a", "1"});
+    EXPECT_EQ(say({"GET", "h"}), "(error) " + std::string(kWrongType));
+    EXPECT_EQ(say({"INCR", "h"}), "(error) " + std::string(kWrongType));
+    EXPECT_EQ(say({"MGET", "h", "s"}), "[(nil), 1]");
+    EXPECT_EQ(say({"TYPE", "h"}), "hash");
+    EXPECT_EQ(say({"HSCAN", "h", "x"}), "(error) ERR invalid cursor");
+}
+
+TEST_F(Hashes, AreScannedWhileTheyGrow) {
+    std::map<std::string, int> seen;
+    for (int i = 0; i < 1000; ++i)
+        say({"HSET", "h", std::to_string(i), "v"});
+    std::string cursor = "0";
+    int added = 1000;
+    do {
+        const Reply reply = call({"HSCAN", "h", cursor, "COUNT", "7"});
+        cursor = reply.items[0].text.str();
+        for (size_t i = 0; i < reply.items[1].items.size(); i += 2)
+            ++seen[reply.items[1].items[i].text.str()];
+        say({"HSET", "h", std::to_string(added++), "v"});
+    } while (cursor != "0");
+    for (int i = 0; i < 1000; ++i)
+        EXPECT_EQ(seen[std::to_string(i)], 1) << i;
+}
+
+// Of 20 fields that lie in 20 records, each is drawn 100 times on average.
+TEST_F(Hashes, ChooseFieldsEvenly) {
+    for (int i = 0; i < 200; ++i)
+        say({"HSET", "h", std::to_string(i), "v"});
+    std::map<std::string, int> drawn;
+    for (int i = 0; i < 200; ++i)
+        for (const Reply& field : call({"HRANDFIELD", "h", "-100"}).items)
+            ++drawn[field.text.str()];
+    EXPECT_EQ(drawn.size(), 200u);
+    for (const auto& [field, times] : drawn) {
+        EXPECT_GT(times, 50) << field;
+        EXPECT_LT(times, 160) << field;
+    }
+    EXPECT_EQ(call({"HRANDFIELD", "h", "30"}).items.size(), 30u);
+    EXPECT_EQ(call({"HRANDFIELD", "h", "500"}).items.size(), 200u);
+    EXPECT_EQ(call({"HRANDFIELD", "h", "3", "WITHVALUES"}).items.size(), 6u);
+}
+
+// What is deleted, renamed or written over costs a few records, and leaves no element without a
+// key.
+TEST_F(Hashes, KeepTheirElementsTogether) {
+    for (int i = 0; i < 300; ++i)
+        say({"HSET", "a", std::to_string(i), "v"});
+    EXPECT_EQ(say({"RENAME", "a", "b"}), "OK");
+    EXPECT_LE(last_writes(), 4u);
+    EXPECT_EQ(say({"HLEN", "b"}), "300");
+    EXPECT_EQ(say({"HGET", "b", "7"}), "v");
+    EXPECT_EQ(say({"COPY", "b", "c"}), "1");
+    EXPECT_EQ(say({"HDEL", "b", "7"}), "1");
+    EXPECT_EQ(say({"HGET", "c", "7"}), "v");
+    EXPECT_EQ(garbage(), 0u);
+    EXPECT_EQ(say({"DEL", "b"}), "1");
+    EXPECT_LE(last_writes(), 2u);
+    EXPECT_EQ(garbage(), 1u);
+    EXPECT_EQ(say({"EXPIRE", "c", "1"}), "1");
+    EXPECT_EQ(say({"HLEN", "c"}), "300");
+    pass(2000);
+    EXPECT_EQ(say({"HLEN", "c"}), "0");
+    EXPECT_EQ(garbage(), 2u);
+    EXPECT_EQ(unreachable(), 0u);
+    EXPECT_EQ(say({"FLUSHDB"}), "OK");
+    EXPECT_EQ(elements(), 0u);
+}
+
+}  // namespace
+}  // namespace asterias::kv

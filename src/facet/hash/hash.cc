@@ -1,0 +1,193 @@
+#include "facet/hash/hash.h"
+
+#include "base/check.h"
+
+namespace asterias::kv {
+namespace {
+
+constexpr int kDeadlineBytes = 6;
+constexpr size_t kNameBytesUsual = 1024;
+
+int64_t deadline_in(const Bytes& bytes, size_t at) {
+    CHECK(bytes.size() >= at + kDeadlineBytes, "a deadline is stored whole");
+    int64_t deadline = 0;
+    for (size_t i = at; i < at + kDeadlineBytes; ++i)
+        deadline = deadline << 8 | bytes[i];
+    return deadline;
+}
+
+Bytes stored(const Field& field) {
+    BytesBuilder out(1 + kDeadlineBytes + field.value.size());
+    out.push_back(field.deadline_ms != 0);
+    if (field.deadline_ms) append_big_endian(out, field.deadline_ms, kDeadlineBytes);
+    out.append(field.value.view());
+    return out.take();
+}
+
+Field field_of(const Bytes& name, const Bytes& value) {
+    if (value[0] == 0) return {name, value.suffix(1)};
+    return {name, value.suffix(1 + kDeadlineBytes), deadline_in(value, 1)};
+}
+
+Bytes position_of(int64_t deadline_ms, const Bytes& name = {}) {
+    BytesBuilder out(kDeadlineBytes + name.size());
+    append_big_endian(out, deadline_ms, kDeadlineBytes);
+    out.append(name.view());
+    return out.take();
+}
+
+}  // namespace
+
+Hash::Hash(Collection collection)
+    : collection_(std::move(collection)),
+      members_(collection_, Members::Values::Some),
+      has_deadlines_(collection_.fields_due_ms() != 0),
+      was_spread_(collection_.is_spread()) {
+    wire::Reader rest = members_.rest();
+    if (rest.at_end()) return;
+    const uint64_t horizon_ms = rest.varint();
+    CHECK(horizon_ms <= kFieldDeadlineMax, "the horizon is a possible deadline");
+    horizon_ms_ = static_cast<int64_t>(horizon_ms);
+    order_.emplace(collection_, Space::Order, rest);
+}
+
+uint64_t Hash::size() {
+    return members_.size() -
+           (horizon_ms_ ? order_->before(position_of(horizon_ms_ + 1).view()) : 0);
+}
+
+std::optional<Field> Hash::get(const Bytes& name) const {
+    const auto value = members_.get(name.view());
+    if (!value) return std::nullopt;
+    Field field = field_of(name, *value);
+    if (is_absent(field)) return std::nullopt;
+    return field;
+}
+
+void Hash::visit(const std::function<bool(const Field&)>& visitor) const {
+    members_.visit([&](const Member& member) {
+        const Field field = field_of(member.name, member.value);
+        return is_absent(field) || visitor(field);
+    });
+}
+
+std::vector<Field> Hash::scan(uint64_t& cursor, size_t count) const {
+    std::vector<Field> found;
+    for (const auto& [name, value] : members_.scan(cursor, count))
+        if (Field field = field_of(name, value); !is_absent(field))
+            found.push_back(std::move(field));
+    return found;
+}
+
+std::vector<Field> Hash::choose(size_t count, bool distinct, Prng& random) {
+    std::vector<Field> chosen;
+    if (!horizon_ms_) {
+        for (const auto& [name, value] : members_.choose(count, distinct, random))
+            chosen.push_back(field_of(name, value));
+        return chosen;
+    }
+    // Nearly all that is stored may be absent, so a draw among the records might never end.
+    uint64_t left = size();
+    size_t bytes = 0;
+    std::vector<uint64_t> drawn(distinct ? 0 : count);  // places, counted from the end
+    for (uint64_t& place : drawn)
+        place = random.below(left);
+    std::ranges::sort(drawn);
+    visit([&](const Field& field) {
+        size_t times = distinct && random.below(left) < count - chosen.size();
+        for (--left; !drawn.empty() && drawn.back() == left; drawn.pop_back())
+            ++times;
+        chosen.insert(chosen.end(), times, field);
+        bytes += times * reply_bytes(field.name.size());
+        return left > 0 && chosen.size() < count && bytes <= kReplyBytesMax;
+    });
+    random.shuffle(chosen);
+    return chosen;
+}
+
+// Returns the field as it is stored, also if it is absent.
+std::optional<Field> Hash::unindex(const Bytes& name) {
+    const auto value = members_.get(name.view());
+    if (!value) return std::nullopt;
+    Field old = field_of(name, *value);
+    if (order_ && old.deadline_ms) order_->erase(position_of(old.deadline_ms, name).view());
+    return old;
+}
+
+bool Hash::put(const Field& field) {
+    changed_ = true;
+    has_deadlines_ = has_deadlines_ || field.deadline_ms;
+    if (!was_spread_ || !has_deadlines_) return members_.put(field.name, stored(field));
+    if (wire::Reader nothing{Bytes()}; !order_) order_.emplace(collection_, Space::Order, nothing);
+    const auto old = unindex(field.name);
+    if (field.deadline_ms)
+        order_->insert(position_of(field.deadline_ms, field.name).view(), kPresent);
+    members_.put(field.name, stored(field));
+    return !old || is_absent(*old);
+}
+
+bool Hash::remove(const Bytes& name) {
+    const auto old = unindex(name);
+    if (!old) return false;
+    changed_ = true;
+    members_.erase(name.view());
+    return !is_absent(*old);
+}
+
+size_t Hash::expire(int64_t now_ms, size_t most) {
+    changed_ = true;
+    if (!order_) {
+        uint64_t all = 0;
+        for (const Field& field : scan(all, members_.size()))
+            if (field.deadline_ms && field.deadline_ms <= now_ms) members_.erase(field.name.view());
+        return 0;
+    }
+    horizon_ms_ = std::max(horizon_ms_, std::min(now_ms, kFieldDeadlineMax));
+    if (most == 0 || size() == 0) return 0;
+    auto due = order_->range("", position_of(horizon_ms_ + 1).view(), most, Direction::Up);
+    // A long name counts as several, so that the deletions fit into an entry.
+    size_t spent = 0, count = 0;
+    for (; count < due.size() && spent < most; ++count)
+        spent += 1 + due[count].key.size() / kNameBytesUsual;
+    due.resize(count);
+    order_->erase(due);
+    for (const Pair& pair : due)
+        members_.erase(pair.key.view().substr(kDeadlineBytes));
+    return std::min(spent, most);
+}
+
+// For a hash that was small before this command. Returns its earliest deadline, or 0.
+int64_t Hash::index_all() {
+    std::vector<Pair> positions;
+    visit([&](const Field& field) {
+        if (field.deadline_ms)
+            positions.push_back({position_of(field.deadline_ms, field.name), kPresent});
+        return true;
+    });
+    if (positions.empty()) return 0;
+    std::ranges::sort(positions, {}, &Pair::key);
+    if (members_.must_spread()) members_.spread();
+    if (wire::Reader nothing{Bytes()}; members_.is_spread())
+        order_.emplace(collection_, Space::Order, nothing).fill(positions);
+    return deadline_in(positions.front().key, 0);
+}
+
+void Hash::store() {
+    if (!changed_) return;
+    if (size() == 0) return collection_.remove();
+    int64_t due_ms = 0;
+    if (order_) {
+        for (const Pair& first : order_->range("", "", 1, Direction::Up))
+            due_ms = deadline_in(first.key, 0);
+    } else if (has_deadlines_) {
+        due_ms = index_all();
+    }
+    collection_.set_fields_due_ms(due_ms);
+    if (!order_) return members_.store();
+    wire::Writer rest;
+    rest.varint(due_ms && due_ms <= horizon_ms_ ? horizon_ms_ : 0);
+    order_->write(rest);
+    members_.store(rest.view());
+}
+
+}  // namespace asterias::kv

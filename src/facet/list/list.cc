@@ -1,0 +1,384 @@
+#include "facet/list/list.h"
+
+#include "base/check.h"
+
+namespace asterias::kv {
+namespace {
+
+// The numbers on one side last for 2^51 elements.
+constexpr uint64_t kMiddle = uint64_t{1} << 63, kGap = uint64_t{1} << 12;
+// Between elements that are inserted at the same place one after the other.
+constexpr uint64_t kStepAside = uint64_t{1} << 32;
+// If a position becomes longer, all elements get new ones. That takes some 2,000 insertions, each
+// between the two elements that were inserted last.
+constexpr size_t kPositionMost = 512;
+// Longer values lie apart: an Order reads up to 256 elements, whole, to find a place.
+constexpr size_t kShortMost = 1024;
+constexpr uint8_t kShort = 0, kLong = 1;
+
+constexpr uint64_t kStepLeast = 32, kStepMost = 512;  // elements that are read at once
+// What the deletion of an element adds to the effects of a command, at least.
+constexpr uint64_t kErasedBytes = kElementPrefixBytes + sizeof(uint64_t);
+constexpr uint64_t kErasedMost = kEffectsBytesMax / kErasedBytes;
+constexpr uint64_t kRebuiltMost = 100'000;      // elements that a trim writes again
+constexpr size_t kNeighboursMost = 256 * 1024;  // that are held in memory until they are erased
+
+Bytes first_number(uint64_t number) {
+    BytesBuilder position(sizeof number);
+    append_big_endian(position, number, sizeof number);
+    return position.take();
+}
+
+// Of a position that has ended: 0.
+uint64_t number_at(std::string_view position, size_t offset) {
+    uint64_t number = 0;
+    if (offset + sizeof number > position.size()) return 0;
+    for (size_t i = offset; i < offset + sizeof number; ++i)
+        number = number << 8 | static_cast<uint8_t>(position[i]);
+    return number;
+}
+
+// A position between those of two neighbours. If their numbers leave no room, a further number is
+// appended, which is free upwards, downwards, or both. There the new element stays close to the one
+// neighbour that it has, because more may follow: beside this one, or beside the same pivot.
+Bytes between(const Bytes& left, const Bytes& right) {
+    BytesBuilder position;
+    for (bool free_above = false;;) {
+        CHECK(free_above || position.size() < right.size(), "the positions of neighbours differ");
+        const bool free_below = position.size() >= left.size();
+        const uint64_t low = number_at(left.view(), position.size());
+        const uint64_t high = free_above ? UINT64_MAX : number_at(right.view(), position.size());
+        const uint64_t half = (high - low) / 2, step = std::min(half, kStepAside);
+        uint64_t number = low + half;
+        if (free_above && !free_below) number = low + step;
+        if (free_below && !free_above) number = high - step;
+        append_big_endian(position, half ? number : low, sizeof number);
+        if (half) return position.take();
+        free_above = free_above || low < high;
+    }
+}
+
+Bytes long_mark(size_t bytes) {
+    wire::Writer out(8);
+    out.u8(kLong).varint(bytes);
+    return out.take();
+}
+
+size_t bytes_of(const std::vector<Bytes>& values) {
+    size_t bytes = 0;
+    for (const Bytes& value : values)
+        bytes += value.size();
+    return bytes;
+}
+
+}  // namespace
+
+uint64_t bytes_apart(const Bytes& element) {
+    return element[0] == kLong ? wire::Reader(element.suffix(1)).varint() : 0;
+}
+
+List::List(Run& run, size_t key) : run_(run), key_(key) {
+    collection_.emplace(run, key, Type::List);
+    wire::Reader in = collection_->content();
+    if (in.at_end()) return;
+    if (collection_->is_spread()) {
+        order_.emplace(*collection_, Space::Elements, in);
+        return;
+    }
+    const uint64_t count = in.varint();
+    inline_.reserve(std::min<uint64_t>(count, kInlineElementsMax) + 1);
+    for (uint64_t left = count; left > 0 && in.ok(); --left)
+        inline_.push_back(in.bytes());
+}
+
+Bytes List::long_key(const Bytes& position) const {
+    return element_key(collection_->prefix(Space::Order), position.view());
+}
+
+// Returns what is to stand at that position, and puts a long value in its own place.
+Bytes List::stored(const Bytes& position, const Bytes& value) {
+    if (value.size() > kShortMost) {
+        collection_->elements().put(long_key(position), value.compact());
+        return long_mark(value.size());
+    }
+    BytesBuilder out(1 + value.size());
+    out.push_back(kShort);
+    out.append(value.view());
+    return out.take();
+}
+
+Bytes List::value_of(const Pair& element) const {
+    if (element.value[0] == kShort) return element.value.suffix(1);
+    auto value = collection_->elements().get(long_key(element.key));
+    CHECK(value.has_value(), "a long value lies at the position of its element");
+    return std::move(*value);
+}
+
+bool List::holds(const Pair& element, const Bytes& value) const {
+    if (value.size() > kShortMost)
+        return element.value == long_mark(value.size()) && value_of(element) == value;
+    return element.value[0] == kShort && element.value.view().substr(1) == value.view();
+}
+
+void List::forget_long(const Pair& element) {
+    if (element.value[0] == kLong) collection_->elements().remove(long_key(element.key));
+}
+
+// In the order in which next() finds them.
+void List::erase(Side from, std::vector<Pair> neighbours) {
+    if (from == Side::Right) std::ranges::reverse(neighbours);
+    if (cuts(neighbours.size()))
+        return cut(neighbours.front().key, next_key(neighbours.back().key));
+    for (const Pair& element : neighbours)
+        forget_long(element);
+    order_->erase(neighbours);
+}
+
+// Removes the positions from `from` to before `to`.
+void List::cut(const Bytes& from, const Bytes& to) {
+    collection_->elements().remove_range(long_key(from), long_key(to));
+    order_->cut(from.view(), to.view());
+}
+
+// The next elements from one end on, behind a position if there is one. That many are there.
+std::vector<Pair> List::next(Side from, const Bytes& behind, uint64_t count) {
+    auto found = from == Side::Left ? order_->range(behind.empty() ? "" : next_key(behind).view(),
+                                                    "", count, Direction::Up)
+                                    : order_->range("", behind.view(), count, Direction::Down);
+    CHECK(found.size() == count, "an order has as many elements as it counts");
+    return found;
+}
+
+// Visits all elements, which may be erased meanwhile, until the visitor returns false.
+template <typename Visit>
+void List::walk(Side from, Visit visit) {
+    Bytes behind;
+    uint64_t step = kStepLeast;
+    for (uint64_t left = order_->size(); left > 0;) {
+        const auto found = next(from, behind, std::min(left, step));
+        for (const Pair& element : found)
+            if (!visit(element)) return;
+        behind = found.back().key;
+        left -= found.size();
+        step = std::min(2 * step, kStepMost);
+    }
+}
+
+void List::visit(uint64_t place, uint64_t count, const std::function<bool(const Bytes&)>& visitor) {
+    if (place >= size()) return;
+    count = std::min(count, size() - place);
+    if (!order_) {
+        for (; count > 0 && visitor(inline_[place]); --count)
+            ++place;
+        return;
+    }
+    std::vector<Pair> found;
+    for (; count > 0; count -= found.size()) {
+        const uint64_t step = std::min(count, kStepMost);
+        found = found.empty() ? order_->at(place, step) : next(Side::Left, found.back().key, step);
+        for (const Pair& element : found)
+            if (!visitor(value_of(element))) return;
+    }
+}
+
+void List::find(const Bytes& value, Side from, uint64_t compared,
+                const std::function<bool(uint64_t)>& visitor) {
+    const uint64_t last = size() - 1;
+    uint64_t seen = 0;
+    const auto place = [&] { return from == Side::Left ? seen : last - seen; };
+    if (!order_) {
+        for (compared = std::min(compared, size()); seen < compared; ++seen)
+            if (inline_[place()] == value && !visitor(place())) return;
+        return;
+    }
+    walk(from, [&](const Pair& element) {
+        if (holds(element, value) && !visitor(place())) return false;
+        return ++seen < compared;
+    });
+}
+
+void List::push(Side side, std::span<const Bytes> values) {
+    if (!order_) {
+        if (side == Side::Left)
+            inline_.insert(inline_.begin(), values.rbegin(), values.rend());
+        else
+            inline_.insert(inline_.end(), values.begin(), values.end());
+        return;
+    }
+    for (const Bytes& value : values) {
+        const Bytes position =
+            first_number(side == Side::Left ? number_at(order_->low(), 0) - kGap
+                                            : number_at(order_->high(), 0) + kGap);
+        order_->insert(position.view(), stored(position, value));
+    }
+}
+
+std::optional<std::vector<Bytes>> List::pop(Side side, uint64_t count) {
+    std::vector<Bytes> popped;
+    if (!order_) {
+        for (; count > 0; --count) {
+            const auto outermost = side == Side::Left ? inline_.begin() : inline_.end() - 1;
+            popped.push_back(std::move(*outermost));
+            inline_.erase(outermost);
+        }
+        return popped;
+    }
+    const bool all = count == size();  // then there is no need to erase each
+    const bool at_once = all || cuts(count);
+    if (!at_once && count > kErasedMost) return std::nullopt;
+    Bytes behind;
+    size_t bytes = 0;
+    while (popped.size() < count) {
+        auto found = next(side, behind, std::min(count - popped.size(), kStepMost));
+        for (const Pair& element : found) {
+            popped.push_back(value_of(element));
+            bytes += reply_bytes(popped.back().size());
+            if (bytes > kReplyBytesMax) return std::nullopt;
+        }
+        behind = found.back().key;
+        if (!at_once) erase(side, std::move(found));
+    }
+    if (at_once) all ? clear() : drop(side, count);
+    return popped;
+}
+
+// Requires: at least one element stays.
+void List::drop(Side side, uint64_t count) {
+    if (cuts(count)) {
+        const Bytes border = order_->at(side == Side::Left ? count : size() - count, 1).at(0).key;
+        return side == Side::Left ? cut(Bytes::copy(order_->low()), border)
+                                  : cut(border, Bytes::copy(order_->high()));
+    }
+    while (count > 0) {
+        auto found = next(side, {}, std::min(count, kStepMost));
+        count -= found.size();
+        erase(side, std::move(found));
+    }
+}
+
+void List::set(uint64_t place, const Bytes& value) {
+    if (!order_) {
+        inline_[place] = value;
+        return;
+    }
+    const Pair old = order_->at(place, 1).front();
+    forget_long(old);
+    order_->replace(old.key.view(), stored(old.key, value));
+}
+
+bool List::insert(uint64_t pivot, Side side, const Bytes& value) {
+    const uint64_t place = pivot + (side == Side::Right);
+    if (order_ && place > 0 && place < size()) {
+        const auto neighbours = order_->at(place - 1, 2);
+        const Bytes position = between(neighbours[0].key, neighbours[1].key);
+        if (position.size() <= kPositionMost) {
+            order_->insert(position.view(), stored(position, value));
+            return true;
+        }
+        if (!rebuild(0, size(), kEffectsBytesMax)) return false;
+    }
+    if (order_)
+        push(side, {&value, 1});
+    else
+        inline_.insert(inline_.begin() + static_cast<std::ptrdiff_t>(place), value);
+    return true;
+}
+
+std::optional<uint64_t> List::remove(const Bytes& value, Side from, uint64_t most) {
+    uint64_t removed = 0;
+    if (!order_) {
+        const auto goes = [&](const Bytes& other) {
+            return removed < most && other == value && ++removed;
+        };
+        if (from == Side::Right) std::ranges::reverse(inline_);
+        std::erase_if(inline_, goes);
+        if (from == Side::Right) std::ranges::reverse(inline_);
+        return removed;
+    }
+    std::vector<Pair> neighbours;  // that go
+    uint64_t one_by_one = 0;
+    const auto erase_found = [&] {
+        if (!cuts(neighbours.size())) one_by_one += neighbours.size();
+        if (one_by_one <= kErasedMost) erase(from, std::exchange(neighbours, {}));
+    };
+    walk(from, [&](const Pair& element) {
+        if (holds(element, value)) {
+            neighbours.push_back(element);
+            if (neighbours.size() == kNeighboursMost) erase_found();
+            ++removed;
+        } else if (!neighbours.empty()) {
+            erase_found();
+        }
+        return removed < most && one_by_one <= kErasedMost;
+    });
+    if (!neighbours.empty()) erase_found();
+    return one_by_one <= kErasedMost ? std::optional(removed) : std::nullopt;
+}
+
+bool List::keep(uint64_t first, uint64_t count) {
+    const uint64_t gone = size() - count;
+    // To write what stays must not cost more than to delete what goes.
+    const size_t bytes_most =
+        order_ ? std::min<size_t>(gone * kErasedBytes, kEffectsBytesMax) : SIZE_MAX;
+    const uint64_t written_most = collection_->can_cut() ? kInlineElementsMax : kRebuiltMost;
+    const bool rebuilds = !order_ || (count < gone && count <= written_most);
+    if (rebuilds && rebuild(first, count, bytes_most)) return true;
+    if (gone > kErasedMost && !collection_->can_cut()) return false;
+    drop(Side::Left, first);
+    drop(Side::Right, gone - first);
+    return true;
+}
+
+// The elements that there were become garbage.
+void List::clear() {
+    order_.reset();
+    inline_.clear();
+    collection_.emplace(Collection::replacing(run_, key_, Type::List, Collection::Deadline::Kept));
+}
+
+// Makes a new collection of some elements. Changes nothing and returns false if they
+// are too large.
+bool List::rebuild(uint64_t first, uint64_t count, size_t bytes_most) {
+    std::vector<Bytes> kept;
+    size_t bytes = 0;
+    visit(first, count, [&](const Bytes& value) {
+        kept.push_back(value);
+        bytes += kErasedBytes + value.size();
+        return bytes <= bytes_most;
+    });
+    if (bytes > bytes_most) return false;
+    clear();
+    inline_ = std::move(kept);
+    return true;
+}
+
+void List::spread() {
+    collection_->spread();
+    wire::Reader nothing{Bytes()};
+    order_.emplace(*collection_, Space::Elements, nothing);
+    std::vector<Pair> elements;
+    uint64_t number = kMiddle;
+    for (const Bytes& value : std::exchange(inline_, {})) {
+        const Bytes position = first_number(number);
+        elements.push_back({position, stored(position, value)});
+        number += kGap;
+    }
+    order_->fill(elements);
+}
+
+void List::store() {
+    if (size() == 0) return collection_->remove();
+    const size_t bytes = bytes_of(inline_);
+    if (inline_.size() > kInlineElementsMax || bytes > kInlineBytesMax) spread();
+    wire::Writer out(bytes + 3 * inline_.size() + 16);
+    if (order_) {
+        order_->write(out);
+    } else {
+        out.varint(inline_.size());
+        for (const Bytes& value : inline_)
+            out.bytes(value);
+    }
+    collection_->store(out.view());
+}
+
+}  // namespace asterias::kv

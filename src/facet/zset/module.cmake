@@ -1,0 +1,1 @@
+module(DEPS base core/collection TEST_DEPS facet/all)

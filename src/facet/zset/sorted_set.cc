@@ -1,0 +1,320 @@
+#include "facet/zset/sorted_set.h"
+
+#include <bit>
+#include <cmath>
+#include <cstdlib>
+#include <unordered_map>
+
+#include "base/check.h"
+
+namespace asterias::kv {
+namespace {
+
+constexpr size_t kScoreBytes = 8;
+constexpr size_t kCutBytesLeast = 1024 * 1024;  // of changes, if the names are long
+constexpr uint64_t kSign = uint64_t{1} << 63;
+
+// -0 and 0 are the same score, so both have the bits of 0.
+uint64_t bits_of(double score) { return std::bit_cast<uint64_t>(score + 0.0); }
+
+Bytes value_of(double score) {
+    wire::Writer out(kScoreBytes);
+    out.u64(bits_of(score));
+    return out.take();
+}
+
+// Returns bits that sort like the number.
+uint64_t sortable(double score) {
+    const uint64_t bits = bits_of(score);
+    return bits & kSign ? ~bits : bits | kSign;
+}
+
+// A position that is compared without a copy. A position shorter than a score is a bound: zeros
+// complete it.
+struct Place {
+    explicit Place(const Bytes& position)
+        : score(0), member(position.view().substr(std::min(kScoreBytes, position.size()))) {
+        for (size_t i = 0; i < kScoreBytes; ++i)
+            score = score << 8 | (i < position.size() ? position[i] : 0);
+    }
+    Place(double of, std::string_view name) : score(sortable(of)), member(name) {}
+    explicit Place(const Scored& scored) : Place(scored.score, scored.member.view()) {}
+    auto operator<=>(const Place&) const = default;
+
+    uint64_t score;
+    std::string_view member;
+};
+
+Scored scored_at(const Bytes& position) {
+    const uint64_t bits = Place(position).score;
+    return {position.suffix(kScoreBytes),
+            std::bit_cast<double>(bits & kSign ? bits & ~kSign : ~bits)};
+}
+
+// As an Order has them.
+std::vector<Pair> positions_of(const std::vector<Scored>& members) {
+    std::vector<Pair> positions;
+    positions.reserve(members.size());
+    for (const Scored& scored : members)
+        positions.push_back({position(scored), kPresent});
+    return positions;
+}
+
+std::vector<Scored>::const_iterator first_behind(const std::vector<Scored>& sorted,
+                                                 const Bytes& position) {
+    return std::ranges::lower_bound(sorted, Place(position), {},
+                                    [](const Scored& scored) { return Place(scored); });
+}
+
+// The bytes that a spread set writes when a member changes: two keys contain its name.
+size_t change_bytes(const Bytes& member) {
+    constexpr size_t kPlaceBytes = 6;
+    return 2 * (kElementPrefixBytes + kScoreBytes + member.size()) + kPlaceBytes;
+}
+
+}  // namespace
+
+double score_of(const Bytes& value) {
+    double score = 0;
+    if (value.size() >= sizeof score) std::memcpy(&score, value.data(), sizeof score);
+    CHECK(!std::isnan(score), "scores can be sorted");
+    return score;
+}
+
+Bytes position(double score, std::string_view member) {
+    BytesBuilder out(kScoreBytes + member.size());
+    append_big_endian(out, sortable(score), kScoreBytes);
+    out.append(member);
+    return out.take();
+}
+
+bool is_ordered(Collection& set, std::string_view name, const Bytes& value) {
+    const Bytes key = element_key(set.prefix(Space::Order), position(score_of(value), name).view());
+    return set.elements().get(key).has_value();
+}
+
+SortedSet::SortedSet(Collection collection)
+    : collection_(std::move(collection)), members_(collection_, Members::Values::Some) {
+    if (!collection_.is_spread()) return;
+    wire::Reader in = members_.rest();
+    order_.emplace(collection_, Space::Order, in);
+}
+
+std::optional<double> SortedSet::score(const Bytes& member) const {
+    const auto value = members_.get(member.view());
+    return value ? std::optional(score_of(*value)) : std::nullopt;
+}
+
+void SortedSet::put(const Bytes& member, std::optional<double> old, double score) {
+    sorted_.clear();
+    old ? members_.replace(member, value_of(score)) : members_.insert(member, value_of(score));
+    changed_bytes_ += change_bytes(member);
+    if (!order_) return;
+    if (old) {
+        order_->erase(position(*old, member.view()).view());
+        is_loose_ = true;
+    }
+    order_->insert(position(score, member.view()).view(), kPresent);
+}
+
+bool SortedSet::remove(const Bytes& member) {
+    const auto old = score(member);
+    if (!old) return false;
+    sorted_.clear();
+    members_.erase(member.view());
+    if (order_) {
+        order_->erase(position(*old, member.view()).view());
+        is_loose_ = true;
+    }
+    return true;
+}
+
+std::optional<std::vector<Scored>> SortedSet::take(const Interval& interval, Direction direction,
+                                                   uint64_t count) {
+    std::vector<Scored> taken;
+    visit(interval, direction, count, [&](const Scored& scored) {
+        changed_bytes_ += change_bytes(scored.member);
+        taken.push_back(scored);
+        return !exceeds_effects();
+    });
+    if (exceeds_effects()) return std::nullopt;
+    if (taken.size() == size()) {
+        clear();
+    } else if (taken.size() >= kCutLeast && collection_.can_cut()) {
+        const Bytes first = position(taken.front()), last = position(taken.back());
+        cut({std::min(first, last), next_key(std::max(first, last))});
+    } else {
+        erase(taken, direction);
+    }
+    // Taking members from an end of the whole set moves the bound at that end.
+    is_loose_ |= !interval.from.empty() || !interval.to.empty();
+    return taken;
+}
+
+std::optional<uint64_t> SortedSet::remove(const Interval& interval, Direction direction,
+                                          uint64_t count) {
+    if (!collection_.can_cut())
+        return take(interval, direction, count).transform(std::ranges::size);
+    std::vector<Scored> found;
+    size_t bytes = 0;
+    visit(interval, direction, count, [&](const Scored& scored) {
+        found.push_back(scored);
+        bytes += change_bytes(scored.member);
+        return found.size() < kCutLeast && bytes < kCutBytesLeast;
+    });
+    is_loose_ = true;
+    if (found.size() < kCutLeast && bytes < kCutBytesLeast) {
+        found.size() == size() ? clear() : erase(found, direction);
+        return found.size();
+    }
+    if (count >= size()) return cut(interval);
+    const Interval rest = skip(interval, count, direction);
+    if (direction == Direction::Down) return cut({std::max(interval.from, rest.to), interval.to});
+    return cut({interval.from, interval.to.empty() ? rest.from : std::min(interval.to, rest.from)});
+}
+
+uint64_t SortedSet::cut(const Interval& interval) {
+    const uint64_t removed = order_->cut(interval.from.view(), interval.to.view());
+    members_.leave_over(removed);
+    is_loose_ = true;
+    return removed;
+}
+
+// Among leftovers a draw of records might never meet a member, so ranks are drawn then.
+std::vector<Scored> SortedSet::choose(size_t count, bool distinct, Prng& random) {
+    std::vector<Scored> chosen;
+    if (!members_.has_leftovers()) {
+        for (const Member& member : members_.choose(count, distinct, random))
+            chosen.push_back({member.name, score_of(member.value)});
+        return chosen;
+    }
+    std::unordered_map<uint64_t, uint64_t> swapped;  // a shuffle of the ranks, where it has begun
+    const auto at = [&swapped](uint64_t i) { return swapped.try_emplace(i, i).first->second; };
+    size_t bytes = 0;
+    for (uint64_t left = size(); left > 0 && chosen.size() < count && bytes <= kReplyBytesMax;) {
+        const uint64_t drawn = random.below(left);
+        chosen.push_back(scored_at(position_at(at(drawn))));
+        bytes += reply_bytes(chosen.back().member.size());
+        if (distinct) swapped[drawn] = at(--left);
+    }
+    return chosen;
+}
+
+void SortedSet::erase(const std::vector<Scored>& neighbours, Direction direction) {
+    sorted_.clear();
+    for (const Scored& scored : neighbours)
+        members_.erase(scored.member.view());
+    if (!order_) return;
+    std::vector<Pair> positions = positions_of(neighbours);
+    if (direction == Direction::Down) std::ranges::reverse(positions);
+    order_->erase(positions);
+}
+
+bool SortedSet::surely_within(const Interval& interval) const {
+    return order_ && order_->surely_within(interval.from.view(), interval.to.view());
+}
+
+void SortedSet::store() {
+    if (size() == 0) return collection_.remove();
+    if (members_.must_spread()) members_.spread();
+    if (!collection_.is_spread()) return members_.store();
+    if (!order_) {
+        wire::Reader nothing{Bytes()};
+        order_.emplace(collection_, Space::Order, nothing);
+        order_->fill(positions_of(sorted()));
+    }
+    if (is_loose_) order_->tighten();
+    wire::Writer rest;
+    order_->write(rest);
+    members_.store(rest.view());
+}
+
+const std::vector<Scored>& SortedSet::sorted() {
+    if (!sorted_.empty()) return sorted_;
+    sorted_.reserve(members_.size());
+    members_.visit([&](const Member& member) {
+        sorted_.push_back({member.name, score_of(member.value)});
+        return true;
+    });
+    std::ranges::sort(sorted_, {}, [](const Scored& scored) { return Place(scored); });
+    return sorted_;
+}
+
+std::vector<Scored> SortedSet::range(const Interval& interval, size_t limit, Direction direction) {
+    const auto& [from, to] = interval;
+    std::vector<Scored> found;
+    if (order_) {
+        for (const Pair& pair : order_->range(from.view(), to.view(), limit, direction))
+            found.push_back(scored_at(pair.key));
+        return found;
+    }
+    const std::vector<Scored>& all = sorted();
+    const auto begin = first_behind(all, from);
+    const auto end = to.empty() ? all.end() : first_behind(all, to);
+    const auto count = std::min(static_cast<std::ptrdiff_t>(limit), end - begin);
+    if (count <= 0) return found;
+    if (direction == Direction::Up) return {begin, begin + count};
+    return {std::make_reverse_iterator(end), std::make_reverse_iterator(end - count)};
+}
+
+uint64_t SortedSet::before(const Bytes& position) {
+    if (order_) return order_->before(position.view());
+    const Place bound(position);
+    uint64_t earlier = 0;
+    members_.visit([&](const Member& member) {
+        earlier += Place(score_of(member.value), member.name.view()) < bound;
+        return true;
+    });
+    return earlier;
+}
+
+Bytes SortedSet::position_at(uint64_t place) {
+    return order_ ? order_->at(place, 1).at(0).key : position(sorted().at(place));
+}
+
+Interval SortedSet::skip(Interval interval, uint64_t count, Direction direction) {
+    if (count == 0) return interval;
+    if (direction == Direction::Up) {
+        const uint64_t left = size() - before(interval.from);
+        interval.from = count < left ? position_at(size() - left + count) : kBehindAll;
+    } else {
+        const uint64_t left = interval.to.empty() ? size() : before(interval.to);
+        interval.to = count < left ? position_at(left - count) : kBeforeAll;
+    }
+    return interval;
+}
+
+bool ScoredReply::add(const Scored& scored) {
+    constexpr size_t kScoreTextMost = 24;
+    bytes_ += reply_bytes(scored.member.size()) + (scores_ ? reply_bytes(kScoreTextMost) : 0);
+    if (bytes_ > kReplyBytesMax) return false;
+    reply_.items.push_back(Reply::bulk(scored.member));
+    if (scores_) reply_.items.push_back(Reply::real(scored.score));
+    return true;
+}
+
+Reply ScoredReply::take() {
+    return bytes_ > kReplyBytesMax ? Reply::error(kReplyTooLong) : std::move(reply_);
+}
+
+bool parse_score(std::string_view text, double& score) {
+    if (text.empty() || text[0] == ' ' || (text[0] >= '\t' && text[0] <= '\r')) return false;
+    const std::string terminated(text);
+    char* end = nullptr;
+    errno = 0;
+    score = std::strtod(terminated.c_str(), &end);
+    if (end != terminated.c_str() + text.size() || std::isnan(score)) return false;
+    return errno != ERANGE || (std::isfinite(score) && score != 0);
+}
+
+Reply store_result(Run& run, const std::vector<Scored>& result) {
+    SortedSet set(Collection::replacing(run, 0, Type::SortedSet, Collection::Deadline::Dropped));
+    for (const Scored& scored : result) {
+        set.put(scored.member, std::nullopt, scored.score);
+        if (set.exceeds_effects()) return Reply::error(kEffectsTooLong);
+    }
+    set.store();
+    return Reply::number(static_cast<int64_t>(result.size()));
+}
+
+}  // namespace asterias::kv

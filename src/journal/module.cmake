@@ -1,0 +1,1 @@
+module(DEPS base wire port TEST_DEPS runtime/sim)

@@ -1,0 +1,1 @@
+module(DEPS base port HEAVY Threads::Threads OpenSSL::SSL TEST_HEAVY OpenSSL::SSL)

@@ -1,0 +1,1 @@
+module(DEPS base wire port service/rpc TEST_DEPS runtime/sim)

@@ -1,0 +1,382 @@
+// Committed entries become state: in memory at once, in the engine many at a time.
+#include "service/replica/apply/applier.h"
+
+#include <algorithm>
+
+#include "base/mutant.h"
+#include "port/sync.h"
+
+namespace asterias::replica {
+namespace {
+// What one run() applies; the node has other groups, and peers that wait for heartbeats.
+constexpr size_t kSliceEntries = 1024;
+constexpr size_t kSliceBytes = 1024 * 1024;          // the entry that passes it is the last
+constexpr Duration kEngineRetry = milliseconds(20);  // and once more for so many bytes:
+constexpr int64_t kEngineRetryBytes = 8 * 1024 * 1024;
+constexpr int64_t kWindowBytesPerMicrosecond = 32;
+// The larger a sorted batch, the less of its memtable the engine searches for each key, and the
+// more of its writes never reach the engine. So a busy replica collects for longer.
+constexpr size_t kBusyWrites = 64;
+constexpr Duration kBusyTime = milliseconds(150);
+constexpr Duration kFirstPoll = microseconds(100), kLastPoll = milliseconds(2);
+constexpr size_t kAheadFactor = 4;  // times engine_bytes are applied while a batch is written
+}  // namespace
+
+Applier::Applier(Group& group, Applied applied, std::function<void(int64_t at_ms)> on_deadline)
+    : group_(group),
+      boundary_key_(catalogue::boundary_key(group.id())),
+      applied_(std::move(applied)),
+      overlay_(group.parts.memory, group.keyspace),
+      indexes_(group.parts.shard, group.parts.engine, group.id(), group.keyspace,
+               std::move(on_deadline)),
+      reaper_(group.parts.shard, group.parts.engine, group.id(), group.keyspace),
+      durable_applied_(applied_.index) {}
+
+port::Task<Result<void>> Applier::load(bool born) {
+    auto sessions = co_await load_sessions(group_.parts.engine, group_.parts.shard, group_.id());
+    if (!sessions) co_return std::unexpected(sessions.error());
+    auto boundary = co_await load_boundary(group_.parts.engine, group_.parts.shard, group_.id());
+    if (!boundary) co_return std::unexpected(boundary.error());
+    sessions_ = std::move(*sessions);
+    boundary_ = std::move(*boundary);
+    co_return co_await indexes_.load(born);
+}
+
+port::Task<> Applier::recall_poison() {
+    poison_ = co_await group_.recall(poison_name(group_.id()));
+}
+
+void Applier::installed(Applied applied) {
+    applied_ = std::move(applied);
+    to_apply_.clear();
+    unwritten_ = {};
+    engine_stalled_ = installing_ = false;
+    flushing_.clear();
+    durable_applied_ = applied_.index;
+    reaper_.note();
+}
+
+void Applier::begin_install() {
+    if (writing_) finish_write();
+    installing_ = true;
+}
+
+bool Applier::tick(bool needs_all) {
+    finish_if_done();
+    // Background work begins only when the engine has everything.
+    needs_all =
+        needs_all || (!is_witness() && (reaper_.is_due(group_.now()) || indexes_.wants_walk()));
+    const bool collects = unwritten_.batch.ops().size() >= kBusyWrites && !needs_all;
+    if (!engine_stalled_ && group_.now() < next_engine_write_ + (collects ? kBusyTime : Duration()))
+        return false;
+    if (!needs_all && !engine_stalled_) {
+        if (!writing_ && !installing_ && has_unwritten()) begin_write();
+        return false;
+    }
+    if (!catch_up()) return false;
+    start_background_work();
+    return true;
+}
+
+void Applier::start_background_work() {
+    const auto damaged = [this](const Error& error) {
+        group_.note_damage("the engine cannot read its keys", error);
+    };
+    if (reaper_.is_due(group_.now()) && !is_witness())
+        group_.scope.spawn("replica.reap", reaper_.run(group_.scope, damaged));
+    if (indexes_.wants_walk() && !is_witness())
+        group_.scope.spawn("replica.walk", indexes_.walk(group_.scope, damaged));
+}
+
+bool Applier::catch_up() {
+    finish_if_done();
+    if (!writing_ && (engine_stalled_ || installing_)) return write_to_engine();
+    // A walk makes rows all the time, which must not prolong a pause.
+    if (!writing_ && (pauses_ ? unwritten_.through != LogIndex() : has_unwritten())) begin_write();
+    if (!writing_) return !engine_stalled_;
+    pauses_ = true;
+    if (!std::exchange(polls_, true)) group_.scope.spawn("replica.catch_up", poll());
+    return false;
+}
+
+port::Task<> Applier::poll() {
+    for (Duration rest = kFirstPoll;
+         writing_ && !group_.scope.stop_requested() && !group_.stopped();
+         rest = std::min(2 * rest, kLastPoll)) {
+        co_await port::sleep(group_.parts.shard, rest);
+        if (writing_ && writing_->is_done()) break;
+    }
+    polls_ = false;
+    if (!group_.scope.stop_requested()) group_.wake();
+}
+
+bool Applier::end_turn() {
+    if (!pauses_) return false;
+    // If the engine has more to write, the pause goes on. If it refuses, the pause ends.
+    const bool had_all = !writing_ && !unwritten_.through && !engine_stalled_;
+    if (!had_all && (catch_up() || writing_)) {
+        if (!writing_) group_.wake();
+        return false;
+    }
+    pauses_ = false;
+    if (had_all) start_background_work();
+    return had_all;
+}
+
+void Applier::finish_if_done() {
+    if (writing_ && writing_->is_done()) finish_write();
+}
+
+void Applier::note_flushes() {
+    const port::EngineSeq durable = group_.parts.engine.durable();
+    while (!flushing_.empty() && flushing_.front().first <= durable) {
+        durable_applied_ = flushing_.front().second;
+        flushing_.pop_front();
+    }
+}
+
+// Reads go on although the engine cannot be given what is applied: they find it in the overlay.
+// What this leader proposed is there until the engine has it.
+void Applier::cover_unwritten() {
+    if (!unwritten_.foreign) return;
+    overlay_.cover(unwritten_.batch, unwritten_.through);
+    unwritten_.foreign = false;
+}
+
+void Applier::drop_overlay() {
+    if (!MUTANT(replica_overlay_survives_leadership)) overlay_.clear();
+    if (unwritten_.through) unwritten_.foreign = true;
+    handed_.foreign = true;
+}
+
+void Applier::begin_turn() {
+    // Of earlier turns: their answers are out, so that no client waits for the engine.
+    finish_if_done();
+    if (!writing_ && !installing_ &&
+        unwritten_.bytes >= std::max(group_.parts.engine_bytes, window_bytes()))
+        engine_stalled_ ? void(write_to_engine()) : begin_write();
+    slice_ = {};
+}
+
+void Applier::apply_committed() {
+    // Back-pressure, while the engine stalls.
+    if (to_apply_.empty() || installing_ || still_to_come() || is_ahead_of_engine() ||
+        (is_blocked() && !write_to_engine()))
+        return;
+    const LogIndex before = applied_.index;
+    try {
+        // A poisonous entry stops this group, not the node.
+        CheckTrap trap;
+        while (!to_apply_.empty() && slice_.entries < kSliceEntries && slice_.bytes < kSliceBytes) {
+            const wire::Entry& entry = to_apply_.front();
+            if (quarantined()) return;
+            apply_entry(entry);
+            ++slice_.entries;
+            slice_.bytes += entry.payload.size();
+            to_apply_.pop_front();
+        }
+    } catch (const CheckFailed& failed) {
+        return poisoned(to_apply_.front(), failed.what());
+    }
+    if (applied_.index == before) return;
+    applied_count_.add(applied_.index.value - before.value);
+    group_.core->step({group_.now(), raft::Applied{applied_.index}});
+}
+
+void Applier::apply_entry(const wire::Entry& entry) {
+    CHECK(entry.index == applied_.index.next(), "entries are applied one after another (rule 29)");
+    applied_.index = unwritten_.through = entry.index;
+    if (!unwritten_.from) unwritten_.from = entry.index;
+    applied_.term = entry.term;
+    switch (entry.kind) {
+        case wire::EntryKind::Noop:
+            return;
+        case wire::EntryKind::Config: {
+            auto membership = raft::decode_membership(entry.payload);
+            CHECK(membership.has_value(), "a committed Config entry decodes");
+            applied_.membership = std::move(*membership);
+            applied_.membership_index = entry.index;
+            return;
+        }
+        case wire::EntryKind::Effects:
+            return apply_effects(entry);
+    }
+    CHECK(false, "an entry of a kind that this program does not know is never skipped");
+}
+
+void Applier::apply_effects(const wire::Entry& entry) {
+    auto effects = session::decode_effects(entry.payload);
+    CHECK(effects.has_value(), "a committed Effects entry decodes");
+    applied_.commit_time = effects->commit_time;
+    applied_.matched_by_all = std::max(applied_.matched_by_all, effects->matched_by_all);
+    if (is_witness()) return;
+    auto& touched = unwritten_.sessions;
+    for (const auto& advance : effects->sessions) {
+        if (!sessions_.apply(advance)) continue;
+        if (std::find(touched.begin(), touched.end(), advance.id) == touched.end())
+            touched.push_back(advance.id);
+    }
+    unwritten_.bytes += entry.payload.size();
+    applied_bytes_ += entry.payload.size();
+    const bool own = group_.leading && entry.term == group_.term_seen;
+    if (!own) unwritten_.foreign = true;
+    for (auto& write : effects->writes) {
+        const auto space = static_cast<kv::Space>(write.key[0]);
+        if (space == kv::Space::Data || space == kv::Space::Deadlines) indexes_.note(write);
+        if (space == kv::Space::Deadlines) continue;
+        if (space == kv::Space::Garbage) reaper_.note();
+        if (space == kv::Space::Elements) reaper_.note_element(write.key, write.record.size());
+        if (write.key == boundary_key_) {
+            auto boundary = catalogue::decode_boundary(write.record);
+            CHECK(boundary.has_value(), "a committed boundary decodes");
+            boundary_ = std::move(*boundary);
+        }
+        if (!group_.parts.watched.empty() && write.key == group_.parts.watched)
+            group_.parts.surroundings.on_watched(group_.id(), write.record, entry.index);
+        if (!write.until.empty()) {
+            if (MUTANT(replica_flush_not_applied) && unwritten_.foreign) continue;
+            unwritten_.batch.del_range(std::move(write.key), std::move(write.until));
+        } else if (write.record.empty()) {
+            unwritten_.batch.del(std::move(write.key));
+        } else {
+            unwritten_.batch.put(std::move(write.key), std::move(write.record));
+        }
+    }
+}
+
+// No membership that it has seen names it yet: so it does not know whether it is a witness, which
+// must not hold what the entries make. It waits for the entry that says so, which is on its way.
+bool Applier::still_to_come() const {
+    const raft::Membership& m = group_.core->membership();
+    return group_.config.self > m.last_replica && !m.find(group_.config.self);
+}
+
+// Such a one keeps the log, and of the state only how far it is (rule 46).
+bool Applier::is_witness() const {
+    const raft::Member* self = group_.core->membership().find(group_.config.self);
+    if (!self) self = applied_.membership.find(group_.config.self);  // one that leaves
+    return self && self->witness;
+}
+
+// Each write takes the windows of the sessions along that it touches. So it waits until it has as
+// much to say by itself, or until a tick may: those take a part of the time only.
+size_t Applier::window_bytes() const {
+    size_t bytes = 0;
+    for (const auto& id : unwritten_.sessions)
+        bytes += sessions_.reply_bytes(id);
+    return bytes;
+}
+
+bool Applier::is_ahead_of_engine() const {
+    return pauses_ || (writing_ && unwritten_.bytes >= kAheadFactor * group_.parts.engine_bytes);
+}
+
+void Applier::begin_write() {
+    complete_unwritten();
+    handed_ = std::exchange(unwritten_, {});
+    next_engine_write_ =
+        group_.now() + microseconds(handed_.window_bytes / kWindowBytesPerMicrosecond);
+    writing_ = group_.parts.engine.begin_write(std::move(handed_.batch));
+    finish_if_done();
+}
+
+// What the engine refuses comes before what was applied meanwhile.
+void Applier::finish_write() {
+    port::EngineBatch refused;
+    if (note_written(std::exchange(writing_, nullptr)->finish(refused), handed_)) return;
+    refused.append(std::move(unwritten_.batch));
+    unwritten_.batch = std::move(refused);
+    unwritten_.bytes += handed_.bytes;
+    unwritten_.foreign |= handed_.foreign;
+    if (handed_.from) unwritten_.from = handed_.from;
+    unwritten_.through = std::max(unwritten_.through, handed_.complete);
+}
+
+bool Applier::note_written(const Result<port::EngineSeq>& written, const Unwritten& what) {
+    const bool stalled = !written && written.error().code == Errc::NoSpace;
+    if (stalled && !engine_stalled_) stalled_since_ = group_.now();
+    engine_stalled_ = stalled;
+    // A refused batch was copied for nothing.
+    next_engine_try_ = group_.now() + kEngineRetry * (1 + what.bytes / kEngineRetryBytes);
+    if (stalled) return false;
+    if (!written) {
+        group_.log.error("engine: " + written.error().describe());
+        group_.parts.shard.fatal("the engine failed to write committed entries");
+        return false;
+    }
+    flushing_.emplace_back(*written, what.complete);
+    overlay_.written(what.complete);
+    return true;
+}
+
+// True when the engine has everything that was applied. If it stalls, the batch stays, and a later
+// tick tries again.
+bool Applier::write_to_engine() {
+    if (writing_) finish_write();
+    if (!has_unwritten()) return true;
+    // What the engine has is about to be replaced, by what holds all this.
+    if (installing_) return false;
+    const Instant now = group_.now();
+    if (engine_stalled_ && now < next_engine_try_) return false;
+    if (unwritten_.complete < unwritten_.through || !indexes_.empty()) complete_unwritten();
+    // A full engine refuses it fifty times a second: it is sorted again only when it has doubled.
+    if (unwritten_.batch.ops().size() >= 2 * unwritten_.sorted) {
+        unwritten_.batch.keep_last_writes();
+        unwritten_.sorted = unwritten_.batch.ops().size();
+    }
+    if (!note_written(group_.parts.engine.write(unwritten_.batch), unwritten_)) return false;
+    next_engine_write_ = now + microseconds(unwritten_.window_bytes / kWindowBytesPerMicrosecond);
+    unwritten_ = {};
+    return true;
+}
+
+// Adds where the batch ends.
+void Applier::complete_unwritten() {
+    auto& batch = unwritten_.batch;
+    unwritten_.window_bytes = window_bytes();
+    for (const auto& id : unwritten_.sessions)
+        batch.put(kv::meta_key(group_.id(), session::Table::name_of(id)), sessions_.encode(id));
+    unwritten_.sessions.clear();
+    indexes_.move_to(batch);
+    batch.put(applied_key(group_.id()), encode(applied_));
+    unwritten_.complete = applied_.index;
+}
+
+// True: the next entry is not tried any more.
+bool Applier::quarantined() {
+    if (!poison_) return false;
+    const LogIndex index = to_apply_.front().index;
+    if (index > poison_->index) {  // another program could
+        if (!group_.parts.directory.empty())
+            group_.scope.spawn("replica.clear_poison", forget_poison());
+        poison_.reset();
+    }
+    if (!poison_ || index < poison_->index || poison_->failures < kPoisonFailuresMax) return false;
+    group_.stop(
+        "entry " + to_string(index) + " could not be applied here in " +
+        std::to_string(poison_->failures) + " attempts: " + poison_->why +
+        ". It is not tried again, and the group continues without this replica. Remove this "
+        "replica and add it again. Or delete the file " +
+        group_.parts.directory + "/" + poison_name(group_.id()) +
+        ", and start a version of asterias that can apply the entry.");
+    return true;
+}
+
+void Applier::poisoned(const wire::Entry& entry, std::string why) {
+    Poison poison{entry.index, 1, why};
+    if (poison_ && poison_->index == entry.index) poison.failures += poison_->failures;
+    group_.stop("entry " + to_string(entry.index) + " cannot be applied here: " + why +
+                ". Restart the node to try it once more.");
+    if (!group_.parts.directory.empty())
+        group_.scope.spawn("replica.poison",
+                           group_.note(poison_name(group_.id()), std::move(poison)));
+}
+
+port::Task<> Applier::forget_poison() {
+    const auto cleared = co_await clear_poison(group_.parts.shard.disk(), group_.parts.directory,
+                                               poison_name(group_.id()));
+    if (!cleared)
+        group_.log.warn("group " + to_string(group_.id()) + ": " + cleared.error().describe());
+}
+
+}  // namespace asterias::replica

@@ -1,0 +1,140 @@
+// service/replica/apply/applier.h: the state machine of a replica: committed entries become state.
+//
+// Applying is cheap and answering does not wait for the engine: an entry's effects are collected in
+// memory, and go to the engine sorted, by the key's last write, when they are many (engine_bytes)
+// or a tick has passed. The engine takes them on a thread of its own, one batch at a time. A reader
+// of the engine meanwhile must not miss them: a leader's overlay keeps its own until then, and what
+// it did not propose itself is written before it evaluates.
+#pragma once
+
+#include <deque>
+
+#include "core/session/effects.h"
+#include "service/replica/apply/indexes.h"
+#include "service/replica/apply/state.h"
+#include "service/replica/cache/overlay.h"
+#include "service/replica/cleanup/reaper.h"
+#include "service/replica/driver/group.h"
+
+namespace asterias::replica {
+
+class Applier {
+public:
+    // `on_deadline` is called with each deadline that is applied.
+    Applier(Group& group, Applied applied, std::function<void(int64_t at_ms)> on_deadline);
+    // Reads the rest of the state from the engine, at the start or behind an install. `born`:
+    // nothing was ever applied. Errors: those of the engine; Corrupt, Unsupported.
+    port::Task<Result<void>> load(bool born);
+    port::Task<> recall_poison();
+
+    const Applied& applied() const { return applied_; }
+    uint64_t applied_bytes() const { return applied_bytes_; }  // since the start
+    const session::Table& sessions() const { return sessions_; }
+    const catalogue::Boundary& boundary() const { return boundary_; }
+    const kv::Census& census() const { return indexes_.census(); }
+    Overlay& overlay() { return overlay_; }
+    bool is_witness() const;
+
+    void add(wire::Entry committed) { to_apply_.push_back(std::move(committed)); }
+    size_t waiting() const { return to_apply_.size(); }
+    // Between two calls of begin_turn() a bounded slice is applied.
+    void begin_turn();
+    void apply_committed();
+    // While the engine stalls the next tick is soon enough.
+    bool wants_turn() const {
+        return !to_apply_.empty() && !engine_stalled_ && !is_ahead_of_engine() && !still_to_come();
+    }
+    // These return true if the engine has all that was applied, and background work may begin.
+    // `needs_all`: some of that work is due.
+    bool tick(bool needs_all);
+    bool end_turn();
+    // True if the engine has all that was applied. If it is still writing, nothing more is applied,
+    // and the group is woken for a turn in which this is true.
+    bool catch_up();
+    // The same, but it holds up the shard until the engine has taken or refused it.
+    bool write_to_engine();
+    bool is_writing() const { return writing_ != nullptr; }
+    // A reader of the engine finds at least these entries there.
+    LogIndex in_engine() const {
+        const LogIndex first = writing_ && handed_.from ? handed_.from : unwritten_.from;
+        return first ? first.prev() : applied_.index;
+    }
+    LogIndex durable() const { return durable_applied_; }
+    void note_flushes();
+
+    // Something was applied that is neither in the engine nor in the overlay.
+    bool is_uncovered() const { return unwritten_.foreign || (writing_ && handed_.foreign); }
+    void cover_unwritten();
+    void drop_overlay();
+
+    // The engine refused the last write for want of space.
+    bool is_stalled() const { return engine_stalled_; }
+    Instant stalled_since() const { return stalled_since_; }
+    // And nothing more is applied until it takes one.
+    bool is_blocked() const {
+        return engine_stalled_ && unwritten_.bytes >= group_.parts.unwritten_bytes_max;
+    }
+
+    // In between nothing is applied or written.
+    void begin_install();
+    void installed(Applied applied);
+    bool is_installing() const { return installing_; }
+
+private:
+    struct Unwritten;
+
+    void apply_entry(const wire::Entry& entry);
+    void apply_effects(const wire::Entry& entry);
+    bool still_to_come() const;
+    size_t window_bytes() const;
+    bool has_unwritten() const { return unwritten_.through || !indexes_.empty(); }
+    bool is_ahead_of_engine() const;
+    void complete_unwritten();
+    void begin_write();
+    void finish_write();
+    void finish_if_done();
+    port::Task<> poll();
+    void start_background_work();
+    // False if the engine has refused the batch.
+    bool note_written(const Result<port::EngineSeq>& written, const Unwritten& what);
+    void poisoned(const wire::Entry& entry, std::string why);
+    port::Task<> forget_poison();
+    bool quarantined();
+
+    Group& group_;
+    const Bytes boundary_key_;
+    Applied applied_;
+    uint64_t applied_bytes_ = 0;
+    session::Table sessions_;
+    catalogue::Boundary boundary_;
+    Overlay overlay_;
+    Indexes indexes_;
+    Reaper reaper_;
+    std::deque<wire::Entry> to_apply_;
+    struct Slice {  // of to_apply_, done by this run()
+        size_t entries = 0, bytes = 0;
+    } slice_;
+    struct Unwritten {  // applied, and not in the engine yet
+        port::EngineBatch batch;
+        std::vector<session::SessionId> sessions;  // whose windows changed
+        size_t bytes = 0;
+        LogIndex from, through;   // 0: nothing
+        LogIndex complete;        // the batch says that it ends there
+        size_t sorted = 0;        // its operations when they were sorted last
+        size_t window_bytes = 0;  // of the windows in it
+        bool foreign = false;     // some of it is in no overlay
+    } unwritten_, handed_;
+    std::unique_ptr<port::PendingWrite> writing_;  // of handed_, which comes before unwritten_
+    bool engine_stalled_ = false;                  // it refused the last write for want of space
+    Instant stalled_since_, next_engine_try_;
+    Instant next_engine_write_;            // by a tick
+    bool pauses_ = false, polls_ = false;  // for catch_up()
+    std::deque<std::pair<port::EngineSeq, LogIndex>> flushing_;
+    LogIndex durable_applied_;
+    bool installing_ = false;
+    std::optional<Poison> poison_;  // an entry that could not be applied before
+    Counter& applied_count_ =
+        group_.counter("asterias_group_applied_entries_total", "Log entries applied on this node.");
+};
+
+}  // namespace asterias::replica

@@ -1,0 +1,306 @@
+#include "service/replica/cache/overlay.h"
+
+#include <algorithm>
+
+#include "base/mutant.h"
+#include "core/collection/bounds.h"
+#include "core/store/items.h"
+
+namespace asterias::replica {
+namespace {
+
+// The work of one call on the shard, in slots or pages: a few milliseconds.
+constexpr size_t kStepsLeast = 256, kStepsMost = 32 * 1024;
+constexpr size_t kExcessPerStep = 128;  // bytes
+constexpr size_t kFrozenPart = 8;       // of the memory, that one frozen copy may add
+constexpr size_t kFrozenBytesLeast = 1024 * 1024, kFrozenBytesMost = 128 * 1024 * 1024;
+constexpr size_t kKeyspaceEnd = 5;  // in an engine key
+
+bool is_record(std::string_view key) {
+    const auto space = static_cast<kv::Space>(key[0]);
+    return space == kv::Space::Data || space == kv::Space::Requests;
+}
+
+Bytes in_space(kv::Space space, std::string_view rest) {
+    return Bytes::copy(static_cast<char>(space) + std::string(rest));
+}
+
+}  // namespace
+
+// --- the memory of a shard -----------------------------------------------------------------------
+
+OverlayMemory::Figures::Figures(Registry& registry)
+    : bytes(registry.gauge("asterias_leader_cache_bytes",
+                           "The part of the cache in which the leaders on this node keep records, "
+                           "in bytes.")),
+      hits(registry.counter("asterias_leader_cache_hits_total",
+                            "Reads of single records that a leader answered from its cache.")) {}
+
+void OverlayMemory::free_discarded(size_t& steps) {
+    for (; steps > 0 && !discarded_tables_.empty(); discarded_tables_.pop_back()) {
+        RecordTable& table = discarded_tables_.back();
+        bytes_ -= table.bytes();
+        if (table.dismantle(steps)) continue;
+        bytes_ += table.bytes();
+        return;
+    }
+    while (steps > 0 && !discarded_pages_.empty()) {
+        Pages& pages = discarded_pages_.back();
+        bytes_ -= pages.bytes();
+        pages.evict(LogIndex(UINT64_MAX), false, steps);
+        bytes_ += pages.bytes();
+        if (pages.empty()) discarded_pages_.pop_back();
+    }
+}
+
+// The further the overlays are above the limit, the further the hand moves.
+void OverlayMemory::trim() {
+    if (bytes_ <= bytes_max_) return;
+    size_t steps = std::min(kStepsLeast + (bytes_ - bytes_max_) / kExcessPerStep, kStepsMost);
+    if (bytes_max_ == 0) steps = SIZE_MAX;
+    free_discarded(steps);
+    for (size_t laps = 2 * overlays_.size(); laps > 0 && bytes_ > bytes_max_; --laps) {
+        hand_ %= overlays_.size();
+        if (!overlays_[hand_]->evict(steps)) return;
+        ++hand_;
+    }
+}
+
+void OverlayMemory::tick() {
+    size_t steps = kStepsMost;
+    free_discarded(steps);
+    trim();
+    figures_.bytes.add(static_cast<int64_t>(bytes_ - std::exchange(bytes_shown_, bytes_)));
+    figures_.hits.add(std::exchange(hits_, 0));
+}
+
+Overlay::Overlay(OverlayMemory& memory, KeyspaceId keyspace)
+    : memory_(memory), keyspace_(keyspace) {
+    memory.overlays_.push_back(this);
+}
+
+Overlay::~Overlay() {
+    clear();
+    std::erase(memory_.overlays_, this);
+}
+
+void Overlay::account() {
+    size_t bytes = elements_.bytes();
+    for (const auto& [id, table] : tables_)
+        bytes += table.records.bytes();
+    memory_.bytes_ += bytes - std::exchange(accounted_, bytes);
+}
+
+void Overlay::trim() {
+    account();
+    memory_.trim();
+}
+
+// True at the end of a lap.
+bool Overlay::evict(size_t& steps) {
+    const bool spare = memory_.bytes_max_ > 0;
+    auto it = tables_.lower_bound(hand_);
+    while (it != tables_.end() && it->second.records.evict(written_, spare, steps))
+        ++it;
+    hand_ = it == tables_.end() ? UINT32_MAX : it->first;
+    const bool around = it == tables_.end() && elements_.evict(written_, spare, steps);
+    if (around) hand_ = 0;
+    account();
+    return around;
+}
+
+void Overlay::clear() {
+    account();
+    for (auto& [id, table] : std::exchange(tables_, {}))
+        memory_.discarded_tables_.push_back(std::move(table.records));
+    if (Pages pages = std::exchange(elements_, {}); !pages.empty())
+        memory_.discarded_pages_.push_back(std::move(pages));
+    accounted_ = 0;
+    unwritten_.clear();
+    flushed_.clear();
+    ++generation_;
+}
+
+// --- reading -------------------------------------------------------------------------------------
+
+RecordTable& Overlay::table_of(std::string_view key) {
+    const bool is_data = key[0] == static_cast<char>(kv::Space::Data);
+    const auto byte = [key](size_t i) { return uint32_t{static_cast<uint8_t>(key[i])}; };
+    const auto [it, is_new] = tables_.try_emplace(is_data ? byte(5) << 8 | byte(6) : 1U << 16);
+    if (is_new)
+        it->second.prefix =
+            Bytes::copy(key.substr(0, is_data ? kv::kDataPrefixBytes : kKeyspaceEnd));
+    return it->second.records;
+}
+
+std::optional<Known> Overlay::find(const Bytes& key) {
+    auto known =
+        is_record(key.view()) ? table_of(key.view()).find(key.view()) : elements_.find(key.view());
+    memory_.hits_ += known.has_value();
+    if (known) return known;
+    for (auto f = flushed_.rbegin(); f != flushed_.rend(); ++f)
+        if (f->key <= key && key < f->until) return Known{f->index, {}};
+    return std::nullopt;
+}
+
+bool Overlay::is_unwritten(const Bytes& key) {
+    const auto known = find(key);
+    return known && known->index > written_;
+}
+
+Bytes Overlay::remember(const Bytes& key, std::string_view value) {
+    if (is_record(key.view())) return table_of(key.view()).put(key.view(), value, {});
+    const kv::Write write{key, Bytes::copy(value)};
+    elements_.put({&write, 1}, {});
+    return write.record;
+}
+
+// --- writing -------------------------------------------------------------------------------------
+
+void Overlay::put(std::span<const kv::Write> writes, LogIndex index) {
+    bool at_edge = false;
+    for (auto write = writes.begin(); write != writes.end();) {
+        const auto first = write++;
+        const std::string_view key = first->key.view();
+        if (key[0] == static_cast<char>(kv::Space::Garbage)) forget_collection(first->key);
+        if (!is_record(key) && !kv::is_element(key)) continue;
+        if (!first->until.empty()) {
+            remove_range(*first, index);
+            continue;
+        }
+        if (is_record(key)) {
+            table_of(key).put(key, first->record.view(), index);
+        } else {
+            while (write != writes.end() && write->until.empty() &&
+                   kv::is_element(write->key.view()) && std::prev(write)->key < write->key)
+                ++write;
+            if (!MUTANT(replica_elements_not_overlaid))
+                at_edge |= elements_.put({first, write}, index);
+        }
+        for (const kv::Write& done : std::span(first, write))
+            unwritten_.push_back({index, done.key, {}});
+    }
+    if (!at_edge) return;
+    // Queues and leaderboards grow at their ends. Each new element there would leave a gap, which
+    // the next read would have to look up in the engine.
+    for (const kv::Write& write : writes)
+        if (write.key[0] == static_cast<uint8_t>(kv::Space::Data) && !write.record.empty())
+            for (const auto& [from, to] : kv::beyond_bounds(write.key, write.record))
+                elements_.fill(from, to, {});
+}
+
+void Overlay::remove_range(const kv::Write& write, LogIndex index) {
+    const Bytes &from = write.key, &to = write.until;
+    if (kv::is_element(from.view())) {
+        if (from.size() <= kv::kDataPrefixBytes) return elements_.forget(from, to, kStepsMost);
+        elements_.put_nothing(from, to, index);
+        unwritten_.push_back({index, from, to});
+        return;
+    }
+    if (MUTANT(replica_flush_not_hidden)) return;
+    account();
+    for (auto it = tables_.begin(); it != tables_.end();) {
+        if (it->second.prefix < from || it->second.prefix >= to) {
+            ++it;
+            continue;
+        }
+        accounted_ -= it->second.records.bytes();
+        memory_.discarded_tables_.push_back(std::move(it->second.records));
+        it = tables_.erase(it);
+    }
+    // It says of what it covers all that those said: so they are no more than there are databases.
+    std::erase_if(flushed_, [&](const Change& f) { return from <= f.key && f.until <= to; });
+    flushed_.push_back({index, from, to});
+}
+
+void Overlay::begin_collection(const Bytes& prefix, LogIndex index) {
+    for (const kv::Space space : kv::element_spaces()) {
+        const Bytes from = in_space(space, prefix.view().substr(1));
+        elements_.put_nothing(from, kv::after_prefix(from), index);
+    }
+}
+
+void Overlay::forget_collection(const Bytes& garbage_key) {
+    constexpr size_t kDatabaseAt = 9;
+    const std::string place =
+        kv::elements_of(keyspace_).str().substr(1).append(garbage_key.view().substr(kDatabaseAt));
+    for (const kv::Space space : kv::element_spaces()) {
+        const Bytes from = in_space(space, place);
+        elements_.forget(from, kv::after_prefix(from), kStepsMost);
+    }
+}
+
+void Overlay::cover(const port::EngineBatch& batch, LogIndex through) {
+    for (const auto& op : batch.ops()) {
+        const bool is_range = op.kind == port::EngineBatch::Kind::DeleteRange;
+        const kv::Write write{op.key, is_range ? Bytes() : op.value, is_range ? op.value : Bytes()};
+        put({&write, 1}, through);
+    }
+}
+
+void Overlay::written(LogIndex through) {
+    written_ = std::max(written_, through);
+    std::erase_if(flushed_, [through](const Change& f) { return f.index <= through; });
+    while (!unwritten_.empty() && unwritten_.front().index <= through)
+        unwritten_.pop_front();
+    trim();
+}
+
+// --- copies for other threads --------------------------------------------------------------------
+
+Overlay::Frozen Overlay::freeze_cached(const std::vector<Bytes>& prefixes, bool cached) const {
+    Frozen frozen{.pages = {}, .written = written_, .generation = generation_};
+    if (cached)
+        for (const Bytes& prefix : prefixes)
+            elements_.copy(prefix.view(), kv::after_prefix(prefix).view(),
+                           3 * kStepsMost / prefixes.size(), frozen.pages);
+    frozen.bytes_max = frozen.pages.bytes() + std::clamp(memory_.bytes_max_ / kFrozenPart,
+                                                         kFrozenBytesLeast, kFrozenBytesMost);
+    return frozen;
+}
+
+void Overlay::copy_elements(const Change& change, Pages& to_pages) const {
+    if (!change.until.empty())
+        elements_.copy(change.key.view(), change.until.view(), SIZE_MAX, to_pages);
+    else if (!to_pages.find(change.key.view()))
+        elements_.copy(change.key.view(), kv::next_key(change.key).view(), 1, to_pages);
+}
+
+Overlay::Frozen Overlay::freeze(const std::vector<Bytes>& prefixes, bool cached) {
+    Frozen frozen = freeze_cached(prefixes, cached);
+    std::vector<std::string_view> sorted;
+    std::ranges::transform(prefixes, std::back_inserter(sorted), &Bytes::view);
+    std::ranges::sort(sorted);
+    if (sorted.empty()) return frozen;
+    for (const Change& change : unwritten_)
+        if (std::ranges::binary_search(sorted,
+                                       change.key.view().substr(0, kv::kElementPrefixBytes)))
+            copy_elements(change, frozen.pages);
+    return frozen;
+}
+
+Overlay::Frozen Overlay::freeze_all(const std::vector<Bytes>& prefixes, bool cached) {
+    Frozen frozen = freeze_cached(prefixes, cached);
+    for (const Change& change : unwritten_)
+        if (!is_record(change.key.view())) copy_elements(change, frozen.pages);
+    for (const Change& flush : flushed_)
+        frozen.pages.put_nothing(flush.key, flush.until, flush.index);
+    for (const Change& change : unwritten_) {
+        const auto known = is_record(change.key.view()) ? find(change.key) : std::nullopt;
+        if (!known) continue;
+        const kv::Write write{change.key, known->value};
+        frozen.pages.put({&write, 1}, std::max(known->index, unwritten_.back().index));
+    }
+    return frozen;
+}
+
+// A write since the freeze has left a page, which the copy does not replace, unless that page was
+// evicted again.
+void Overlay::adopt(const Frozen& frozen) {
+    const bool is_true = frozen.generation == generation_ && elements_.evicted() <= frozen.written;
+    if (!frozen.has_grown || frozen.has_overflowed || !is_true) return;
+    elements_.fill(frozen.pages, kStepsMost);
+    trim();
+}
+
+}  // namespace asterias::replica

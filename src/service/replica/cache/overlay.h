@@ -1,0 +1,137 @@
+// service/replica/cache/overlay.h: what a leader knows of its group's state without asking the
+// engine: records of keys, results of requests, and elements of collections.
+//
+// 1. Every write that the leader proposes goes through it, so what it has is never out of date.
+// 2. A write stays at least until the engine has it. While the engine takes none, that also holds
+//    for what other leaders wrote.
+// 3. Beyond that it is a cache, of what was written and of what was read. The overlays of a shard
+//    share one OverlayMemory, which evicts what was not used for the longest time, roughly.
+// 4. It may keep elements of a collection that is gone. No command can name them.
+// Threading: one shard.
+#pragma once
+
+#include <deque>
+
+#include "base/metrics.h"
+#include "service/replica/cache/record_table.h"
+
+namespace asterias::replica {
+
+class Overlay;
+
+// It outlives its overlays.
+class OverlayMemory {
+public:
+    // With a limit of 0, nothing is kept that the engine has.
+    OverlayMemory(size_t bytes_max, Registry& registry)
+        : bytes_max_(bytes_max), figures_(registry) {}
+
+    // Of all shards together, as of their last tick.
+    struct Figures {
+        explicit Figures(Registry& registry);
+        Gauge& bytes;
+        Counter& hits;
+    };
+
+    size_t bytes() const { return bytes_; }
+    // Evicts some if there is too much. Takes a few milliseconds at most.
+    void trim();
+    // The same, and frees some of what overlays have given up.
+    void tick();
+
+private:
+    friend class Overlay;
+    void free_discarded(size_t& steps);
+
+    const size_t bytes_max_;
+    const Figures figures_;
+    size_t bytes_ = 0, bytes_shown_ = 0;
+    uint64_t hits_ = 0;  // since the last tick
+    std::vector<Overlay*> overlays_;
+    size_t hand_ = 0;
+    // To free millions of records at once would hold up the shard.
+    std::vector<RecordTable> discarded_tables_;
+    std::vector<Pages> discarded_pages_;
+};
+
+class Overlay {
+public:
+    // A copy for another thread, to be read over a snapshot of the engine of the same moment.
+    struct Frozen {
+        Pages pages;
+        LogIndex written;      // the engine has all entries up to this one
+        size_t bytes_max = 0;  // to which reads from the engine may let it grow
+        bool has_grown = false, has_overflowed = false;
+        uint64_t generation = 0;
+    };
+
+    Overlay(OverlayMemory& memory, KeyspaceId keyspace);
+    ~Overlay();
+    Overlay(const Overlay&) = delete;
+    Overlay& operator=(const Overlay&) = delete;
+
+    // nullopt: the engine knows.
+    std::optional<Known> find(const Bytes& key);
+    // A write of the key has not reached the engine yet.
+    bool is_unwritten(const Bytes& key);
+    size_t unwritten() const { return unwritten_.size() + flushed_.size(); }
+    // For reads of ranges, and for what these get from the engine.
+    Pages& elements() { return elements_; }
+    // Requires: find() knows nothing of the key, and the engine has this value now. Returns a copy.
+    Bytes remember(const Bytes& key, std::string_view value);
+
+    // The writes of one command, which is of this entry.
+    void put(std::span<const kv::Write> writes, LogIndex index);
+    // A collection with this prefix in the space Elements begins to exist.
+    void begin_collection(const Bytes& prefix, LogIndex index);
+    // Requires: this leader has proposed nothing. The engine takes no writes, so this stands in for
+    // it. The batch ends with entry `through`.
+    void cover(const port::EngineBatch& batch, LogIndex through);
+    // The engine has all entries up to this one.
+    void written(LogIndex through);
+    void clear();
+    // Settles with its OverlayMemory, after reads or writes.
+    void trim();
+
+    // All unwritten changes of the collections with these prefixes (kv::element_prefix). If
+    // `cached` is set, also much of what else it has of them.
+    Frozen freeze(const std::vector<Bytes>& prefixes, bool cached);
+    // The same, with all other unwritten changes.
+    Frozen freeze_all(const std::vector<Bytes>& prefixes, bool cached);
+    // Keeps what a frozen copy has read from the engine, if that is still true.
+    void adopt(const Frozen& frozen);
+
+private:
+    friend class OverlayMemory;
+    struct Change {
+        LogIndex index;
+        Bytes key, until;
+    };
+    struct Table {
+        Bytes prefix;  // of its keys
+        RecordTable records;
+    };
+
+    RecordTable& table_of(std::string_view key);
+    void remove_range(const kv::Write& write, LogIndex index);
+    void forget_collection(const Bytes& garbage_key);
+    Frozen freeze_cached(const std::vector<Bytes>& prefixes, bool cached) const;
+    void copy_elements(const Change& change, Pages& to_pages) const;
+    bool evict(size_t& steps);
+    void account();
+
+    OverlayMemory& memory_;
+    const KeyspaceId keyspace_;
+    // By space and database, so that a flush discards whole tables.
+    std::map<uint32_t, Table> tables_;
+    Pages elements_;
+    std::deque<Change> unwritten_;
+    // What no table has is absent in these ranges. Of those that meet, the newest is last.
+    std::vector<Change> flushed_;
+    LogIndex written_;
+    uint64_t generation_ = 0;  // of clear()
+    size_t accounted_ = 0;
+    uint32_t hand_ = 0;  // the next table to evict from; the elements follow the last one
+};
+
+}  // namespace asterias::replica

@@ -1,0 +1,187 @@
+#include "service/replica/cleanup/evictor.h"
+
+#include <algorithm>
+
+#include "core/store/deadlines.h"
+#include "service/replica/apply/state.h"
+#include "service/replica/cleanup/sample.h"
+
+namespace asterias::replica {
+namespace {
+
+constexpr size_t kDrawnMax = 512;          // keys
+constexpr double kOldPartLeast = 0.05;     // of the keys: a smaller one would take long to find
+constexpr size_t kOldMax = 8 * 1024;       // keys found by one survey
+constexpr size_t kWalkedMax = 128 * 1024;  // records that it walks over
+constexpr Duration kEvictorRest = milliseconds(10);  // after a pass that found nothing
+constexpr uint64_t kEvictorAheadMax = uint64_t{3600'000'000} << 12;  // of a record's time, an hour
+constexpr int kUnitBits = 24;  // of the time of a read: about 4 ms
+constexpr size_t kBucketsLeast = 128;
+constexpr uint64_t kReadsMost = 2 * 1024 * 1024, kKeyBytesLeast = 32;
+constexpr port::ScanLimit kWalkStep{
+    .entries = 1024, .bytes = 1024 * 1024, .value_bytes = kv::kRecordHeadBytes};
+
+}  // namespace
+
+// --- reads ---------------------------------------------------------------------------------------
+
+HybridTime LastReads::time_of(const Read& read) const {
+    return read.time ? HybridTime(first_.value + (uint64_t{read.time} << kUnitBits)) : HybridTime();
+}
+
+LastReads::Read& LastReads::place_for(uint32_t hash) {
+    Bucket& bucket = buckets_[hash & (buckets_.size() - 1)];
+    const auto own = std::ranges::find(bucket, hash, &Read::hash);
+    return own != bucket.end() ? *own : *std::ranges::min_element(bucket, {}, &Read::time);
+}
+
+void LastReads::grow() {
+    const auto old = std::exchange(buckets_, std::vector<Bucket>(2 * buckets_.size()));
+    for (const Bucket& bucket : old)
+        for (const Read& read : bucket)
+            if (time_of(read) > expired_) place_for(read.hash) = read;
+}
+
+void LastReads::note(const Bytes& key, HybridTime now, uint64_t bytes_max) {
+    // Also if the clock has gone back, or the units have run out after half a year.
+    if (buckets_.empty() || (now.value - first_.value) >> kUnitBits >= UINT32_MAX) {
+        buckets_ = std::vector<Bucket>(kBucketsLeast);
+        first_ = now;
+    }
+    const auto hash = static_cast<uint32_t>(std::hash<Bytes>{}(key));
+    const Read& place = place_for(hash);
+    const uint64_t places_most = std::min(bytes_max / kKeyBytesLeast, kReadsMost);
+    if (place.hash != hash && time_of(place) > expired_ && buckets_.size() * kWays < places_most)
+        grow();
+    place_for(hash) = {hash, static_cast<uint32_t>((now.value - first_.value) >> kUnitBits) + 1};
+}
+
+HybridTime LastReads::of(const Bytes& key) const {
+    if (buckets_.empty()) return {};
+    const auto hash = static_cast<uint32_t>(std::hash<Bytes>{}(key));
+    const Bucket& bucket = buckets_[hash & (buckets_.size() - 1)];
+    const auto own = std::ranges::find(bucket, hash, &Read::hash);
+    return own == bucket.end() ? HybridTime() : time_of(*own);
+}
+
+// --- a survey ------------------------------------------------------------------------------------
+
+HybridTime Survey::written(const Bytes& record) const {
+    const HybridTime time = kv::commit_time_of(record.view());
+    return time.value > now.value + kEvictorAheadMax ? HybridTime() : time;
+}
+
+void Survey::draw(port::EngineSnapshot& view) {
+    const auto drawn = draw_keys(view, group, keyspace, kDrawnMax, prng);
+    if (!drawn) error = drawn.error();
+    for (const auto& [data_key, record, keys] : drawn.value_or(std::vector<Drawn>()))
+        sample.push_back({data_key, written(record), keys});
+}
+
+// Walks on from the hand, once around at most.
+void Survey::find_old(port::EngineSnapshot& view) {
+    const Bytes first = kv::data_prefix(keyspace), end = kv::after_prefix(first);
+    Bytes from = hand.empty() ? first : hand;
+    bool around = hand.empty();
+    for (size_t walked = 0; walked < kWalkedMax;) {
+        const auto found = view.scan(from.view(), end.view(), kWalkStep);
+        if (!found) {
+            error = found.error();
+            return;
+        }
+        walked += found->size();
+        for (const auto& [key, value] : *found)
+            if (written(value) <= used_until) old.push_back({key, written(value)});
+        const bool more = kWalkStep.reached_by(*found);
+        from = more ? key_behind(found->back().key) : first;
+        if (old.size() >= wanted) break;
+        if (!more && std::exchange(around, true)) break;
+    }
+    hand = from;
+}
+
+// --- the evictor ---------------------------------------------------------------------------------
+
+void Evictor::reset() {
+    ++pass_;
+    busy_ = false;
+    rests_until_ = {};
+    hand_ = {};
+    reads_ = {};
+    held_.clear();
+    judged_.clear();
+}
+
+uint64_t Evictor::begin() {
+    busy_ = true;
+    held_.clear();
+    judged_.clear();
+    return ++pass_;
+}
+
+// Without a sample every key is old: their names are too long for the census, or it is being made.
+void Evictor::choose_age(Survey& survey, double surplus) {
+    double all = 0, old = 0;
+    for (Survey::Key& key : survey.sample) {
+        key.used = std::max(key.used, reads_.of(key.data_key));
+        all += key.keys;
+    }
+    std::ranges::sort(survey.sample, {}, &Survey::Key::used);
+    survey.used_until = HybridTime(UINT64_MAX);
+    for (const Survey::Key& key : survey.sample) {
+        if (old >= all * std::max(surplus, kOldPartLeast)) break;
+        old += key.keys;
+        survey.used_until = key.used;
+    }
+    if (old > 0) reads_.expire(survey.used_until);
+    // The walk also finds keys that were read since, so it looks for more than there are.
+    survey.wanted = old > 0 ? std::min(static_cast<size_t>(2 * old), kOldMax) : kOldMax;
+}
+
+std::vector<Bytes> Evictor::take(Survey& survey, const std::function<bool(const Bytes&)>& spares) {
+    hand_ = std::move(survey.hand);
+    for (Survey::Key& key : survey.old)
+        key.used = std::max(key.used, reads_.of(key.data_key));
+    std::ranges::sort(survey.old, {}, &Survey::Key::used);
+    std::vector<Bytes> keys;
+    for (auto& [key, used, count] : survey.old)
+        if (used <= survey.used_until && !spares(key) && held_.try_emplace(key, used).second)
+            keys.push_back(std::move(key));
+    return keys;
+}
+
+void Evictor::judge(const Survey& survey, const std::vector<Bytes>& keys,
+                    const std::vector<std::optional<Bytes>>& heads) {
+    for (size_t i = 0; i < keys.size(); ++i) {
+        const auto it = held_.find(keys[i]);
+        if (it == held_.end()) continue;
+        if (!heads[i] || survey.written(*heads[i]) > it->second.used) {
+            held_.erase(it);
+            continue;
+        }
+        if (const int64_t at = kv::due_of(heads[i]->view()))
+            it->second.deadline_entry = kv::deadline_key(survey.group, at, keys[i]);
+        it->second.collection = Bytes::copy(kv::collection_of(heads[i]->view()));
+        judged_.push_back(keys[i]);
+    }
+}
+
+void Evictor::end(Instant now) {
+    busy_ = false;
+    if (judged_.empty()) rests_until_ = now + kEvictorRest;
+}
+
+const std::pair<const Bytes, Evictor::Victim>* Evictor::front() {
+    for (; !judged_.empty(); judged_.pop_front()) {
+        const auto it = held_.find(judged_.front());
+        if (it != held_.end() && reads_.of(it->first) <= it->second.used) return &*it;
+    }
+    return nullptr;
+}
+
+void Evictor::pop() {
+    held_.erase(judged_.front());
+    judged_.pop_front();
+}
+
+}  // namespace asterias::replica

@@ -1,0 +1,152 @@
+#include "service/replica/cleanup/removals.h"
+
+namespace asterias::replica {
+
+void Removals::reset() {
+    sweeper_.reset();
+    evictor_.reset();
+    results_.reset();
+    swept_through_ = {};
+}
+
+// The evictor spares keys that the engine does not have yet.
+bool Removals::is_due() {
+    if (!group_.keyspace || !group_.core->ready_to_lead() || applier_.boundary().restoring)
+        return false;
+    return sweeper_.is_due(group_.parts.shard.clock().wall().millis(), group_.now()) ||
+           results_.is_due() || (quota_.evicts() && !evictor_.front());
+}
+
+void Removals::search() {
+    if (!group_.keyspace || !group_.core->ready_to_lead()) return;
+    if (applier_.boundary().restoring) return;  // a collection may still lack elements
+    if (sweeper_.is_due(group_.parts.shard.clock().wall().millis(), group_.now()))
+        group_.scope.spawn("replica.sweep", sweep_pass(sweeper_.begin()));
+    results_.search();
+    search_victims();
+}
+
+void Removals::search_victims() {
+    if (quota_.evicts() && evictor_.is_due(group_.now()) && !group_.stopped())
+        group_.scope.spawn("replica.evict", evict_pass(evictor_.begin()));
+}
+
+void Removals::note_use(const kv::Command& command, const Head& head, HybridTime now) {
+    if (!quota_.settings().evict || !quota_.settings().bytes_max) return;
+    // As in Redis, to ask about a key is not to use it.
+    using enum kv::Op;
+    const kv::Op op = command.op;
+    if (op == Object || op == Ttl || op == Type || (op == Exists && !command.number)) return;
+    for (size_t i = 0; i < head.keys.size(); ++i)
+        if (head.found[i].value)
+            evictor_.reads().note(head.keys[i], now, quota_.settings().bytes_max);
+}
+
+const std::pair<const Bytes, Evictor::Victim>* Removals::victim() {
+    if (!quota_.evicts()) return nullptr;
+    while (evictor_.front() && spares_(evictor_.front()->first))
+        evictor_.pop();
+    return evictor_.front();
+}
+
+port::Task<> Removals::sweep_pass(Sweeper::Pass pass) {
+    const auto& clock = group_.parts.shard.clock();
+    auto found =
+        co_await group_.parts.engine.scan(group_.parts.shard, pass.from, pass.to, Sweeper::kStep);
+    if (group_.stopped() || sweeper_.pass() != pass.number) co_return;
+    // What this leader proposed is in its overlay; what others did has to be in the engine.
+    if (found && applier_.is_uncovered() && !applier_.catch_up())
+        co_return sweeper_.give_up(clock.now());
+    std::vector<Bytes> keys;
+    std::optional<Error> error;
+    if (found) {
+        keys = sweeper_.take(*found, clock.wall().millis(), clock.now(), spares_);
+        const auto heads =
+            co_await group_.parts.engine.heads(group_.parts.shard, keys, kv::kHeadBytes);
+        if (group_.stopped() || sweeper_.pass() != pass.number) co_return;
+        if (heads) {
+            sweeper_.judge(keys, *heads);
+            if (sweeper_.front()) group_.wake();
+            co_return;
+        }
+        error = heads.error();
+    } else {
+        error = found.error();
+    }
+    sweeper_.give_up(clock.now());
+    group_.note_damage("the engine cannot read its keys", *error);
+}
+
+port::Task<> Removals::evict_pass(uint64_t pass) {
+    port::Engine& engine = group_.parts.engine;
+    const HybridTime now(static_cast<uint64_t>(group_.parts.shard.clock().wall().micros) << 12);
+    const auto survey =
+        std::make_shared<Survey>(group_.id(), group_.keyspace, now,
+                                 Prng(group_.parts.shard.entropy().next()), evictor_.hand());
+    const std::shared_ptr<port::EngineSnapshot> view = engine.snapshot();
+    co_await engine.visit(group_.parts.shard, view,
+                          [survey](port::EngineSnapshot& frozen) { survey->draw(frozen); });
+    if (group_.stopped() || evictor_.pass() != pass) co_return;
+    evictor_.choose_age(*survey, quota_.surplus());
+    co_await engine.visit(group_.parts.shard, view,
+                          [survey](port::EngineSnapshot& frozen) { survey->find_old(frozen); });
+    if (group_.stopped() || evictor_.pass() != pass) co_return;
+    const std::vector<Bytes> keys = evictor_.take(*survey, spares_);
+    if (survey->error) group_.note_damage("the engine cannot read its keys", *survey->error);
+    if (!keys.empty()) {
+        const auto heads = co_await engine.heads(group_.parts.shard, keys, kv::kHeadBytes);
+        if (group_.stopped() || evictor_.pass() != pass) co_return;
+        if (heads)
+            evictor_.judge(*survey, keys, *heads);
+        else
+            group_.note_damage("the engine cannot read its keys", heads.error());
+    }
+    evictor_.end(group_.now());
+    group_.wake();
+}
+
+void Removals::touch(const kv::Write& write) {
+    if (write.until.empty()) {
+        sweeper_.touch(write.key);
+        evictor_.touch(write.key);
+    } else {
+        sweeper_.touch_all();
+        evictor_.touch_all();
+    }
+}
+
+Removal Removals::front() {
+    const auto whole = [this](const Bytes& key, const Bytes& entry, const Bytes& collection) {
+        Removal removal{key, {}};
+        if (!entry.empty()) removal.writes.push_back({entry, {}});
+        if (!collection.empty())
+            removal.writes.push_back(
+                {kv::garbage_key(group_.id(), key, collection.view()), kv::kPresent});
+        removal.writes.push_back({key, {}});
+        return removal;
+    };
+    if (const auto* next = victim())
+        return whole(next->first, next->second.deadline_entry, next->second.collection);
+    if (!sweeper_.front()) return {*results_.front(), {{*results_.front(), {}}}};
+    const auto& [key, due] = *sweeper_.front();
+    if (due.expired) return whole(key, due.entry, due.collection);
+    return due.fields ? Removal{key, {}, due.at_ms} : Removal{key, {{due.entry, {}}}};
+}
+
+void Removals::pop(LogIndex entry) {
+    if (victim()) {
+        evicted_.add();
+        return evictor_.pop();
+    }
+    if (!sweeper_.front()) return results_.pop();
+    const Sweeper::Due& due = sweeper_.front()->second;
+    note_expired(due.expired);
+    // The command that expires fields takes the entry of the index along, unless it is dropped.
+    if (due.fields)
+        sweeper_.look_again(due.at_ms, group_.now());
+    else
+        swept_through_ = entry;
+    sweeper_.pop();
+}
+
+}  // namespace asterias::replica

@@ -1,0 +1,22 @@
+// service/replica/cleanup/sample.h: what a sample of its keys says of a keyspace. The sample is
+// that of the census (core/store/census.h). Threading: a thread that may wait for files.
+#pragma once
+
+#include "base/prng.h"
+#include "core/store/record.h"
+#include "port/engine.h"
+
+namespace asterias::replica {
+
+struct Drawn {
+    Bytes data_key, record;
+    double keys = 1;  // that it stands for
+};
+// Up to `most` keys, drawn at random. Errors: those of the engine.
+Result<std::vector<Drawn>> draw_keys(port::EngineSnapshot& view, GroupId group, KeyspaceId keyspace,
+                                     size_t most, Prng& prng);
+
+// The size of a keyspace, roughly: enough to place its copies. Errors: those of the engine.
+Result<uint64_t> estimate_bytes(port::EngineSnapshot& view, GroupId group, KeyspaceId keyspace);
+
+}  // namespace asterias::replica

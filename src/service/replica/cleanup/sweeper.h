@@ -1,0 +1,129 @@
+// service/replica/cleanup/sweeper.h: finds what is past its deadline, for a leader, which puts the
+// deletions into the log. It reads the index by deadline (core/store/deadlines.h) from the earliest
+// entry on, and then the records that the entries name, all off the shard; the records decide.
+//
+// One pass: begin() says where to scan; take() gets what was found, and says which records to read;
+// judge() gets their heads; front() and pop() hand out the deletions, a few for each round of
+// evaluation. Between take() and pop() touch() hears of every write that the leader proposes: what
+// was read of that key holds no more, and its entry is looked at again later. So a deletion that
+// pop() hands out is right at that moment.
+// Threading: none; no clock: it is told the time.
+#pragma once
+
+#include <algorithm>
+#include <deque>
+#include <limits>
+#include <unordered_map>
+#include <vector>
+
+#include "base/time.h"
+#include "core/store/deadlines.h"
+#include "port/engine.h"
+
+namespace asterias::replica {
+
+class Sweeper {
+public:
+    static constexpr port::ScanLimit kStep{.entries = 4096, .bytes = 512 * 1024};
+
+    Sweeper(GroupId group, KeyspaceId keyspace) : group_(group), keyspace_(keyspace) {}
+
+    // A lead begins or ends: nothing is known, and what is under way is void.
+    void reset();
+    // A record with this deadline was applied.
+    void note(int64_t at_ms) {
+        earliest_ = std::min(earliest_, at_ms);
+        if (at_ms <= from_ms_) from_ = {};
+    }
+    // Something may be past its deadline, and nothing of an earlier pass is left.
+    bool is_due(int64_t now_ms, Instant now) const {
+        return !busy_ && held_.empty() && earliest_ <= now_ms && now >= rests_until_;
+    }
+    // Nothing is left that was past its deadline at `at_ms`; deletions that were handed out count
+    // as done.
+    bool is_past(int64_t at_ms) const { return !busy_ && held_.empty() && earliest_ > at_ms; }
+
+    // The pass is void when pass() has another value than begin() gave.
+    struct Pass {
+        uint64_t number;
+        Bytes from, to;
+    };
+    Pass begin();
+    uint64_t pass() const { return pass_; }
+    // `skips`: a record that is being written, or is not to be deleted now. Returns the records to
+    // read.
+    template <typename Skips>
+    std::vector<Bytes> take(const std::vector<port::KeyValue>& found, int64_t now_ms, Instant now,
+                            Skips skips);
+    // The heads of those records, in the same order.
+    void judge(const std::vector<Bytes>& keys, const std::vector<std::optional<Bytes>>& heads);
+    // It came to nothing; again after a rest.
+    void give_up(Instant now);
+
+    void look_again(int64_t at_ms, Instant now) {
+        note(at_ms);
+        rests_until_ = now + kRest;
+    }
+
+    void touch(const Bytes& data_key);
+    void touch_all();
+
+    struct Due {
+        Bytes entry;  // of the index; it goes, unless `fields`
+        int64_t at_ms = 0;
+        bool expired = false;  // the record, too
+        Bytes collection{};    // its id, if its elements are records of their own
+        bool fields = false;   // the record stays, but fields of its hash are due
+    };
+    // nullptr: there is none (yet).
+    const std::pair<const Bytes, Due>* front();
+    void pop();
+
+private:
+    static constexpr int64_t kNever = std::numeric_limits<int64_t>::max();
+    static constexpr Duration kRest = milliseconds(50);
+
+    void go_on_behind(const Bytes& entry, int64_t at_ms);
+
+    const GroupId group_;
+    const KeyspaceId keyspace_;
+    int64_t earliest_ = 0;  // no entry that is not held is earlier
+    // Where the last pass stopped, behind entries that may not be deleted in the engine yet. Empty:
+    // the next one begins at earliest_.
+    Bytes from_;
+    int64_t from_ms_ = 0;
+    int64_t began_ms_ = 0;  // the pass that is under way
+    Instant rests_until_;
+    bool busy_ = false;  // reading
+    uint64_t pass_ = 0;
+    std::unordered_map<Bytes, Due> held_;  // by the key of the record
+    std::deque<Bytes> judged_;             // of held_, or touched since
+};
+
+template <typename Skips>
+std::vector<Bytes> Sweeper::take(const std::vector<port::KeyValue>& found, int64_t now_ms,
+                                 Instant now, Skips skips) {
+    std::vector<Bytes> keys;
+    int64_t at_ms = 0;
+    for (const auto& [entry, value] : found) {
+        auto deadline = kv::decode_deadline(entry, keyspace_);
+        if (!deadline) continue;
+        at_ms = deadline->at_ms;
+        if (at_ms > now_ms) {
+            note(at_ms);
+            return keys;
+        }
+        // Of two entries of one key the second waits for the next pass.
+        const bool skipped =
+            skips(deadline->data_key) ||
+            !held_.try_emplace(deadline->data_key, Due{entry, at_ms, false}).second;
+        if (skipped)
+            look_again(at_ms, now);
+        else
+            keys.push_back(std::move(deadline->data_key));
+    }
+    if (kStep.reached_by(found)) go_on_behind(found.back().key, at_ms);
+    return keys;
+}
+
+}  // namespace asterias::replica

@@ -1,0 +1,72 @@
+// service/replica/driver/group.h: what all parts of a replica share: its ports, its consensus core,
+// and whether it still takes part. Threading, here and in all these parts: one shard.
+#pragma once
+
+#include <functional>
+
+#include "core/raft/core.h"
+#include "port/scope.h"
+#include "service/replica/driver/parts.h"
+#include "service/replica/driver/poison.h"
+
+namespace asterias::replica {
+
+class Group {
+public:
+    // `halted` is called when the replica stops taking part.
+    Group(const Parts& ports, KeyspaceId held, raft::Config chosen, port::Scope& tasks,
+          std::function<void()> halted);
+
+    GroupId id() const { return config.group; }
+    Instant now() const { return parts.shard.clock().now(); }
+    // A metric with the label of this group.
+    Counter& counter(const char* name, const char* help) const;
+
+    // Asks for Replica::run() at the end of this turn.
+    void wake() {
+        if (!std::exchange(awake_, true)) parts.surroundings.wake(id());
+    }
+    bool is_awake() const { return awake_; }
+    void begin_run() { awake_ = false; }
+
+    void answer(const Origin& origin, Answer&& answer) const {
+        parts.surroundings.answer(id(), origin, std::move(answer));
+    }
+    Answer done(kv::Reply reply, LogIndex index) const {
+        return {Answer::Kind::Done, parts.surroundings.self(), core->term(), index,
+                std::move(reply)};
+    }
+
+    bool stopped() const { return stopped_; }
+    const std::string& stopped_why() const { return stopped_why_; }
+    void stop(std::string why);                              // something is wrong
+    void stop(const std::string& what, const Error& error);  // likewise, and notes damage
+    void halt(std::string why);                              // nothing is wrong
+
+    // What is known to be damaged in its state, or empty.
+    const std::string& damage() const { return damage_; }
+    void note_damage(const std::string& what, const Error& error);
+    port::Task<> recall_damage();
+    // Small files that keep a trouble over restarts.
+    port::Task<> note(std::string name, Poison poison);
+    port::Task<std::optional<Poison>> recall(std::string name);
+
+    const Parts parts;
+    const KeyspaceId keyspace;
+    const raft::Config config;
+    const Log log;
+    port::Scope& scope;
+    std::unique_ptr<raft::Core> core;  // null if it stopped before it began
+    // As of the last output of the core.
+    bool leading = false;
+    Term term_seen;
+
+private:
+    const std::function<void()> halted_;
+    bool awake_ = false;
+    bool stopped_ = false;
+    std::string stopped_why_;
+    std::string damage_;
+};
+
+}  // namespace asterias::replica

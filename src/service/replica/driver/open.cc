@@ -1,0 +1,149 @@
+// Opens a replica from its journal and its engine, in whatever state a crash has left them. Also
+// creates and deletes replicas.
+#include <algorithm>
+
+#include "service/replica/driver/replica.h"
+#include "service/replica/leader/evaluator.h"
+#include "service/replica/snapshot/snapshots.h"
+
+namespace asterias::replica {
+namespace {
+
+// If the log has the entry at this place, it is kept after an install (rule 27).
+bool holds(const std::vector<wire::Entry>& entries, journal::LogPlace place) {
+    return std::ranges::any_of(entries, [place](const auto& entry) {
+        return entry.index == place.index && entry.term == place.term;
+    });
+}
+
+bool install_happened(const journal::RecoveredGroup& recovered, const Applied& applied) {
+    return recovered.installing && applied.index >= recovered.installing->index;
+}
+
+Result<void> check_together(GroupId group, const raft::Recovered& core) {
+    const LogIndex last = core.entries.empty() ? core.log_start : core.entries.back().index;
+    if (core.applied > last)
+        return fail(Errc::Corrupt,
+                    "the journal of this node ends at entry " + to_string(last) + " of group " +
+                        to_string(group) + ", but its engine has already applied entry " +
+                        to_string(core.applied) +
+                        ". The journal was damaged, or belongs to another directory. Put back the "
+                        "directory `journal-*` that the node used last. If it is lost, remove the "
+                        "copies of this node from their keyspaces (asterias replica remove), and "
+                        "start it on an empty directory with --replace");
+    if (core.applied < core.log_start)
+        return fail(Errc::Corrupt,
+                    "the engine of this node ends at entry " + to_string(core.applied) +
+                        " of group " + to_string(group) + ", but its journal begins behind entry " +
+                        to_string(core.log_start) +
+                        ". The engine was emptied, or belongs to another directory. The node "
+                        "cannot start without it. Put back the directory `engine` that the node "
+                        "used last");
+    return {};
+}
+
+Result<raft::Recovered> recover(const raft::Config& config,
+                                const journal::RecoveredGroup& recovered, const Applied& applied) {
+    raft::Recovered core{{recovered.vote.term, recovered.vote.vote},
+                         {},
+                         {},
+                         applied.index,
+                         {},
+                         applied.membership_index};
+    const auto& entries = recovered.entries;
+    size_t first = 0;
+    if (install_happened(recovered, applied) && !holds(entries, *recovered.installing)) {
+        core.log_start = recovered.installing->index;
+        core.log_start_term = recovered.installing->term;
+        first = entries.size();
+    } else if (recovered.purged_term) {
+        core.log_start = recovered.purged_through;
+        core.log_start_term = recovered.purged_term;
+    } else if (recovered.purged_through && !entries.empty()) {
+        // The journal keeps the entry at the log's start itself, for its term (see compact()).
+        core.log_start = entries.front().index;
+        core.log_start_term = entries.front().term;
+        first = 1;
+    }
+    core.entries.assign(entries.begin() + static_cast<ptrdiff_t>(first), entries.end());
+    if (auto fits = check_together(config.group, core); !fits) return std::unexpected(fits.error());
+    return core;
+}
+
+}  // namespace
+
+port::Task<Result<std::unique_ptr<Replica>>> Replica::open(Parts parts, KeyspaceId keyspace,
+                                                           raft::Config config,
+                                                           journal::RecoveredGroup recovered) {
+    const GroupId group = config.group;
+    auto stored = co_await load_applied(parts.engine, parts.shard, group);
+    if (!stored && stored.error().code != Errc::Corrupt) co_return std::unexpected(stored.error());
+    Applied applied;
+    applied.membership = config.membership;
+    if (stored && *stored) {
+        applied = std::move(**stored);
+        config.membership = applied.membership;
+    }
+    std::unique_ptr<Replica> replica(
+        new Replica(parts, keyspace, std::move(config), std::move(applied)));
+    Applier& applier = *replica->applier_;
+    const auto loaded = co_await applier.load(!applier.applied().index);
+    if (!loaded && loaded.error().code != Errc::Corrupt) co_return std::unexpected(loaded.error());
+    if (!stored || !loaded) {
+        const Error& damage = stored ? loaded.error() : stored.error();
+        replica->group_->stop("its state on this node is damaged (" + damage.describe() + ")");
+        co_return replica;
+    }
+    co_await applier.recall_poison();
+    co_await replica->group_->recall_damage();
+    if (auto begun = replica->begin(std::move(recovered)); !begun)
+        co_return std::unexpected(begun.error());
+    co_return replica;
+}
+
+Result<void> Replica::begin(journal::RecoveredGroup recovered) {
+    raft::Recovered core = TRY(recover(group_->config, recovered, applier_->applied()));
+    // Whether an install that began has happened is now decided for good (rule 26).
+    if (recovered.installing) {
+        if (install_happened(recovered, applier_->applied()) && core.entries.empty())
+            group_->parts.journal.reset(group_->id(), *recovered.installing);
+        else
+            group_->parts.journal.installed(group_->id());
+    }
+    stored_log_->begin(core);
+    const uint64_t drawn = group_->parts.shard.entropy().next();
+    evaluator_->answers().begin(drawn >> 1);
+    group_->core =
+        std::make_unique<raft::Core>(group_->config, std::move(core), Prng(drawn), group_->now());
+    group_->wake();
+    return {};
+}
+
+journal::RecoveredGroup Replica::born(journal::Journal& journal, GroupId group, ReplicaId self) {
+    journal::RecoveredGroup recovered;
+    recovered.vote.self = self;
+    journal.reset(group, {});
+    journal.set_vote(group, recovered.vote);
+    return recovered;
+}
+
+port::Task<Result<void>> Replica::forget(port::Disk& disk, std::string directory, GroupId group) {
+    if (directory.empty()) co_return Result<void>{};
+    if (auto cleared = co_await clear_poison(disk, directory, poison_name(group)); !cleared)
+        co_return cleared;
+    co_return co_await clear_poison(disk, directory, damage_name(group));
+}
+
+// The engine first: what says that the replica was removed is durable before its log is gone, so
+// that no start-up finds the state without the log that goes with it.
+port::Task<Result<void>> Replica::erase(Parts parts, GroupId group, KeyspaceId keyspace,
+                                        ReplicaId self, const port::Scope& scope) {
+    auto erased = co_await erase_state(parts.engine, parts.shard, group, keyspace, self, scope);
+    if (!erased) co_return erased;
+    if (auto forgotten = co_await forget(parts.shard.disk(), parts.directory, group); !forgotten)
+        parts.log.warn("group " + to_string(group) + ": " + forgotten.error().describe());
+    parts.journal.remove(group);
+    co_return Result<void>{};
+}
+
+}  // namespace asterias::replica

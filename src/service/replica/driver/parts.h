@@ -1,0 +1,126 @@
+// service/replica/driver/parts.h: what a replica is given: its ports, its limits, and commands.
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "base/log.h"
+#include "base/metrics.h"
+#include "core/catalogue/catalogue.h"
+#include "core/session/session.h"
+#include "journal/journal.h"
+#include "port/engine.h"
+#include "port/shard.h"
+#include "service/forward/codec.h"
+#include "service/replica/snapshot/snapshot_send.h"
+
+namespace asterias::replica {
+
+class OverlayMemory;
+struct Lane;
+struct Work;
+
+// Whom to answer.
+struct Origin {
+    ShardId shard;      // of this node, where `link` lives or the router asked
+    uint64_t link = 0;  // rpc link, or 0: this node's own router
+    uint64_t ticket = 0;
+    uint64_t epoch = 0;
+};
+
+struct Incoming {
+    Origin origin;
+    session::SessionId session;
+    uint64_t low_water = 0;
+    uint64_t sequence = 0;  // 0: a read
+    Instant deadline;
+    kv::Command command;
+    // There is no room for it or its answer: refused when its turn comes, so that what is said of
+    // it holds for every copy of it. Set by turn_away(), which also frees the command's bytes.
+    bool turned_away = false;
+    size_t bytes = 0;  // held while it waits; filled in by submit()
+    // Its command deletes what a long read took for expired at now_ms, and then that read is
+    // answered so. Filled in by the replica.
+    struct Concluded {
+        int64_t now_ms;
+        kv::Reply reply;
+    };
+    std::optional<Concluded> concluded{};
+    uint64_t given_up = 0;  // of the session: the highest number that its gateway knows nothing of
+    uint64_t stream = 0;    // as in Forwarded
+    // Filled in by the replica: the lane that it has waited in, and its evaluation on another
+    // thread.
+    Lane* lane = nullptr;
+    std::shared_ptr<Work> work{};
+    uint8_t spoiled = 0;  // evaluations there whose keys had changed afterwards
+    void turn_away();
+    size_t held() const;  // what `bytes` should be
+};
+
+// What a replica needs of its surroundings, beside the ports.
+class Surroundings {
+public:
+    virtual ~Surroundings() = default;
+    // May be lost. `message` is the caller's: encode or copy it. `to` 0: every other node, and
+    // there whoever holds the group, for `message` names no replica.
+    virtual void send(NodeId to, GroupId group, const raft::Message& message) = 0;
+    // Exactly once for each request submitted, except for one whose retry arrived meanwhile (the
+    // newest origin is answered) and those open at close(). Also from inside submit(). Must not
+    // call the replica.
+    virtual void answer(GroupId group, const Origin& origin, Answer answer) = 0;
+    // False: what was answered there lately has not been taken yet, and no more should be made.
+    virtual bool has_room(const Origin& origin) const = 0;
+    // False: no way there now; nothing was sent. May be lost anyway.
+    virtual bool send_snapshot(NodeId to, const SnapshotMessage& message) = 0;
+    virtual void send_snapshot_reply(NodeId to, const SnapshotReply& reply) = 0;
+    // This replica was removed from its group for good (rule 19): close() it, then erase().
+    virtual void on_removed(GroupId group) = 0;
+    // At each change of role, leader or term as this replica sees it; leader 0: nobody.
+    virtual void on_leader(GroupId group, NodeId leader, Term term) = 0;
+    // The record under Parts::watched is this as of entry `at` (as far as it is applied here).
+    virtual void on_watched(GroupId, const Bytes& /*record*/, LogIndex /*at*/) {}
+    // Asks for run() at the end of this turn; once until that run() begins.
+    virtual void wake(GroupId group) = 0;
+    virtual NodeId self() const = 0;
+    // Bytes per second at which a new copy is filled, or 0 for no limit.
+    virtual uint64_t copy_rate() const { return 0; }
+    // What the catalogue says, as far as it is known here.
+    virtual kv::Level level() const { return kv::kNewestLevel; }
+    virtual catalogue::Settings settings(GroupId) const { return {}; }
+    virtual std::shared_ptr<const catalogue::Catalogue> known_catalogue() const { return {}; }
+};
+
+struct Parts {
+    port::Shard& shard;
+    port::Engine& engine;
+    journal::Journal& journal;
+    Surroundings& surroundings;
+    Registry& registry;
+    Log log;
+    OverlayMemory& memory;
+    uint64_t compact_entries = 1000;  // the log is shortened in steps of at least so many
+    // Commands that wait for evaluation; what comes beyond either limit is turned away (Busy).
+    size_t queue_max = 100'000;                 // replica-queue-max
+    size_t queue_bytes_max = 64 * 1024 * 1024;  // replica-queue-bytes-max
+    // Replies that wait for a commit or a heartbeat round; beyond it nothing is evaluated.
+    size_t held_replies_max = 16 * 1024 * 1024;  // replica-held-replies-max
+    size_t engine_bytes = 1024 * 1024;  // applied effects go to the engine when they are so many
+    // And nothing is applied any more when an engine that takes no writes lacks so many.
+    size_t unwritten_bytes_max = 64 * 1024 * 1024;
+    // Of replies that are kept for a session's second deliveries.
+    size_t window_bytes_max = 8 * 1024 * 1024;  // session-window-bytes-max
+    // The payload that a log keeps for peers who are behind (log-retained-bytes-max); half of it is
+    // kept in any case. Twice as much while a snapshot is on its way to one.
+    uint64_t log_retained_bytes_max = 64 * 1024 * 1024;
+    SnapshotPace snapshot_pace{};
+    // Shared by the replicas of a shard (snapshots-sending-max, snapshots-receiving-max); nullptr:
+    // no limit.
+    SnapshotSlots* sending = nullptr;
+    SnapshotSlots* receiving = nullptr;
+    // The engine that takes no writes for so long is full, not busy.
+    Duration stall_patience = milliseconds(1000);
+    std::string directory{};  // for Poison; empty: nothing is remembered over restarts
+    Bytes watched{};          // an engine key that the surroundings hear of; empty: none
+};
+
+}  // namespace asterias::replica

@@ -1,0 +1,298 @@
+#include "service/replica/driver/replica.h"
+
+#include <algorithm>
+
+#include "base/mutant.h"
+#include "service/replica/leader/evaluator.h"
+#include "service/replica/snapshot/snapshots.h"
+
+namespace asterias::replica {
+namespace {
+
+constexpr size_t kHeardFromMax = 64;         // replicas that no membership here names
+constexpr Duration kAskAround = seconds(2);  // without a leader
+
+}  // namespace
+
+Replica::Replica(const Parts& parts, KeyspaceId keyspace, raft::Config config, Applied applied)
+    : group_(std::make_unique<Group>(parts, keyspace, std::move(config), scope_,
+                                     [this] { halted(); })),
+      applier_(std::make_unique<Applier>(
+          *group_, std::move(applied),
+          [this](int64_t at_ms) { evaluator_->removals().note_deadline(at_ms); })),
+      stored_log_(std::make_unique<StoredLog>(*group_, *applier_)),
+      space_(std::make_unique<DiskSpace>(*group_, *applier_)),
+      evaluator_(std::make_unique<Evaluator>(*group_, *applier_, *space_)),
+      outgoing_(std::make_unique<OutgoingSnapshots>(*group_, *applier_)),
+      installer_(
+          std::make_unique<Installer>(*group_, *applier_, *stored_log_, [this] { drain(); })),
+      corrupt_entries_(
+          group_->counter("asterias_group_corrupt_entries_total",
+                          "Log entries from other nodes dropped because of a wrong checksum.")),
+      refused_messages_(
+          group_->counter("asterias_group_refused_messages_total",
+                          "Messages from other nodes dropped because they contradict themselves "
+                          "or the state of this node.")),
+      scope_(parts.shard) {}
+
+Replica::~Replica() = default;
+
+GroupId Replica::group() const { return group_->id(); }
+ReplicaId Replica::self() const { return group_->config.self; }
+bool Replica::wants_run() const { return group_->is_awake(); }
+LogIndex Replica::in_engine() const { return applier_->in_engine(); }
+
+void Replica::submit(Incoming request) { evaluator_->queue().submit(std::move(request)); }
+
+void Replica::receive_snapshot(NodeId from, SnapshotMessage message) {
+    installer_->receive_snapshot(from, std::move(message));
+}
+
+void Replica::receive_snapshot_reply(const SnapshotReply& reply) { outgoing_->on_reply(reply); }
+
+void Replica::receive(NodeId from, const raft::Message& message) {
+    if (group_->stopped() || is_void(from, message)) return;
+    if (message.to == group_->config.self && !group_->core->membership().find(message.from)) {
+        if (heard_from_.size() >= kHeardFromMax) heard_from_.clear();
+        heard_from_[message.from] = from;
+    }
+    if (const auto* append = std::get_if<raft::AppendRequest>(&message.body))
+        for (const auto& entry : append->entries)
+            if (!wire::entry_intact(group_->id(), entry)) {
+                corrupt_entries_.add();
+                group_->log.warn("group " + to_string(group_->id()) + ": entry " +
+                                 to_string(entry.index) +
+                                 " arrived with a wrong checksum; dropped");
+                return;
+            }
+    // What is not taken is not acknowledged, and comes again.
+    if (!space_->follower_has_space(message, stored_log_->sizes())) return;
+    const uint64_t before = group_->core->malformed_messages();
+    group_->core->step({group_->now(), raft::Received{message}});
+    if (group_->core->malformed_messages() != before) {
+        refused_messages_.add();
+        group_->log.warn(
+            "group " + to_string(group_->id()) +
+            ": dropped a message that no correct node sends: " + raft::describe(message));
+    }
+    // What fits has to be in the journal before the next is asked about.
+    if (space_->journal_full()) drain();
+    group_->wake();
+}
+
+void Replica::tick() {
+    if (group_->stopped()) return;
+    group_->core->step({group_->now(), raft::Tick{}});
+    ask_around();
+    stored_log_->compact(!outgoing_->senders().empty(), space_->journal_full());
+    outgoing_->tick(stored_log_->sizes().bytes());
+    installer_->watch_snapshot();
+    if (applier_->tick(evaluator_->removals().is_due())) evaluator_->removals().search();
+    space_->look_at_space();
+    evaluator_->tick();
+    if (group_->core->has_output() || applier_->waiting() || evaluator_->has_work()) group_->wake();
+}
+
+void Replica::on_persisted(journal::BatchId through) { stored_log_->on_persisted(through); }
+
+void Replica::on_peer_down(NodeId peer) {
+    if (group_->stopped()) return;
+    group_->core->step({group_->now(), raft::PeerDisconnected{peer}});
+    outgoing_->on_peer_down(peer);
+    group_->wake();
+}
+
+void Replica::run() {
+    group_->begin_run();
+    if (group_->stopped()) return;
+    applier_->begin_turn();
+    applier_->apply_committed();
+    drain();
+    evaluator_->evaluate_queue();
+    drain();
+    evaluator_->spans().start();
+    if (group_->stopped()) return;
+    if (applier_->end_turn()) evaluator_->removals().search();
+    if (applier_->wants_turn()) group_->wake();
+}
+
+raft::ChangeOutcome Replica::change(const raft::Change& change) {
+    if (group_->stopped()) return raft::NotLeader{};
+    auto outcome = group_->core->change(group_->now(), change);
+    group_->wake();
+    return outcome;
+}
+
+raft::ChangeOutcome Replica::transfer(NodeId to) {
+    if (group_->stopped()) return raft::NotLeader{};
+    auto outcome = group_->core->transfer(group_->now(), to);
+    group_->wake();
+    return outcome;
+}
+
+void Replica::open_first_election() {
+    if (group_->stopped()) return;
+    group_->core->open_first_election(group_->now());
+    group_->wake();
+}
+
+void Replica::write_to_engine() {
+    if (!group_->stopped() && !applier_->is_installing()) (void)applier_->write_to_engine();
+}
+
+void Replica::drain() {
+    while (group_->core->has_output() && !group_->stopped()) {
+        raft::Output out = group_->core->take_output();
+        if (out.forgotten) return group_->stop(describe_loss(*out.forgotten));
+        if (out.removed) {
+            // Its last words: the lead goes to another, others hear that they were removed, too.
+            for (const auto& message : out.messages)
+                send(message);
+            return leave("this replica was removed from its group");
+        }
+        if (out.persist_id) stored_log_->persist(out);
+        if (out.membership)
+            group_->log.info("group " + to_string(group_->id()) + ": " +
+                             raft::describe(*out.membership));
+        if (out.role_change) note_role(*out.role_change);
+        for (const auto& message : out.messages)
+            send(message);
+        for (const auto& wanted : out.snapshots_wanted)
+            outgoing_->want(wanted);
+        for (auto& entry : out.committed)
+            applier_->add(std::move(entry));
+        applier_->apply_committed();
+        if (group_->stopped()) return;
+        evaluator_->answer(out);
+    }
+    outgoing_->start();
+}
+
+void Replica::note_role(const raft::RoleChange& change) {
+    // Also when it was lost and won again since the last output.
+    if (group_->leading &&
+        (change.role != raft::Role::Leader || change.term != group_->term_seen)) {
+        evaluator_->lose_leadership();
+        outgoing_->end("this node lost its leadership");
+    }
+    group_->leading = change.role == raft::Role::Leader;
+    evaluator_->removals().reset();
+    group_->term_seen = change.term;
+    group_->parts.surroundings.on_leader(group_->id(), change.leader, group_->term_seen);
+}
+
+void Replica::send(const raft::Message& message) {
+    if (const raft::Member* member = group_->core->membership().find(message.to))
+        return group_->parts.surroundings.send(member->node, group_->id(), message);
+    // A leader that a new replica knows nothing of yet; a replica that was removed.
+    const auto it = heard_from_.find(message.to);
+    if (it != heard_from_.end()) group_->parts.surroundings.send(it->second, group_->id(), message);
+}
+
+// A number is given by an entry, and again if that entry was lost with its leader: then whoever was
+// made by the lost one, on another node, is nobody.
+bool Replica::is_void(NodeId from, const raft::Message& message) {
+    const raft::Member* known = applier_->applied().membership.find(message.from);
+    if (!known || known->node == from) return false;
+    if (std::holds_alternative<raft::VoteRequest>(message.body))
+        group_->parts.surroundings.send(from, group_->id(),
+                                        {group_->config.self, message.from, group_->core->term(),
+                                         raft::Removed{applier_->applied().membership_index}});
+    return true;
+}
+
+// Whom nobody leads may have been removed, and every replica that it knows of, too; or it was just
+// made and knows of none. So it asks every node; whoever knows that it was removed says so
+// (rule 19). The question is a pre-vote with an empty log: it moves nobody, and wins nothing.
+void Replica::ask_around() {
+    const Instant now = group_->now();
+    const bool lonely = !group_->core->leader();
+    if (!lonely || next_question_ == Instant() || MUTANT(replica_orphan_stays)) {
+        next_question_ = now + kAskAround;
+        return;
+    }
+    if (now < next_question_) return;
+    next_question_ = now + kAskAround;
+    group_->parts.surroundings.send(
+        {}, group_->id(),
+        {group_->config.self,
+         {},
+         group_->core->term().next(),
+         raft::VoteRequest{.pre = true, .last_index = {}, .last_term = {}}});
+}
+
+std::string Replica::describe_loss(const raft::Forgotten& lost) const {
+    return "node " + to_string(group_->parts.surroundings.self()) +
+           " lost entries that it had acknowledged: node " + to_string(lost.leader) +
+           ", leader of term " + to_string(lost.term) + ", expects entry " +
+           to_string(lost.acknowledged) + " here, but the log ends at " + to_string(lost.last) +
+           ". The end of the journal was damaged, or the disk lost data that it had reported as "
+           "synced. The group continues without this replica. Do not restart this node until all "
+           "others are up and have elected another leader, in a term above " +
+           to_string(lost.term) + ". Then restart it, and that leader sends it the lost entries.";
+}
+
+void Replica::halted() {
+    if (group_->core) evaluator_->lose_leadership();
+    outgoing_->end("the group is stopped on this node");
+    installer_->drop_snapshot();
+}
+
+void Replica::leave(const std::string& why) {
+    if (std::exchange(removed_, true)) return;
+    if (!group_->stopped()) {
+        group_->log.info("group " + to_string(group_->id()) + ": deleting the replica: " + why);
+        group_->halt(why);
+    }
+    group_->parts.surroundings.on_removed(group_->id());
+}
+
+void Replica::superseded() {
+    leave("this replica was removed from its group, and this node now holds another one");
+}
+
+Status Replica::status() const {
+    Status s{group_->id(),
+             group_->core ? group_->core->status() : raft::Status{},
+             group_->stopped(),
+             group_->stopped_why(),
+             group_->damage(),
+             evaluator_->queue().size(),
+             evaluator_->answers().proposals(),
+             applier_->overlay().unwritten(),
+             applier_->waiting(),
+             in_engine(),
+             applier_->durable(),
+             stored_log_->sizes().bytes(),
+             {},
+             removed_,
+             group_->config.self,
+             stored_log_->dropped() > applier_->applied().matched_by_all && group_->core &&
+                 applier_->is_witness()};
+    s.commands = evaluator_->evaluated();
+    s.over_quota = evaluator_->quota().is_full();
+    s.bytes = evaluator_->quota().bytes();
+    s.restoring = applier_->boundary().restoring.label;
+    if (!group_->core) s.raft.membership = applier_->applied().membership;
+    if (group_->stopped()) {  // its core stands still where it was, which may be in the lead
+        s.raft.role = raft::Role::Follower;
+        s.raft.leader = {};
+        s.raft.peers.clear();
+    }
+    for (const auto& [to, sender] : outgoing_->senders())
+        s.snapshots.push_back(
+            {false, sender->node(), sender->head().meta.index, sender->bytes(), {}});
+    if (const SnapshotReceiver* receiving = installer_->receiver())
+        s.snapshots.push_back({true, receiving->node, receiving->head.meta.index,
+                               receiving->staging->bytes(), receiving->step});
+    return s;
+}
+
+port::Task<> Replica::close() {
+    scope_.request_stop();
+    outgoing_->end("the node is stopping");
+    installer_->drop_snapshot();
+    co_await scope_.close();
+}
+
+}  // namespace asterias::replica

@@ -1,0 +1,130 @@
+// When an answer leaves: a write's with its commit, a read's with a heartbeat round and the commit
+// of what it saw.
+#include "service/replica/leader/answers.h"
+
+#include "base/mutant.h"
+
+namespace asterias::replica {
+
+void Answers::hold_writes(Round& round, size_t entry_bytes) {
+    if (MUTANT(replica_ack_before_commit))
+        for (auto& w : std::exchange(round.writes, {}))
+            group_.answer(w.origin, group_.done(w.reply, round.index));
+    for (size_t at = 0; at < round.writes.size(); ++at)
+        if (const PendingWrite& w = round.writes[at]; w.overtaken)
+            overtaken_[{w.session, w.sequence}] = {w.sequence, round.index, at};
+    proposed_bytes_ += entry_bytes;
+    held_replies_ += round.write_bytes;
+    proposed_.push_back({round.index, std::move(round.writes), entry_bytes, round.write_bytes});
+}
+
+uint64_t Answers::hold_reads(std::vector<PendingRead> reads, size_t reply_bytes) {
+    const uint64_t context = next_read_++;
+    held_replies_ += reply_bytes;
+    reads_[context] = std::move(reads);
+    group_.core->step({group_.now(), raft::ReadRequested{context}});
+    return context;
+}
+
+void Answers::answer_again(Proposed& proposal, size_t at, const Incoming& request) {
+    PendingWrite& w = proposal.writes[at];
+    w.origin = request.origin;  // the earlier asker's connection is gone
+    if (proposal.answered) group_.answer(w.origin, group_.done(w.reply, proposal.index));
+}
+
+// A session's numbers rise from entry to entry, and so do those that come again, thousands of them
+// after a lost connection: the search goes on where the last one ended.
+bool Answers::proposed_already(const Incoming& request, Cursor& found) {
+    if (const auto it = overtaken_.find({request.session, request.sequence});
+        it != overtaken_.end()) {
+        const auto p = std::ranges::lower_bound(proposed_, it->second.entry, {}, &Proposed::index);
+        answer_again(*p, it->second.at, request);
+        return true;
+    }
+    if (request.sequence <= found.sequence) found = {};
+    auto p = std::ranges::lower_bound(proposed_, found.entry, {}, &Proposed::index);
+    size_t at = p != proposed_.end() && p->index == found.entry ? found.at : 0;
+    for (; p != proposed_.end(); ++p, at = 0)
+        for (; at < p->writes.size(); ++at) {
+            const PendingWrite& w = p->writes[at];
+            if (w.session != request.session || w.sequence < request.sequence || w.overtaken)
+                continue;
+            if (w.sequence > request.sequence) return false;
+            found = {request.sequence, p->index, at};
+            answer_again(*p, at, request);
+            return true;
+        }
+    return false;
+}
+
+// A commit may come before the entry is applied here (a quorum of others was faster than this
+// disk). Then the proposal stays, answered, until the session table knows its requests: one that is
+// delivered again meanwhile must not look as if it had been overtaken.
+void Answers::answer_committed(LogIndex applied) {
+    const LogIndex commit = group_.core->commit();
+    for (auto& p : proposed_) {
+        if (p.index > commit) break;
+        if (std::exchange(p.answered, true)) continue;
+        for (auto& w : p.writes)
+            group_.answer(w.origin, group_.done(w.reply, p.index));
+    }
+    while (!proposed_.empty() && proposed_.front().answered && proposed_.front().index <= applied) {
+        if (!overtaken_.empty())
+            for (const PendingWrite& w : proposed_.front().writes)
+                if (w.overtaken) overtaken_.erase({w.session, w.sequence});
+        proposed_bytes_ -= proposed_.front().bytes;
+        held_replies_ -= proposed_.front().reply_bytes;
+        proposed_.pop_front();
+    }
+    while (!waiting_for_commit_.empty() && waiting_for_commit_.begin()->first <= commit) {
+        auto node = waiting_for_commit_.extract(waiting_for_commit_.begin());
+        held_replies_ -= node.mapped().reply.content_bytes();
+        group_.answer(node.mapped().origin,
+                      group_.done(std::move(node.mapped().reply), node.key()));
+    }
+}
+
+void Answers::confirm_read(uint64_t context) {
+    const auto it = reads_.find(context);
+    if (it == reads_.end()) return;
+    const LogIndex commit = group_.core->commit();
+    for (auto& r : it->second) {
+        if (r.depends_on <= commit) {
+            held_replies_ -= r.reply.content_bytes();
+            group_.answer(r.origin, group_.done(std::move(r.reply), r.depends_on));
+        } else {
+            const LogIndex at = r.depends_on;
+            waiting_for_commit_.emplace(at, std::move(r));
+        }
+    }
+    reads_.erase(it);
+}
+
+void Answers::refuse_read(uint64_t context) {
+    const auto it = reads_.find(context);
+    if (it == reads_.end()) return;
+    for (auto& r : it->second) {
+        held_replies_ -= r.reply.content_bytes();
+        group_.answer(r.origin,
+                      {Answer::Kind::Lost, group_.core->leader(), group_.term_seen, {}, {}});
+    }
+    reads_.erase(it);
+}
+
+void Answers::lose(const Answer& lost) {
+    for (auto& p : proposed_)
+        for (auto& w : p.writes)
+            if (!p.answered) group_.answer(w.origin, Answer(lost));
+    for (auto& [context, reads] : reads_)
+        for (auto& r : reads)
+            group_.answer(r.origin, Answer(lost));
+    for (auto& [index, r] : waiting_for_commit_)
+        group_.answer(r.origin, Answer(lost));
+    proposed_.clear();
+    overtaken_.clear();
+    reads_.clear();
+    waiting_for_commit_.clear();
+    proposed_bytes_ = held_replies_ = 0;
+}
+
+}  // namespace asterias::replica

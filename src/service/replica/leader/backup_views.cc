@@ -1,0 +1,181 @@
+#include "service/replica/leader/backup_views.h"
+
+#include "core/store/items.h"
+
+namespace asterias::replica {
+namespace {
+
+constexpr size_t kViewsMax = 16;              // backup-views-max
+constexpr Duration kViewLease = seconds(15);  // backup-view-lease
+// A slice takes about a millisecond. Items and seeks count as so many bytes more.
+constexpr size_t kBackupViewsSliceBytes = 256 * 1024, kItemCost = 96, kScanCost = 2048;
+constexpr port::ScanLimit kBackupViewsStep{.entries = 128, .bytes = 64 * 1024};
+constexpr std::string_view kTooManyViews =
+    "TRYAGAIN nothing was done: 16 backups are reading this keyspace (backup-views-max)";
+constexpr std::string_view kViewInUse = "TRYAGAIN nothing was done: this view is being read";
+
+// The next items of a keyspace. Elements are reached through their key, so those of deleted
+// collections are left out.
+class Slice {
+public:
+    explicit Slice(KeyspaceId keyspace) : keyspace_(keyspace) {}
+
+    // Returns the next cursor, which is empty at the end.
+    Result<Bytes> read(port::EngineSnapshot& view, const Bytes& cursor) {
+        if (!cursor.empty()) TRY(go_to(cursor));
+        TRY(read_elements(view));
+        TRY(read_keys(view, kv::data_prefix(keyspace_)));
+        TRY(read_keys(view, kv::request_key(keyspace_, "")));
+        return full() ? wire::Writer().bytes(next_key_).bytes(next_element_).take() : Bytes();
+    }
+    Bytes take_items() { return items_.take(); }
+
+private:
+    bool full() const { return items_.size() + cost_ >= kBackupViewsSliceBytes; }
+
+    Result<> go_to(const Bytes& cursor) {
+        wire::Reader in(cursor);
+        next_key_ = in.bytes();
+        next_element_ = in.bytes();
+        if (in.ok() && (next_element_.empty() || next_element_.size() >= kv::kElementPrefixBytes))
+            return {};
+        return fail(Errc::InvalidArgument, "invalid cursor");
+    }
+
+    Result<> add(const port::KeyValue& record) {
+        kv::encode(items_, TRY(kv::item_of(record.key, record.value)));
+        cost_ += kItemCost;
+        return {};
+    }
+
+    Result<> read_keys(port::EngineSnapshot& view, const Bytes& prefix) {
+        const Bytes end = kv::after_prefix(prefix);
+        while (!full() && next_key_ < end) {
+            const auto found =
+                TRY(view.scan(std::max(next_key_, prefix).view(), end.view(), kBackupViewsStep));
+            for (const auto& record : found) {
+                TRY(add(record));
+                if (prefix[0] != static_cast<uint8_t>(kv::Space::Data)) continue;
+                const std::string_view id = kv::collection_of(record.value.view());
+                if (id.empty()) continue;
+                next_key_ = key_behind(record.key);
+                next_element_ = kv::element_prefix(kv::element_spaces().front(), record.key, id);
+                TRY(read_elements(view));
+                if (full()) return {};
+            }
+            next_key_ = kBackupViewsStep.reached_by(found) ? key_behind(found.back().key) : end;
+        }
+        return {};
+    }
+
+    Result<> read_elements(port::EngineSnapshot& view) {
+        if (next_element_.empty()) return {};
+        const Bytes place = kv::database_prefix(keyspace_, kv::database_of(next_element_));
+        const Bytes id = next_element_.slice(kv::kDataPrefixBytes, kv::kCollectionIdBytes);
+        for (const kv::Space space : kv::element_spaces()) {
+            const Bytes root = kv::element_prefix(space, place, id.view());
+            const Bytes end = kv::after_prefix(root);
+            next_element_ = std::max(next_element_, key_behind(root));
+            while (next_element_ < end) {
+                if (full()) return {};
+                const auto found =
+                    TRY(view.scan(next_element_.view(), end.view(), kBackupViewsStep));
+                cost_ += kScanCost;
+                for (const auto& record : found)
+                    TRY(add(record));
+                if (!kBackupViewsStep.reached_by(found)) break;
+                next_element_ = key_behind(found.back().key);
+            }
+        }
+        next_element_ = {};
+        return {};
+    }
+
+    const KeyspaceId keyspace_;
+    Bytes next_key_, next_element_;  // engine keys; the second is empty outside a collection
+    wire::Writer items_{kBackupViewsSliceBytes + kBackupViewsStep.bytes};
+    size_t cost_ = 0;
+};
+
+}  // namespace
+
+BackupViews::BackupViews(Group& group, const Applier& applier)
+    : group_(group),
+      applier_(applier),
+      held_(group.parts.registry.gauge("asterias_group_backup_views",
+                                       "Frozen views that this node holds for backups.",
+                                       "group=\"" + to_string(group.id()) + "\"")) {}
+
+void BackupViews::serve(const Incoming& request) {
+    const kv::Command& command = request.command;
+    const auto step = static_cast<kv::ViewStep>(command.number);
+    if (step == kv::ViewStep::Open) return answer(request.origin, open(command.number2));
+    if (step == kv::ViewStep::Close) {
+        views_.erase(command.number2);
+        return answer(request.origin, kv::Reply::ok());
+    }
+    const auto found = views_.find(command.number2);
+    if (found == views_.end()) return answer(request.origin, kv::Reply::error(kv::kNoView));
+    View& view = *found->second;
+    view.used = group_.now();
+    if (step != kv::ViewStep::Read) return answer(request.origin, kv::Reply::ok());
+    if (std::exchange(view.reading, true))
+        return answer(request.origin, kv::Reply::error(kViewInUse));
+    group_.scope.spawn("replica.backup", read(request.origin, found->second, command.values[0]));
+}
+
+// A late copy of the command must not replace a view that is being read.
+kv::Reply BackupViews::open(int64_t number) {
+    if (const auto found = views_.find(number); found != views_.end()) return found->second->opened;
+    if (views_.size() >= kViewsMax) return kv::Reply::error(kTooManyViews);
+    uint64_t keys = 0;
+    for (const uint16_t database : applier_.census().databases())
+        if (const auto counted = applier_.census().count(database, {})) keys += counted->keys;
+    kv::Reply reply = kv::Reply::list();
+    reply.items = {kv::Reply::number(static_cast<int64_t>(applier_.applied().index.value)),
+                   kv::Reply::number(static_cast<int64_t>(keys)),
+                   kv::Reply::bulk(Bytes::copy(applier_.boundary().restoring.label))};
+    views_[number] = std::make_shared<View>(group_.parts.engine.snapshot(), reply, group_.now());
+    return reply;
+}
+
+port::Task<> BackupViews::read(Origin origin, std::shared_ptr<View> view, Bytes cursor) {
+    const auto slice = std::make_shared<Slice>(group_.keyspace);
+    const auto next = std::make_shared<Result<Bytes>>();
+    const Instant began = group_.now();
+    co_await group_.parts.engine.visit(
+        group_.parts.shard, view->frozen,
+        [=](port::EngineSnapshot& frozen) { *next = slice->read(frozen, cursor); });
+    view->reading = false;
+    kv::Reply reply = kv::Reply::list();
+    if (*next) {
+        reply.items = {kv::Reply::bulk(**next), kv::Reply::bulk(slice->take_items()),
+                       kv::Reply::number((group_.now() - began) / microseconds(1)),
+                       view->opened.items[0]};
+    } else {
+        if (next->error().code != Errc::InvalidArgument && !group_.stopped())
+            group_.note_damage("the engine cannot read its keys", next->error());
+        reply.kind = kv::Reply::Kind::Error;
+        reply.text = Bytes::copy("ERR the leader cannot read its copy: " + next->error().context);
+    }
+    answer(origin, std::move(reply));
+}
+
+void BackupViews::answer(const Origin& origin, kv::Reply reply) {
+    held_.set(std::ssize(views_));
+    group_.answer(origin, group_.done(std::move(reply), applier_.applied().index));
+}
+
+void BackupViews::expire() {
+    const auto unused = [&](const auto& one) {
+        return group_.now() - one.second->used > kViewLease;
+    };
+    if (std::erase_if(views_, unused)) held_.set(std::ssize(views_));
+}
+
+void BackupViews::clear() {
+    views_.clear();
+    held_.set(0);
+}
+
+}  // namespace asterias::replica

@@ -1,0 +1,136 @@
+#include "service/replica/leader/elsewhere.h"
+
+#include "base/check.h"
+#include "facet/all/evaluate.h"
+
+namespace asterias::replica {
+namespace {
+
+// Each may hold a reply of kv::kReplyBytesMax. Long ones use a core, the others wait for files.
+constexpr size_t kRunningMax = 8, kRunningLongMax = 2;
+
+Overlay::Frozen freeze_for(const Work& work, Overlay& overlay, bool is_long) {
+    std::vector<Bytes> prefixes;
+    for (size_t i = 0; i < work.keys.size(); ++i)
+        if (const std::string_view id = kv::spread_id(work.records[i]); !id.empty())
+            append_prefixes(work.keys[i], id, prefixes);
+    return kv::reads_unnamed_keys(work.command) ? overlay.freeze_all(prefixes, is_long)
+                                                : overlay.freeze(prefixes, is_long);
+}
+
+}  // namespace
+
+kv::Evaluation evaluate_trapped(const std::function<kv::Evaluation()>& evaluate) {
+    try {
+        const CheckTrap trap;
+        return evaluate();
+    } catch (const std::exception& failed) {
+        const std::string text = std::string(kInconsistent) + failed.what();
+        return {{kv::Reply::Kind::Error, 0, Bytes::copy(text), {}}, {}};
+    }
+}
+
+Work::Work(kv::Command evaluated, const Head& head, std::vector<kv::Record> found,
+           const kv::Context& of_round, Overlay& overlay, ServedKeys served_keys, bool takes_long)
+    : command(std::move(evaluated)),
+      keys(head.keys),
+      records(std::move(found)),
+      context(of_round),
+      deletions(*of_round.deletions),
+      frozen(freeze_for(*this, overlay, takes_long)),
+      served(std::move(served_keys)),
+      is_long(takes_long) {
+    for (size_t i = 0; i < records.size(); ++i)
+        present.push_back(head.found[i].value.has_value());
+}
+
+void Work::evaluate(port::EngineSnapshot& engine) {
+    FrozenView elements(frozen, engine, {context.group, context.revision}, served);
+    context.view = &elements;
+    context.deletions = &deletions;
+    std::vector<const kv::Record*> found(records.size());
+    for (size_t i = 0; i < records.size(); ++i)
+        if (present[i]) found[i] = &records[i];
+    try {
+        evaluation = evaluate_trapped([&] { return kv::evaluate(command, keys, found, context); });
+    } catch (const FrozenView::Damaged& damaged) {
+        damage = damaged.error;
+    }
+    // To free many pages takes time, which the shard has not.
+    if (!frozen.has_grown || frozen.has_overflowed) frozen = {};
+}
+
+kv::Evaluation Work::take_evaluation() {
+    own_writes = std::min(own_writes, evaluation.writes.size());
+    evaluation.writes.resize(own_writes);
+    return std::move(evaluation);
+}
+
+// The sweep of a sorted set keeps the version, and changes only when the next one is due.
+bool Work::is_current(const std::vector<const kv::Record*>& now) const {
+    for (size_t i = 0; i < now.size(); ++i) {
+        if (present[i] != (now[i] != nullptr)) return false;
+        if (now[i] && (now[i]->version != records[i].version ||
+                       now[i]->fields_due_ms != records[i].fields_due_ms))
+            return false;
+    }
+    return true;
+}
+
+bool Elsewhere::has_thread(bool is_long) const {
+    return running_ < kRunningMax && (!is_long || running_long_ < kRunningLongMax);
+}
+
+void Elsewhere::read(Incoming request, LogIndex depends_on, std::shared_ptr<Work> work) {
+    long_reads_.emplace(next_read_, LongRead{std::move(request), depends_on});
+    start(std::move(work), next_read_++);
+}
+
+void Elsewhere::evaluate(std::shared_ptr<Work> work) { start(std::move(work), 0); }
+
+void Elsewhere::start(std::shared_ptr<Work> work, uint64_t read) {
+    started_.add();
+    ++running_;
+    running_long_ += work->is_long;
+    work->view = group_.parts.engine.snapshot();
+    group_.scope.spawn("replica.evaluate", run(std::move(work), read));
+}
+
+void Elsewhere::lose(const Answer& lost) {
+    for (const auto& [number, read] : std::exchange(long_reads_, {}))
+        group_.answer(read.request.origin, Answer(lost));
+}
+
+port::Task<> Elsewhere::run(std::shared_ptr<Work> work, uint64_t read) {
+    co_await group_.parts.engine.visit(
+        group_.parts.shard, std::move(work->view),
+        [work](port::EngineSnapshot& engine) { work->evaluate(engine); });
+    --running_;
+    running_long_ -= work->is_long;
+    if (work->damage && !group_.stopped())
+        group_.stop("the engine cannot read a collection", *work->damage);
+    if (group_.stopped()) co_return;
+    overlay_.adopt(std::exchange(work->frozen, {}));
+    work->is_done = true;
+    group_.wake();
+    if (long_reads_.contains(read))
+        conclude_read(read, std::move(work->evaluation), work->context.now_ms);
+}
+
+// A read writes only what it found past its deadline.
+void Elsewhere::conclude_read(uint64_t number, kv::Evaluation evaluation, int64_t now_ms) {
+    LongRead read = std::move(long_reads_.extract(number).mapped());
+    std::vector<Bytes> expired;
+    for (auto& write : evaluation.writes)
+        if (write.key[0] == static_cast<uint8_t>(kv::Space::Data))
+            expired.push_back(std::move(write.key));
+    if (!expired.empty())
+        return answer_expired_(std::move(read.request), expired, now_ms,
+                               std::move(evaluation.reply));
+    const size_t bytes = evaluation.reply.content_bytes();
+    std::vector<PendingRead> reads;
+    reads.push_back({read.request.origin, read.depends_on, std::move(evaluation.reply)});
+    answers_.hold_reads(std::move(reads), bytes);
+}
+
+}  // namespace asterias::replica

@@ -1,0 +1,662 @@
+// The leader's half of the driver: rounds of evaluation, and their entries.
+#include "service/replica/leader/evaluator.h"
+
+#include <algorithm>
+
+#include "base/mutant.h"
+#include "core/catalogue/restore.h"
+#include "core/catalogue/results.h"
+#include "core/store/items.h"
+#include "core/store/request_result.h"
+#include "facet/all/evaluate.h"
+#include "service/execute/execute.h"
+#include "service/execute/fingerprint.h"
+#include "service/replica/leader/deadline_index.h"
+
+namespace asterias::replica {
+namespace {
+constexpr size_t kEntryBytesMax = 512 * 1024;  // soft: one command may exceed it
+constexpr size_t kEntryHeadBytes = 64;         // of an entry without commands
+// Removals in one round: some 0.3 ms.
+constexpr size_t kRemovalsMax = 256, kRemovalBytesMax = 64 * 1024;
+constexpr size_t kHeldKeysMax = 64;  // that a removal is compared with
+// Each replica takes so many in one go. Deletions do not count.
+constexpr size_t kEffectsRecordsMax = 262'144;  // effects-records-max
+constexpr std::string_view kTooManyRecords =
+    "ERR this command stores more than 262144 records (effects-records-max); use several";
+// Kept in any case: what would stand for it is no shorter.
+constexpr size_t kShortReply = 256;
+static_assert(kShortReply > 2 * execute::kUnknownResult.size());
+// The work that a write counts as. A flush counts as more: it forgets when keys were deleted.
+constexpr size_t kWriteWork = 1024, kFlushWork = 32 * 1024;
+constexpr uint8_t kSpoiledMax = 2;  // evaluations in vain, before nothing may overtake a command
+// The labels of entries rise, unless they are so far ahead of the leader's clock.
+constexpr uint64_t kLabelAheadMax = uint64_t{60'000'000} << 12;
+
+// Whether the session table would keep it, by its size. Most are far below the limit, and not
+// encoded to know that.
+bool is_small(const kv::Reply& reply) {
+    if (reply.content_bytes() <= kv::kStoredReplyBytesMax) return true;
+    wire::Writer encoded;
+    kv::encode(encoded, reply);
+    return encoded.size() <= kv::kStoredReplyBytesMax;
+}
+
+// What the entry says of the request's session, as far as it is known.
+session::Advance& advance_of(const Incoming& request, session::Effects& effects) {
+    session::Advance* advance = nullptr;
+    for (auto& a : effects.sessions)
+        if (a.id == request.session) advance = &a;
+    if (!advance) advance = &effects.sessions.emplace_back(request.session, 0);
+    advance->low_water = std::max(advance->low_water, request.low_water);
+    return *advance;
+}
+
+kv::Revision last_revision(LogIndex entry) { return kv::revision_of(entry, kv::kRevisionsMax - 1); }
+
+kv::Reply keyspace_full(const Group& group) {
+    const auto known = group.parts.surroundings.known_catalogue();
+    const auto* own = known ? known->find(group.keyspace) : nullptr;
+    const std::string name = own ? own->name : "NAME";
+    const std::string text = "OOM this write does not fit into keyspace " + name +
+                             " (bytes-max); delete keys, or run asterias keyspace set " + name +
+                             " --bytes-max SIZE";
+    return {kv::Reply::Kind::Error, 0, Bytes::copy(text), {}};
+}
+
+void log_trace(const Group& group, const Incoming& request, const Round& round) {
+    group.log.info("trace " + request.command.trace.str() + ": the leader of group " +
+                   to_string(group.id()) + " took it from its queue in term " +
+                   to_string(group.core->term()) + "; next entry " + to_string(round.index) +
+                   ", committed " + to_string(group.core->commit()));
+}
+
+bool is_chance_needed(const kv::Command& command) {
+    return command.op == kv::Op::Call || command.op == kv::Op::Batch;
+}
+
+// A numbered request replaces the result before it, but each Idempotency-Key leaves its own.
+int64_t result_deadline(const kv::Command& command, const kv::Context& context) {
+    const bool keyed = command.request.sequence & execute::kFingerprint;
+    return keyed && context.level != kv::Level::Strings ? context.now_ms + execute::kKeyLifeMs : 0;
+}
+
+// The same request may succeed later, so such a reply is not stored as its result.
+bool is_for_now(const kv::Reply& reply) {
+    return reply.kind == kv::Reply::Kind::Error &&
+           (reply.text.view() == kv::kNotReleased || reply.text.view().starts_with(kInconsistent));
+}
+
+size_t stored_records(const std::vector<kv::Write>& writes) {
+    const auto stores = [](const kv::Write& write) { return !write.record.empty(); };
+    return static_cast<size_t>(std::ranges::count_if(writes, stores));
+}
+
+size_t logged_bytes(const std::vector<kv::Write>& writes) {
+    size_t bytes = 0;
+    for (const auto& write : writes)
+        bytes += write.key.size() + write.record.size() + write.until.size() + kWriteBytes;
+    return bytes;
+}
+
+// What it adds to an entry at most: its effects, its session's head, and the answer that the
+// session table keeps.
+size_t logged_bytes(const kv::Evaluation& evaluation) {
+    return logged_bytes(evaluation.writes) + 64 +
+           std::min(kv::kStoredReplyBytesMax, evaluation.reply.content_bytes());
+}
+
+}  // namespace
+
+Evaluator::Evaluator(Group& group, Applier& applier, const DiskSpace& space)
+    : group_(group),
+      applier_(applier),
+      space_(space),
+      overlay_(applier.overlay()),
+      boundary_key_(catalogue::boundary_key(group.id())),
+      answers_(group),
+      queue_(group, applier, space, answers_),
+      lookups_(group, overlay_, queue_.all()),
+      elsewhere_(group, overlay_, answers_, std::bind_front(&Queue::answer_expired, &queue_)),
+      quota_(group, overlay_),
+      removals_(group, applier, quota_,
+                [this](const Bytes& key) {
+                    return overlay_.is_unwritten(key) || bounds().restoring ||
+                           bounds().fences(key.view().substr(kv::kDataPrefixBytes));
+                }),
+      spans_(group, applier, removals_, std::bind_front(&Queue::answer_expired, &queue_)) {}
+
+void Evaluator::answer(const raft::Output& output) {
+    const auto held = [this] { return answers_.reply_bytes() + answers_.proposed_bytes(); };
+    const size_t before = held();
+    answers_.answer_committed(applier_.applied().index);
+    for (const auto& read : output.reads_confirmed) {
+        spans_.confirm(read.context);
+        answers_.confirm_read(read.context);
+    }
+    for (const auto& read : output.reads_refused) {
+        spans_.refuse(read.context);
+        answers_.refuse_read(read.context);
+    }
+    if (held() < before && !queue_.empty()) group_.wake();
+}
+
+void Evaluator::tick() {
+    const auto pruned = queue_.prune(lookups_.is_fetching());
+    if (pruned != Queue::Pruned::Nothing) lookups_.look_ahead_anew();
+    if (pruned == Queue::Pruned::Head) lookups_.advance();
+    recall();
+    if (group_.core->ready_to_lead() && quota_.is_behind(bounds())) group_.wake();
+    spans_.start();
+    spans_.backup_views().expire();
+}
+
+void Evaluator::lose_leadership() {
+    const Answer lost{Answer::Kind::Lost, group_.core->leader(), group_.core->term(), {}, {}};
+    answers_.lose(lost);
+    spans_.lose(lost);
+    elsewhere_.lose(lost);
+    queue_.lose();
+    lookups_.lose();
+    applier_.drop_overlay();
+    quota_.lose();
+    last_label_ = {};
+    next_revision_ = {};
+    full_at_ = 0;
+    bounds_since_ = {};
+}
+
+// The commands of lanes come before those of the queue.
+void Evaluator::recall() {
+    if (queue_.has_lanes() && !lookups_.head().begun)
+        queue_.recall([this](Need need) {
+            return need == Need::Quota ? quota_.has_changed()
+                                       : elsewhere_.has_thread(need == Need::LongThread);
+        });
+}
+
+// Back-pressure: the engine stalls, or too much waits for a quorum. The queue waits; what passes
+// its deadline there is dropped.
+bool Evaluator::may_evaluate() {
+    if (answers_.proposed_bytes() > group_.config.uncommitted_bytes_max / 2) return false;
+    if (answers_.reply_bytes() > group_.parts.held_replies_max) return false;
+    if (full_at_ && answers_.proposed_bytes() >= full_at_) return false;
+    if ((applier_.is_stalled() || applier_.is_uncovered()) && !applier_.catch_up()) {
+        if (!space_.full() || applier_.is_writing()) return false;
+        applier_.cover_unwritten();
+    }
+    return true;
+}
+
+Round Evaluator::begin_round() {
+    Round round;
+    const HybridTime wall(static_cast<uint64_t>(group_.parts.shard.clock().wall().micros) << 12);
+    const HybridTime last = last_label_ ? last_label_ : applier_.applied().commit_time;
+    // Or one leader with a wrong clock would label all later entries. Earlier versions keep the
+    // highest label.
+    const bool goes_back = last.value > wall.value + kLabelAheadMax &&
+                           group_.parts.surroundings.level() >= kv::Level::Overtaking;
+    round.effects.commit_time = goes_back ? wall : std::max(last.next(), wall);
+    round.effects.matched_by_all = group_.core->slowest_match();
+    round.index = group_.core->last_index().next();
+    if (next_revision_ > round.revision())
+        round.commands = next_revision_.value % kv::kRevisionsMax;
+    if (std::exchange(deletions_of_, group_.core->term()) != group_.core->term())
+        deletions_.begin(last_revision(group_.core->last_index()));
+    quota_.follow(bounds(), last);
+    return round;
+}
+
+void Evaluator::evaluate_queue() {
+    if (!group_.core->ready_to_lead() || group_.stopped()) return;
+    recall();
+    // While the head's keys are on their way from disk, only what has expired is deleted.
+    const bool waits_for_disk = lookups_.is_fetching();
+    if (waits_for_disk) lookups_.look_ahead();
+    const bool has_chores = !removals_.empty() || quota_.has_news() || quota_.is_behind(bounds());
+    if (((queue_.empty() || waits_for_disk) && !has_chores) || !may_evaluate()) return;
+    Round round = begin_round();
+    const auto replies_full = [&] {
+        return answers_.reply_bytes() + round.read_bytes + round.write_bytes >
+               group_.parts.held_replies_max;
+    };
+    log_removals(round);
+    const bool swept = !round.effects.writes.empty();
+    Step step = Step::Done;
+    while (!queue_.empty() && !waits_for_disk && round.bytes < kEntryBytesMax &&
+           round.commands + 1 < kv::kRevisionsMax && !replies_full() &&
+           round.work < kRoundWorkMax) {
+        step = take_head(round);
+        if (step == Step::GoesOn || step == Step::Waits) break;
+        lookups_.advance();
+        if (step == Step::Done) queue_.pop();
+        recall();
+    }
+    if (group_.stopped()) return give_up(round);
+    // What waits for room is asked for again by a tick, or by the answers that make room.
+    if (swept) recall();
+    const bool goes_on = (!queue_.empty() && !lookups_.is_fetching() && step != Step::Waits) ||
+                         (swept && (!removals_.empty() || !queue_.empty()));
+    if (goes_on && !round.full && !replies_full()) group_.wake();
+    conclude(round);
+    removals_.search_victims();
+    overlay_.trim();
+}
+
+Evaluator::Step Evaluator::take_head(Round& round) {
+    Incoming& head = queue_.front();
+    if (!queue_.answer_can_leave(head)) return Step::Waits;
+    if (space_.holds_back() && catalogue::needs_space(head.command)) return Step::Waits;
+    if (!queue_.admit(head, round)) return Step::Done;
+    if (queue_.is_blocked()) return Step::Waits;
+    if (queue_.moves_to_lane()) return Step::InLane;
+    const Step step = fence(head, round) ? evaluate_one(head, round) : Step::GoesOn;
+    if (step == Step::Done && !head.command.trace.empty()) [[unlikely]]
+        log_trace(group_, head, round);
+    return step;
+}
+
+// The group has stopped. These were evaluated and not proposed, so nothing else would answer them
+// (rule 39).
+void Evaluator::give_up(const Round& round) {
+    const Answer lost{Answer::Kind::Lost, {}, group_.core->term(), {}, {}};
+    for (const auto& w : round.writes)
+        group_.answer(w.origin, Answer(lost));
+    for (const auto& r : round.reads)
+        group_.answer(r.origin, Answer(lost));
+    for (const auto& s : round.spans)
+        group_.answer(s.request.origin, Answer(lost));
+}
+
+// At the head of a round, before the clients' commands: neither waits for the other.
+void Evaluator::log_removals(Round& round) {
+    // The records of the command at the head of the queue stay as they were read.
+    const std::vector<Bytes>& held = lookups_.head().keys;
+    if (held.size() > kHeldKeysMax) return;
+    for (size_t n = 0; n < kRemovalsMax && round.bytes < kRemovalBytesMax &&
+                       round.work < kRoundWorkMax / 2 && !removals_.empty();
+         ++n) {
+        Removal removal = removals_.front();
+        if (std::ranges::find(held, removal.key) != held.end()) return;
+        const size_t logged = logged_bytes(removal.writes);
+        round.full = !has_room(logged, round) ||
+                     (space_.full() && !space_.journal_has(round.bytes + logged));
+        if (round.full) return;
+        round.bytes += logged;
+        removals_.pop(round.index);
+        if (removal.fields_due_ms) {
+            queue_.expire_fields(removal.key, removal.fields_due_ms);
+            continue;
+        }
+        quota_.note(quota_.weigh(removal.writes, {}, round.work));
+        log_effects(removal.writes, {}, round);
+    }
+}
+
+void Evaluator::conclude(Round& round) {
+    if (!round.reads.empty() || !round.spans.empty()) {
+        const uint64_t context = answers_.hold_reads(std::move(round.reads), round.read_bytes);
+        if (!round.spans.empty()) spans_.hold(context, std::move(round.spans));
+    }
+    const bool has_news = quota_.take_news() && !space_.full();
+    const bool lacks_revisions = round.commands >= kv::kRevisionsMax / 2;
+    if (!round.effects.writes.empty() || !round.effects.sessions.empty() ||
+        ((has_news || lacks_revisions) && has_room(0, round)))
+        propose(round);
+    next_revision_ = round.revision();
+    full_at_ = round.full ? answers_.proposed_bytes() : 0;
+}
+
+void Evaluator::propose(Round& round) {
+    last_label_ = round.effects.commit_time;
+    const LogIndex index = round.index;
+    if (auto size = quota_.record(last_label_)) {
+        const size_t bytes = size->key.size() + size->record.size() + kWriteBytes;
+        if (has_room(bytes, round)) {
+            round.bytes += bytes;
+            round.effects.writes.push_back(std::move(*size));
+        }
+    }
+    Bytes payload = session::encode(round.effects);
+    CHECK(payload.size() <= round.bytes + kEntryHeadBytes, "what is counted is no less than it is");
+    answers_.hold_writes(round, payload.size());
+    const auto outcome =
+        group_.core->propose(group_.now(), wire::EntryKind::Effects, std::move(payload));
+    if (const auto* accepted = std::get_if<raft::Accepted>(&outcome)) {
+        CHECK(accepted->index == index, "nothing else proposes to this group");
+        entries_.add();
+        return;
+    }
+    // The overlay has what no log has. has_room() was asked before, so this is not met; if it is,
+    // going on would be guessing.
+    group_.stop("the consensus refused an entry of its leader, above uncommitted_bytes_max");
+}
+
+// What a named client (ASTERIAS.REQUEST) heard before, if this or a later request of it is done.
+bool Evaluator::answer_of_client(const kv::Command& command, const Bytes& stored,
+                                 std::optional<kv::Reply>& answer) {
+    auto last = kv::decode_request_result(stored);
+    if (!last) {
+        group_.stop("a stored request result is damaged", last.error());
+        return false;
+    }
+    if (last->sequence == command.request.sequence)
+        answer = std::move(last->reply);
+    else if (command.request.sequence & execute::kFingerprint)
+        answer = kv::Reply::error(execute::kKeyReused);
+    else if (last->sequence > command.request.sequence)
+        answer = kv::Reply::error(
+            "UNKNOWN a later request with this client id has already taken effect, and the result "
+            "of this one is no longer known. Send only one request at a time with a client id");
+    return true;
+}
+
+// The core takes one entry of any size when nothing else is uncommitted, and else no more than its
+// limit: what does not fit waits. It counts changes of membership, too; Answers counts what is not
+// applied.
+bool Evaluator::has_room(size_t bytes, const Round& round) const {
+    const size_t uncommitted = group_.core->uncommitted_bytes();
+    const size_t others = std::max(answers_.proposed_bytes(), uncommitted) + round.bytes;
+    return others == 0 || others + bytes + kEntryHeadBytes <= group_.config.uncommitted_bytes_max;
+}
+
+// At its place in the queue: what comes behind it does not wait for it.
+void Evaluator::hold_span(const Incoming& request, Round& round) {
+    if (request.command.op == kv::Op::Backup &&
+        static_cast<kv::ViewStep>(request.command.number) != kv::ViewStep::Open) {
+        spans_.backup_views().serve(request);  // what is frozen needs no heartbeat round
+        return;
+    }
+    const bool free = MUTANT(replica_span_before_own_writes);
+    const LogIndex stands_on = free ? LogIndex() : queue_.gateway(request).stands_on;
+    const auto& clock = group_.parts.shard.clock();
+    round.spans.push_back({request, stands_on, clock.now(), clock.wall().millis()});
+}
+
+// Puts the low-water mark of a session into the log (Queue::wants_fence). False: there is no room.
+bool Evaluator::fence(const Incoming& request, Round& round) {
+    if (!queue_.wants_fence(request)) return true;
+    if (!has_room(kFenceBytes, round)) {
+        round.full = true;
+        return false;
+    }
+    round.bytes += kFenceBytes;
+    advance_of(request, round.effects);
+    Gateway& g = queue_.gateway(request);
+    g.logged = request.low_water - 1;
+    g.highest = std::max(g.highest, g.logged);
+    g.stands_on = round.index;
+    return true;
+}
+
+// The newest entry that an answer to the head depends on.
+LogIndex Evaluator::stands_on(const Gateway& gateway, bool moved) const {
+    LogIndex newest = moved ? bounds_since_ : LogIndex();
+    if (!moved)
+        for (const auto& f : lookups_.head().found)
+            newest = std::max(newest, f.depends_on);
+    return std::max(newest, gateway.stands_on);
+}
+
+// GoesOn: the keys are being fetched, the command has to wait for room or for the next entry, or
+// the group stopped.
+Evaluator::Step Evaluator::evaluate_one(Incoming& request, Round& round) {
+    const kv::Command& command = request.command;
+    if (kv::traits(command.op).span) {
+        hold_span(request, round);
+        return Step::Done;
+    }
+    const Gateway& gateway = queue_.gateway(request);
+    // Its answer is one like any other: logged, if it is a write, so that no copy of it is done
+    // later, and told when the fence is committed.
+    if (bounds().withholds(command) && !MUTANT(replica_fence_not_checked)) {
+        request.work = nullptr;
+        return settle(request, {withheld(bounds(), command), {}}, stands_on(gateway, true), round);
+    }
+    if (!lookups_.look_up(command, round)) return Step::GoesOn;
+    const auto& found = lookups_.head().found;
+    LogIndex depends_on = stands_on(gateway, false);
+    std::vector<kv::Record> records;
+    if (!lookups_.records_found(records)) return Step::GoesOn;
+    std::vector<const kv::Record*> pointers(records.size());
+    for (size_t i = 0; i < records.size(); ++i)
+        if (found[i].value) pointers[i] = &records[i];
+    std::optional<kv::Reply> answered_before;
+    if (!command.request.client.empty() && found.back().value &&
+        !answer_of_client(command, found.back().value->bytes, answered_before))
+        return Step::GoesOn;
+    if (request.work && (answered_before || !request.work->is_current(pointers))) {
+        request.work = nullptr;
+        ++request.spoiled;
+    }
+    if (answered_before)
+        return settle(request, {std::move(*answered_before), {}}, depends_on, round);
+    removals_.note_use(command, lookups_.head(), round.effects.commit_time);
+    kv::Evaluation evaluation;
+    try {
+        evaluation = evaluate_head(request, pointers, round, depends_on);
+    } catch (const kv::MustWait& wait) {
+        return evaluate_elsewhere(request, std::move(records), wait.is_long, round);
+    }
+    complete(request, pointers, evaluation, round);
+    const Step step = settle(request, std::move(evaluation), depends_on, round);
+    evaluated_.add(step == Step::Done);
+    return step;
+}
+
+// Adds the stored result and the index by deadline, and applies the limits of an entry.
+void Evaluator::complete(const Incoming& request, const std::vector<const kv::Record*>& records,
+                         kv::Evaluation& evaluation, const Round& round) {
+    const kv::Command& command = request.command;
+    if (request.concluded) evaluation.reply = request.concluded->reply;
+    forget_deadlines(group_, overlay_, lookups_.head().keys, records, evaluation.writes);
+    const bool too_many = evaluation.writes.size() > kEffectsRecordsMax &&
+                          stored_records(evaluation.writes) > kEffectsRecordsMax;
+    for (const bool refuses : {too_many, true}) {
+        if (refuses)
+            evaluation = {kv::Reply::error(too_many ? kTooManyRecords : kv::kEffectsTooLong), {}};
+        if (!command.request.client.empty() && !is_for_now(evaluation.reply)) {
+            const kv::Context context = context_of(request, round);
+            catalogue::store_result(
+                bounds(), command,
+                {command.request.sequence, evaluation.reply, result_deadline(command, context)},
+                context.level, evaluation.writes);
+        }
+        if (logged_bytes(evaluation) <= kv::kEffectsBytesMax) return;
+    }
+}
+
+// Puts the evaluation into the round, if the quota, the disk and the log take it.
+Evaluator::Step Evaluator::settle(Incoming& request, kv::Evaluation evaluation, LogIndex depends_on,
+                                  Round& round) {
+    // A read needs no entry. A write that changed nothing does: a copy of it that is still on its
+    // way could find another state at another leader, and take effect after its client was told
+    // that it did not (sim/regressions/no_effect_not_logged.txt).
+    if (request.sequence == 0 && evaluation.writes.empty()) {
+        // A later read of a connection must not be answered while this one may still be made again.
+        queue_.gateway(request).stands_on = depends_on;
+        round.read_bytes += evaluation.reply.content_bytes();
+        const LogIndex seen = std::max(depends_on, group_.core->commit());
+        round.reads.push_back({request.origin, seen, std::move(evaluation.reply)});
+        return Step::Done;
+    }
+    const NewCollections fresh(group_.id(),
+                               request.work ? request.work->context.revision : round.revision());
+    Weight weight = quota_.weigh(evaluation.writes, fresh, round.work);
+    const Quota::Verdict verdict = quota_.judge(request.command, weight);
+    if (verdict == Quota::Verdict::Refused) {
+        evaluation = {keyspace_full(group_), {}};
+        weight = {};
+    }
+    const size_t bytes = logged_bytes(evaluation);
+    if (space_.full() && space_.refuses(request, evaluation, round.bytes + bytes)) {
+        queue_.decline(request, Answer::Kind::Full);
+        return Step::Done;
+    }
+    round.full = !has_room(bytes, round);
+    if (round.full || verdict == Quota::Verdict::Waits) {
+        if (request.work) request.work->evaluation = std::move(evaluation);
+        if (round.full) return Step::GoesOn;
+        if (kv::reads_unnamed_keys(request.command)) request.work = nullptr;
+        queue_.hold(!may_be_overtaken(request), Need::Quota);
+        return Step::InLane;
+    }
+    round.bytes += bytes;
+    quota_.note(std::move(weight));
+    log_write(request, std::move(evaluation), fresh, round);
+    return Step::Done;
+}
+
+kv::Context Evaluator::context_of(const Incoming& request, const Round& round) const {
+    int64_t now_ms = group_.parts.shard.clock().wall().millis();
+    if (request.concluded) now_ms = std::max(now_ms, request.concluded->now_ms);
+    kv::Context context{now_ms, round.effects.commit_time, round.revision(), &deletions_,
+                        group_.id()};
+    // The surroundings read a watched record as it is stored, so it must not lie in pieces.
+    context.level =
+        group_.parts.watched.empty() ? group_.parts.surroundings.level() : kv::Level::Strings;
+    return context;
+}
+
+// With the records that were found. What an order makes of the boundary holds from log_write() on.
+// Throws kv::MustWait.
+kv::Evaluation Evaluator::evaluate_head(Incoming& request,
+                                        const std::vector<const kv::Record*>& records, Round& round,
+                                        LogIndex& stands_on) {
+    const kv::Command& command = request.command;
+    if (request.work) return request.work->take_evaluation();
+    if (lookups_.head().too_long) return {kv::Reply::error(kv::kReplyTooLong), {}};
+    kv::Context context = context_of(request, round);
+    LiveView view(overlay_, group_.parts.engine, {group_.id(), context.revision},
+                  served_keys(command));
+    context.view = &view;
+    if (is_chance_needed(command)) context.random = group_.parts.shard.entropy().next();
+    const catalogue::Place place{group_.id(), group_.keyspace};
+    const auto evaluate = [&] {
+        if (command.op == kv::Op::Restore)
+            return catalogue::evaluate_restore(bounds(), command.values[0], place, context)
+                .evaluation;
+        if (command.op == kv::Op::Boundary)
+            return catalogue::evaluate(bounds(), command, place, context).evaluation;
+        return kv::evaluate(command, lookups_.head().keys, records, context);
+    };
+    kv::Evaluation evaluation = evaluate_trapped(std::cref(evaluate));
+    round.work += evaluation.work + view.work();
+    stands_on = std::max(stands_on, view.stands_on());
+    return evaluation;
+}
+
+ServedKeys Evaluator::served_keys(const kv::Command& command) const {
+    if (!is_chance_needed(command) || !kv::reads_unnamed_keys(command)) return {};
+    return [known = group_.parts.surroundings.known_catalogue(), boundary = bounds(),
+            own = group_.keyspace](std::string_view key) {
+        const auto name = catalogue::prefix_of(key);
+        const auto* named = known && name ? known->find(*name) : nullptr;
+        return !boundary.fences(key) &&
+               (!known || (named ? named->id : catalogue::kDefault) == own);
+    };
+}
+
+bool Evaluator::may_be_overtaken(const Incoming& request) const {
+    return request.stream && group_.parts.surroundings.level() >= kv::Level::Overtaking;
+}
+
+// Done: the command only reads, and its answer comes later.
+Evaluator::Step Evaluator::evaluate_elsewhere(Incoming& request, std::vector<kv::Record> records,
+                                              bool is_long, Round& round) {
+    round.work += is_long ? kRoundWorkMax / 4 : kRoundWorkMax / 64;
+    const bool reads =
+        !request.sequence && request.command.request.client.empty() && !request.concluded;
+    // It cannot be told afterwards whether the keys that a command does not name have changed.
+    const bool exclusive = !may_be_overtaken(request) || request.spoiled >= kSpoiledMax ||
+                           (!reads && kv::reads_unnamed_keys(request.command));
+    if (elsewhere_.has_thread(is_long)) {
+        auto work = std::make_shared<Work>(request.command, lookups_.head(), std::move(records),
+                                           context_of(request, round), overlay_,
+                                           served_keys(request.command), is_long);
+        work->context.random = group_.parts.shard.entropy().next();
+        if (reads) {
+            evaluated_.add();
+            const LogIndex newest = round.effects.writes.empty() ? round.index.prev() : round.index;
+            Gateway& gateway = queue_.gateway(request);
+            gateway.stands_on = std::max(gateway.stands_on, newest);
+            elsewhere_.read(request, gateway.stands_on, std::move(work));
+            return Step::Done;
+        }
+        ++round.commands;  // the revision is that of the work
+        request.work = work;
+        elsewhere_.evaluate(std::move(work));
+    }
+    if (exclusive) lookups_.look_ahead();
+    const Need thread = is_long ? Need::LongThread : Need::Thread;
+    queue_.hold(exclusive, request.work ? Need::Nothing : thread);
+    return Step::InLane;
+}
+
+// A window is written to the engine whole, again and again, so it is bounded: what is beyond that
+// is kept as an error, which only a second delivery would hear.
+bool Evaluator::window_takes(const session::SessionId& id, const kv::Evaluation& evaluation,
+                             const Round& round) const {
+    if (!is_small(evaluation.reply)) return false;
+    const size_t bytes = evaluation.reply.content_bytes();
+    const bool error = evaluation.reply.kind == kv::Reply::Kind::Error;  // routers read them
+    const size_t held =
+        applier_.sessions().reply_bytes(id) + answers_.reply_bytes() + round.write_bytes;
+    return error || bytes <= kShortReply || held + bytes <= group_.parts.window_bytes_max;
+}
+
+// Adds what was evaluated to the entry that this round makes, and to the overlay.
+void Evaluator::log_effects(std::vector<kv::Write>& writes, NewCollections fresh, Round& round) {
+    const LogIndex index = round.index;
+    for (const auto& write : writes) {
+        const auto space = static_cast<kv::Space>(write.key[0]);
+        round.work += write.until.empty() ? kWriteWork : kFlushWork;
+        if (space == kv::Space::Data) {
+            removals_.touch(write);
+            if (!write.until.empty())
+                deletions_.note_flush(round.revision());
+            else if (write.record.empty())
+                deletions_.note(write.key, round.revision());
+            else
+                deletions_.note_written(write.key);
+        } else if (space == kv::Space::Requests) {
+            removals_.touch_result(write.key);
+        } else if (write.key.size() == kv::kElementPrefixBytes && fresh.has(write.key.view())) {
+            overlay_.begin_collection(write.key, index);
+        } else if (write.key == boundary_key_) {
+            auto next = catalogue::decode_boundary(write.record).value();
+            // Keys that come back were elsewhere: there they may have been written, and deleted.
+            if (next.fenced.size() < bounds().fenced.size()) deletions_.begin(round.revision());
+            proposed_bounds_ = std::move(next);
+            bounds_since_ = index;
+            if (bounds().closed || bounds().restoring) quota_.lose();
+        }
+    }
+    overlay_.put(writes, index);
+    std::ranges::move(writes, std::back_inserter(round.effects.writes));
+    ++round.commands;
+}
+
+void Evaluator::log_write(const Incoming& request, kv::Evaluation evaluation, NewCollections fresh,
+                          Round& round) {
+    removals_.note_expired(evaluation.expired);
+    log_effects(evaluation.writes, fresh, round);
+    Gateway& g = queue_.gateway(request);
+    // Also for a read that logs an expiry. No entry is newer, so this is no lower than what it saw.
+    g.stands_on = round.index;
+    const bool overtaken = request.sequence && request.lane;
+    round.has_overtaken |= overtaken;
+    if (request.sequence) {
+        g.highest = std::max(g.highest, request.sequence);
+        g.logged = std::max(g.logged, request.sequence);
+        advance_of(request, round.effects)
+            .results.push_back({request.sequence, window_takes(request.session, evaluation, round)
+                                                      ? evaluation.reply
+                                                      : kv::Reply::error(execute::kUnknownResult)});
+    }
+    round.write_bytes += evaluation.reply.content_bytes();
+    round.writes.push_back({request.origin, request.session, request.sequence,
+                            std::move(evaluation.reply), overtaken});
+}
+
+}  // namespace asterias::replica

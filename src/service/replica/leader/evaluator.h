@@ -1,0 +1,96 @@
+// service/replica/leader/evaluator.h: the leader's half of a replica. It evaluates the queue in
+// order, against the engine and an overlay of what it has proposed, so that a hot key pipelines.
+// Each round becomes one Effects entry. All that it holds is void when the leadership is lost.
+#pragma once
+
+#include "service/replica/leader/elsewhere.h"
+#include "service/replica/leader/queue.h"
+#include "service/replica/leader/spans.h"
+
+namespace asterias::replica {
+
+class Evaluator {
+public:
+    Evaluator(Group& group, Applier& applier, const DiskSpace& space);
+
+    Queue& queue() { return queue_; }
+    Answers& answers() { return answers_; }
+    Spans& spans() { return spans_; }
+    Removals& removals() { return removals_; }
+    const Quota& quota() const { return quota_; }
+
+    void evaluate_queue();
+    bool has_work() { return !queue_.empty() || !removals_.empty() || quota_.has_news(); }
+    // Sends the answers that this output of the core allows. Its entries were applied before.
+    void answer(const raft::Output& output);
+    void tick();
+    void lose_leadership();
+    uint64_t evaluated() const { return evaluated_.value(); }
+
+private:
+    // What has become of the head of the queue.
+    enum class Step : uint8_t { Done, InLane, GoesOn, Waits };
+
+    // With what this leader proposed.
+    const catalogue::Boundary& bounds() const {
+        return bounds_since_ ? proposed_bounds_ : applier_.boundary();
+    }
+    ServedKeys served_keys(const kv::Command& command) const;
+
+    bool may_evaluate();
+    Round begin_round();
+    void recall();
+    void log_removals(Round& round);
+    void give_up(const Round& round);
+    void conclude(Round& round);
+    void propose(Round& round);
+    bool has_room(size_t bytes, const Round& round) const;
+    bool fence(const Incoming& request, Round& round);
+    Step take_head(Round& round);
+    Step evaluate_one(Incoming& request, Round& round);
+    void hold_span(const Incoming& request, Round& round);
+    LogIndex stands_on(const Gateway& gateway, bool moved) const;
+    bool answer_of_client(const kv::Command& command, const Bytes& stored,
+                          std::optional<kv::Reply>& answer);
+    kv::Context context_of(const Incoming& request, const Round& round) const;
+    kv::Evaluation evaluate_head(Incoming& request, const std::vector<const kv::Record*>& records,
+                                 Round& round, LogIndex& stands_on);
+    bool may_be_overtaken(const Incoming& request) const;
+    Step evaluate_elsewhere(Incoming& request, std::vector<kv::Record> records, bool is_long,
+                            Round& round);
+    void complete(const Incoming& request, const std::vector<const kv::Record*>& records,
+                  kv::Evaluation& evaluation, const Round& round);
+    Step settle(Incoming& request, kv::Evaluation evaluation, LogIndex depends_on, Round& round);
+    bool window_takes(const session::SessionId& id, const kv::Evaluation& evaluation,
+                      const Round& round) const;
+    void log_effects(std::vector<kv::Write>& writes, NewCollections fresh, Round& round);
+    void log_write(const Incoming& request, kv::Evaluation evaluation, NewCollections fresh,
+                   Round& round);
+
+    Group& group_;
+    Applier& applier_;
+    const DiskSpace& space_;
+    Overlay& overlay_;
+    const Bytes boundary_key_;
+    Answers answers_;
+    Queue queue_;
+    Lookups lookups_;
+    Elsewhere elsewhere_;
+    Quota quota_;
+    Removals removals_;
+    Spans spans_;
+    catalogue::Boundary proposed_bounds_;
+    LogIndex bounds_since_;  // the entry that has them, or 0 if this leader proposed none
+    kv::Deletions deletions_;
+    Term deletions_of_;      // the leadership that they were begun in
+    size_t full_at_ = 0;     // if not 0, the head waits until fewer bytes are proposed
+    HybridTime last_label_;  // of this leadership
+    // Evaluations on other threads have taken the revisions before this one, which no entry shows.
+    kv::Revision next_revision_;
+    Counter& evaluated_ = group_.counter("asterias_group_commands_total",
+                                         "Commands executed on this node as leader.");
+    Counter& entries_ =
+        group_.counter("asterias_group_entries_total", "Log entries proposed by this node.");
+};
+
+}  // namespace asterias::replica

@@ -1,0 +1,114 @@
+#include "service/replica/leader/lanes.h"
+
+#include <algorithm>
+
+#include "base/mutant.h"
+#include "service/replica/leader/elsewhere.h"
+
+namespace asterias::replica {
+namespace {
+constexpr size_t kLanesMax = 64;  // further commands share the last one
+}
+
+Lane* Lanes::lane_for(const Incoming& request) {
+    if (lanes_.empty() || request.lane) return nullptr;
+    const auto stream = streams_.find({request.session, request.stream});
+    if (stream != streams_.end() && !MUTANT(replica_stream_overtaken)) return stream->second.lane;
+    Lane* found = nullptr;
+    request.command.for_each_key([&](const Bytes& key) {
+        if (const auto it = keys_.find(key); it != keys_.end()) found = it->second;
+    });
+    return found;
+}
+
+void Lanes::enter(Lane& lane, Incoming& request) {
+    request.lane = &lane;
+    Stream& stream = streams_[{request.session, request.stream}];
+    stream.lane = &lane;
+    ++stream.commands;
+}
+
+void Lanes::note_number(Incoming& request) {
+    ++commands_;
+    if (request.sequence) writes_[{request.session, request.sequence}] = &request;
+}
+
+void Lanes::append(Lane& lane, Incoming request) {
+    enter(lane, request);
+    note_number(lane.commands.emplace_back(std::move(request)));
+}
+
+void Lanes::forget_keys(Lane& lane) {
+    for (const Bytes& key : std::exchange(lane.keys, {})) {
+        const auto [first, end] = keys_.equal_range(key);
+        keys_.erase(std::find_if(first, end, [&](const auto& one) { return one.second == &lane; }));
+    }
+}
+
+void Lanes::hold(Incoming request, bool exclusive, Need need) {
+    if (!request.lane && !exclusive && lanes_.size() >= kLanesMax)
+        return append(lanes_.back(), std::move(request));
+    if (!request.lane) enter(lanes_.emplace_back(), request);
+    Lane& lane = *request.lane;
+    lanes_.splice(lanes_.end(), lanes_,
+                  std::ranges::find_if(lanes_, [&](const Lane& one) { return &one == &lane; }));
+    forget_keys(lane);
+    request.command.for_each_key([&](const Bytes& key) {
+        const auto [first, end] = keys_.equal_range(key);
+        if (std::any_of(first, end, [&](const auto& one) { return one.second == &lane; })) return;
+        keys_.emplace(key, &lane);
+        lane.keys.push_back(key);
+    });
+    lane.need = need;
+    if (exclusive) exclusive_ = &lane;
+    note_number(lane.commands.emplace_front(std::move(request)));
+}
+
+// A command does not spoil an evaluation that another lane has begun. That one never waits for it.
+bool Lanes::may_go_on(const Lane& lane, const IsThere& is_there) const {
+    const Incoming& first = lane.commands.front();
+    if (exclusive_ && exclusive_ != &lane) return false;
+    if (lane.need != Need::Nothing && !is_there(lane.need)) return false;
+    if (first.work) return first.work->is_done;
+    bool spoils = false;
+    first.command.for_each_key([&](const Bytes& key) {
+        for (auto [it, end] = keys_.equal_range(key); it != end; ++it)
+            spoils |= it->second->need == Need::Nothing && it->second->commands.front().work;
+    });
+    return !spoils || exclusive_;
+}
+
+std::optional<Incoming> Lanes::next(const IsThere& is_there) {
+    for (Lane& lane : lanes_) {
+        if (!may_go_on(lane, is_there)) continue;
+        lane.need = Need::Nothing;
+        exclusive_ = nullptr;
+        Incoming request = std::move(lane.commands.front());
+        lane.commands.pop_front();
+        writes_.erase({request.session, request.sequence});
+        --commands_;
+        return request;
+    }
+    return std::nullopt;
+}
+
+void Lanes::leave(const Incoming& request) {
+    const auto stream = streams_.find({request.session, request.stream});
+    if (--stream->second.commands == 0) streams_.erase(stream);
+    if (!request.lane->commands.empty()) return;
+    forget_keys(*request.lane);
+    lanes_.remove_if([&](const Lane& lane) { return &lane == request.lane; });
+}
+
+Incoming* Lanes::find(const session::SessionId& session, uint64_t sequence) {
+    const auto it = writes_.find({session, sequence});
+    return it == writes_.end() ? nullptr : it->second;
+}
+
+void Lanes::clear(const std::function<void(const Incoming&)>& visit) {
+    for (const Lane& lane : lanes_)
+        std::ranges::for_each(lane.commands, visit);
+    *this = {};
+}
+
+}  // namespace asterias::replica

@@ -1,0 +1,75 @@
+// service/replica/leader/lanes.h: the commands that have left a leader's queue because one of them
+// is evaluated on another thread. The queue goes on with the commands that do not depend on them.
+//
+// 1. The first command of a lane is being evaluated, or waits for a thread or for the quota. Behind
+//    it wait commands on its keys, and later commands of every stream (connection) in the lane.
+// 2. A stream is in at most one lane, so its commands take effect in the order sent.
+// 3. Nothing overtakes an exclusive lane, and a command without a stream overtakes no lane.
+// 4. The commands of a lane return to the head of the queue one at a time, and count as part of the
+//    lane until they are done.
+// Threading: one shard.
+#pragma once
+
+#include <deque>
+#include <list>
+#include <map>
+#include <unordered_map>
+
+#include "service/replica/driver/parts.h"
+
+namespace asterias::replica {
+
+// What the first command of a lane waits for, beside an evaluation that has begun.
+enum class Need : uint8_t { Nothing, Thread, LongThread, Quota };
+using IsThere = std::function<bool(Need)>;
+
+struct Lane {
+    std::deque<Incoming> commands;
+    std::vector<Bytes> keys;  // of the command that had to wait last
+    Need need = Need::Nothing;
+};
+
+class Lanes {
+public:
+    bool empty() const { return lanes_.empty(); }
+    size_t commands() const { return commands_; }
+    // The command has to stay at the head of the queue.
+    bool block(const Incoming& request) const {
+        return !lanes_.empty() && !request.lane && (exclusive_ || !request.stream);
+    }
+    // The lane that the command has to wait in, or nullptr.
+    Lane* lane_for(const Incoming& request);
+    void append(Lane& lane, Incoming request);
+    // The command becomes the first of its lane, or of a new one.
+    void hold(Incoming request, bool exclusive, Need need);
+
+    // The next command that may return to the queue.
+    std::optional<Incoming> next(const IsThere& is_there);
+    // A command that next() has returned is done with.
+    void leave(const Incoming& request);
+    // The write with this number, if it waits here.
+    Incoming* find(const session::SessionId& session, uint64_t sequence);
+    // Visits all commands, and forgets them.
+    void clear(const std::function<void(const Incoming&)>& visit);
+
+private:
+    using Numbered = std::pair<session::SessionId, uint64_t>;
+    struct Stream {
+        Lane* lane = nullptr;
+        size_t commands = 0;
+    };
+
+    void enter(Lane& lane, Incoming& request);
+    void note_number(Incoming& request);
+    void forget_keys(Lane& lane);
+    bool may_go_on(const Lane& lane, const IsThere& is_there) const;
+
+    std::list<Lane> lanes_;  // the one that has waited longest is first
+    std::map<Numbered, Stream> streams_;
+    std::map<Numbered, Incoming*> writes_;
+    std::unordered_multimap<Bytes, Lane*> keys_;  // user keys, of any database
+    size_t commands_ = 0;
+    Lane* exclusive_ = nullptr;
+};
+
+}  // namespace asterias::replica

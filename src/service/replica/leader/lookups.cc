@@ -1,0 +1,217 @@
+// What the keys of the command at the head of the queue hold: from the overlay, the engine's
+// memory, or its disk.
+#include "service/replica/leader/lookups.h"
+
+#include "facet/all/evaluate.h"
+#include "service/replica/leader/views.h"
+
+namespace asterias::replica {
+namespace {
+// Reads from disk under way for one command: nobody knows how large what they bring is.
+constexpr size_t kFetchesMax = 16;
+constexpr size_t kLookupWork = 1024, kEngineWork = 2048;
+// While the head waits for the disk: commands behind it whose keys are read meanwhile, and how many
+// keys in one go.
+constexpr size_t kAheadMax = 256;
+constexpr size_t kAheadKeysMax = 1024;
+
+bool is_data(const Bytes& key) { return key[0] == static_cast<uint8_t>(kv::Space::Data); }
+
+// What the evaluation of a command keeps in memory of what is stored at a key.
+struct Keeper {
+    const kv::Command& command;
+    const bool whole;
+    size_t stored = 0;  // bytes, once it is known
+    kv::Excerpt excerpt{};
+
+    Keeper(const kv::Command& of, const Bytes& key)
+        : command(of), whole(!is_data(key) || kv::reads_whole_values(of)) {}
+    void keep(std::string_view value) {
+        stored = value.size();
+        excerpt = kv::excerpt(value, kv::part_read(command, kv::value_bytes(value)));
+    }
+    void keep(Bytes value) {
+        if (!whole && value.size() > kRememberedBytesMax) return keep(value.view());
+        stored = value.size();
+        excerpt = {std::move(value)};
+    }
+};
+// The engine keys that the evaluation of a command looks up: those of its records, and behind them
+// the one of its client's last request.
+std::vector<Bytes> wanted_keys(const kv::Command& command) {
+    std::vector<Bytes> keys = kv::keys_read(command);
+    const Bytes& client = command.request.client;
+    if (!client.empty()) keys.push_back(kv::request_key(command.keyspace, client.view()));
+    return keys;
+}
+}  // namespace
+
+// All keys from the overlay and the engine's memory; or starts fetching what is not there and says
+// no. It goes on where it stopped: each key is looked up once, however many have to be fetched.
+// Values that exceed the limit on replies are dropped while they come. It also stops, for the next
+// round, where the work of this one is done.
+bool Lookups::look_up(const kv::Command& command, Round& round) {
+    if (!std::exchange(head_.begun, true)) {
+        head_.keys = wanted_keys(command);
+        if (!command.request.client.empty()) {
+            head_.request_key = std::move(head_.keys.back());
+            head_.keys.pop_back();
+        }
+        head_.found.reserve(head_.size());
+    }
+    for (const size_t i : std::exchange(head_.fetched_next, {})) {
+        if (head_.too_long && i < head_.keys.size()) continue;
+        const auto it = head_.fetched.find(head_.key(i));
+        CHECK(it != head_.fetched.end(), "the head waits for all that it fetches");
+        head_.found[i].value = it->second;
+        count_value(command, i);
+    }
+    while (head_.found.size() < head_.size() && head_.fetched_next.size() < kFetchesMax) {
+        if (round.work >= kRoundWorkMax) break;
+        const size_t i = head_.found.size();
+        head_.found.emplace_back();
+        if (head_.too_long && i < head_.keys.size()) continue;
+        if (!look_up_one(command, i, round)) return false;
+        count_value(command, i);
+        if (head_.too_long && i < head_.keys.size()) head_.fetched_next.clear();
+    }
+    if (head_.fetched_next.empty()) return head_.found.size() == head_.size();
+    fetch();
+    return false;
+}
+
+void Lookups::count_value(const kv::Command& command, size_t i) {
+    const auto& value = head_.found[i].value;
+    if (!value || i >= head_.keys.size() || !kv::traits(command.op).needs_values) return;
+    head_.bytes += kv::reply_bytes(kv::value_bytes(value->bytes.view()));
+    if (head_.bytes <= kv::kReplyBytesMax) return;
+    head_.too_long = true;
+    for (auto& seen : head_.found)
+        seen.value.reset();
+}
+
+// False: the group stopped, and there is no head any more.
+bool Lookups::look_up_one(const kv::Command& command, size_t i, Round& round) {
+    const Bytes& key = head_.key(i);
+    round.work += kLookupWork;
+    Lookup& slot = head_.found[i];
+    if (auto change = overlay_.find(key)) {
+        slot.depends_on = change->index;
+        round.work += std::min(change->value.size(), kv::kInlineRecordMost);
+        if (!change->value.empty()) slot.value = {std::move(change->value)};
+        return true;
+    }
+    if (const auto it = head_.fetched.find(key); it != head_.fetched.end()) {
+        slot.value = it->second;
+        return true;
+    }
+    Keeper keeper(command, key);
+    const auto take = [&](std::string_view value) {
+        if (value.size() > kRememberedBytesMax)
+            keeper.whole ? keeper.keep(Bytes::copy(value)) : keeper.keep(value);
+        else
+            keeper.keep(overlay_.remember(key, value));
+        return Bytes();
+    };
+    round.work += kEngineWork;
+    const auto got = group_.parts.engine.try_get_part(key.view(), take);
+    if (std::holds_alternative<Bytes>(got)) {
+        // All of it: an engine may have to copy what its memory table has.
+        round.work += keeper.stored;
+        slot.value = std::move(keeper.excerpt);
+    } else if (std::holds_alternative<port::Absent>(got)) {
+        overlay_.remember(key, {});
+    } else if (std::holds_alternative<port::WouldBlock>(got)) {
+        head_.fetched_next.push_back(i);
+    } else if (auto* error = std::get_if<Error>(&got)) {
+        group_.stop("the engine cannot read a key", *error);
+        return false;
+    }
+    return true;
+}
+
+void Lookups::fetch() {
+    fetching_ += head_.fetched_next.size();
+    for (const size_t i : head_.fetched_next)
+        group_.scope.spawn("replica.fetch", fetch_task(head_.key(i), fetch_generation_));
+    look_ahead();
+}
+
+// What the commands behind the head want is brought into the engine's memory meanwhile, all at
+// once, so that they do not wait for the disk one after the other. Nothing relies on it being there
+// then.
+void Lookups::look_ahead() {
+    std::vector<Bytes> wanted;
+    const size_t end = std::min(queue_.size(), kAheadMax);
+    for (ahead_ = std::max<size_t>(ahead_, 1); ahead_ < end; ++ahead_) {
+        if (wanted.size() >= kAheadKeysMax) break;
+        const Incoming& request = queue_[ahead_];
+        if (request.turned_away || kv::traits(request.command.op).span) continue;
+        for (Bytes& key : wanted_keys(request.command)) {
+            if (wanted.size() >= kAheadKeysMax) break;
+            if (overlay_.find(key)) continue;
+            const auto nothing = [](std::string_view) { return Bytes(); };
+            const auto got = group_.parts.engine.try_get_part(key.view(), nothing);
+            if (std::holds_alternative<port::WouldBlock>(got)) wanted.push_back(std::move(key));
+        }
+    }
+    if (!wanted.empty()) group_.scope.spawn("replica.warm", warm(std::move(wanted)));
+}
+
+port::Task<> Lookups::warm(std::vector<Bytes> keys) {
+    co_await group_.parts.engine.warm(group_.parts.shard, std::move(keys));
+}
+
+// Sound because only the head of the queue fetches and nothing is evaluated meanwhile: a key
+// without an overlay has no write on its way, so what the engine says stays true until the head is
+// evaluated.
+port::Task<> Lookups::fetch_task(Bytes key, uint64_t generation) {
+    auto got = co_await group_.parts.engine.get(group_.parts.shard, key);
+    if (generation != fetch_generation_ || group_.stopped()) co_return;
+    --fetching_;
+    if (!got) {
+        group_.stop("the engine cannot read a key", got.error());
+        co_return;
+    }
+    std::optional<kv::Excerpt>& slot = head_.fetched[key];
+    if (*got) {
+        Keeper keeper(queue_.front().command, key);
+        keeper.keep(std::move(**got));
+        slot = std::move(keeper.excerpt);
+    }
+    group_.wake();
+}
+
+// What the head's keys hold, in their order. False: one is damaged, and the group stopped.
+bool Lookups::records_found(std::vector<kv::Record>& records) {
+    records.resize(head_.keys.size());
+    for (size_t i = 0; i < records.size(); ++i) {
+        if (!head_.found[i].value) continue;
+        auto record = kv::decode_record(*head_.found[i].value);
+        if (!record) {
+            group_.stop("a stored record is damaged", record.error());
+            return false;
+        }
+        records[i] = std::move(*record);
+    }
+    return true;
+}
+
+void Lookups::advance() {
+    head_.begun = head_.too_long = false;
+    head_.keys.clear();
+    head_.request_key = {};
+    head_.found.clear();
+    head_.fetched_next.clear();
+    head_.fetched.clear();
+    head_.bytes = 0;
+    if (ahead_ > 0) --ahead_;
+}
+
+void Lookups::lose() {
+    head_ = {};
+    fetching_ = ahead_ = 0;
+    ++fetch_generation_;
+}
+
+}  // namespace asterias::replica

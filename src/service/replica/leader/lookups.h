@@ -1,0 +1,68 @@
+// service/replica/leader/lookups.h: the records of the keys that the commands in the queue name.
+#pragma once
+
+#include <deque>
+#include <map>
+
+#include "service/replica/cache/overlay.h"
+#include "service/replica/driver/group.h"
+#include "service/replica/leader/round.h"
+
+namespace asterias::replica {
+
+struct Lookup {
+    std::optional<kv::Excerpt> value;
+    LogIndex depends_on;
+};
+// For the command at the head of the queue: what its keys hold, as far as they were looked up.
+// It stays true until the head is evaluated: nothing is evaluated before it, and what is
+// applied meanwhile moves from the overlay to the engine.
+struct Head {
+    bool begun = false;
+    std::vector<Bytes> keys;  // of kv::keys_read()
+    Bytes request_key;        // looked up behind them; empty: none
+    std::vector<Lookup> found;
+    std::vector<size_t> fetched_next;  // of `found`: on their way from disk
+    std::map<Bytes, std::optional<kv::Excerpt>> fetched;
+    size_t bytes = 0;       // of the reply
+    bool too_long = false;  // the values exceed kv::kReplyBytesMax: none was kept
+
+    size_t size() const { return keys.size() + (request_key.empty() ? 0 : 1); }
+    const Bytes& key(size_t i) const { return i < keys.size() ? keys[i] : request_key; }
+};
+
+class Lookups {
+public:
+    Lookups(Group& group, Overlay& overlay, const std::deque<Incoming>& queue)
+        : group_(group), overlay_(overlay), queue_(queue) {}
+
+    // False: not all of the head's keys are known yet, or the group stopped.
+    bool look_up(const kv::Command& command, Round& round);
+    const Head& head() const { return head_; }
+    bool records_found(std::vector<kv::Record>& records);
+    bool is_fetching() const { return fetching_ > 0; }
+    void look_ahead();
+
+    // The head has left the queue.
+    void advance();
+    // Commands behind the head have left it.
+    void look_ahead_anew() { ahead_ = 0; }
+    void lose();
+
+private:
+    bool look_up_one(const kv::Command& command, size_t i, Round& round);
+    void count_value(const kv::Command& command, size_t i);
+    void fetch();
+    port::Task<> warm(std::vector<Bytes> keys);
+    port::Task<> fetch_task(Bytes key, uint64_t generation);
+
+    Group& group_;
+    Overlay& overlay_;
+    const std::deque<Incoming>& queue_;
+    Head head_;
+    size_t fetching_ = 0;
+    size_t ahead_ = 0;  // so many commands of the queue were looked at by look_ahead()
+    uint64_t fetch_generation_ = 0;
+};
+
+}  // namespace asterias::replica

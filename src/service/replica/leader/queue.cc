@@ -1,0 +1,280 @@
+#include "service/replica/leader/queue.h"
+
+#include <algorithm>
+#include <set>
+
+#include "base/mutant.h"
+#include "service/execute/execute.h"
+
+namespace asterias::replica {
+namespace {
+
+// How long the queue waits for room for its head's answer, before that is turned away.
+constexpr Duration kRoomPatience = milliseconds(100);
+constexpr Duration kPruneInterval = milliseconds(100);
+// Hashes that wait for the expiry of their fields. Others are found again later.
+constexpr size_t kExpiringMax = 4096;
+
+// Leads, and will evaluate: a witness has no state, and hands the lead over as soon as it can.
+bool will_evaluate(const raft::Core& core, ReplicaId self) {
+    if (core.role() != raft::Role::Leader) return false;
+    const raft::Member* member = core.membership().find(self);
+    return !member || !member->witness || MUTANT(raft_witness_serves);
+}
+
+}  // namespace
+
+size_t Incoming::held() const {
+    return sizeof(Incoming) - sizeof(kv::Command) + execute::bytes_of(command);
+}
+
+void Incoming::turn_away() {
+    turned_away = true;
+    command = {};
+    work = nullptr;
+}
+
+void Queue::refuse(const Incoming& request) {
+    Gateway& g = gateways_[request.session];
+    // The sweep's requests are of no order, and of one epoch.
+    if (request.session != session::SessionId())
+        g.refused_epoch = std::max(g.refused_epoch, request.origin.epoch);
+    group_.answer(request.origin,
+                  {Answer::Kind::NotLeader, group_.core->leader(), group_.core->term(), {}, {}});
+}
+
+void Queue::submit(Incoming&& request) {
+    if (group_.stopped())
+        return group_.answer(request.origin, {Answer::Kind::NotLeader, {}, {}, {}, {}});
+    if (group_.core->role() !=
+        raft::Role::Leader) {  // a quiet group may have lost its leader unnoticed
+        group_.core->step({group_.now(), raft::Wake{}});
+        group_.wake();
+    }
+    Gateway& g = gateways_[request.session];
+    // What an earlier epoch sent was sent again, in order, under a later one; and behind a refusal
+    // nothing of the same epoch may pass, or it would overtake.
+    if (request.origin.epoch < g.epoch || request.origin.epoch <= g.refused_epoch ||
+        !will_evaluate(*group_.core, group_.config.self))
+        return refuse(request);
+    // Those turned away wait, too; this ends the epoch and says nothing of what was done.
+    if (size() >= 2 * group_.parts.queue_max) return refuse(request);
+    g.epoch = request.origin.epoch;
+    const bool full = size() >= group_.parts.queue_max ||
+                      queue_bytes_ + request.held() > group_.parts.queue_bytes_max;
+    if (full && size() > 0) request.turn_away();
+    request.bytes = request.held();
+    queue_bytes_ += request.bytes;
+    queue_.push_back(std::move(request));
+    group_.wake();
+}
+
+// Was this number of the session evaluated before? Then it is answered here from the table, or
+// joins the proposal that is still on its way, or the one that this very round is making: after a
+// stall the first and the second delivery arrive together.
+bool Queue::known_already(Incoming& request, Round& round) {
+    if (Incoming* waiting = lanes_.find(request.session, request.sequence)) {
+        waiting->origin = request.origin;
+        waiting->deadline = request.deadline;
+        return true;
+    }
+    const auto found = applier_.sessions().find(request.session, request.sequence);
+    if (const auto* known = std::get_if<session::Done>(&found)) {
+        group_.answer(request.origin, group_.done(known->reply, applier_.applied().index));
+        return true;
+    }
+    if (std::holds_alternative<session::Stale>(found)) {
+        group_.answer(request.origin, {Answer::Kind::Refused, {}, {}, {}, {}});
+        return true;
+    }
+    auto& writes = round.writes;
+    const bool wrote = gateways_[request.session].stands_on == round.index;
+    if (wrote)
+        for (auto w = writes.rbegin(); w != writes.rend(); ++w) {
+            const bool numbered = w->session == request.session && w->sequence > 0;
+            if (!numbered || w->sequence > request.sequence) continue;
+            if (w->sequence < request.sequence && !round.has_overtaken) break;
+            if (w->sequence < request.sequence) continue;
+            w->origin = request.origin;
+            return true;
+        }
+    return answers_.proposed_already(request, gateway(request).found);
+}
+
+// It is certain that this number was not evaluated, and never will be.
+void Queue::decline(const Incoming& request, Answer::Kind kind) {
+    Gateway& g = gateways_[request.session];
+    g.highest = std::max(g.highest, request.sequence);
+    group_.answer(request.origin, {kind, {}, {}, {}, {}});
+}
+
+bool Queue::admit(Incoming& request, Round& round) {
+    Gateway& g = gateways_[request.session];
+    g.highest = std::max(g.highest, applier_.sessions().highest(request.session));
+    const auto refuse_for_good = [&](Answer::Kind kind = Answer::Kind::Refused) {
+        decline(request, kind);
+        return false;
+    };
+    // Given up by its gateway; the table would count it as done before it is applied.
+    if (request.sequence && request.sequence < request.low_water) return refuse_for_good();
+    // A command in a lane was admitted before, unless its gateway has started anew since.
+    const bool is_first_copy = request.lane && g.highest != UINT64_MAX;
+    if (request.sequence && request.sequence <= g.highest && !is_first_copy) {
+        if (known_already(request, round)) return false;
+        // A later number of this session was evaluated: evaluating this one now would turn the
+        // order of its connection around. It is certain that it never was and never will be.
+        return refuse_for_good();
+    }
+    if (request.turned_away) return refuse_for_good(Answer::Kind::Busy);
+    // A gateway with another catalogue than ours must not write past a keyspace's fence.
+    if (request.command.keyspace != group_.keyspace) return refuse_for_good();
+    if (space_.full() && space_.refuses(request, round)) return refuse_for_good(Answer::Kind::Full);
+    if (wants_fence(request) && !space_.journal_has(kFenceBytes))
+        return refuse_for_good(Answer::Kind::Full);
+    // Expired work is dropped before it runs.
+    if (group_.now() > request.deadline) return refuse_for_good();
+    return true;
+}
+
+// Drops what expired in the queue, however long the evaluation waits (for the engine, a quorum, a
+// disk). Of a session's writes only those with nothing of the session left before them: to refuse a
+// number for good speaks for all lower ones too. And only while the session table is complete.
+Queue::Pruned Queue::prune(bool keep_head) {
+    const Instant now = group_.now();
+    if (queue_.empty() || now < next_prune_ || group_.stopped()) return Pruned::Nothing;
+    next_prune_ = now + kPruneInterval;
+    if (std::ranges::none_of(queue_, [now](const auto& r) { return r.deadline < now; }))
+        return Pruned::Nothing;
+    const bool table_complete = group_.core->ready_to_lead();
+    std::set<session::SessionId> waiting;
+    std::deque<Incoming> kept;
+    Round none;
+    Pruned pruned = Pruned::BehindHead;
+    for (size_t i = 0; i < queue_.size(); ++i) {
+        Incoming& request = queue_[i];
+        const bool decidable =
+            !request.sequence || (table_complete && !waiting.contains(request.session));
+        if (now <= request.deadline || !decidable || (i == 0 && keep_head)) {
+            waiting.insert(request.session);
+            kept.push_back(std::move(request));
+            continue;
+        }
+        if (i == 0) pruned = Pruned::Head;
+        release(request);
+        CHECK(!admit(request, none), "what has expired is never admitted");
+    }
+    queue_ = std::move(kept);
+    return pruned;
+}
+
+// Patience, and then the head is turned away: a gateway that does not take its answers must not
+// hold up the others.
+bool Queue::answer_can_leave(Incoming& head) {
+    auto& since = gateways_[head.session].no_room_since;
+    if (head.turned_away) return true;
+    if (group_.parts.surroundings.has_room(head.origin)) {
+        since.reset();
+        return true;
+    }
+    const Instant now = group_.now();
+    if (!since) since = now;
+    if (now - *since < kRoomPatience) return false;
+    queue_bytes_ -= head.bytes;
+    head.turn_away();
+    head.bytes = head.held();
+    queue_bytes_ += head.bytes;
+    return true;
+}
+
+// Of a number that the gateway gave up (UNKNOWN) a copy may still be on its way. It must not take
+// effect behind what its connection hears from now on. A later write keeps it out by its own
+// number; before a read is answered the gateway's low-water mark is put into the log.
+bool Queue::wants_fence(const Incoming& request) const {
+    if (request.sequence) return false;
+    const auto gateway = gateways_.find(request.session);
+    const uint64_t logged = gateway == gateways_.end() ? 0 : gateway->second.logged;
+    const uint64_t settled = std::max(applier_.sessions().highest(request.session), logged);
+    return request.low_water > 0 && std::min(request.given_up, request.low_water - 1) > settled;
+}
+
+// Their deletion is a command like any other; its answer is the reply.
+void Queue::answer_expired(Incoming request, const std::vector<Bytes>& expired, int64_t now_ms,
+                           kv::Reply reply) {
+    kv::Command gone;
+    gone.op = kv::Op::Batch;
+    for (const auto& key : expired) {
+        if (gone.batch.empty() || gone.batch.back().database != kv::database_of(key)) {
+            gone.batch.emplace_back().op = kv::Op::Exists;
+            gone.batch.back().database = kv::database_of(key);
+        }
+        gone.batch.back().keys.push_back(key.suffix(kv::kDataPrefixBytes));
+    }
+    gone.keyspace = request.command.keyspace;
+    request.command = std::move(gone);
+    request.lane = nullptr;
+    ++expiring_;
+    request.concluded = {now_ms, std::move(reply)};
+    request.bytes = request.held();
+    queue_bytes_ += request.bytes;
+    queue_.push_back(std::move(request));
+    group_.wake();
+}
+
+void Queue::expire_fields(const Bytes& data_key, int64_t due_ms) {
+    if (expiring_ >= kExpiringMax) return;
+    Incoming request;
+    request.origin.shard = group_.parts.shard.id();  // no router has the ticket 0
+    request.deadline = group_.now() + seconds(10);
+    request.command.keyspace = group_.keyspace;
+    request.stream = 1 + std::hash<Bytes>{}(data_key) / 2;
+    answer_expired(std::move(request), {data_key}, due_ms, kv::Reply::ok());
+}
+
+void Queue::release(const Incoming& request) {
+    queue_bytes_ -= request.bytes;
+    expiring_ -= request.concluded.has_value();
+    if (request.lane) lanes_.leave(request);
+}
+
+// Its number counts as taken, so that a second copy of it finds it in the lane.
+Incoming Queue::take_head() {
+    Incoming request = std::move(queue_.front());
+    queue_.pop_front();
+    Gateway& g = gateways_[request.session];
+    g.highest = std::max(g.highest, request.sequence);
+    return request;
+}
+
+bool Queue::moves_to_lane() {
+    Lane* lane = lanes_.lane_for(queue_.front());
+    if (lane) lanes_.append(*lane, take_head());
+    return lane != nullptr;
+}
+
+void Queue::hold(bool exclusive, Need need) { lanes_.hold(take_head(), exclusive, need); }
+
+void Queue::recall(const IsThere& is_there) {
+    if (!queue_.empty() && queue_.front().lane) return;
+    if (auto request = lanes_.next(is_there)) queue_.push_front(std::move(*request));
+}
+
+void Queue::pop() {
+    release(queue_.front());
+    queue_.pop_front();
+}
+
+void Queue::lose() {
+    for (auto& request : queue_)
+        refuse(request);
+    lanes_.clear([this](const Incoming& request) { refuse(request); });
+    for (auto& [id, g] : gateways_) {
+        g.refused_epoch = std::max(g.refused_epoch, g.epoch);
+        g.highest = g.logged = 0;
+        g.stands_on = {};
+        g.found = {};
+    }
+    queue_.clear();
+    queue_bytes_ = expiring_ = 0;
+}
+
+}  // namespace asterias::replica

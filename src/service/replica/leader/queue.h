@@ -1,0 +1,90 @@
+// service/replica/leader/queue.h: the commands that wait for a leader, and which of them it may
+// evaluate.
+//
+// Order and exactly once. Requests of a session come in order within an epoch. Once one is refused
+// as NotLeader all later ones of that epoch are; a number below the highest evaluated one that the
+// table does not know is refused for good. So the commands of a session are admitted in the order
+// of their numbers, each once, whatever was sent again. They stand in the log in that order, too,
+// unless one waits in a lane (lanes.h): then those of other streams overtake it.
+#pragma once
+
+#include <deque>
+#include <map>
+
+#include "service/replica/driver/disk_space.h"
+#include "service/replica/leader/answers.h"
+#include "service/replica/leader/lanes.h"
+
+namespace asterias::replica {
+
+struct Gateway {  // a session's traffic as this leader sees it; memory only
+    uint64_t epoch = 0;
+    uint64_t refused_epoch = 0;
+    uint64_t highest = 0;
+    uint64_t logged = 0;  // this leader's log says something of all numbers up to here
+    std::optional<Instant> no_room_since;  // for answers, on the way to it
+    LogIndex stands_on;                    // the newest entry that an answer to it depends on
+    Answers::Cursor found;
+};
+
+inline constexpr size_t kFenceBytes = 128;  // an Advance without results takes less
+
+class Queue {
+public:
+    Queue(Group& group, const Applier& applier, const DiskSpace& space, Answers& answers)
+        : group_(group), applier_(applier), space_(space), answers_(answers) {}
+
+    void submit(Incoming&& request);
+    // See AnswerExpired.
+    void answer_expired(Incoming request, const std::vector<Bytes>& expired, int64_t now_ms,
+                        kv::Reply reply);
+    // Adds a command of the leader's own, which deletes the fields of a hash that are due.
+    void expire_fields(const Bytes& data_key, int64_t due_ms);
+
+    const std::deque<Incoming>& all() const { return queue_; }
+    bool empty() const { return queue_.empty(); }
+    Incoming& front() { return queue_.front(); }
+    void pop();
+    Gateway& gateway(const Incoming& request) { return gateways_[request.session]; }
+
+    // False: the head has to wait.
+    bool answer_can_leave(Incoming& head);
+    // False: it was answered instead.
+    bool admit(Incoming& request, Round& round);
+    bool wants_fence(const Incoming& request) const;
+    void decline(const Incoming& request, Answer::Kind kind);
+
+    size_t size() const { return queue_.size() + lanes_.commands(); }
+    // The following require that the head was admitted.
+    bool is_blocked() const { return lanes_.block(queue_.front()); }
+    // True if the head depends on a command in a lane, and has moved there.
+    bool moves_to_lane();
+    // The head moves to the front of a lane.
+    void hold(bool exclusive, Need need);
+    // Makes the next command of a lane the head, if one may go on.
+    void recall(const IsThere& is_there);
+    bool has_lanes() const { return !lanes_.empty(); }
+
+    enum class Pruned : uint8_t { Nothing, BehindHead, Head };
+    Pruned prune(bool keep_head);
+    void lose();
+
+private:
+    void refuse(const Incoming& request);
+    bool known_already(Incoming& request, Round& round);
+    void release(const Incoming& request);
+    Incoming take_head();
+
+    Group& group_;
+    const Applier& applier_;
+    const DiskSpace& space_;
+    Answers& answers_;
+    std::deque<Incoming> queue_;
+    Lanes lanes_;
+    size_t queue_bytes_ = 0;  // also of the lanes
+    size_t expiring_ = 0;     // commands that answer_expired() added
+    Instant next_prune_;
+    std::map<session::SessionId, Gateway> gateways_;
+};
+
+}  // namespace asterias::replica

@@ -1,0 +1,92 @@
+// service/replica/leader/quota.h: keeps a keyspace within the size that an operator chose for it
+// (catalogue::Settings), by the exact count of a Meter.
+//
+// 1. Without eviction, a write is refused if the size would exceed the limit with it. A command
+//    that makes the keyspace no larger is never refused.
+// 2. With eviction, keys go from when the size exceeds the limit until it is at 98 %. Writes wait
+//    while it is above 105 %.
+// 3. No key goes, and no write is refused, while the size is only known to be too high: writes wait
+//    until it is exact.
+// 4. While old data is counted, writes wait for a second at most. Then they are only refused if
+//    what was counted so far exceeds the limit.
+// Threading: one shard.
+#pragma once
+
+#include "core/catalogue/boundary.h"
+#include "service/replica/leader/meter.h"
+
+namespace asterias::replica {
+
+class Quota {
+public:
+    Quota(Group& group, Overlay& overlay) : group_(group), meter_(group, overlay) {}
+
+    // The settings have changed, or whether the keyspace can be counted: follow() has work to do.
+    bool is_behind(const catalogue::Boundary& boundary) const;
+    // Before each round. `last_label` is that of the last entry.
+    void follow(const catalogue::Boundary& boundary, HybridTime last_label);
+    // Forgets all, until the next follow().
+    void lose();
+
+    // As in Meter, but free for a keyspace without a limit.
+    Weight weigh(const std::vector<kv::Write>& writes, NewCollections fresh, uint64_t& work) {
+        return meter_.is_started() ? meter_.weigh(writes, fresh, work) : Weight();
+    }
+    void note(Weight weight);
+    std::optional<kv::Write> record(HybridTime label) { return meter_.record(label); }
+    // The size is worth an entry of its own, so that the next leader need not count.
+    bool has_news() const { return meter_.is_unrecorded(); }
+    bool take_news();
+
+    enum class Verdict : uint8_t { Taken, Waits, Refused };
+    Verdict judge(const kv::Command& command, const Weight& weight);
+    // A command that was told to wait may get another verdict now.
+    bool has_changed() const { return state() != waited_in_ || group_.now() >= retry_at_; }
+    // A key is to be evicted now.
+    bool evicts();
+    // The part of the keyspace that is to be evicted, from 0 to 1.
+    double surplus() const;
+    // The exact size is needed, and further removals might keep it from ever being known.
+    bool holds_removals() const {
+        return meter_.is_measuring() && (has_waiter_ || meter_.bytes() > limit());
+    }
+
+    const catalogue::Settings& settings() const { return settings_; }
+    // It refuses what grows.
+    bool is_full() const;
+    std::optional<uint64_t> bytes() const;
+
+private:
+    int64_t limit() const { return static_cast<int64_t>(settings_.bytes_max); }
+    int64_t percent(int64_t share) const {
+        return limit() / 100 * share + limit() % 100 * share / 100;
+    }
+    bool wants_meter(const catalogue::Settings& settings,
+                     const catalogue::Boundary& boundary) const;
+    // What verdicts depend on, beside the time.
+    using State = std::tuple<int64_t, bool, bool, uint64_t>;
+    State state() const {
+        return {meter_.freed(), meter_.is_counting(), meter_.is_measuring(), settings_.bytes_max};
+    }
+    Verdict verdict_of(const Weight& weight);
+    Verdict judge_growth(const Weight& weight);
+    Verdict judge_cache();
+
+    Group& group_;
+    Meter meter_;
+    catalogue::Settings settings_;
+    Instant counts_since_;
+    int64_t grown_ = 0;  // by writes, since then
+    bool has_waiter_ = false;
+    State waited_in_;
+    Instant retry_at_;
+    bool evicting_ = false;
+    Instant shrunk_at_;  // or when there was no need to
+    // From a new limit or count until the size is within the limit. Meanwhile writes may take half
+    // of what is evicted, so that the keyspace shrinks and still serves.
+    bool adapting_ = false;
+    int64_t credit_ = 0;                 // beside half of what the meter has seen freed
+    std::optional<int64_t> refused_at_;  // the size
+};
+
+}  // namespace asterias::replica

@@ -1,0 +1,55 @@
+// service/replica/leader/round.h: one evaluation of the queue, which becomes one log entry.
+#pragma once
+
+#include <functional>
+#include <vector>
+
+#include "core/session/effects.h"
+#include "service/replica/driver/parts.h"
+
+namespace asterias::replica {
+
+struct PendingWrite {
+    Origin origin;
+    session::SessionId session;
+    uint64_t sequence;
+    kv::Reply reply;
+    bool overtaken = false;  // higher numbers of its session may stand before it
+};
+struct PendingRead {
+    Origin origin;
+    LogIndex depends_on;
+    kv::Reply reply;
+};
+struct PendingSpan {  // a read of all keys
+    Incoming request;
+    LogIndex depends_on;
+    Instant began;
+    int64_t asked_ms = 0;
+};
+struct Round {  // one evaluation of the queue; becomes one entry
+    session::Effects effects;
+    std::vector<PendingWrite> writes;
+    std::vector<PendingRead> reads;
+    std::vector<PendingSpan> spans;
+    LogIndex index;                          // of the entry
+    uint64_t commands = 0;                   // that write
+    size_t bytes = 0;                        // the entry is no larger
+    size_t read_bytes = 0, write_bytes = 0;  // of the replies
+    uint64_t work = 0;                       // bytes touched, or what takes as long
+    bool has_overtaken = false;              // among its writes
+    bool full = false;  // the next command has to wait until proposals are applied
+    kv::Revision revision() const { return kv::revision_of(index, commands); }
+};
+// Some 5 ms, and with large values those of one more. Counted, not measured: the same command
+// stands in the same round whatever machine it is.
+inline constexpr uint64_t kRoundWorkMax = 8 * 1024 * 1024;
+// What a write takes in an entry beside its key and record, at most.
+inline constexpr size_t kWriteBytes = 12;
+
+// A read has taken these engine keys for expired at `now_ms`. It is answered
+// with `reply` when their deletion is in the log.
+using AnswerExpired = std::function<void(Incoming request, const std::vector<Bytes>& expired,
+                                         int64_t now_ms, kv::Reply reply)>;
+
+}  // namespace asterias::replica

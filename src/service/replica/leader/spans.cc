@@ -1,0 +1,256 @@
+// Reads of all keys of a database, and what deletes them. A read is taken from a frozen view of the
+// engine, in slices off the shard, so that the loop goes on however many keys there are. That view
+// has everything that was committed when the heartbeat round confirmed the read, and it holds only
+// what is committed: the read is of one moment between question and answer.
+#include "service/replica/leader/spans.h"
+
+#include <algorithm>
+
+#include "base/mutant.h"
+#include "core/catalogue/restore.h"
+#include "core/store/span.h"
+#include "port/sync.h"
+#include "service/execute/execute.h"
+#include "service/replica/apply/scan_pace.h"
+
+namespace asterias::replica {
+namespace {
+// Their replies are held in memory while they grow (kv::kSpanReplyBytesMax each).
+constexpr size_t kSpansMax = 2;
+constexpr size_t kSpansWaitingMax = 1000;
+constexpr size_t kSpansSliceEntries = 4096;
+// One SCAN returns after so many bytes of keys, or so long a time.
+constexpr size_t kScanBytes = 1024 * 1024;
+constexpr Duration kScanTime = milliseconds(50);
+// Of matching, in one turn; one key can take 64 times as many.
+constexpr uint64_t kStepsInTurn = 1024 * 1024;
+constexpr Duration kSweepPatience = milliseconds(50);  // an estimate has none
+constexpr int kDrawsMax = 16;
+}  // namespace
+
+kv::Reply withheld(const catalogue::Boundary& boundary, const kv::Command& command) {
+    return boundary.refuses(command) ? kv::Reply::error(execute::kMoved)
+                                     : catalogue::while_restoring(command);
+}
+
+void Spans::confirm(uint64_t context) {
+    auto node = spans_.extract(context);
+    if (!node) return;
+    for (auto& span : node.mapped()) {
+        if (confirmed_spans_.size() + counts_.size() >= kSpansWaitingMax) {
+            group_.answer(span.request.origin, {Answer::Kind::Busy, {}, {}, {}, {}});
+            continue;
+        }
+        if (!MUTANT(replica_span_before_own_writes))
+            span.depends_on = std::max(span.depends_on, group_.core->commit());
+        if (count(span.request.command))
+            counts_.push_back(std::move(span));
+        else
+            confirmed_spans_.push_back(std::move(span));
+    }
+    group_.wake();
+}
+
+void Spans::refuse(uint64_t context) {
+    auto node = spans_.extract(context);
+    if (!node) return;
+    for (const auto& span : node.mapped())
+        group_.answer(span.request.origin,
+                      {Answer::Kind::Lost, group_.core->leader(), group_.term_seen, {}, {}});
+}
+
+void Spans::lose(const Answer& lost) {
+    const auto lose = [&](const PendingSpan& span) {
+        group_.answer(span.request.origin, Answer(lost));
+    };
+    for (const auto& [context, spans] : std::exchange(spans_, {}))
+        std::ranges::for_each(spans, lose);
+    std::ranges::for_each(std::exchange(confirmed_spans_, {}), lose);
+    std::ranges::for_each(std::exchange(counts_, {}), lose);
+    for (const auto& [number, span] : std::exchange(reading_spans_, {}))
+        lose(span);
+    backup_views_.clear();
+}
+
+// nullopt: it is no count, or the census does not know.
+std::optional<kv::Reply> Spans::count(const kv::Command& command) const {
+    if (command.op != kv::Op::Count) return std::nullopt;
+    if (!command.number) {
+        const auto counted = applier_.census().count(command.database, applier_.boundary().fenced);
+        if (!counted) return std::nullopt;
+        return kv::Reply::number(static_cast<int64_t>(counted->keys));
+    }
+    kv::Reply reply;
+    reply.kind = kv::Reply::Kind::Array;
+    for (const uint16_t database : applier_.census().databases()) {
+        const auto counted = applier_.census().count(database, applier_.boundary().fenced);
+        if (!counted) return std::nullopt;
+        for (const uint64_t figure : {uint64_t{database}, counted->keys, counted->deadlines})
+            reply.items.push_back(kv::Reply::number(static_cast<int64_t>(figure)));
+    }
+    return reply;
+}
+
+// What was past its deadline when it was asked does not count: it is deleted in a moment, and an
+// exact count waits for that.
+void Spans::answer_counts() {
+    const Instant now = group_.now();
+    std::erase_if(counts_, [&](PendingSpan& span) {
+        const auto known = applier_.census().count(span.request.command.database, {});
+        const bool swept = (known && !known->exact) || removals_.is_past(span.asked_ms) ||
+                           now - span.began >= kSweepPatience;
+        if (!swept ||
+            std::max(span.depends_on, removals_.swept_through()) > applier_.applied().index)
+            return false;
+        auto counted = count(span.request.command);
+        if (!counted || applier_.boundary().withholds(span.request.command))
+            confirmed_spans_.push_back(std::move(span));
+        else
+            group_.answer(span.request.origin,
+                          group_.done(std::move(*counted), applier_.applied().index));
+        return true;
+    });
+}
+
+void Spans::start() {
+    if (!group_.stopped() && !counts_.empty()) answer_counts();
+    if (group_.stopped() || confirmed_spans_.empty()) return;
+    const Instant now = group_.now();
+    std::erase_if(confirmed_spans_, [&](const PendingSpan& span) {
+        if (now <= span.request.deadline) return false;
+        group_.answer(span.request.origin, {Answer::Kind::Refused, {}, {}, {}, {}});
+        return true;
+    });
+    while (!confirmed_spans_.empty() && reading_spans_.size() < kSpansMax) {
+        if (confirmed_spans_.front().depends_on > applier_.applied().index) return;
+        if (!MUTANT(replica_span_before_own_writes) && !applier_.catch_up()) return;
+        // The boundary is that of the view.
+        const Incoming& request = confirmed_spans_.front().request;
+        if (applier_.boundary().withholds(request.command)) {
+            group_.answer(request.origin,
+                          group_.done(withheld(applier_.boundary(), request.command),
+                                      applier_.applied().index));
+            confirmed_spans_.pop_front();
+            continue;
+        }
+        if (request.command.op == kv::Op::Backup) {
+            backup_views_.serve(request);
+            confirmed_spans_.pop_front();
+            continue;
+        }
+        const uint64_t number = next_span_++;
+        reading_spans_.emplace(number, std::move(confirmed_spans_.front()));
+        confirmed_spans_.pop_front();
+        if (reading_spans_.at(number).request.command.op == kv::Op::RandomKey)
+            group_.scope.spawn("replica.draw", draw_key(number));
+        else
+            group_.scope.spawn("replica.span", read_span(number, group_.parts.engine.snapshot(),
+                                                         applier_.boundary()));
+    }
+}
+
+// One of the sample that the census holds. Without a census, or if all that were drawn are gone,
+// all keys are read.
+port::Task<> Spans::draw_key(uint64_t number) {
+    const kv::Command command = reading_spans_.at(number).request.command;
+    Prng prng(group_.parts.shard.entropy().next());
+    for (int i = 0; i < kDrawsMax; ++i) {
+        const auto& census = applier_.census();
+        const auto counted = census.count(command.database, applier_.boundary().fenced);
+        const auto row = census.draw(command.database, applier_.boundary().fenced, prng);
+        if (!counted || !row) break;
+        const auto value = co_await group_.parts.engine.get(group_.parts.shard, *row);
+        if (group_.stopped() || !reading_spans_.contains(number)) co_return;
+        if (!value || !*value) continue;
+        const Bytes user_key = kv::Census::key_of(**value);
+        if (user_key.empty()) continue;
+        const Bytes key = kv::data_key(command.keyspace, command.database, user_key.view());
+        const auto heads =
+            co_await group_.parts.engine.heads(group_.parts.shard, {key}, kv::kRecordHeadBytes);
+        if (group_.stopped() || !reading_spans_.contains(number)) co_return;
+        if (!heads || !heads->front()) continue;
+        const int64_t at = kv::expiry_of(heads->front()->view());
+        if (at && at <= group_.parts.shard.clock().wall().millis()) continue;
+        kv::Reply reply;
+        reply.kind = kv::Reply::Kind::Array;
+        reply.items = {kv::Reply::number(static_cast<int64_t>(counted->keys)),
+                       kv::Reply::bulk(user_key)};
+        co_return conclude_span(number, std::move(reply), 0, {});
+    }
+    co_await read_span(number, group_.parts.engine.snapshot(), applier_.boundary());
+}
+
+port::Task<> Spans::read_span(uint64_t number, std::shared_ptr<port::EngineSnapshot> view,
+                              catalogue::Boundary boundary) {
+    const auto [command, began, deadline] = [&] {
+        const PendingSpan& span = reading_spans_.at(number);
+        return std::tuple(span.request.command, span.began, span.request.deadline);
+    }();
+    kv::SpanRead read(command, group_.parts.shard.clock().wall().millis(),
+                      group_.parts.shard.entropy().next());
+    ScanPace pace(std::min(kSpansSliceEntries, read.entries_most()));
+    const Instant patience = began + (deadline - began) / 4 * 3;
+    Bytes from = read.from();
+    const Instant asked_first = group_.now();
+    size_t bytes = 0;
+    uint64_t steps_before = 0;
+    bool ended = false;
+    while (!ended && !read.full()) {
+        const port::ScanLimit slice = pace.next();
+        const Instant asked = group_.now();
+        const auto found = co_await group_.parts.engine.scan_view(group_.parts.shard, view, from,
+                                                                  read.to(), slice);
+        pace.took(group_.now() - asked);
+        if (group_.stopped() || !reading_spans_.contains(number)) co_return;
+        if (!found) {
+            group_.stop("the engine cannot read its keys", found.error());
+            co_return;
+        }
+        size_t looked_at = 0;
+        for (const auto& [key, value] : *found) {
+            ++looked_at;
+            const bool hidden = boundary.fences(key.view().substr(kv::kDataPrefixBytes));
+            if (hidden && !MUTANT(replica_span_sees_hidden)) {
+                read.skip(key);
+                if (read.full()) break;
+                continue;
+            }
+            if (const auto taken = read.take(key, value); !taken) {
+                group_.stop("a stored record is damaged", taken.error());
+                co_return;
+            }
+            if (read.full()) break;
+            if (read.steps() - steps_before < kStepsInTurn) continue;
+            steps_before = read.steps();
+            co_await port::sleep(group_.parts.shard, microseconds(1));  // the others' turn
+            if (group_.stopped() || !reading_spans_.contains(number)) co_return;
+            if (group_.now() > patience)
+                co_return conclude_span(number, kv::Reply::error(kv::kSpanTooSlow), 0, {});
+        }
+        ended = looked_at == found->size() && !slice.reached_by(*found);
+        for (const auto& pair : *found)
+            bytes += pair.key.size();
+        // A cursor goes on from wherever this stops.
+        const bool enough = bytes >= kScanBytes || group_.now() - asked_first > kScanTime;
+        if (ended || (command.op == kv::Op::Scan && enough)) break;
+        from = key_behind(found->back().key);
+        if (group_.now() > patience)
+            co_return conclude_span(number, kv::Reply::error(kv::kSpanTooSlow), 0, {});
+    }
+    kv::Reply reply = read.finish(ended);
+    conclude_span(number, std::move(reply), read.now_ms(), read.take_expired());
+}
+
+// What it took for expired is deleted in the log first, by the clock that it was judged by: another
+// leader's may be behind, and would show it again.
+void Spans::conclude_span(uint64_t number, kv::Reply reply, int64_t now_ms,
+                          std::vector<Bytes> expired) {
+    Incoming request = std::move(reading_spans_.extract(number).mapped().request);
+    if (!confirmed_spans_.empty()) group_.wake();
+    if (expired.empty())
+        return group_.answer(request.origin,
+                             group_.done(std::move(reply), applier_.applied().index));
+    answer_expired_(std::move(request), expired, now_ms, std::move(reply));
+}
+
+}  // namespace asterias::replica

@@ -1,0 +1,140 @@
+#include "service/replica/leader/views.h"
+
+#include "core/store/items.h"
+
+namespace asterias::replica {
+namespace {
+
+// What one command may do on the shard: some milliseconds.
+constexpr uint64_t kWorkMax = 2 * 1024 * 1024;
+constexpr uint64_t kFindWork = 512, kPairWork = 64;           // in the overlay
+constexpr uint64_t kReadWork = 2048, kScannedPairWork = 256;  // in the engine
+// Of one read of the engine. It reads ahead, because the next command often goes on from there.
+constexpr size_t kScannedLeast = 32, kScannedMost = 1024, kScannedBytesMost = 256 * 1024;
+
+uint64_t big_endian(std::string_view bytes) {
+    uint64_t number = 0;
+    for (const char byte : bytes)
+        number = number << 8 | static_cast<uint8_t>(byte);
+    return number;
+}
+
+}  // namespace
+
+bool NewCollections::has(std::string_view key) const {
+    return key.size() >= kv::kElementPrefixBytes && kv::is_element(key) && revision_ &&
+           big_endian(key.substr(kv::kDataPrefixBytes + 4, 8)) == revision_.value &&
+           big_endian(key.substr(kv::kDataPrefixBytes, 4)) == group_.value;
+}
+
+void append_prefixes(const Bytes& data_key, std::string_view id, std::vector<Bytes>& prefixes) {
+    for (const kv::Space space : kv::element_spaces())
+        prefixes.push_back(kv::element_prefix(space, data_key, id));
+}
+
+std::optional<Bytes> PagedView::shown(Known known) {
+    stands_on_ = std::max(stands_on_, known.index);
+    if (known.value.empty()) return std::nullopt;
+    return std::move(known.value);
+}
+
+bool PagedView::step(Pages::Reading& reading) {
+    const size_t before = reading.found.size();
+    const bool complete = pages_.read(reading);
+    stands_on_ = std::max(stands_on_, reading.newest);
+    expect(kFindWork + (reading.found.size() - before) * kPairWork +
+           std::exchange(reading.bytes, 0));
+    if (complete) return true;
+    const port::ScanLimit limit{
+        .entries = std::clamp(reading.limit - reading.found.size(), kScannedLeast, kScannedMost),
+        .bytes = kScannedBytesMost};
+    std::vector<port::KeyValue> pairs = scan(reading, limit);
+    const bool more = limit.reached_by(pairs);
+    if (reading.direction == kv::Direction::Up) {
+        pages_.fill(reading.from, more ? kv::next_key(pairs.back().key) : reading.to, pairs);
+    } else {
+        std::ranges::reverse(pairs);
+        pages_.fill(more ? pairs.front().key : reading.from, reading.to, pairs);
+    }
+    return false;
+}
+
+std::vector<kv::Pair> PagedView::range(const Bytes& from, const Bytes& to, size_t limit,
+                                       kv::Direction direction) {
+    if (is_new(from)) return {};
+    Pages::Reading reading{from, to, limit, direction};
+    while (!step(reading)) {
+    }
+    return std::move(reading.found);
+}
+
+// --- on the shard --------------------------------------------------------------------------------
+
+void LiveView::expect(uint64_t bytes) {
+    if (work_ + bytes > kWorkMax) throw kv::MustWait{.is_long = true};
+    work_ += bytes;
+}
+
+std::optional<Bytes> LiveView::get(const Bytes& key) {
+    expect(kFindWork);
+    if (is_new(key)) return std::nullopt;
+    if (auto known = overlay_.find(key)) return shown(std::move(*known));
+    expect(kReadWork);
+    auto got = engine_.try_get_part(key.view(), [&](std::string_view value) {
+        return value.size() <= kRememberedBytesMax ? overlay_.remember(key, value)
+                                                   : Bytes::copy(value);
+    });
+    if (std::holds_alternative<port::Absent>(got)) {
+        overlay_.remember(key, {});
+        return std::nullopt;
+    }
+    auto* value = std::get_if<Bytes>(&got);
+    if (!value) throw kv::MustWait{};  // damage is reported where it may wait
+    if (value->size() > kRememberedBytesMax) expect(value->size());
+    return std::move(*value);
+}
+
+std::vector<port::KeyValue> LiveView::scan(const Pages::Reading& reading, port::ScanLimit limit) {
+    expect(4 * kReadWork);
+    const bool up = reading.direction == kv::Direction::Up;
+    auto found = engine_.try_scan(reading.from.view(), reading.to.view(), limit,
+                                  up ? port::Direction::Up : port::Direction::Down);
+    auto* pairs = std::get_if<std::vector<port::KeyValue>>(&found);
+    if (!pairs) throw kv::MustWait{};
+    work_ += pairs->size() * kScannedPairWork;
+    return std::move(*pairs);
+}
+
+// --- on another thread ---------------------------------------------------------------------------
+
+std::optional<Bytes> FrozenView::get(const Bytes& key) {
+    if (is_new(key)) return std::nullopt;
+    if (auto known = frozen_.pages.find(key.view())) return shown(std::move(*known));
+    auto got = engine_.get(key.view());
+    if (!got) throw Damaged{got.error()};
+    // The first are kept: a command that reads more single records would not meet them again.
+    constexpr size_t kKeptMost = 256 * 1024;
+    const kv::Write write{key, got->value_or(Bytes())};
+    if (frozen_.pages.bytes() + write.record.size() < kKeptMost) {
+        frozen_.pages.put({&write, 1}, {});
+        frozen_.has_grown = true;
+    }
+    return std::move(*got);
+}
+
+std::vector<port::KeyValue> FrozenView::scan(const Pages::Reading& reading, port::ScanLimit limit) {
+    frozen_.has_grown = true;
+    if (frozen_.pages.bytes() > frozen_.bytes_max) {
+        size_t all = SIZE_MAX;
+        frozen_.pages.evict(frozen_.written, false, all);
+        frozen_.bytes_max = std::max(frozen_.bytes_max, 2 * frozen_.pages.bytes());
+        frozen_.has_overflowed = true;
+    }
+    const std::string_view from = reading.from.view(), to = reading.to.view();
+    auto found = reading.direction == kv::Direction::Up ? engine_.scan(from, to, limit)
+                                                        : engine_.scan_down(from, to, limit);
+    if (!found) throw Damaged{found.error()};
+    return std::move(*found);
+}
+
+}  // namespace asterias::replica

@@ -1,0 +1,193 @@
+// A snapshot that comes in: staged aside, verified, and installed (rules 26 to 29). Journal and
+// engine are two things that a crash may come between, so the journal says before that it begins,
+// and start-up asks the engine whether it has happened (open.cc).
+#include "base/mutant.h"
+#include "service/replica/snapshot/snapshots.h"
+
+namespace asterias::replica {
+namespace {
+constexpr Duration kInstallAskAgain = milliseconds(100);  // for space
+}
+
+void Installer::reply_snapshot(NodeId to, const SnapshotMessage& about, SnapshotReply::Kind kind,
+                               uint64_t next, std::string why) {
+    group_.parts.surroundings.send_snapshot_reply(
+        to, {group_.id(), group_.config.self, about.from, about.id, kind, next, std::move(why)});
+}
+
+void Installer::receive_snapshot(NodeId from, SnapshotMessage message) {
+    if (group_.stopped() || message.to != group_.config.self) return;
+    const bool known = receiving_ && receiving_->id == message.id && !receiving_->dropped;
+    if (known) receiving_->heard = group_.now();
+    if (const auto* begin = std::get_if<SnapshotBegin>(&message.body); begin && !known)
+        return begin_snapshot(from, std::move(message));
+    // Of one that this does not know (any more): the sender asks, and hears more then.
+    if (!known) return reply_snapshot(from, message, SnapshotReply::Kind::Busy);
+    auto* piece = std::get_if<SnapshotPiece>(&message.body);
+    if (!piece || !receiving_->take(std::move(*piece)))
+        reply_snapshot(from, message, SnapshotReply::Kind::Going, receiving_->next());
+}
+
+void Installer::begin_snapshot(NodeId from, SnapshotMessage message) {
+    const auto& head = std::get<SnapshotBegin>(message.body).head;
+    if (head.meta.index <= group_.core->commit())
+        return reply_snapshot(from, message, SnapshotReply::Kind::Installed);
+    if (message.term < group_.core->term()) {
+        snapshots_refused_.add();
+        return reply_snapshot(from, message, SnapshotReply::Kind::Refused, 0,
+                              "the sender is no longer the leader");
+    }
+    if (receiving_) {
+        // Another leader, or the same one again: what the earlier one sent is of no use to it.
+        if (!applier_.is_installing() && message.term >= receiving_->term) drop_snapshot();
+        return reply_snapshot(from, message, SnapshotReply::Kind::Busy);
+    }
+    if (group_.parts.receiving && !group_.parts.receiving->take())
+        return reply_snapshot(from, message, SnapshotReply::Kind::Busy);
+    auto spans = content_spans(group_.id(), group_.keyspace);
+    auto staging = group_.parts.engine.stage(spans);
+    if (!staging) {
+        if (group_.parts.receiving) group_.parts.receiving->give_back();
+        engine_failed(staging.error());
+        return reply_snapshot(from, message, SnapshotReply::Kind::Refused, 0,
+                              staging.error().describe());
+    }
+    group_.log.info("group " + to_string(group_.id()) + ": receiving a snapshot of index " +
+                    to_string(head.meta.index) + " from node " + to_string(from));
+    receiving_ = std::make_unique<SnapshotReceiver>(group_.parts.shard, from, message,
+                                                    std::move(spans), std::move(*staging));
+    reply_snapshot(from, message, SnapshotReply::Kind::Going);
+    group_.scope.spawn("replica.receive_snapshot", take_in_snapshot());
+}
+
+void Installer::drop_snapshot() {
+    if (!receiving_) return;
+    receiving_->dropped = true;
+    receiving_->changed.notify();
+}
+
+void Installer::watch_snapshot() {
+    if (receiving_ && !receiving_->busy &&
+        group_.now() - receiving_->heard > group_.parts.snapshot_pace.give_up_after)
+        drop_snapshot();
+}
+
+port::Task<> Installer::take_in_snapshot() {
+    SnapshotReceiver& r = *receiving_;
+    auto done = co_await stage_pieces();
+    if (done && r.whole() && !r.dropped) {
+        r.busy = true;
+        done = co_await install();
+        if (done && !group_.stopped())
+            group_.parts.surroundings.send_snapshot_reply(r.node,
+                                                          r.reply(SnapshotReply::Kind::Installed));
+    }
+    if (!done) {
+        snapshots_refused_.add();
+        group_.log.warn("group " + to_string(group_.id()) + ": the snapshot of index " +
+                        to_string(r.head.meta.index) +
+                        " was not installed: " + done.error().describe());
+        group_.parts.surroundings.send_snapshot_reply(
+            r.node, r.reply(SnapshotReply::Kind::Refused, done.error().describe()));
+    }
+    receiving_.reset();
+    if (group_.parts.receiving) group_.parts.receiving->give_back();
+}
+
+// An engine that failed does so for good (D10), and where snapshots are all that it is asked for
+// nobody else would notice: this replica would refuse them for ever.
+void Installer::engine_failed(const Error& error) {
+    group_.log.error("engine: " + error.describe());
+    group_.parts.shard.fatal("the engine failed to store a snapshot");
+}
+
+port::Task<Result<void>> Installer::stage_pieces() {
+    SnapshotReceiver& r = *receiving_;
+    while (!r.whole() && !r.dropped) {
+        if (!r.has_piece()) {
+            co_await r.changed.wait();
+            continue;
+        }
+        auto content = r.next_content();
+        if (!content) co_return std::unexpected(content.error());
+        r.busy = true;
+        auto added = co_await r.staging->add(group_.parts.shard, *content);
+        while (!added && added.error().code == Errc::NoSpace && !r.dropped) {
+            co_await port::sleep(group_.parts.shard, kInstallAskAgain);
+            added = co_await r.staging->add(group_.parts.shard, *content);
+        }
+        r.busy = false;
+        r.heard = group_.now();
+        if (!added) {
+            if (added.error().code == Errc::Io) engine_failed(added.error());
+            co_return added;
+        }
+        r.staged();
+        group_.parts.surroundings.send_snapshot_reply(r.node, r.reply(SnapshotReply::Kind::Going));
+    }
+    co_return Result<void>{};
+}
+
+// From begin_install() on there is no way back: it ends installed, or with the node.
+port::Task<Result<void>> Installer::install() {
+    SnapshotReceiver& r = *receiving_;
+    const raft::SnapshotMeta& meta = r.head.meta;
+    if (group_.stopped() || !group_.core->begin_install(group_.now(), meta)) {
+        if (!group_.stopped() && meta.index <= group_.core->commit()) co_return Result<void>{};
+        co_return fail(Errc::Conflict, "it is no longer needed here");
+    }
+    applier_.begin_install();
+    r.step = SnapshotStep::Beginning;
+    if (!MUTANT(replica_install_before_begin)) co_await stored_log_.begin_durably(meta);
+    r.step = SnapshotStep::Replacing;
+    const Applied applied{meta.index,         meta.term,
+                          r.head.commit_time, r.head.matched_by_all,
+                          meta.membership,    meta.membership_index};
+    port::EngineBatch batch;
+    if (!MUTANT(replica_applied_not_in_snapshot))
+        batch.put(applied_key(group_.id()), encode(applied));
+    auto done = co_await r.staging->install(group_.parts.shard, batch);
+    while (!done && done.error().code == Errc::NoSpace && !group_.scope.stop_requested()) {
+        co_await port::sleep(group_.parts.shard, kInstallAskAgain);
+        done = co_await r.staging->install(group_.parts.shard, batch);
+    }
+    if (!done && done.error().code == Errc::NoSpace) co_return done;  // closing
+    if (!done) {
+        group_.log.error("engine: " + done.error().describe());
+        group_.parts.shard.fatal("the engine failed to install a snapshot");
+        co_return done;
+    }
+    r.step = SnapshotStep::Loading;
+    const auto records = co_await load_records(meta.index);
+    // The core may have said meanwhile that this replica was removed: then there is nothing to tell
+    // it any more.
+    drain_();
+    if (!records)
+        group_.stop("the installed snapshot cannot be read", records.error());
+    else if (!group_.stopped())
+        installed(applied, meta);
+    co_return Result<void>{};
+}
+
+// What of the new state is kept in memory, or told to the surroundings.
+port::Task<Result<void>> Installer::load_records(LogIndex at) {
+    if (auto loaded = co_await applier_.load(false); !loaded) co_return loaded;
+    if (group_.parts.watched.empty()) co_return Result<void>{};
+    const auto watched = co_await group_.parts.engine.get(group_.parts.shard, group_.parts.watched);
+    if (!watched) co_return std::unexpected(watched.error());
+    if (*watched) group_.parts.surroundings.on_watched(group_.id(), **watched, at);
+    co_return Result<void>{};
+}
+
+// State, applied index and log move in one step (rule 29).
+void Installer::installed(Applied applied, const raft::SnapshotMeta& meta) {
+    applier_.installed(std::move(applied));
+    stored_log_.installed(meta);
+    group_.core->step({group_.now(), raft::Installed{meta}});
+    snapshots_installed_.add();
+    group_.log.info("group " + to_string(group_.id()) + ": the snapshot of index " +
+                    to_string(meta.index) + " is installed");
+    group_.wake();
+}
+
+}  // namespace asterias::replica

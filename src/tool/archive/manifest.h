@@ -1,0 +1,56 @@
+// tool/archive/manifest.h: what one backup consists of. Threading: values.
+#pragma once
+
+#include <array>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/result.h"
+
+namespace asterias::archive {
+
+using Digest = std::array<uint8_t, 32>;
+
+struct Chunk {
+    Digest digest{};  // of its items
+    uint64_t stored_bytes = 0, items = 0;
+    bool operator==(const Chunk&) const = default;
+
+    // chunks/ab/ab12...-SIZE. The size shows whether an upload was complete.
+    std::string file() const;
+    std::string stem() const;  // without the size
+};
+
+struct Keyspace {
+    std::string name;
+    uint64_t copies = 0;  // that an operator chose, or 0
+    uint64_t bytes_max = 0;
+    bool evict = false;
+    uint64_t index = 0;      // of the last log entry that it includes
+    uint64_t databases = 0;  // one more than the highest database that has a key
+    uint64_t keys = 0, bytes = 0;
+    std::vector<Chunk> chunks{};
+    bool operator==(const Keyspace&) const = default;
+
+    uint64_t items() const;
+};
+
+struct Manifest {
+    std::string id, cluster, version;
+    uint64_t began_ms = 0;
+    std::map<std::string, std::string> settings{};  // of the cluster
+    std::vector<Keyspace> keyspaces{};              // the first one is `default`
+    std::vector<std::string> left_out{};            // keyspaces that could not be read
+    bool operator==(const Manifest&) const = default;
+
+    uint64_t keys() const;
+    uint64_t bytes() const;
+};
+
+Bytes encode(const Manifest& manifest);
+// Errors: Corrupt, Unsupported.
+Result<Manifest> decode_manifest(const Bytes& bytes);
+
+}  // namespace asterias::archive

@@ -1,0 +1,51 @@
+// tool/backup/backup.h: asterias backup, backup list|verify|prune, and asterias restore
+// (docs/operations.md, Backup). Each returns an exit code, or an error that is not printed yet.
+#pragma once
+
+#include "tool/transfer/transfer.h"
+
+namespace CLI {
+class App;
+}
+
+namespace asterias::app {
+
+inline constexpr uint32_t kStoreTimeoutSeconds = 3600;
+
+struct BackupOptions {
+    std::string op;  // backup, list, verify, prune, restore
+    std::string target;
+    TransferOptions link;  // access, timeout_s and json
+    std::string http;      // HOST:PORT, or empty to ask the node
+    std::string passphrase_file;
+    uint32_t store_timeout_s = kStoreTimeoutSeconds;
+    bool encrypt = false;
+    uint64_t rate = 32 * 1024 * 1024;  // backup: bytes per second, or 0 for no limit
+    uint64_t restore_rate = 0;
+    std::string id;
+    uint32_t keep = 0, keep_days = 0;  // prune
+    bool dry_run = false;              // prune
+    std::string keyspace, as;          // restore
+    bool cancel = false;               // restore
+};
+
+// `app` keeps pointers into `options`.
+void declare_backups(CLI::App& app, BackupOptions& options);
+int run_backups(const BackupOptions& options);
+
+// kCheckFailed: a keyspace was left out.
+Result<int> take_backup(const BackupOptions& options, const Caller& caller);
+// kCheckFailed, of these two: a backup is damaged.
+Result<int> list_backups(const BackupOptions& options, const Caller& caller);
+Result<int> verify_backups(const BackupOptions& options, const Caller& caller);
+Result<int> prune_backups(const BackupOptions& options, const Caller& caller);
+Result<int> restore_backup(const BackupOptions& options, const Caller& caller);
+
+// "12.5 MiB".
+std::string size_text(uint64_t bytes);
+// "1 backup", "2 backups".
+std::string count_text(uint64_t count, const std::string& noun);
+// A JSON array of strings.
+std::string json_strings(const std::vector<std::string>& texts);
+
+}  // namespace asterias::app

@@ -1,0 +1,179 @@
+#include "tool/backup/backup_cluster.h"
+
+#include <random>
+#include <thread>
+
+namespace asterias::app {
+namespace {
+using Clock = std::chrono::steady_clock;
+constexpr int kHttpAttempts = 5;  // while the Redis port of the same node answers
+
+uint64_t number_of(const std::string& text) { return std::strtoull(text.c_str(), nullptr, 10); }
+
+const json::Value& member(const json::Value& object, std::string_view name) {
+    static const json::Value kAbsent;
+    const json::Value* found = object.find(name);
+    return found ? *found : kAbsent;
+}
+}  // namespace
+
+void Pace::rest(uint64_t bytes, Duration least) {
+    if (!rate_) return;
+    const Duration due = microseconds(bytes * 1'000'000 / rate_);
+    last_ = std::max(last_ + due, Clock::now() + least);
+    std::this_thread::sleep_until(last_);
+}
+
+bool Patience::pause() const {
+    if (Clock::now() - began_ > seconds_) return false;
+    std::this_thread::sleep_for(milliseconds(100));
+    return true;
+}
+
+Link::Command FrozenView::command(kv::ViewStep step, const std::string& cursor) const {
+    return {"ASTERIAS.BACKUP",
+            keyspace.id,
+            keyspace.generation,
+            std::to_string(static_cast<int>(step)),
+            number,
+            cursor};
+}
+
+Result<HttpAnswer> BackupCluster::ask_http(const char* method, const std::string& path) {
+    int failures = 0;
+    for (const Patience patience(options_);;) {
+        // This also moves the link to a node that is up.
+        const auto port = TRY(demand({"CONFIG", "GET", "http-port"}, 2));
+        port::Address address = link_.address();
+        address.port = static_cast<uint16_t>(number_of(port.items[1].text.str()));
+        if (!options_.http.empty()) address = TRY(port::Address::parse(options_.http));
+        auto answer = http_ask(address, method, path, seconds(20));
+        if (answer && answer->code < 500) return answer;
+        const uint64_t lost = link_.connections_lost();
+        TRY(link_.demand({"PING"}));
+        if (!answer && lost == link_.connections_lost() && ++failures == kHttpAttempts)
+            return fail(
+                Errc::Unavailable,
+                answer.error().context +
+                    ". The HTTP port of the node is needed, too; name it with --http HOST:PORT");
+        if (!patience.pause())
+            return fail(Errc::Timeout, answer ? error_in(*answer) : answer.error().context);
+    }
+}
+
+Result<json::Value> BackupCluster::get(const std::string& path) {
+    const HttpAnswer answer = TRY(ask_http("GET", path));
+    if (answer.code == 200) return json::parse(Bytes::copy(answer.body));
+    return fail(Errc::Conflict, error_in(answer));
+}
+
+Result<std::string> BackupCluster::order(const std::string& path) {
+    const HttpAnswer answer = TRY(ask_http("POST", path));
+    return answer.code == 200 ? "" : error_in(answer);
+}
+
+Result<uint64_t> BackupCluster::nodes() {
+    const json::Value status = TRY(get("/status"));
+    if (member(status, "cluster").text.view() != id())
+        return fail(
+            Errc::InvalidArgument,
+            "the HTTP port belongs to another cluster than the Redis port; name the right one "
+            "with --http HOST:PORT");
+    return member(status, "members").items.size();
+}
+
+Result<std::vector<LiveKeyspace>> BackupCluster::keyspaces() {
+    TRY(nodes());  // checks that it is the right cluster
+    const json::Value page = TRY(get("/v1/keyspace"));
+    std::vector<LiveKeyspace> all;
+    for (const json::Value& one : member(page, "keyspaces").items) {
+        const auto text = [&](const char* name) { return member(one, name).text.str(); };
+        const uint64_t copies = text("copies_chosen") == "true" ? number_of(text("copies")) : 0;
+        all.push_back(
+            {{text("name"), copies, number_of(text("bytes_max")), text("evict") == "true"},
+             text("id"),
+             member(page, "generation").text.str(),
+             text("state"),
+             text("settled") == "true"});
+    }
+    if (all.empty()) return fail(Errc::Io, "the node lists no keyspaces");
+    return all;
+}
+
+Result<std::map<std::string, std::string>> BackupCluster::settings() {
+    const json::Value page = TRY(get("/v1/config"));
+    const auto& items = member(page, "settings").items;
+    std::map<std::string, std::string> all;
+    for (size_t i = 0; i + 1 < items.size(); i += 2)
+        all[items[i].text.str()] = items[i + 1].text.str();
+    return all;
+}
+
+Result<resp::Value> BackupCluster::demand(Link::Command command, size_t items) {
+    // The last word may be longer than the port takes one.
+    const size_t most = std::max(link_.cluster().value_bytes_max, link_.cluster().key_bytes_max);
+    if (command.back().size() > most) {
+        const std::string whole = std::move(command.back());
+        command.pop_back();
+        for (size_t at = 0; at < whole.size(); at += most)
+            command.push_back(whole.substr(at, most));
+    }
+    auto reply = TRY(link_.ask(std::move(command)));
+    if (reply.text.view() == kv::kNoView) return fail(Errc::Cancelled, reply.text.str());
+    if (reply.text.view() == kv::kNoKeyspace) return fail(Errc::NotFound, reply.text.str());
+    if (reply.is_error() || reply.items.size() < items) return refusal(reply);
+    return reply;
+}
+
+Result<FrozenView> BackupCluster::freeze(const LiveKeyspace& keyspace) {
+    std::random_device random;
+    FrozenView view{keyspace, std::to_string(uint64_t{random()} << 30 ^ random())};
+    const auto reply = TRY(demand(view.command(kv::ViewStep::Open), 3));
+    view.index = reply.items[0].integer;
+    view.keys = reply.items[1].integer;
+    view.restoring = reply.items[2].text.str();
+    return view;
+}
+
+Result<BackupCluster::Slice> BackupCluster::read(const FrozenView& view,
+                                                 const std::string& cursor) {
+    const auto reply = TRY(demand(view.command(kv::ViewStep::Read, cursor), 4));
+    // A late copy of the command may have opened a view with this number at a later leader.
+    if (static_cast<uint64_t>(reply.items[3].integer) != view.index)
+        return fail(Errc::Cancelled, std::string(kv::kNoView));
+    auto items = kv::decode_items(reply.items[1].text);
+    if (!items)
+        return fail(
+            Errc::Unsupported,
+            "the cluster sends data that this version of asterias does not know; use the version "
+            "of the nodes");
+    return Slice{reply.items[0].text.str(), std::move(*items), reply.items[1].text.size(),
+                 microseconds(reply.items[2].integer)};
+}
+
+Result<> BackupCluster::close(const FrozenView& view) {
+    TRY(link_.ask(view.command(kv::ViewStep::Close)));
+    return {};
+}
+
+Result<bool> BackupCluster::has_keys(const LiveKeyspace& keyspace) {
+    for (const Patience patience(options_);;) {
+        const FrozenView view = TRY(freeze(keyspace));
+        const auto slice = read(view, "");
+        TRY(close(view));
+        if (slice) return !slice->items.empty() && slice->items.front().space == kv::Space::Data;
+        if (slice.error().code != Errc::Cancelled || !patience.pause())
+            return std::unexpected(slice.error());
+    }
+}
+
+Result<catalogue::Restoring> BackupCluster::step(const LiveKeyspace& keyspace,
+                                                 const catalogue::RestoreStep& step) {
+    const auto reply =
+        TRY(demand({"ASTERIAS.RESTORE", keyspace.id, keyspace.generation, encode(step).str()}, 3));
+    return catalogue::Restoring{reply.items[0].text.str(),
+                                static_cast<uint64_t>(reply.items[1].integer), "",
+                                reply.items[2].integer != 0};
+}
+
+}  // namespace asterias::app

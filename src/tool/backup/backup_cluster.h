@@ -1,0 +1,94 @@
+// tool/backup/backup_cluster.h: a cluster, as backup and restore see it. Data goes through the
+// Redis port, and keyspaces and settings through the HTTP port of the same node. Errors: those of
+// Link. Threading: one thread.
+#pragma once
+
+#include <map>
+
+#include "core/catalogue/restore.h"
+#include "core/store/items.h"
+#include "tool/archive/manifest.h"
+#include "tool/backup/backup.h"
+#include "tool/transfer/transfer_link.h"
+#include "wire/json/json.h"
+
+namespace asterias::app {
+
+struct LiveKeyspace {
+    archive::Keyspace settings;  // with its name, and without content
+    std::string id, generation, state;
+    bool settled = false;
+};
+
+// A frozen view at the leader of a keyspace.
+struct FrozenView {
+    LiveKeyspace keyspace;
+    std::string number;
+    uint64_t index = 0, keys = 0;  // the keys are estimated
+    std::string restoring;         // the label of an unfinished restore
+
+    Link::Command command(kv::ViewStep step, const std::string& cursor = "") const;
+};
+
+class BackupCluster {
+public:
+    BackupCluster(Link link, const BackupOptions& options)
+        : link_(std::move(link)), options_(options) {}
+    Link& link() { return link_; }
+    std::string id() const { return link_.cluster().id.substr(link_.cluster().id.find(':') + 1); }
+
+    // The first one is `default`.
+    Result<std::vector<LiveKeyspace>> keyspaces();
+    Result<uint64_t> nodes();
+    Result<std::map<std::string, std::string>> settings();
+    // A POST that may be repeated. Returns why it was refused, or an empty text.
+    Result<std::string> order(const std::string& path);
+
+    struct Slice {
+        std::string next;  // empty at the end
+        std::vector<kv::Item> items;
+        uint64_t bytes = 0;
+        Duration took{};  // the leader
+    };
+    // Errors of the following: NotFound if the keyspace was dropped; Cancelled if the view is lost.
+    Result<FrozenView> freeze(const LiveKeyspace& keyspace);
+    Result<Slice> read(const FrozenView& view, const std::string& cursor);
+    Result<> close(const FrozenView& view);
+    Result<bool> has_keys(const LiveKeyspace& keyspace);
+    Result<catalogue::Restoring> step(const LiveKeyspace& keyspace,
+                                      const catalogue::RestoreStep& step);
+
+private:
+    Result<HttpAnswer> ask_http(const char* method, const std::string& path);
+    Result<json::Value> get(const std::string& path);
+    Result<resp::Value> demand(Link::Command command, size_t items);
+
+    Link link_;
+    const BackupOptions& options_;
+};
+
+// Spreads work evenly. Time that was lost is not made up for by a burst.
+class Pace {
+public:
+    explicit Pace(uint64_t rate) : rate_(rate) {}
+    // Waits until these bytes are due, and for `least`; not at all if the rate is 0.
+    void rest(uint64_t bytes, Duration least = {});
+
+private:
+    const uint64_t rate_;
+    std::chrono::steady_clock::time_point last_ = std::chrono::steady_clock::now();
+};
+
+// A wait for something that takes at most --timeout.
+class Patience {
+public:
+    explicit Patience(const BackupOptions& options) : seconds_(options.link.timeout_s) {}
+    // Sleeps for a moment, or returns false if the time is over.
+    bool pause() const;
+
+private:
+    const std::chrono::duration<double> seconds_;
+    const std::chrono::steady_clock::time_point began_ = std::chrono::steady_clock::now();
+};
+
+}  // namespace asterias::app

@@ -1,0 +1,307 @@
+#include "tool/backup/backup_directory.h"
+
+#include <algorithm>
+#include <ctime>
+#include <fnmatch.h>
+#include <set>
+
+#include "client/console/secret.h"
+
+namespace asterias::app {
+namespace {
+
+constexpr const char* kHeader = "asterias-backups";
+// Files with other names are not ours, and are neither read nor deleted.
+constexpr const char* kManifestNames = "manifests/2[0-9][0-9][0-9]-*.[0-9][0-9][0-9]";
+constexpr const char* kChunkNames = "chunks/[0-9a-f][0-9a-f]/[0-9a-f][0-9a-f]*-[0-9]*";
+constexpr size_t kChunkBytesMost = 32 * 1024 * 1024;  // a chunk may end with the largest value
+constexpr size_t kFetchChunks = 256;
+constexpr uint64_t kFetchBytes = 128 * 1024 * 1024;
+constexpr size_t kDeleteChunks = 10'000;
+
+bool matches(const std::string& pattern, const std::string& name) {
+    return ::fnmatch(pattern.c_str(), name.c_str(), FNM_PATHNAME) == 0;
+}
+
+std::string manifest_file(const std::string& id) { return "manifests/" + id; }
+
+std::vector<std::string> ids_in(const Store::Sizes& manifests) {
+    std::vector<std::string> ids;
+    for (const auto& [name, size] : manifests)
+        if (matches(kManifestNames, name)) ids.push_back(name.substr(name.find('/') + 1));
+    return ids;
+}
+
+// Empty if none was given, and none is needed.
+Result<std::string> passphrase_of(const BackupOptions& options, bool needed, bool is_new) {
+    std::optional<std::string> words;
+    if (!options.passphrase_file.empty()) {
+        words = TRY(secret_in(options.passphrase_file));
+    } else if (const char* set = ::getenv("ASTERIAS_BACKUP_PASSPHRASE")) {
+        words = set;
+    } else if (!needed) {
+        return "";
+    } else {
+        words = ask_secret("Passphrase of the backups");
+        if (words && is_new && ask_secret("The same passphrase again") != words)
+            return fail(Errc::InvalidArgument, "the two passphrases differ");
+    }
+    if (!words)
+        return fail(Errc::Conflict,
+                    "encrypted backups need a passphrase. Use --passphrase-file FILE, or set "
+                    "ASTERIAS_BACKUP_PASSPHRASE");
+    if (words->empty()) return fail(Errc::InvalidArgument, "the passphrase is empty");
+    return *words;
+}
+
+}  // namespace
+
+std::string backup_id(uint64_t began_ms) {
+    const auto second = static_cast<time_t>(began_ms / 1000);
+    std::tm utc{};
+    char text[32];
+    std::strftime(text, sizeof text, "%F-%H%M%S.", ::gmtime_r(&second, &utc));
+    return text + std::to_string(1000 + began_ms % 1000).substr(1);
+}
+
+Result<std::unique_ptr<BackupDirectory>> BackupDirectory::open(const BackupOptions& options,
+                                                               const Caller& caller, Use use) {
+    using Kind = BackupLock::Kind;
+    std::unique_ptr<BackupDirectory> self(new BackupDirectory);
+    self->target_ = options.target;
+    self->store_ = TRY(open_store(options.target, seconds(options.store_timeout_s)));
+    // The lock creates a new directory, which can then be listed to see that it has no header.
+    if (use == Use::Add) self->lock_ = TRY(BackupLock::take(options, caller, Kind::Backup));
+    TRY(self->unseal(options, use));
+    if (use == Use::Prune) self->lock_ = TRY(BackupLock::take(options, caller, Kind::Prune));
+    if (use != Use::Add) self->ids_ = ids_in(TRY(self->store_->list("manifests")));
+    return self;
+}
+
+std::unexpected<Error> BackupDirectory::about(const std::string& file, const Error& error) const {
+    const Errc code = error.code == Errc::NotFound ? Errc::Corrupt : error.code;
+    if (code != Errc::Corrupt && code != Errc::Unsupported) return std::unexpected(error);
+    return fail(code, target_ + (target_.ends_with('/') ? "" : "/") + file + ": " + error.context);
+}
+
+// Nothing if the directory has no header, and no files that need one.
+Result<std::optional<Bytes>> BackupDirectory::read_header() {
+    const auto stored = store_->get(kHeader);
+    if (stored) return *stored;
+    if (stored.error().code != Errc::NotFound) return about(kHeader, stored.error());
+    const auto manifests = TRY(store_->list("manifests"));
+    TRY(list_chunks());
+    if (std::exchange(chunks_, {})->empty() && ids_in(manifests).empty()) return std::nullopt;
+    // Another first backup may have written all of them meanwhile.
+    TRY(store_->fetch({kHeader}));
+    if (const auto again = store_->get(kHeader)) return *again;
+    return about(kHeader, {Errc::Corrupt,
+                           "it is missing. Put your copy of it back, or use a new "
+                           "directory for new backups"});
+}
+
+// Returns what the file holds afterwards. Only that shows whether it is stored: an existing file is
+// kept, and a store may report an error after it has done the work.
+// Errors: NotFound if the file is not stored.
+Result<Bytes> BackupDirectory::publish(const std::string& file, const Bytes& content) {
+    const auto published = store_->publish(file, content);
+    auto stored = [&]() -> Result<Bytes> {
+        TRY(store_->fetch({file}));
+        return store_->get(file);
+    }();
+    if (!stored && !published)
+        stored.error().context = published.error().context;
+    else if (!stored)
+        stored.error().context = file + " cannot be read back: " + stored.error().context;
+    return stored;
+}
+
+Result<> BackupDirectory::unseal(const BackupOptions& options, Use use) {
+    auto stored = TRY(read_header());
+    std::optional<std::string> passphrase;
+    if (!stored) {
+        if (use != Use::Add)
+            return fail(Errc::InvalidArgument, "there are no backups in " + target_);
+        passphrase = TRY(passphrase_of(options, options.encrypt, true));
+        stored = TRY(publish(kHeader, archive::Seal::new_header(*passphrase)));
+    }
+    header_ = *stored;
+    const auto encrypted = archive::Seal::is_encrypted(header_);
+    if (!encrypted) return about(kHeader, encrypted.error());
+    if (options.encrypt && !*encrypted)
+        return fail(Errc::Conflict, target_ + " is not encrypted; use a new directory");
+    if (!passphrase) passphrase = TRY(passphrase_of(options, *encrypted, false));
+    seal_ = TRY(archive::Seal::of(header_, *passphrase));
+    return {};
+}
+
+Result<std::string> BackupDirectory::find(const std::string& wanted) const {
+    if (ids_.empty())
+        return fail(Errc::InvalidArgument, "there is no complete backup in " + target_);
+    if (wanted.empty() || wanted == "latest") return ids_.back();
+    const auto begins = [&](const std::string& id) { return id.starts_with(wanted); };
+    const auto count = std::ranges::count_if(ids_, begins);
+    if (count == 1) return *std::ranges::find_if(ids_, begins);
+    return fail(Errc::InvalidArgument,
+                (count ? "several backups begin with '" : "there is no backup '") + wanted +
+                    "'; see asterias backup list " + target_);
+}
+
+Result<> BackupDirectory::fetch_manifests() {
+    fetched_.clear();
+    std::ranges::transform(ids_, std::back_inserter(fetched_), manifest_file);
+    return store_->fetch(fetched_);
+}
+
+Result<archive::Manifest> BackupDirectory::manifest(const std::string& id) {
+    fetched_.clear();
+    auto found = [&]() -> Result<archive::Manifest> {
+        const Bytes stored = TRY(store_->get(manifest_file(id)));
+        return archive::decode_manifest(TRY(seal_.open(stored, kStoredFileBytesMost)));
+    }();
+    if (found && found->id != id) found = fail(Errc::Corrupt, "it is that of backup " + found->id);
+    if (!found) return about(manifest_file(id), found.error());
+    return found;
+}
+
+Result<> BackupDirectory::list_chunks() {
+    if (chunks_) return {};
+    chunks_ = TRY(store_->list("chunks"));
+    std::erase_if(*chunks_, [](const auto& file) { return !matches(kChunkNames, file.first); });
+    return {};
+}
+
+Result<> BackupDirectory::check_present(std::span<const archive::Chunk> chunks) {
+    TRY(list_chunks());
+    for (const archive::Chunk& chunk : chunks)
+        if (const auto at = chunks_->find(chunk.file());
+            at == chunks_->end() || at->second != chunk.stored_bytes)
+            return about(chunk.file(), {Errc::Corrupt, "it is missing or has another size"});
+    return {};
+}
+
+Result<std::vector<kv::Item>> BackupDirectory::read(std::span<const archive::Chunk> chunks) {
+    const archive::Chunk& chunk = chunks.front();
+    if (!std::ranges::count(fetched_, chunk.file())) {
+        fetched_.clear();
+        for (uint64_t i = 0, bytes = 0;
+             i < std::min(chunks.size(), kFetchChunks) && bytes < kFetchBytes; ++i) {
+            fetched_.push_back(chunks[i].file());
+            bytes += chunks[i].stored_bytes;
+        }
+        TRY(store_->fetch(fetched_));
+    }
+    auto items = [&]() -> Result<std::vector<kv::Item>> {
+        const Bytes stored = TRY(store_->get(chunk.file()));
+        const Bytes content = TRY(seal_.open(stored, kChunkBytesMost));
+        if (seal_.digest(content) != chunk.digest)
+            return fail(Errc::Corrupt, "it has the content of another file");
+        return kv::decode_items(content);
+    }();
+    if (items && items->size() != chunk.items)
+        items = fail(Errc::Corrupt, "it does not match its backup");
+    if (!items) return about(chunk.file(), items.error());
+    return items;
+}
+
+Result<archive::Chunk> BackupDirectory::add(const Bytes& content, uint64_t items) {
+    TRY(list_chunks());
+    archive::Chunk chunk{seal_.digest(content), 0, items};
+    const std::string stem = chunk.stem();
+    for (auto at = chunks_->lower_bound(stem); at != chunks_->end() && at->first.starts_with(stem);
+         ++at) {
+        chunk.stored_bytes = at->second;
+        if (at->first == chunk.file()) return chunk;
+    }
+    const Bytes stored = seal_.close(content);
+    chunk.stored_bytes = stored.size();
+    TRY(store_->put(chunk.file(), stored));
+    (*chunks_)[chunk.file()] = stored.size();
+    written_bytes_ += stored.size();
+    return chunk;
+}
+
+// It looks again at what is there: a prune may have taken the lock for stale, or another first
+// backup may have replaced the header.
+Result<> BackupDirectory::check_complete(const archive::Manifest& manifest) {
+    TRY(store_->flush());
+    chunks_.reset();
+    for (const archive::Keyspace& keyspace : manifest.keyspaces)
+        if (const auto there = check_present(keyspace.chunks); !there)
+            return fail(Errc::Io, there.error().context);
+    TRY(store_->fetch({kHeader}));
+    if (store_->get(kHeader).value_or(Bytes()) != header_)
+        return fail(Errc::Io, "the header of " + target_ + " was deleted or replaced meanwhile");
+    return lock_->confirm();
+}
+
+Result<> BackupDirectory::commit(const archive::Manifest& manifest) {
+    const std::string not_made = "\nNo backup was made.";
+    const Bytes content = encode(manifest);
+    if (content.size() > kStoredFileBytesMost)
+        return fail(Errc::Limit, "the list of chunks exceeds 1 GiB" + not_made);
+    const Bytes sealed = seal_.close(content);
+    written_bytes_ += sealed.size();
+    const auto stored = publish(manifest_file(manifest.id), sealed);
+    if (!stored && stored.error().code == Errc::NotFound)
+        return fail(Errc::Io, stored.error().context + not_made);
+    if (!stored)
+        return fail(Errc::Io, stored.error().context + "\nIt is not known whether backup " +
+                                  manifest.id + " was made; see asterias backup list " + target_);
+    if (*stored != sealed)
+        return fail(Errc::Io, "another backup has the ID " + manifest.id + not_made);
+    return {};
+}
+
+// None, unless every backup that stays is known and can be read: any chunk may belong to it.
+Result<Store::Sizes> BackupDirectory::unused_chunks(const std::vector<std::string>& doomed) {
+    if (ids_.empty()) return Store::Sizes();
+    TRY(list_chunks());
+    Store::Sizes chunks = *std::exchange(chunks_, {});
+    const std::set<std::string> going(doomed.begin(), doomed.end());
+    for (const std::string& id : ids_) {
+        if (going.contains(id)) continue;
+        const auto kept = manifest(id);
+        if (!kept && kept.error().code == Errc::Io) return std::unexpected(kept.error());
+        if (!kept) return Store::Sizes();
+        for (const archive::Keyspace& keyspace : kept->keyspaces)
+            for (const archive::Chunk& chunk : keyspace.chunks)
+                chunks.erase(chunk.file());
+    }
+    return chunks;
+}
+
+Result<uint64_t> BackupDirectory::prune(const std::vector<std::string>& doomed, bool dry_run) {
+    const Store::Sizes unused = TRY(unused_chunks(doomed));
+    const Store::Sizes listed = TRY(store_->list("manifests"));
+    std::set<std::string> named;
+    std::ranges::transform(doomed, std::inserter(named, named.end()), manifest_file);
+    uint64_t bytes = 0;
+    Store::Names manifests, chunks, kept = ids_;
+    for (const auto& [name, size] : listed)
+        if (named.contains(name) || matches(kManifestNames + ("*" + std::string(kPartial)), name)) {
+            manifests.push_back(name);
+            bytes += size;
+        }
+    for (const auto& [name, size] : unused) {
+        chunks.push_back(name);
+        bytes += size;
+    }
+    if (dry_run) return bytes;
+    const std::string doubt = target_ + " lists other backups than expected, so ";
+    if (ids_in(listed) != ids_)
+        return fail(Errc::Io, doubt + "nothing was deleted. Try again later");
+    TRY(store_->remove(manifests));
+    std::erase_if(kept, [&](const std::string& id) { return named.contains(manifest_file(id)); });
+    if (!doomed.empty() && ids_in(TRY(store_->list("manifests"))) != kept)
+        return fail(Errc::Io, doubt + "no chunk was deleted. Try again later");
+    for (std::span left = chunks; !left.empty();) {
+        const auto some = left.first(std::min(left.size(), kDeleteChunks));
+        TRY(lock_->confirm());
+        TRY(store_->remove({some.begin(), some.end()}));
+        left = left.subspan(some.size());
+    }
+    return bytes;
+}
+
+}  // namespace asterias::app

@@ -1,0 +1,77 @@
+// tool/backup/backup_directory.h: the backups in one directory (docs/internals/formats/backup.md).
+//
+// 1. A backup exists when its manifest does. The manifest is written last, and deleted first.
+// 2. A file is never changed.
+// 3. Backups may run at the same time, but none beside a prune.
+// 4. Nothing is deleted or replaced on the strength of one listing that lacks a file.
+//
+// Errors: those of the store; Corrupt for a file that is missing or damaged. Threading: one thread.
+#pragma once
+
+#include <span>
+
+#include "core/store/items.h"
+#include "tool/archive/seal.h"
+#include "tool/backup/backup.h"
+#include "tool/backup/backup_lock.h"
+#include "tool/backup/backup_store.h"
+
+namespace asterias::app {
+
+class BackupDirectory {
+public:
+    enum class Use : uint8_t { Read, Add, Prune };
+    // Add creates the directory. Errors: Conflict (the passphrase, or rule 3).
+    static Result<std::unique_ptr<BackupDirectory>> open(const BackupOptions& options,
+                                                         const Caller& caller, Use use);
+
+    bool is_encrypted() const { return seal_.encrypts(); }
+    // The oldest one first. Not for Add.
+    const std::vector<std::string>& ids() const { return ids_; }
+    // The id that a user means: by its beginning, or the newest one by "" or "latest".
+    Result<std::string> find(const std::string& wanted) const;
+    // Makes manifest() quick for all backups.
+    Result<> fetch_manifests();
+    Result<archive::Manifest> manifest(const std::string& id);
+
+    // Checks names and sizes only.
+    Result<> check_present(std::span<const archive::Chunk> chunks);
+    // Reads the first chunk. The others are those that will be read next.
+    Result<std::vector<kv::Item>> read(std::span<const archive::Chunk> chunks);
+
+    // Stores the chunk, unless it is there.
+    Result<archive::Chunk> add(const Bytes& content, uint64_t items);
+    // Stores the chunks that wait, and checks that nothing stands in the way of commit().
+    Result<> check_complete(const archive::Manifest& manifest);
+    // The text of an error says whether the backup was made.
+    Result<> commit(const archive::Manifest& manifest);
+    uint64_t written_bytes() const { return written_bytes_; }
+
+    // Deletes these backups, and the files that no other one needs. Returns their size.
+    // If there is no backup at all, no chunk is deleted.
+    Result<uint64_t> prune(const std::vector<std::string>& doomed, bool dry_run);
+
+private:
+    BackupDirectory() = default;
+    Result<> unseal(const BackupOptions& options, Use use);
+    Result<std::optional<Bytes>> read_header();
+    Result<Bytes> publish(const std::string& file, const Bytes& content);
+    Result<Store::Sizes> unused_chunks(const std::vector<std::string>& doomed);
+    Result<> list_chunks();
+    std::unexpected<Error> about(const std::string& file, const Error& error) const;
+
+    std::string target_;
+    std::unique_ptr<BackupLock> lock_;
+    std::unique_ptr<Store> store_;
+    Bytes header_;
+    archive::Seal seal_;
+    std::vector<std::string> ids_;
+    std::optional<Store::Sizes> chunks_;
+    Store::Names fetched_;
+    uint64_t written_bytes_ = 0;
+};
+
+// 2026-12-25-043441.123, in UTC.
+std::string backup_id(uint64_t began_ms);
+
+}  // namespace asterias::app

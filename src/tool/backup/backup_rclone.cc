@@ -1,0 +1,206 @@
+// A store behind rclone. To start that program and to connect takes long, so files travel in
+// batches, through a temporary directory.
+//
+// A server that restarts, or a proxy before it, may answer 404 to anything. So "not found" is never
+// believed: a file or folder is absent only if a listing has succeeded and lacks it.
+#include <cstdio>
+#include <fcntl.h>
+#include <filesystem>
+#include <optional>
+#include <set>
+#include <sstream>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "tool/backup/backup_store.h"
+#include "tool/backup/rclone.h"
+
+namespace asterias::app {
+namespace {
+
+namespace fs = std::filesystem;
+constexpr uint64_t kBatchBytes = 128 * 1024 * 1024;
+constexpr std::string_view kScratchName = "asterias-rclone-";
+// For more files than these, to list their folders takes much longer than to ask for each.
+constexpr size_t kFewFiles = 16;
+
+void erase(const fs::path& path) {
+    std::error_code ignored;
+    fs::remove_all(path, ignored);
+}
+
+// Returns a descriptor that holds the lock, or -1.
+int lock_directory(const fs::path& path) {
+    const int fd = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0 || ::flock(fd, LOCK_EX | LOCK_NB) == 0) return fd;
+    ::close(fd);
+    return -1;
+}
+
+// The temporary directories of commands that were killed. An empty one may be about to be locked.
+void erase_abandoned(const fs::path& parent) {
+    std::error_code error, ignored;
+    for (fs::directory_iterator at(parent, error); !error && at != fs::end(at);
+         at.increment(error)) {
+        if (!at->path().filename().string().starts_with(kScratchName) ||
+            !fs::exists(at->path() / "errors", ignored))
+            continue;
+        if (const int fd = lock_directory(at->path()); fd >= 0) {
+            erase(at->path());
+            ::close(fd);
+        }
+    }
+}
+
+class RcloneStore final : public Store {
+public:
+    RcloneStore(std::string remote, const std::string& scratch, Duration timeout)
+        : remote_(std::move(remote)),
+          scratch_(scratch + "/"),
+          timeout_(timeout),
+          lock_(lock_directory(scratch)),
+          local_(directory_store(scratch, false)) {}
+    ~RcloneStore() override {
+        erase(scratch_);
+        ::close(lock_);
+    }
+
+    Result<Sizes> list(const std::string& folder) override {
+        const auto listed =
+            call({"lsf", "-R", "--files-only", "--fast-list", "--format=sp"}, {remote_ + folder});
+        if (!listed) {
+            if (listed.error().code == Errc::NotFound && !TRY(has_folder(folder))) return Sizes();
+            return failure(listed.error());
+        }
+        std::istringstream lines(TRY(local_->get("output")).str());
+        Sizes sizes;
+        for (std::string line; std::getline(lines, line);)
+            sizes[folder + "/" + line.substr(line.find(';') + 1)] =
+                std::strtoull(line.c_str(), nullptr, 10);
+        return sizes;
+    }
+
+    Result<> fetch(const Names& names) override {
+        erase(scratch_ + "in");
+        fetched_.clear();
+        Names left = names;
+        if (left.size() > kFewFiles && TRY(fetches_without_listing())) {
+            const std::string only = TRY(only_these(left));
+            TRY(run({"copy", "--no-traverse", only}, {remote_, scratch_ + "in"}));
+            std::erase_if(left, [this](const std::string& name) {
+                std::error_code ignored;
+                return fs::exists(scratch_ + "in/" + name, ignored);
+            });
+        }
+        if (!left.empty()) {
+            const std::string only = TRY(only_these(left));
+            TRY(run({"copy", only}, {remote_, scratch_ + "in"}));
+        }
+        fetched_ = {names.begin(), names.end()};
+        return {};
+    }
+
+    Result<Bytes> get(const std::string& name) override {
+        if (!fetched_.contains(name)) TRY(fetch({name}));
+        return local_->get("in/" + name);
+    }
+
+    Result<> put(const std::string& name, const Bytes& content) override {
+        TRY(local_->put("out/" + name, content));
+        unsent_ += content.size();
+        return unsent_ < kBatchBytes ? Result<>() : flush();
+    }
+
+    Result<> flush() override {
+        if (std::exchange(unsent_, 0) == 0) return {};
+        TRY(run({"copy", "--no-traverse", "--size-only"}, {scratch_ + "out", remote_}));
+        erase(scratch_ + "out");
+        return {};
+    }
+
+    Result<> publish(const std::string& name, const Bytes& content) override {
+        const std::string partial = name + partial_suffix();
+        erase(scratch_ + "one");
+        TRY(local_->put("one", content));
+        TRY(run({"copyto", "--ignore-times"}, {scratch_ + "one", remote_ + partial}));
+        return run({"moveto", "--ignore-existing"}, {remote_ + partial, remote_ + name});
+    }
+
+    Result<> remove(const Names& names) override {
+        if (names.empty()) return {};
+        const std::string only = TRY(only_these(names));
+        return run({"delete", only}, {remote_});
+    }
+
+private:
+    Result<std::string> only_these(const Names& names) {
+        std::string lines;
+        for (const std::string& name : names)
+            lines += name + "\n";
+        erase(scratch_ + "names");
+        TRY(local_->put("names", Bytes::copy(lines)));
+        return "--files-from-raw=" + scratch_ + "names";
+    }
+
+    Result<bool> has_folder(const std::string& folder) {
+        TRY(run({"lsf", "--dirs-only"}, {remote_}));
+        return ("\n" + TRY(local_->get("output")).str()).contains("\n" + folder + "/\n");
+    }
+
+    // Before 1.63, --no-traverse with a list of files hangs for ever after a few errors.
+    Result<bool> fetches_without_listing() {
+        if (!version_) {
+            TRY(run({"version"}, {}));
+            const std::string text = TRY(local_->get("output")).str();
+            version_.emplace();
+            std::sscanf(text.c_str(), "rclone v%d.%d", &version_->first, &version_->second);
+        }
+        return *version_ >= std::pair(1, 63);
+    }
+
+    // Leaves what rclone prints in the files `output` and `errors`.
+    Result<> call(Names words, Names paths) {
+        return run_rclone({std::move(words), std::move(paths), scratch_ + "output",
+                           scratch_ + "errors", timeout_});
+    }
+
+    std::unexpected<Error> failure(const Error& error) const {
+        if (error.code != Errc::NotFound) return std::unexpected(error);
+        if (!reached_)
+            return fail(Errc::InvalidArgument, "there are no backups in rclone:" + remote_ +
+                                                   ", or its server is failing: " + error.context);
+        return fail(Errc::Io,
+                    "rclone:" + remote_ + " is failing, so try again later: " + error.context);
+    }
+
+    Result<> run(Names words, Names paths) {
+        if (const auto done = call(std::move(words), std::move(paths)); !done)
+            return failure(done.error());
+        reached_ = true;
+        return {};
+    }
+
+    const std::string remote_, scratch_;  // a name can be appended to both
+    const Duration timeout_;
+    const int lock_;
+    const std::unique_ptr<Store> local_;
+    std::set<std::string> fetched_;
+    uint64_t unsent_ = 0;
+    bool reached_ = false;  // a call has succeeded, so the name of the remote is right
+    std::optional<std::pair<int, int>> version_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<Store>> rclone_store(std::string remote, Duration timeout) {
+    if (!remote.ends_with(':') && !remote.ends_with('/')) remote += '/';
+    std::error_code error;
+    const fs::path parent = fs::temp_directory_path(error);
+    std::string scratch = (parent / kScratchName).string() + "XXXXXX";
+    if (error || !::mkdtemp(scratch.data()))
+        return fail(Errc::Io, "no temporary directory can be created; name a place with TMPDIR");
+    erase_abandoned(parent);
+    return std::make_unique<RcloneStore>(std::move(remote), scratch, timeout);
+}
+
+}  // namespace asterias::app

@@ -1,0 +1,178 @@
+// asterias backup list, verify and prune. They need no cluster.
+#include <algorithm>
+#include <cstdio>
+#include <ctime>
+#include <set>
+
+#include <fmt/format.h>
+
+#include "client/console/text.h"
+#include "client/console/version.h"
+#include "tool/backup/backup_directory.h"
+#include "tool/transfer/transfer_report.h"
+
+namespace asterias::app {
+namespace {
+
+using Use = BackupDirectory::Use;
+
+std::string json_of(const archive::Manifest& m) {
+    std::vector<std::string> keyspaces;
+    keyspaces.reserve(m.keyspaces.size());
+    for (const archive::Keyspace& k : m.keyspaces)
+        keyspaces.push_back(fmt::format(R"({{"name":{},"keys":{},"bytes":{},"index":{}}})",
+                                        json_string(k.name), k.keys, k.bytes, k.index));
+    return fmt::format(R"({{"id":{},"began_ms":{},"cluster":{},"version":{},"keys":{},)"
+                       R"("bytes":{},"keyspaces":[{}],"left_out":{}}})",
+                       json_string(m.id), m.began_ms, json_string(m.cluster),
+                       json_string(m.version), m.keys(), m.bytes(), fmt::join(keyspaces, ","),
+                       json_strings(m.left_out));
+}
+
+std::string line_of(const archive::Manifest& m) {
+    std::vector<std::string> names;
+    names.reserve(m.keyspaces.size());
+    for (const archive::Keyspace& k : m.keyspaces)
+        names.push_back(shown(k.name));
+    for (const std::string& name : m.left_out)
+        names.push_back("WITHOUT " + shown(name));
+    return fmt::format("{}  cluster {}  {}, {}  {}", m.id, shown(m.cluster), keys_text(m.keys()),
+                       size_text(m.bytes()), fmt::join(names, ", "));
+}
+
+// Reads each chunk once, however many backups share it.
+class Verifier {
+public:
+    explicit Verifier(BackupDirectory& directory) : directory_(directory) {}
+
+    Result<bool> is_whole(const std::string& id) {
+        const auto manifest = directory_.manifest(id);
+        if (!manifest) return note(manifest.error());
+        std::vector<archive::Chunk> unread;
+        bool whole = true;
+        for (const archive::Keyspace& keyspace : manifest->keyspaces)
+            for (const archive::Chunk& chunk : keyspace.chunks) {
+                const auto [known, is_new] = sound_.try_emplace(chunk.file(), true);
+                if (is_new) unread.push_back(chunk);
+                whole &= known->second;
+            }
+        Progress progress("verifying", unread.size());
+        for (size_t i = 0, keys = 0; i < unread.size(); ++i) {
+            if (const auto items = directory_.read(std::span(unread).subspan(i)))
+                keys += std::ranges::count(*items, kv::Space::Data, &kv::Item::space);
+            else
+                whole = sound_[unread[i].file()] = TRY(note(items.error()));
+            progress.show(i + 1, keys);
+        }
+        return whole;
+    }
+    const std::vector<std::string>& problems() const { return problems_; }
+
+private:
+    Result<bool> note(const Error& error) {
+        if (error.code != Errc::Corrupt) return std::unexpected(error);
+        problems_.push_back(error.context);
+        return false;
+    }
+
+    BackupDirectory& directory_;
+    std::map<std::string, bool> sound_;
+    std::vector<std::string> problems_;
+};
+
+// Backups count for each cluster, so that those of a new, empty one do not push out the old data.
+// For the same reason, one that lacks a keyspace does not count.
+Result<std::vector<std::string>> too_old(BackupDirectory& directory, const BackupOptions& options) {
+    const int64_t since_ms = (std::time(nullptr) - int64_t{options.keep_days} * 24 * 3600) * 1000;
+    std::map<std::string, uint32_t> newer;
+    std::vector<std::string> old;
+    for (auto id = directory.ids().rbegin(); id != directory.ids().rend(); ++id) {
+        const auto manifest = directory.manifest(*id);
+        if (!manifest)
+            return fail(manifest.error().code,
+                        manifest.error().context +
+                            ". Nothing was deleted. To delete this backup, use --id " + *id);
+        const bool recent = options.keep_days ? static_cast<int64_t>(manifest->began_ms) >= since_ms
+                                              : !options.keep;
+        if (newer[manifest->cluster] >= std::max(options.keep, 1u) && !recent) old.push_back(*id);
+        newer[manifest->cluster] += manifest->left_out.empty();
+    }
+    std::ranges::reverse(old);
+    return old;
+}
+
+}  // namespace
+
+Result<int> list_backups(const BackupOptions& options, const Caller& caller) {
+    const auto directory = TRY(BackupDirectory::open(options, caller, Use::Read));
+    TRY(directory->fetch_manifests());
+    std::vector<std::string> backups, problems;
+    for (const std::string& id : directory->ids()) {
+        if (const auto manifest = directory->manifest(id))
+            backups.push_back(caller.json ? json_of(*manifest) : line_of(*manifest));
+        else
+            caller.tell(problems.emplace_back(manifest.error().context));
+    }
+    if (caller.json)
+        std::puts(fmt::format(R"({{"encrypted":{},"backups":[{}],"problems":{}}})",
+                              directory->is_encrypted(), fmt::join(backups, ","),
+                              json_strings(problems))
+                      .c_str());
+    else
+        std::puts(backups.empty() ? "There is no complete backup."
+                                  : fmt::format("{}", fmt::join(backups, "\n")).c_str());
+    return problems.empty() ? kDone : kCheckFailed;
+}
+
+Result<int> verify_backups(const BackupOptions& options, const Caller& caller) {
+    const auto directory = TRY(BackupDirectory::open(options, caller, Use::Read));
+    const std::string named = TRY(directory->find(options.id));
+    Verifier verifier(*directory);
+    std::vector<std::string> whole, damaged;
+    for (const std::string& id : directory->ids())
+        if (options.id.empty() || id == named)
+            (TRY(verifier.is_whole(id)) ? whole : damaged).push_back(id);
+    std::string text = "Verified " + count_text(whole.size(), "backup") + ".";
+    if (caller.json)
+        text = fmt::format(R"({{"whole":{},"damaged":{},"problems":{}}})", json_strings(whole),
+                           json_strings(damaged), json_strings(verifier.problems()));
+    else if (!damaged.empty())
+        text = fmt::format(
+            "{}\nDamaged backups: {}. Whole backups: {}.\n"
+            "Delete the damaged files, or new backups use them, too. Then make a new backup.",
+            fmt::join(verifier.problems(), "\n"), fmt::join(damaged, ", "), whole.size());
+    std::puts(text.c_str());
+    return damaged.empty() ? kDone : kCheckFailed;
+}
+
+Result<int> prune_backups(const BackupOptions& options, const Caller& caller) {
+    const auto directory =
+        TRY(BackupDirectory::open(options, caller, options.dry_run ? Use::Read : Use::Prune));
+    TRY(directory->fetch_manifests());
+    std::vector<std::string> doomed;
+    if (options.id.empty())
+        doomed = TRY(too_old(*directory, options));
+    else
+        doomed.push_back(TRY(directory->find(options.id)));
+    const uint64_t bytes = TRY(directory->prune(doomed, options.dry_run));
+    if (directory->ids().empty())
+        caller.tell(
+            "no backup was found, so no chunk is deleted. The next backup uses these chunks, and a "
+            "prune after it deletes the rest");
+    const size_t kept = directory->ids().size() - doomed.size();
+    if (caller.json) {
+        std::puts(fmt::format(R"({{"deleted":{},"kept":{},"freed_bytes":{},"dry_run":{}}})",
+                              json_strings(doomed), kept, bytes, options.dry_run)
+                      .c_str());
+        return kDone;
+    }
+    for (const std::string& id : doomed)
+        std::puts(id.c_str());
+    std::puts(fmt::format(
+                  "{} {} and {}, which leaves {}.", options.dry_run ? "Would delete" : "Deleted",
+                  count_text(doomed.size(), "backup"), size_text(bytes), count_text(kept, "backup"))
+                  .c_str());
+    return kDone;
+}
+
+}  // namespace asterias::app

@@ -1,0 +1,23 @@
+// tool/backup/rclone.h: one call of the program rclone. Threading: any thread; rclone ends with it.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "base/time.h"
+
+namespace asterias::app {
+
+struct RcloneCall {
+    std::vector<std::string> words;  // the command and its options
+    std::vector<std::string> paths;
+    std::string output, errors;  // the files that receive what rclone prints
+    Duration timeout;
+};
+
+// Errors: Io, with the messages of rclone. NotFound if it found no directory, which is also how it
+// reports any 404 of a listing, of any page or subdirectory. The output may then be incomplete.
+Result<> run_rclone(const RcloneCall& call);
+
+}  // namespace asterias::app

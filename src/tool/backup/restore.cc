@@ -1,0 +1,366 @@
+// asterias restore. All its state is in the groups (core/catalogue/restore.h). The first keyspace,
+// which of a whole backup is `default`, is closed first and opened last. It is sealed before any
+// keyspace opens: so a later run can tell a finished keyspace from one that clients have filled.
+#include <cstdio>
+#include <set>
+
+#include <fmt/format.h>
+
+#include "client/console/text.h"
+#include "client/console/version.h"
+#include "core/catalogue/catalogue.h"
+#include "core/catalogue/nodes.h"
+#include "tool/backup/backup_cluster.h"
+#include "tool/backup/backup_directory.h"
+#include "tool/transfer/transfer_report.h"
+
+namespace asterias::app {
+namespace {
+
+using What = catalogue::RestoreStep::What;
+constexpr uint64_t kLoadBytes = 256 * 1024, kLoadItems = catalogue::kLoadItemsMax / 4;
+
+// One keyspace of the backup, and where it goes.
+struct Part {
+    const archive::Keyspace* saved;
+    std::string name, label;
+    std::optional<LiveKeyspace> live{};
+    catalogue::Restoring state{};
+
+    // 0 lets the cluster choose, so that the copies of a small one grow with it.
+    uint64_t copies(uint64_t nodes) const {
+        if (saved->copies <= nodes) return saved->copies;
+        return nodes > catalogue::kUsualCopies ? nodes : 0;
+    }
+
+    kv::Item renamed(kv::Item item) const {
+        if (item.space != kv::Space::Data || name == saved->name) return item;
+        const size_t prefix = saved->name == "default" ? 0 : saved->name.size() + 1;
+        item.key = Bytes::copy(item.key.str().replace(2, prefix, name + ":"));
+        return item;
+    }
+};
+
+Result<std::vector<Part>> parts_of(const archive::Manifest& manifest,
+                                   const BackupOptions& options) {
+    if (!options.as.empty() && options.as != options.keyspace)
+        TRY(catalogue::check_name(options.as));
+    std::vector<Part> parts;
+    std::vector<std::string> names;
+    for (const archive::Keyspace& k : manifest.keyspaces) {
+        names.push_back(k.name);
+        // The label of a whole restore differs from that of a single keyspace.
+        if (options.keyspace.empty())
+            parts.push_back({&k, k.name, manifest.id});
+        else if (k.name == options.keyspace)
+            parts.push_back(
+                {&k, options.as.empty() ? k.name : options.as, manifest.id + "/" + k.name});
+    }
+    if (!parts.empty()) return parts;
+    return fail(
+        Errc::InvalidArgument,
+        fmt::format("backup {} has no keyspace '{}', but {}. Choose an earlier backup with --id "
+                    "(asterias backup list)",
+                    manifest.id, options.keyspace, fmt::join(names, ", ")));
+}
+
+std::unexpected<Error> not_empty(const Part& part) {
+    return fail(
+        Errc::Conflict,
+        "keyspace " + part.name +
+            " holds keys, and a restore overwrites none. Use a new cluster, delete the keys, or "
+            "restore beside them with --keyspace " +
+            part.saved->name + " --as NEW_NAME");
+}
+
+std::unexpected<Error> taken(const Part& part) {
+    if (!part.state)
+        return fail(
+            Errc::Conflict,
+            "another command has finished or cancelled the restore of keyspace " + part.name);
+    const std::string& label = part.state.label;
+    const size_t slash = label.find('/');
+    return fail(Errc::Conflict,
+                "keyspace " + part.name +
+                    " has another restore that is not finished. Continue it with --id " +
+                    label.substr(0, slash) +
+                    (slash == std::string::npos ? "" : " --keyspace " + label.substr(slash + 1)) +
+                    ", or take it back with --cancel");
+}
+
+class Restore {
+public:
+    Restore(const BackupOptions& options, const Caller& caller, BackupCluster& cluster,
+            BackupDirectory& directory, std::vector<Part> parts)
+        : options_(options),
+          caller_(caller),
+          cluster_(cluster),
+          directory_(directory),
+          parts_(std::move(parts)) {}
+
+    // Finds what stands in the way, and changes nothing.
+    Result<> check() {
+        std::map<std::string, LiveKeyspace, std::less<>> others;
+        const auto all = TRY(cluster_.keyspaces());
+        for (const LiveKeyspace& live : all)
+            others[live.settings.name] = live;
+        for (Part& part : parts_) {
+            TRY(directory_.check_present(part.saved->chunks));
+            if (part.saved->databases > cluster_.link().cluster().databases)
+                return fail(
+                    Errc::Conflict,
+                    fmt::format("the backup needs nodes that run with --databases {} or more",
+                                part.saved->databases));
+            const auto live = others.extract(part.name);
+            if (!live || !live.mapped().settled) continue;
+            part.live = live.mapped();
+            TRY(step(part, What::Look));
+            if (part.state && part.state.label != part.label) return taken(part);
+            if (!part.state && !parts_.front().state.sealed && TRY(cluster_.has_keys(*part.live)))
+                return not_empty(part);
+        }
+        if (parts_.front().name != "default" || others.empty()) return {};
+        for (std::span left = parts_.front().saved->chunks; !left.empty(); left = left.subspan(1)) {
+            const auto items = TRY(directory_.read(left));
+            for (const kv::Item& item : items) {
+                if (item.space != kv::Space::Data) continue;
+                if (const auto name = catalogue::prefix_of(item.user_key());
+                    name && others.contains(*name))
+                    return fail(
+                        Errc::Conflict,
+                        fmt::format(
+                            "the backup has keys {0}:... in default, which keyspace {0} of this "
+                            "cluster would hide. Drop it, and create it again with --move after "
+                            "the restore",
+                            *name));
+            }
+        }
+        return {};
+    }
+
+    Result<> run(const archive::Manifest& manifest) {
+        if (!parts_.front().state.sealed) {
+            uint64_t items = 0;
+            for (Part& part : parts_) {
+                TRY(begin(part));
+                items += part.saved->items();
+            }
+            Progress progress("restoring", items);
+            for (size_t i = parts_.size(); i-- > 0;)
+                TRY(load(parts_[i], progress));
+            TRY(apply_settings(manifest));
+        }
+        for (size_t i = parts_.size(); i-- > 0;) {
+            if (!parts_[i].state) continue;
+            // Finish cannot tell its own repetition from a cancelled restore, but Seal can.
+            for (Part* part : {&parts_.front(), &parts_[i]}) {
+                TRY(step(*part, What::Seal));
+                if (part->state.label != part->label || !part->state.sealed) return taken(*part);
+            }
+            TRY(step(parts_[i], What::Finish));
+        }
+        return {};
+    }
+
+    bool is_unfinished() const { return parts_.front().state.label == parts_.front().label; }
+    const std::vector<std::string>& notes() const { return notes_; }
+
+private:
+    void note(const std::string& text) { caller_.tell(notes_.emplace_back(text)); }
+
+    Result<> step(Part& part, What what, Bytes items = {}) {
+        part.state = TRY(
+            cluster_.step(*part.live, {what, part.label, part.state.position, std::move(items)}));
+        return {};
+    }
+
+    Result<> create(Part& part, uint64_t copies) {
+        // A refusal may mean that an earlier attempt has created it.
+        const std::string refusal =
+            TRY(cluster_.order("/v1/keyspace?op=create&name=" + percent_encoded(part.name) +
+                               "&restore=" + percent_encoded(part.label) +
+                               (copies ? "&copies=" + std::to_string(copies) : "")));
+        for (const Patience patience(options_);;) {
+            const auto all = TRY(cluster_.keyspaces());
+            const auto live =
+                std::ranges::find(all, part.name, [](auto& k) { return k.settings.name; });
+            if (live == all.end())
+                return fail(Errc::Conflict,
+                            "keyspace " + part.name + " cannot be created: " +
+                                (refusal.empty() ? "see asterias keyspace describe " + part.name
+                                                 : refusal) +
+                                ". Or choose another name with --keyspace and --as");
+            part.live = *live;
+            if (live->settled) return {};
+            if (!patience.pause())
+                return fail(Errc::Timeout, "keyspace " + part.name + " is still " + live->state);
+        }
+    }
+
+    Result<> begin(Part& part) {
+        if (!part.live) {
+            const uint64_t nodes = TRY(cluster_.nodes());
+            TRY(create(part, part.copies(nodes)));
+        }
+        TRY(step(part, What::Begin));
+        if (part.state.label != part.label) return taken(part);
+        if (part.state.position > 0 || !TRY(cluster_.has_keys(*part.live))) return {};
+        // A client was faster. If it was another run of this restore, Finish does nothing.
+        TRY(step(part, What::Finish));
+        return part.state ? Result<>() : not_empty(part);
+    }
+
+    Result<> load(Part& part, Progress& progress) {
+        uint64_t first = 0;  // the position at which the chunk begins
+        for (std::span left = part.saved->chunks; !left.empty(); left = left.subspan(1)) {
+            const uint64_t end = first + left.front().items;
+            std::vector<kv::Item> items;
+            if (part.state.position < end) items = TRY(directory_.read(left));
+            while (part.state.position < end)
+                TRY(load_some(part, std::span(items).subspan(part.state.position - first)));
+            items_done_ += end - std::exchange(first, end);
+            keys_done_ += std::ranges::count(items, kv::Space::Data, &kv::Item::space);
+            progress.show(items_done_, keys_done_);
+        }
+        return {};
+    }
+
+    Result<> load_some(Part& part, std::span<const kv::Item> items) {
+        const Link::Cluster& limits = cluster_.link().cluster();
+        const uint64_t largest = std::max(limits.value_bytes_max, limits.key_bytes_max);
+        wire::Writer batch;
+        for (const kv::Item& item : items.first(std::min(items.size(), kLoadItems))) {
+            const size_t bytes = item.key.size() + item.value.size();
+            if (batch.size() > 0 && batch.size() + bytes > std::min(kLoadBytes, largest)) break;
+            if (bytes > largest + largest / 2)  // a request may have twice that size
+                return fail(Errc::Conflict,
+                            "the backup has a value of " + size_text(bytes) +
+                                "; start the nodes with a larger --value-bytes-max");
+            kv::encode(batch, part.renamed(item));
+        }
+        const uint64_t before = part.state.position, bytes = batch.size();
+        TRY(step(part, What::Load, batch.take()));
+        if (part.state.label != part.label || part.state.position <= before) return taken(part);
+        pace_.rest(bytes);
+        return {};
+    }
+
+    // The data matters more than a setting that this cluster refuses.
+    Result<> set(const std::string& what, const std::string& path) {
+        const std::string refusal = TRY(cluster_.order(path));
+        if (!refusal.empty()) note(what + " was not restored: " + refusal);
+        return {};
+    }
+
+    Result<> apply_settings(const archive::Manifest& manifest) {
+        const uint64_t nodes = TRY(cluster_.nodes());
+        for (const Part& part : parts_) {
+            const archive::Keyspace &saved = *part.saved, &now = part.live->settings;
+            const std::string path = "/v1/keyspace?op=set&name=" + percent_encoded(part.name);
+            if (saved.bytes_max != now.bytes_max || saved.evict != now.evict)
+                TRY(set(
+                    "the size limit of " + part.name,
+                    fmt::format("{}&bytes_max={}&evict={:d}", path, saved.bytes_max, saved.evict)));
+            const uint64_t copies = part.copies(nodes);
+            if (copies < saved.copies)
+                note(fmt::format("keyspace {} had {} copies, but this cluster has only {}",
+                                 part.name, saved.copies, count_text(nodes, "node")));
+            if (copies && copies != now.copies)
+                TRY(set("the number of copies of " + part.name,
+                        fmt::format("{}&copies={}", path, copies)));
+        }
+        if (!options_.keyspace.empty()) return {};
+        for (const auto& [name, value] : manifest.settings)
+            TRY(set("the setting " + name, "/v1/config?op=set&name=" + percent_encoded(name) +
+                                               "&value=" + percent_encoded(value)));
+        return {};
+    }
+
+    const BackupOptions& options_;
+    const Caller& caller_;
+    BackupCluster& cluster_;
+    BackupDirectory& directory_;
+    std::vector<Part> parts_;
+    Pace pace_{options_.restore_rate};
+    uint64_t items_done_ = 0, keys_done_ = 0;
+    std::vector<std::string> notes_;
+};
+
+// Without --id it is the newest one, unless that may not be what the operator expects.
+Result<archive::Manifest> choose(BackupDirectory& directory, const BackupOptions& options) {
+    const std::string way = ". Choose a backup with --id (asterias backup list)";
+    auto manifest = directory.manifest(TRY(directory.find(options.id)));
+    if (!manifest) return fail(manifest.error().code, manifest.error().context + way);
+    if (!options.id.empty()) return manifest;
+    if (options.keyspace.empty() && !manifest->left_out.empty())
+        return fail(Errc::Conflict, "the newest backup, " + manifest->id + ", lacks keyspace " +
+                                        shown(manifest->left_out.front()) + way);
+    TRY(directory.fetch_manifests());
+    for (const std::string& id : directory.ids())
+        if (const auto other = directory.manifest(id); other && other->cluster != manifest->cluster)
+            return fail(
+                Errc::Conflict,
+                "there are backups of several clusters, and the newest is " + manifest->id + way);
+    return manifest;
+}
+
+Result<int> cancel(const BackupOptions& options, const Caller& caller) {
+    auto link = Link::open(options.link, caller);
+    if (!link) return link.error();
+    BackupCluster cluster(std::move(*link), options);
+    const std::string& only = options.as.empty() ? options.keyspace : options.as;
+    std::vector<std::string> names;
+    const auto all = TRY(cluster.keyspaces());
+    for (const LiveKeyspace& live : all) {
+        if (!live.settled || (!only.empty() && live.settings.name != only)) continue;
+        const auto state = TRY(cluster.step(live, {What::Look, ""}));
+        if (!state) continue;
+        TRY(cluster.step(live, {What::Cancel, state.label}));
+        names.push_back(live.settings.name);
+    }
+    std::string text = fmt::format("Cancelled the restore of {}.", fmt::join(names, ", "));
+    if (names.empty()) text = "There is no unfinished restore.";
+    if (caller.json) text = "{\"cancelled\":" + json_strings(names) + "}";
+    std::puts(text.c_str());
+    return kDone;
+}
+
+}  // namespace
+
+Result<int> restore_backup(const BackupOptions& options, const Caller& caller) {
+    if (options.cancel) return cancel(options, caller);
+    const auto directory = TRY(BackupDirectory::open(options, caller, BackupDirectory::Use::Read));
+    const auto manifest = TRY(choose(*directory, options));
+    const std::string& id = manifest.id;
+    const auto parts = TRY(parts_of(manifest, options));
+    auto link = Link::open(options.link, caller);
+    if (!link) return link.error();
+    BackupCluster cluster(std::move(*link), options);
+    Restore restore(options, caller, cluster, *directory, parts);
+    TRY(restore.check());
+    if (auto done = restore.run(manifest); !done) {
+        if (restore.is_unfinished())
+            done.error().context +=
+                std::string("\nThe restore is not finished, and its keyspaces do not serve. ") +
+                (done.error().code == Errc::Corrupt
+                     ? "Run it with --cancel, and choose another backup with --id."
+                     : "Repeat the command to continue, or add --cancel.");
+        return std::unexpected(done.error());
+    }
+    std::vector<std::string> names;
+    uint64_t keys = 0;
+    for (const Part& part : parts) {
+        names.push_back(part.name);
+        keys += part.saved->keys;
+    }
+    const std::string text =
+        caller.json
+            ? fmt::format(R"({{"id":{},"keyspaces":{},"keys":{},"notes":{}}})", json_string(id),
+                          json_strings(names), keys, json_strings(restore.notes()))
+            : fmt::format("Restored {} of backup {} into {}.", keys_text(keys), id,
+                          fmt::join(names, ", "));
+    std::puts(text.c_str());
+    return kDone;
+}
+
+}  // namespace asterias::app

@@ -1,0 +1,1 @@
+module(COLD DEPS base client/console client tool/load)

@@ -1,0 +1,194 @@
+#include "tool/dev/dev_dashboard.h"
+
+#include <cstdio>
+#include <numeric>
+
+#include "edge/dashboard/files.h"
+#include "edge/dashboard/object.h"
+#include "tool/dev/dev_forward.h"
+
+namespace asterias::app {
+namespace {
+
+using dashboard::Object;
+using edge_http::Request;
+using edge_http::Rule;
+
+constexpr Duration kTick = milliseconds(250);
+constexpr size_t kMarks = 80;
+constexpr Duration kWarmUp = milliseconds(750);  // a fault needs writes that it could lose
+constexpr Duration kOrderTime = seconds(20), kWhyTime = seconds(3);
+
+std::string checker_json(const Checker::Figures& f) {
+    constexpr std::string_view kStates[] = {"idle", "running", "finishing", "finished"};
+    return Object()
+        .add("state", kStates[static_cast<size_t>(f.state)])
+        .add("acknowledged", std::reduce(f.acknowledged.begin(), f.acknowledged.end()))
+        .add("refused", f.refused)
+        .add("unknown", f.unknown)
+        .add("verified", f.verdict.verified)
+        .add("lost", f.verdict.lost)
+        .add("wrong", f.verdict.wrong)
+        .raw("current", f.current ? "true" : "false")
+        .add("gap_ms", static_cast<uint64_t>(f.gap / milliseconds(1)))
+        .text();
+}
+
+}  // namespace
+
+DevDashboard::DevDashboard(port::Shard& shard, LocalCluster& cluster, edge_http::Door& door)
+    : shard_(shard),
+      cluster_(cluster),
+      door_(door),
+      faults_(cluster),
+      availability_(cluster.size()),
+      due_(shard),
+      sampler_(shard, *this, door.events()) {
+    dashboard::serve_files(door);
+    door.add({"/v1/dev", "POST", Rule::Operator, [this](Request& r) { return obey(r.query); }});
+    const auto pass_on = [this](Request& r) {
+        return forward_to(
+            shard_, best_nodes(),
+            {r.changes() ? "POST" : "GET", std::string(r.target), r.body, kOrderTime});
+    };
+    door.add({"/v1/admin/*", "GET, POST", Rule::Operator, pass_on});
+    for (const char* path : {"/v1/command", "/v1/transaction"})
+        door.add({path, "POST", Rule::Data, pass_on});
+    sampler_.note({"good", "The cluster started"});
+}
+
+port::Task<bool> DevDashboard::run() {
+    while (!stopping_ && !faults_.all_died()) {
+        const auto timer = shard_.timers().after(kTick, [this] { due_.notify(); });
+        co_await due_.wait();
+        shard_.timers().cancel(timer);
+        for (const std::string& ended : faults_.reap()) {
+            std::fprintf(stderr, "asterias dev: %s\n", ended.c_str());
+            sampler_.note({"critical", ended.substr(0, ended.find('\n'))});
+        }
+        record_availability();
+        if (door_.events().viewers() > 0) door_.events().publish("dev", state_json());
+    }
+    const bool told = std::exchange(stopping_, true);
+    faults_.lift();
+    checker_.reset();
+    cluster_.stop();
+    co_await sampler_.close();
+    co_await door_.close();
+    co_return told;
+}
+
+void DevDashboard::stop() {
+    stopping_ = true;
+    due_.notify();
+}
+
+port::Task<dashboard::Source::Plan> DevDashboard::plan(bool) {
+    std::set<port::Address> peers;
+    // A node may have joined that this process did not start.
+    for (const auto& [number, node] : sampler_.latest().nodes)
+        if (const auto peer = port::Address::parse(node.member.peer)) peers.insert(*peer);
+    for (size_t i = 0; i < cluster_.size(); ++i) {
+        if (faults_.process(i) == "frozen")
+            peers.erase(cluster_.peer(i));
+        else
+            peers.insert(cluster_.peer(i));
+    }
+    co_return Plan{{}, {peers.begin(), peers.end()}};
+}
+
+port::Task<Result<std::string>> DevDashboard::why() {
+    const auto answer = co_await forward_to(shard_, best_nodes(), {"GET", "/v1/why", {}, kWhyTime});
+    if (answer.code != 200) co_return fail(Errc::Unavailable, answer.body.str());
+    const std::string_view text = answer.body.view();
+    co_return std::string(text.substr(0, text.find('\n')));
+}
+
+// First the nodes that answered lately, and among them those with the fewest cut links.
+std::vector<port::Address> DevDashboard::best_nodes() const {
+    std::set<std::tuple<bool, size_t, port::Address>> ranked;
+    for (size_t i = 0; i < cluster_.size(); ++i) {
+        if (faults_.process(i) == "frozen" || faults_.process(i) == "stopping") continue;
+        size_t cuts = 0;
+        for (const auto& [a, b] : faults_.cuts())
+            cuts += a == i || b == i;
+        ranked.emplace(!sampler_.latest().reports.contains(faults_.number(i)), cuts,
+                       cluster_.http(i));
+    }
+    std::vector<port::Address> nodes;
+    nodes.reserve(ranked.size());
+    for (const auto& [silent, cuts, address] : ranked)
+        nodes.push_back(address);
+    return nodes;
+}
+
+// False if one is at work already.
+bool DevDashboard::start_checker() {
+    if (stopping_ || (checker_ && figures().state != Checker::State::Finished)) return false;
+    std::vector<port::Address> nodes(cluster_.size());
+    for (size_t i = 0; i < nodes.size(); ++i)
+        nodes[i] = cluster_.resp(i);
+    // A late write of an earlier run must not reach the lists of this one.
+    const std::string run = std::to_string(static_cast<uint32_t>(shard_.entropy().next()));
+    checker_ = std::make_unique<Checker>(std::move(nodes), "asterias-checker-" + run + "-");
+    availability_.assign(cluster_.size(), {});
+    sampler_.note({"note", "The checker began to write"});
+    return true;
+}
+
+port::Task<edge_http::Response> DevDashboard::obey(std::map<std::string, std::string> query) {
+    if (query["op"] == "check") {
+        start_checker();
+    } else if (query["op"] == "finish") {
+        if (checker_) checker_->finish();
+    } else {
+        const auto order = faults_.parse(query);
+        if (!order) co_return edge_http::problem(400, order.error().context);
+        if (order->harms() && cluster_.running(order->node) && start_checker())
+            warm_ = shard_.clock().now() + kWarmUp;
+        if (shard_.clock().now() < warm_)
+            co_await port::sleep(shard_, warm_ - shard_.clock().now());
+        if (stopping_) co_return edge_http::problem(503, "asterias dev is stopping");
+        const auto done = faults_.apply(*order);
+        if (!done)
+            co_return edge_http::problem(done.error().code == Errc::Conflict ? 409 : 503,
+                                         done.error().context);
+        if (checker_) checker_->mark();
+        sampler_.note({"action", *done});
+    }
+    door_.events().publish("dev", state_json());
+    co_return edge_http::json_response(state_json());
+}
+
+void DevDashboard::record_availability() {
+    const Checker::Figures now = figures();
+    for (size_t i = 0; i < availability_.size(); ++i) {
+        auto& [before, marks] = availability_[i];
+        if (now.state != Checker::State::Running || (marks.empty() && now.acknowledged[i] == 0))
+            marks += ' ';
+        else
+            marks += std::exchange(before, now.acknowledged[i]) < now.acknowledged[i] ? '+' : '-';
+        if (marks.size() > kMarks) marks.erase(0, 1);
+    }
+}
+
+std::string DevDashboard::state_json() const {
+    std::vector<std::string> nodes(cluster_.size());
+    for (size_t i = 0; i < nodes.size(); ++i)
+        nodes[i] = Object()
+                       .add("node", faults_.number(i))
+                       .add("process", faults_.process(i))
+                       .add("availability", availability_[i].marks)
+                       .text();
+    const auto link = [this](const Faults::Link& ends) {
+        return "[" + std::to_string(faults_.number(ends[0])) + "," +
+               std::to_string(faults_.number(ends[1])) + "]";
+    };
+    return Object()
+        .list("nodes", nodes, std::identity())
+        .list("cuts", faults_.cuts(), link)
+        .raw("checker", checker_json(figures()))
+        .text();
+}
+
+}  // namespace asterias::app

@@ -1,0 +1,389 @@
+// asterias import: reads the file once to check it, and again to write its keys.
+//
+// A key that exists is compared with that of the file, and is a problem only if they differ. So a
+// write whose reply was lost can be sent again, and so can the whole file.
+#include <bit>
+#include <filesystem>
+
+#include "client/console/text.h"
+#include "client/console/version.h"
+#include "facet/hash/hash.h"
+#include "tool/rdb/import_value.h"
+#include "tool/rdb/transfer_fetch.h"
+#include "tool/transfer/transfer_report.h"
+
+namespace asterias::app {
+namespace {
+
+using rdb::Type;
+
+// Of one string of the file, which may hold several packed elements.
+constexpr size_t kImportStringBytesMax = 64 * 1024 * 1024;
+constexpr size_t kImportKeysAtOnce = 2000, kBytesAtOnce = 1024 * 1024, kElementsAtOnce = 10'000;
+constexpr uint64_t kSampledKeys = 100;
+
+bool ignore(const rdb::Element&) { return true; }
+
+rdb::FileReader reader_of(const TransferFile& file) {
+    return rdb::FileReader(rdb::Input(file.source(0, file.size()), kImportStringBytesMax));
+}
+
+// Equal for equal values, in whatever order their fields or members come.
+class Digest {
+public:
+    Digest(Type type, int64_t deadline_ms) : type_(type), deadline_ms_(deadline_ms) {}
+    void add(const rdb::Element& element) {
+        const std::hash<std::string_view> hash;
+        const uint64_t parts[] = {hash(element.name), hash(element.value),
+                                  std::bit_cast<uint64_t>(element.score + 0.0),  // -0 is 0
+                                  static_cast<uint64_t>(element.deadline_ms),
+                                  type_ == Type::List ? count_ : 0};
+        sum_ += hash({reinterpret_cast<const char*>(parts), sizeof parts});
+        ++count_;
+    }
+    uint64_t count() const { return count_; }
+    bool operator==(const Digest&) const = default;
+
+private:
+    Type type_;
+    int64_t deadline_ms_;
+    uint64_t count_ = 0, sum_ = 0;
+};
+
+// Why a key or an element cannot be taken, or nullptr.
+const char* obstacle(const rdb::Key& key, const Link::Cluster& cluster) {
+    if (key.type == Type::Stream) return "streams are not supported";
+    if (key.type == Type::Array) return "arrays are not supported";
+    if (key.type == Type::Module) return "values of modules are not supported";
+    if (key.database >= cluster.databases) return "the cluster has fewer databases";
+    return key.name.size() > cluster.key_bytes_max ? "the key is longer than key-bytes-max"
+                                                   : nullptr;
+}
+
+constexpr const char* kValueTooLong = "a value is longer than value-bytes-max";
+
+const char* obstacle(const rdb::Element& element, const Link::Cluster& cluster) {
+    if (element.name.size() > kv::kKeyBytesMax)
+        return "a field or member is longer than member-bytes-max";
+    const size_t longest = std::max(element.name.size(), element.value.size());
+    return longest > cluster.value_bytes_max ? kValueTooLong : nullptr;
+}
+
+struct Counts {
+    uint64_t read = 0;  // keys of the file, whatever became of them
+    uint64_t imported = 0, equal = 0, expired = 0;
+};
+
+// One pass over the file. A Trial writes nothing, and finds the same problems.
+class Import {
+public:
+    enum class Mode : bool { Trial, Write };
+    struct Plan {
+        Mode mode;
+        bool replace;
+        uint64_t checksum;  // of the file
+        bool is_base;       // of an append-only directory
+    };
+
+    Import(const TransferFile& file, Link& link, Ledger& ledger, Plan plan)
+        : reader_(reader_of(file)),
+          link_(link),
+          ledger_(ledger),
+          plan_(plan),
+          progress_(plan.mode == Mode::Write ? "importing" : "comparing", file.size()) {}
+
+    Result<Counts> run(const Counts& earlier);
+
+private:
+    struct Queued {
+        std::string key;
+        Digest digest;
+    };
+
+    bool is_past(int64_t deadline_ms) const {
+        return deadline_ms != 0 && deadline_ms <= link_.now_ms();
+    }
+    Result<> skip(uint64_t keys);
+    Result<> take(const rdb::Key& key);
+    Result<> take_value(const rdb::Key& key);
+    Result<> write(ImportedValue& value, Queued queued);
+    Result<> flush();
+    Result<> compare();
+
+    rdb::FileReader reader_;
+    Link& link_;
+    Ledger& ledger_;
+    const Plan plan_;
+    Progress progress_;
+    Counts counts_;
+    // Since the last checkpoint, all in one database.
+    uint64_t database_ = 0;
+    size_t bytes_ = 0, elements_ = 0;
+    std::vector<Link::Command> commands_;
+    std::vector<Queued> to_write_, to_compare_;
+};
+
+// Passes the keys that an earlier run has read. A sample shows whether they are still there.
+Result<> Import::skip(uint64_t keys) {
+    uint64_t asked = 0, missing = 0;
+    for (uint64_t index = 0; index < keys; ++index) {
+        const auto key = TRY(reader_.next());
+        if (!key) break;
+        progress_.show(reader_.offset(), index);
+        TRY(reader_.value(ignore));
+        if (index % (keys / kSampledKeys + 1) || is_past(key->deadline_ms) ||
+            obstacle(*key, link_.cluster()))
+            continue;
+        link_.select(key->database);
+        const auto replies = TRY(link_.ask_all({Link::Command{"EXISTS", key->name}}));
+        ++asked;
+        missing += !replies[0].is_error() && replies[0].integer == 0;
+    }
+    if (missing <= asked / 2) return {};
+    return fail(Errc::InvalidArgument,
+                "most keys of the interrupted import are no longer in the cluster. Run the "
+                "command without --resume");
+}
+
+Result<Counts> Import::run(const Counts& earlier) {
+    counts_ = earlier;
+    TRY(skip(earlier.read));
+    while (true) {
+        const auto key = TRY(reader_.next());
+        if (!key) break;
+        progress_.show(reader_.offset(), counts_.read);
+        TRY(take(*key));
+        if (++counts_.read % kImportKeysAtOnce == 0 || bytes_ >= kBytesAtOnce ||
+            elements_ >= kElementsAtOnce)
+            TRY(flush());
+    }
+    TRY(flush());
+    for (const auto& library : reader_.rest().libraries)
+        TRY(ledger_.add({{}, {}, "functions are not supported: " + library}));
+    if (reader_.rest().has_tail)
+        TRY(ledger_.add({{},
+                         {},
+                         "the file continues after its RDB data, as an append-only file does; "
+                         "that part is not read"}));
+    if (plan_.is_base)
+        TRY(ledger_.add({{},
+                         {},
+                         "the file is only the base of an append-only directory; later writes are "
+                         "in its *.incr.aof files, which are not read. Start a server on that "
+                         "directory, run SAVE, and import its dump.rdb"}));
+    return counts_;
+}
+
+Result<> Import::take(const rdb::Key& key) {
+    const char* reason = obstacle(key, link_.cluster());
+    if (is_past(key.deadline_ms) || reason) {
+        TRY(reader_.value(ignore));
+        if (!is_past(key.deadline_ms)) return ledger_.add({key.database, key.name, reason});
+        ++counts_.expired;
+        return {};
+    }
+    if (key.database != database_) TRY(flush());
+    database_ = key.database;
+    link_.select(database_);
+    return take_value(key);
+}
+
+Result<> Import::take_value(const rdb::Key& key) {
+    ImportedValue value(link_, key, plan_.checksum + counts_.read);
+    Digest digest(key.type, key.deadline_ms);
+    const char* reason = nullptr;
+    Result<> sent;
+    auto whole = reader_.value([&](rdb::Element element) {
+        if (reason || is_past(element.deadline_ms)) return true;
+        element.deadline_ms = std::min(element.deadline_ms, kv::kFieldDeadlineMax);
+        reason = obstacle(element, link_.cluster());
+        digest.add(element);
+        bytes_ += element.name.size() + element.value.size();
+        if (!reason && plan_.mode == Mode::Write) sent = value.add(element);
+        if (!value.is_small()) progress_.show(reader_.offset(), counts_.read);
+        return sent.has_value();
+    });
+    TRY(sent);
+    if (!TRY(whole) || reason) {
+        TRY(value.abandon());
+        return ledger_.add({key.database, key.name, reason ? reason : kValueTooLong});
+    }
+    bytes_ += key.name.size();
+    elements_ += digest.count();
+    if (digest.count() > 0) return write(value, {key.name, digest});
+    ++counts_.expired;
+    return {};
+}
+
+Result<> Import::write(ImportedValue& value, Queued queued) {
+    if (plan_.mode == Mode::Trial) {
+        if (!plan_.replace) to_compare_.push_back(std::move(queued));
+    } else if (value.is_small()) {
+        commands_.push_back(value.command(plan_.replace));
+        to_write_.push_back(std::move(queued));
+    } else if (TRY(value.publish(plan_.replace))) {
+        ++counts_.imported;
+    } else {
+        to_compare_.push_back(std::move(queued));
+    }
+    return {};
+}
+
+Result<> Import::flush() {
+    const auto replies = TRY(link_.ask_all(std::exchange(commands_, {})));
+    for (size_t i = 0; i < replies.size(); ++i) {
+        const std::string_view text = replies[i].text.view();
+        if (replies[i].is_null() || text.starts_with("BUSYKEY"))
+            to_compare_.push_back(std::move(to_write_[i]));
+        else if (text.starts_with("ERR Bad data"))
+            TRY(ledger_.add({database_, to_write_[i].key, "its value in the file is invalid"}));
+        else if (replies[i].is_error())
+            return refusal(replies[i]);
+        else
+            ++counts_.imported;
+    }
+    TRY(compare());
+    to_write_.clear();
+    to_compare_.clear();
+    bytes_ = elements_ = 0;
+    wire::Writer state;
+    state.varint(counts_.read)
+        .varint(counts_.imported)
+        .varint(counts_.equal)
+        .varint(counts_.expired);
+    return ledger_.checkpoint(state);
+}
+
+Result<> Import::compare() {
+    std::vector<std::string> keys;
+    keys.reserve(to_compare_.size());
+    for (const auto& queued : to_compare_)
+        keys.push_back(queued.key);
+    std::vector<bool> exists(keys.size());
+    const auto compare_one = [&](size_t i, const Fetched& found) -> Result<> {
+        exists[i] = true;
+        Digest digest(found.type, found.deadline_ms);
+        const auto add = [&digest](const rdb::Element& element) {
+            digest.add(element);
+            return true;
+        };
+        if (found.dump) {
+            TRY(found.dump->read(SIZE_MAX, add));
+        } else {
+            TRY(fetch_in_parts(link_, keys[i], found.type, add));
+        }
+        if (digest != to_compare_[i].digest)
+            return ledger_.add(
+                {database_, keys[i],
+                 "the key exists with another value or deadline; --replace overwrites it"});
+        ++counts_.equal;
+        return {};
+    };
+    TRY(fetch(link_, keys, compare_one));
+    for (size_t i = 0; i < keys.size() && plan_.mode == Mode::Write; ++i)
+        if (!exists[i])
+            TRY(ledger_.add(
+                {database_, keys[i], "the key existed, and was deleted or has expired since"}));
+    return {};
+}
+
+// Reads the whole file, so that a damaged one is refused before anything is written.
+Result<rdb::FileReader::Rest> check(const TransferFile& file, const std::string& path) {
+    Progress progress("checking", file.size());
+    rdb::FileReader reader = reader_of(file);
+    const auto refuse = [&path](const Error& error, const std::string& where) {
+        if (error.code == Errc::Io) return std::unexpected(error);
+        return fail(Errc::InvalidArgument,
+                    path + " is " + error.context + where + ". Nothing was imported" +
+                        (error.code == Errc::Corrupt ? "; copy or save the file again" : ""));
+    };
+    for (uint64_t keys = 0;; ++keys) {
+        const auto key = reader.next();
+        if (!key) return refuse(key.error(), "");
+        if (!*key) return reader.rest();
+        if (const auto value = reader.value(ignore); !value)
+            return refuse(value.error(), ", in the key " + cut(shown((*key)->name), 200));
+        progress.show(reader.offset(), keys);
+    }
+}
+
+Summary summary_of(const Counts& counts, uint64_t problems) {
+    std::string sentence = "Imported " + keys_text(counts.imported) + ".";
+    if (counts.equal) sentence += " Already there: " + keys_text(counts.equal) + ".";
+    if (counts.expired) sentence += " Expired: " + keys_text(counts.expired) + ".";
+    if (problems) sentence += " Not imported: " + std::to_string(problems) + ", listed above.";
+    return {sentence, "\"imported\":" + std::to_string(counts.imported) +
+                          ",\"already_there\":" + std::to_string(counts.equal) +
+                          ",\"expired\":" + std::to_string(counts.expired)};
+}
+
+Result<TransferFile> scratch_file() {
+    std::error_code ignored;  // the working directory is used then
+    return TransferFile::temporary(std::filesystem::temp_directory_path(ignored) / "asterias");
+}
+
+// The file may be in a directory that cannot be written.
+Result<TransferFile> state_file(const std::string& path, const Caller& caller) {
+    auto file = TransferFile::to_write(path + ".import-state");
+    if (file || file.error().code == Errc::Io) return file;
+    caller.tell(file.error().context +
+                ". If this import is interrupted, it starts from the beginning");
+    return scratch_file();
+}
+
+Result<int> refuse_strictly(const Caller& caller, Ledger& found) {
+    const std::string why =
+        "Nothing was imported, because of --strict and the problems that are listed.";
+    TRY(print_result(
+        caller, found,
+        {why, "\"error\":" + json_string(why) + ",\"exit_code\":" + std::to_string(kRefused)}));
+    return kRefused;
+}
+
+Result<int> import_file(const TransferOptions& options, const Caller& caller) {
+    const auto file = TRY(TransferFile::to_read(options.file));
+    auto link = Link::open(options, caller);
+    if (!link) return link.error();
+    const auto rest = TRY(check(file, options.file));
+    for (const auto& name : rest.modules)
+        caller.tell("the module " + name +
+                    " has data in the file that belongs to no key; it is left out");
+    auto state = TRY(state_file(options.file, caller));
+    Ledger ledger(std::move(state), link->cluster().id + " " + std::to_string(rest.checksum) +
+                                        (options.replace ? " replace" : ""));
+    Counts earlier;
+    if (auto saved = TRY(ledger.begin(options.resume))) {
+        earlier = {saved->varint(), saved->varint(), saved->varint(), saved->varint()};
+        caller.tell("continuing after " + keys_text(earlier.read));
+    }
+    // A replica may keep the file of its primary as its base, and only the name shows that.
+    const bool is_base = rest.is_base || options.file.ends_with(".base.rdb");
+    const auto pass = [&](Import::Mode mode, Ledger& into) {
+        return Import(file, *link, into, {mode, options.replace, rest.checksum, is_base})
+            .run(earlier);
+    };
+    if (options.strict) {
+        auto scratch = TRY(scratch_file());
+        Ledger found(std::move(scratch), "");
+        TRY(pass(Import::Mode::Trial, found));
+        if (found.problems() && earlier.read == 0) ledger.remove();
+        if (found.problems()) return refuse_strictly(caller, found);
+    }
+    const auto counts = pass(Import::Mode::Write, ledger);
+    if (!counts && counts.error().code == Errc::InvalidArgument)
+        return std::unexpected(counts.error());
+    if (!counts) return resumable(counts.error());
+    ledger.remove();
+    TRY(print_result(caller, ledger, summary_of(*counts, ledger.problems())));
+    return ledger.problems() ? kCheckFailed : kDone;
+}
+
+}  // namespace
+
+int run_import(const TransferOptions& options) {
+    const Caller caller{"import", "--node", options.json};
+    const auto code = import_file(options, caller);
+    return code ? *code : print_error(caller, code.error());
+}
+
+}  // namespace asterias::app

@@ -1,0 +1,46 @@
+// tool/rdb/import_value.h: one value of a file on its way into a cluster. Clients never see a part
+// of it.
+//
+// A small value becomes one command, which the caller sends with those of other keys. A large one
+// is built under a temporary name in the same keyspace, by writes that take effect exactly once,
+// and is then renamed. Threading: one thread.
+#pragma once
+
+#include "tool/transfer/transfer_link.h"
+#include "wire/rdb/dump.h"
+#include "wire/rdb/file.h"
+
+namespace asterias::app {
+
+class ImportedValue {
+public:
+    // `tag` is a part of the temporary name. It is the same whenever this key of this file is
+    // imported, so that a later attempt removes what an earlier one has left.
+    ImportedValue(Link& link, const rdb::Key& key, uint64_t tag)
+        : link_(link), key_(key), tag_(tag), part_(key.type) {}
+
+    Result<> add(const rdb::Element& element);
+
+    // One of the following ends it.
+    bool is_small() const { return sent_ == 0 && part_bytes_ <= part_bytes_max(); }
+    // For a small value. If the key exists and is kept, the reply is null or BUSYKEY.
+    Link::Command command(bool replace);
+    // For a large value. False if the key exists and is kept.
+    Result<bool> publish(bool replace);
+    Result<> abandon();
+
+private:
+    size_t part_bytes_max() const;
+    std::string temporary_name() const;
+    Result<> send_part();
+
+    Link& link_;
+    const rdb::Key& key_;
+    const uint64_t tag_;
+    std::string text_;       // of a string
+    rdb::DumpBuilder part_;  // the elements that are not sent yet
+    size_t part_bytes_ = 0;
+    uint64_t sent_ = 0;
+};
+
+}  // namespace asterias::app

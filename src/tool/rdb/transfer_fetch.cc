@@ -1,0 +1,202 @@
+#include "tool/rdb/transfer_fetch.h"
+
+#include <algorithm>
+
+#include "core/collection/members.h"
+
+namespace asterias::app {
+namespace {
+
+using rdb::Type;
+using Take = std::function<Result<>(size_t, const Fetched&)>;
+
+// What is asked for at a time, so that the commands of other clients do not wait long behind it.
+constexpr uint64_t kFetchBytesAtOnce = 4 * 1024 * 1024, kFetchElementsAtOnce = 4096;
+// By MEMORY USAGE. The DUMP of a larger collection may exceed command-timeout on a busy leader.
+constexpr int64_t kExportAtomicBytesMax = 16 * 1024 * 1024;
+
+bool is_too_large(const resp::Value& reply) {
+    return reply.is_error() && (reply.text.view().contains("(reply-bytes-max)") ||
+                                reply.text.view().contains("(dump-elements-max)"));
+}
+
+// Four commands that read something of a key together with its deadline.
+void append_read(std::vector<Link::Command>& commands, const char* read, const std::string& key) {
+    commands.push_back({"MULTI"});
+    commands.push_back({read, key});
+    commands.push_back({"PEXPIRETIME", key});
+    commands.push_back({"EXEC"});
+}
+constexpr size_t kReadWidth = 4;
+
+int64_t deadline_in(const resp::Value& reply) {
+    return std::max<int64_t>(0, reply.items[1].integer);
+}
+
+// Keys by their index in a list of names.
+class Fetch {
+public:
+    Fetch(Link& link, std::span<const std::string> keys, const Take& take)
+        : link_(link), keys_(keys), take_(take) {}
+
+    Result<> dump(size_t from, size_t to) {
+        std::vector<Link::Command> commands;
+        for (size_t i = from; i < to; ++i)
+            append_read(commands, "DUMP", keys_[i]);
+        const auto replies = TRY(link_.ask_all(std::move(commands), kReadWidth));
+        for (size_t i = from; i < to; ++i) {
+            const resp::Value& reply = replies[i - from];
+            const resp::Value& payload = reply.items.size() == 2 ? reply.items[0] : reply;
+            if (is_too_large(payload)) {
+                TRY(large(i));
+            } else if (payload.is_error() || reply.items.size() != 2) {
+                return refusal(payload);
+            } else if (!payload.is_null()) {
+                const auto value = TRY(rdb::Dump::open(payload.text.view()));
+                TRY(take_(i, {value.type, deadline_in(reply), value}));
+            }
+        }
+        return {};
+    }
+
+    Result<> large(size_t i) {
+        std::vector<Link::Command> commands;
+        append_read(commands, "TYPE", keys_[i]);
+        const auto reply = TRY(link_.ask_all(std::move(commands), kReadWidth)).front();
+        if (reply.items.size() != 2) return refusal(reply);
+        constexpr std::pair<std::string_view, Type> kTypes[] = {{"list", Type::List},
+                                                                {"set", Type::Set},
+                                                                {"zset", Type::SortedSet},
+                                                                {"hash", Type::Hash}};
+        for (const auto& [name, type] : kTypes)
+            if (reply.items[0].text.view() == name) return take_(i, {type, deadline_in(reply), {}});
+        return dump(i, i + 1);  // a string, or it has just been deleted
+    }
+
+private:
+    Link& link_;
+    const std::span<const std::string> keys_;
+    const Take& take_;
+};
+
+// Reads one collection, page by page.
+class Pages {
+public:
+    Pages(Link& link, const std::string& key, Type type) : link_(link), key_(key), type_(type) {}
+
+    // False: Parts::Ended.
+    Result<bool> read(const rdb::Visitor& visit) {
+        while (!ended_) {
+            const resp::Value reply = TRY(link_.ask(command()));
+            if (is_too_large(reply) && count_ > 1) {
+                count_ = 1;
+                continue;
+            }
+            if (reply.text.view().starts_with("WRONGTYPE")) return false;
+            if (reply.is_error() || (type_ != Type::List && reply.items.size() != 2))
+                return refusal(reply);
+            auto page = type_ == Type::List ? list_page(reply) : scan_page(reply);
+            if (type_ == Type::Hash && !page.empty() && !TRY(add_deadlines(page))) return false;
+            uint64_t bytes = 1;
+            for (const rdb::Element& element : page) {
+                if (!visit(element)) return false;
+                bytes += element.name.size() + element.value.size();
+            }
+            count_ = std::clamp<uint64_t>(count_ * page_bytes() / bytes, 1,
+                                          std::min(4 * count_, kFetchElementsAtOnce));
+        }
+        return true;
+    }
+
+private:
+    // The names of a page must fit into one request.
+    uint64_t page_bytes() const { return link_.cluster().value_bytes_max / 8; }
+
+    Link::Command command() const {
+        const std::string from = std::to_string(from_);
+        if (type_ == Type::List) return {"LRANGE", key_, from, std::to_string(from_ + count_ - 1)};
+        const char* scan = type_ == Type::Hash ? "HSCAN" : type_ == Type::Set ? "SSCAN" : "ZSCAN";
+        return {scan, key_, from, "COUNT", std::to_string(count_)};
+    }
+
+    std::vector<rdb::Element> list_page(const resp::Value& reply) {
+        std::vector<rdb::Element> page;
+        page.reserve(reply.items.size());
+        for (const auto& item : reply.items)
+            page.push_back({.value = item.text.view()});
+        from_ += page.size();
+        ended_ = page.size() < count_;
+        return page;
+    }
+
+    std::vector<rdb::Element> scan_page(const resp::Value& reply) {
+        std::vector<rdb::Element> page;
+        const auto& items = reply.items[1].items;
+        const size_t width = type_ == Type::Set ? 1 : 2;
+        for (size_t i = 0; i + width <= items.size(); i += width) {
+            rdb::Element element{items[i].text.view()};
+            // If a small collection has replaced the large one, it is returned as a whole. Redis
+            // refuses a file that has a member twice.
+            if (kv::Members::place_of(element.name) < from_) continue;
+            if (type_ == Type::Hash) element.value = items[i + 1].text.view();
+            if (type_ == Type::SortedSet)
+                element.score = std::strtod(items[i + 1].text.str().c_str(), nullptr);
+            page.push_back(element);
+        }
+        from_ = std::strtoull(reply.items[0].text.str().c_str(), nullptr, 10);
+        ended_ = from_ == 0;
+        return page;
+    }
+
+    Result<bool> add_deadlines(std::vector<rdb::Element>& page) {
+        Link::Command ask = {"HPEXPIRETIME", key_, "FIELDS", std::to_string(page.size())};
+        for (const auto& field : page)
+            ask.emplace_back(field.name);
+        const resp::Value reply = TRY(link_.ask(std::move(ask)));
+        if (reply.text.view().starts_with("WRONGTYPE")) return false;
+        if (reply.items.size() != page.size()) return refusal(reply);
+        constexpr int64_t kNone = -1, kGone = -2;
+        for (size_t i = 0; i < page.size(); ++i)
+            if (reply.items[i].integer != kNone) page[i].deadline_ms = reply.items[i].integer;
+        std::erase_if(page, [](const auto& field) { return field.deadline_ms == kGone; });
+        return true;
+    }
+
+    Link& link_;
+    const std::string& key_;
+    const Type type_;
+    uint64_t from_ = 0;  // an index or a cursor
+    uint64_t count_ = 1;
+    bool ended_ = false;
+};
+
+}  // namespace
+
+Result<> fetch(Link& link, std::span<const std::string> keys, const Take& take) {
+    std::vector<Link::Command> commands;
+    for (const auto& key : keys)
+        commands.push_back({"MEMORY", "USAGE", key});
+    const auto sizes = TRY(link.ask_all(std::move(commands)));
+    const auto is_large = [&sizes](size_t i) { return sizes[i].integer > kExportAtomicBytesMax; };
+    Fetch some(link, keys, take);
+    for (size_t from = 0, to = 0; from < keys.size(); from = to) {
+        for (uint64_t bytes = 0; to < keys.size() && bytes < kFetchBytesAtOnce && !is_large(to);
+             ++to)
+            bytes += sizes[to].integer;
+        TRY(to > from ? some.dump(from, to) : some.large(to++));
+    }
+    return {};
+}
+
+Result<Parts> fetch_in_parts(Link& link, const std::string& key, Type type,
+                             const rdb::Visitor& visit) {
+    TRY(link.demand({"WATCH", key}));
+    const uint64_t lost = link.connections_lost();
+    const bool whole = TRY(Pages(link, key, type).read(visit));
+    const auto exec = TRY(link.ask_all({{"MULTI"}, {"EXISTS", key}, {"EXEC"}}, 3));
+    if (!whole) return Parts::Ended;
+    const bool same = exec[0].items.size() == 1 && link.connections_lost() == lost;
+    return same ? Parts::OfOneMoment : Parts::Changing;
+}
+
+}  // namespace asterias::app

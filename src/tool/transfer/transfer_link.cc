@@ -1,0 +1,151 @@
+#include "tool/transfer/transfer_link.h"
+
+#include <algorithm>
+#include <random>
+#include <span>
+#include <thread>
+
+#include "client/console/version.h"
+#include "tool/transfer/transfer_report.h"
+
+namespace asterias::app {
+namespace {
+
+using Clock = std::chrono::steady_clock;
+constexpr Duration kBetweenAttempts = milliseconds(100);
+
+bool may_pass(const resp::Value& reply) {
+    return reply.is_error() && !is_lost_cursor(reply) &&
+           (exit_code_of(reply) == kFailed || reply.text.view().starts_with("SKIPPED"));
+}
+
+uint64_t number_at(const resp::Value& reply, size_t item) {
+    if (item >= reply.items.size()) return 0;
+    return std::strtoull(reply.items[item].text.str().c_str(), nullptr, 10);
+}
+
+}  // namespace
+
+std::unexpected<Error> refusal(const resp::Value& reply) {
+    return fail(Errc::Conflict, reply.is_error() ? "the cluster refused: " + reply.text.str()
+                                                 : "unexpected reply: " + reply.describe());
+}
+
+bool is_lost_cursor(const resp::Value& reply) {
+    return reply.is_error() && reply.text.view().ends_with("again with cursor 0");
+}
+
+Link::Link(RedisDoors doors, std::optional<RespClient> client, const Caller& caller,
+           double timeout_s)
+    : doors_(std::move(doors)), client_(std::move(client)), caller_(caller), timeout_(timeout_s) {
+    std::random_device random;
+    client_id_ = "transfer-" + std::to_string(uint64_t{random()} << 32 | random());
+}
+
+std::expected<Link, int> Link::open(const TransferOptions& options, const Caller& caller) {
+    auto doors = TRY(RedisDoors::make(options.access, caller));
+    auto client = TRY(doors.enter());
+    Link link(std::move(doors), std::move(client), caller, options.timeout_s);
+    if (auto known = link.learn(); !known)
+        return std::unexpected(print_error(caller, known.error()));
+    return link;
+}
+
+Result<> Link::learn() {
+    const auto replies = TRY(ask_all({{"INFO", "replication"},
+                                      {"CONFIG", "GET", "databases"},
+                                      {"CONFIG", "GET", "key-bytes-max"},
+                                      {"CONFIG", "GET", "value-bytes-max"},
+                                      {"TIME"}}));
+    const std::string_view info = replies[0].text.view();
+    const size_t id = info.find("asterias_cluster:");
+    if (id == std::string_view::npos)
+        return fail(Errc::InvalidArgument,
+                    "this server is not a node of Asterias; name one with --node. "
+                    "To fetch the file of a Redis, use redis-cli --rdb FILE");
+    cluster_ = {.id = std::string(info.substr(id, info.find('\r', id) - id)),
+                .databases = number_at(replies[1], 1),
+                .key_bytes_max = number_at(replies[2], 1),
+                .value_bytes_max = number_at(replies[3], 1),
+                .opened_ms = static_cast<int64_t>(number_at(replies[4], 0) * 1000 +
+                                                  number_at(replies[4], 1) / 1000)};
+    if (cluster_.databases == 0) return refusal(replies[1]);
+    opened_ = Clock::now();
+    return {};
+}
+
+int64_t Link::now_ms() const {
+    return cluster_.opened_ms + (Clock::now() - opened_) / milliseconds(1);
+}
+
+Result<std::vector<resp::Value>> Link::send(const std::vector<Command>& commands) {
+    if (!client_) {
+        auto entered = doors_.enter(true);
+        if (!entered)
+            return fail(Errc::Unavailable, entered.error() == kRefused
+                                               ? "a node refuses the password"
+                                               : "no node that --node names can be reached");
+        client_ = std::move(*entered);
+        selected_ = 0;
+    }
+    if (selected_ != database_) {
+        const auto reply = TRY(client_->call({"SELECT", std::to_string(database_)}));
+        if (reply.is_error()) return refusal(reply);
+        selected_ = database_;
+    }
+    return client_->call_all(commands);
+}
+
+Result<std::vector<resp::Value>> Link::ask_all(std::vector<Command> commands, size_t width) {
+    std::vector<resp::Value> answers(commands.size() / width);
+    std::vector<size_t> open(answers.size());  // the group of each `width` commands that are left
+    std::ranges::generate(open, [group = size_t{0}]() mutable { return group++; });
+    auto succeeded = Clock::now();
+    for (bool told = false;; told = true) {
+        auto replies = send(commands);
+        Error trouble = replies ? Error{Errc::Timeout, ""} : replies.error();
+        if (replies) {
+            std::vector<Command> sent = std::exchange(commands, {});
+            const std::vector<size_t> groups = std::exchange(open, {});
+            for (size_t i = 0; i < groups.size(); ++i) {
+                const auto own = std::span(*replies).subspan(i * width, width);
+                if (const auto error = std::ranges::find_if(own, may_pass); error != own.end()) {
+                    trouble.context = error->text.str();
+                    open.push_back(groups[i]);
+                    std::ranges::move(std::span(sent).subspan(i * width, width),
+                                      std::back_inserter(commands));
+                } else {
+                    answers[groups[i]] = std::move(own.back());
+                }
+            }
+            if (open.size() < groups.size()) succeeded = Clock::now();
+        }
+        if (replies && open.empty()) return answers;
+        client_.reset();
+        ++connections_lost_;
+        doors_.pass_on();
+        if (Clock::now() - succeeded > timeout_) return std::unexpected(std::move(trouble));
+        if (!told) caller_.tell("trying again until --timeout has passed: " + trouble.context);
+        std::this_thread::sleep_for(kBetweenAttempts);
+    }
+}
+
+Result<resp::Value> Link::ask(Command command) {
+    std::vector<Command> one;
+    one.push_back(std::move(command));
+    auto replies = TRY(ask_all(std::move(one)));
+    return std::move(replies.front());
+}
+
+Result<resp::Value> Link::demand(Command command) {
+    auto reply = ask(std::move(command));
+    if (reply && reply->is_error()) return refusal(*reply);
+    return reply;
+}
+
+Result<resp::Value> Link::demand_once(Command command) {
+    command.insert(command.begin(), {"ASTERIAS.REQUEST", client_id_, std::to_string(++sequence_)});
+    return demand(std::move(command));
+}
+
+}  // namespace asterias::app

@@ -1,0 +1,84 @@
+#include "tool/transfer/transfer_report.h"
+
+#include <cstdio>
+#include <unistd.h>
+
+#include "client/console/terminal.h"
+#include "client/console/text.h"
+#include "client/console/version.h"
+
+namespace asterias::app {
+namespace {
+constexpr Duration kBetweenBars = milliseconds(100), kBetweenLines = seconds(5);
+constexpr size_t kBarColumns = 30;
+constexpr const char* kEraseLine = "\r\033[K";
+}  // namespace
+
+Progress::Progress(const char* doing, uint64_t total)
+    : doing_(doing), total_(total), terminal_(::isatty(STDERR_FILENO)) {
+    if (!terminal_) next_ = std::chrono::steady_clock::now() + kBetweenLines;
+}
+
+Progress::~Progress() {
+    if (terminal_) write_controls(stderr, kEraseLine);
+}
+
+void Progress::show(uint64_t done, uint64_t keys) {
+    const auto now = std::chrono::steady_clock::now();
+    if (now < next_) return;
+    next_ = now + (terminal_ ? kBetweenBars : kBetweenLines);
+    std::string line = std::string(doing_) + ": ";
+    if (total_ > 0) {
+        const uint64_t percent = std::min(done, total_) * 100 / total_;
+        const size_t filled = percent * kBarColumns / 100;
+        line += "[" + std::string(filled, '#') + std::string(kBarColumns - filled, '.') + "] " +
+                std::to_string(percent) + " %, ";
+    }
+    line += keys_text(keys);
+    // A message that interrupts the bar begins at the left edge.
+    write_controls(stderr, terminal_ ? kEraseLine + line + "\r" : line + "\n");
+}
+
+std::string keys_text(uint64_t count) {
+    return std::to_string(count) + (count == 1 ? " key" : " keys");
+}
+
+Result<> print_result(const Caller& caller, Ledger& ledger, const Summary& summary) {
+    if (caller.json) std::printf("{%s,\"problems\":[", summary.fields.c_str());
+    const char* comma = "";
+    auto listed = ledger.for_each([&](const Problem& problem) {
+        std::string where;
+        if (const auto database = problem.database; database && caller.json)
+            where = "\"database\":" + std::to_string(*database) + "," +
+                    json_bytes("key", problem.key) + ",";
+        else if (database)
+            where = "db" + std::to_string(*database) + "\t" + shown(problem.key) + "\t";
+        if (caller.json)
+            std::printf("%s\n{%s\"reason\":%s}", std::exchange(comma, ","), where.c_str(),
+                        json_string(problem.reason).c_str());
+        else
+            std::puts((where + shown(problem.reason)).c_str());
+    });
+    std::puts(caller.json ? "]}" : summary.sentence.c_str());
+    return listed;
+}
+
+int print_error(const Caller& caller, const Error& error) {
+    switch (error.code) {
+        case Errc::InvalidArgument:
+            return caller.fail(kUsage, error.context);
+        case Errc::Unavailable:
+            return caller.fail(kUnreachable, error.context);
+        case Errc::Conflict:
+            return caller.fail(kRefused, error.context);
+        default:
+            return caller.fail(kFailed, error.context);
+    }
+}
+
+std::unexpected<Error> resumable(Error error) {
+    error.context += "\nWhen the cause is gone, repeat the command with --resume.";
+    return std::unexpected(std::move(error));
+}
+
+}  // namespace asterias::app

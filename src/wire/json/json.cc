@@ -1,0 +1,138 @@
+#include "wire/json/json.h"
+
+#include <array>
+
+namespace asterias::json {
+namespace {
+
+constexpr std::string_view kAlphabet =
+    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+constexpr uint8_t kNoDigit = 64;
+constexpr auto kDigits = [] {
+    std::array<uint8_t, 256> digits{};
+    digits.fill(kNoDigit);
+    for (uint8_t i = 0; i < kNoDigit; ++i)
+        digits[static_cast<uint8_t>(kAlphabet[i])] = i;
+    digits['-'] = digits['+'];
+    digits['_'] = digits['/'];
+    return digits;
+}();
+
+// The length of the character at `at`, or 0 if there is none (RFC 3629, section 4).
+inline size_t character_bytes(std::string_view text, size_t at) {
+    const auto byte = [&](size_t i) { return static_cast<uint8_t>(text[at + i]); };
+    const uint8_t first = byte(0);
+    if (first < 0x80) return 1;
+    const size_t count = 2U + (first >= 0xE0) + (first >= 0xF0);
+    if (first < 0xC2 || first > 0xF4 || at + count > text.size()) return 0;
+    for (size_t i = 1; i < count; ++i)
+        if ((byte(i) & 0xC0) != 0x80) return 0;
+    const bool overlong = (first == 0xE0 && byte(1) < 0xA0) || (first == 0xF0 && byte(1) < 0x90);
+    const bool beyond = (first == 0xED && byte(1) > 0x9F) || (first == 0xF4 && byte(1) > 0x8F);
+    return overlong || beyond ? 0 : count;
+}
+
+// How each byte is written in a string.
+struct Spelling {
+    std::array<char, 7> text;
+    uint8_t size;
+};
+constexpr auto kSpellings = [] {
+    constexpr std::string_view kEscaped = "\"\\\n\r\t", kLetters = "\"\\nrt";
+    std::array<Spelling, 256> all{};
+    for (size_t c = 0; c < all.size(); ++c)
+        all[c] = {{static_cast<char>(c)}, 1};
+    for (size_t c = 0; c < ' '; ++c)
+        all[c] = {{'\\', 'u', '0', '0', "01"[c >> 4], "0123456789abcdef"[c & 15]}, 6};
+    for (size_t i = 0; i < kEscaped.size(); ++i)
+        all[static_cast<uint8_t>(kEscaped[i])] = {{'\\', kLetters[i]}, 2};
+    return all;
+}();
+
+// `text` is UTF-8. This runs on the event loop, also for 16 MiB of zeros, so it has no branches.
+void append_string(std::string& out, std::string_view text) {
+    constexpr size_t kSlack = 128;  // for the last copy, and for the end of the document
+    out += '"';
+    const size_t from = out.size();
+    size_t size = from;
+    for (const uint8_t c : text)
+        size += kSpellings[c].size;
+    out.resize(size + kSlack);
+    char* to = out.data() + from;
+    for (const uint8_t c : text) {
+        std::memcpy(to, &kSpellings[c], sizeof(Spelling));
+        to += kSpellings[c].size;
+    }
+    out.resize(size);
+    out += '"';
+}
+
+}  // namespace
+
+const Value* Value::find(std::string_view name) const {
+    for (size_t i = 0; kind == Kind::Object && i < items.size(); i += 2)
+        if (items[i].text.view() == name) return &items[i + 1];
+    return nullptr;
+}
+
+bool is_utf8(std::string_view bytes) {
+    for (size_t at = 0; at < bytes.size();) {
+        const size_t count = character_bytes(bytes, at);
+        if (count == 0) return false;
+        at += count;
+    }
+    return true;
+}
+
+std::string quoted(std::string_view text) {
+    std::string valid, out;
+    for (size_t at = 0; at < text.size();) {
+        const size_t count = character_bytes(text, at);
+        valid += count > 0 ? text.substr(at, count) : "\uFFFD";
+        at += count > 0 ? count : 1;
+    }
+    append_string(out, valid);
+    return out;
+}
+
+void append_bytes(std::string& out, std::string_view bytes) {
+    if (is_utf8(bytes)) return append_string(out, bytes);
+    out.append(R"({"base64":")").append(to_base64(bytes)).append("\"}");
+}
+
+void append_integer(std::string& out, int64_t number) {
+    constexpr int64_t kExact = int64_t{1} << 53;
+    const std::string digits = std::to_string(number);
+    out += number > -kExact && number < kExact ? digits : '"' + digits + '"';
+}
+
+std::string to_base64(std::string_view bytes) {
+    std::string out((bytes.size() + 2) / 3 * 4, '=');
+    char* to = out.data();
+    uint32_t word = 0, bits = 0;
+    for (const char c : bytes) {
+        word = word << 8 | static_cast<uint8_t>(c);
+        for (bits += 8; bits >= 6; bits -= 6)
+            *to++ = kAlphabet[word >> (bits - 6) & 63];
+    }
+    if (bits > 0) *to = kAlphabet[word << (6 - bits) & 63];
+    return out;
+}
+
+std::optional<std::string> from_base64(std::string_view text) {
+    std::string out;
+    out.reserve(text.size() / 4 * 3 + 2);
+    uint32_t word = 0, bits = 0;
+    for (const char c : text.substr(0, text.find_last_not_of("=\r\n") + 1)) {
+        if (c == '\r' || c == '\n') continue;
+        const uint8_t digit = kDigits[static_cast<uint8_t>(c)];
+        if (digit == kNoDigit) return std::nullopt;
+        word = word << 6 | digit;
+        bits += 6;
+        if (bits >= 8) out += static_cast<char>(word >> (bits -= 8));
+    }
+    if (bits == 6) return std::nullopt;
+    return out;
+}
+
+}  // namespace asterias::json

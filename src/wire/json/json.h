@@ -1,0 +1,44 @@
+// wire/json/json.h: reads JSON, and writes bytes as JSON. Reference: RFC 8259, RFC 4648.
+// 1. A string without escapes is a slice of the input, and a number keeps its digits.
+// 2. Memory and depth are bounded by the two constants below.
+// Threading: pure functions.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/result.h"
+
+namespace asterias::json {
+
+inline constexpr size_t kDepthMax = 32;            // json-depth-max
+inline constexpr size_t kValuesMax = 1024 * 1024;  // json-values-max
+
+struct Value {
+    enum class Kind : uint8_t { Null, Boolean, Number, String, Array, Object };
+    Kind kind = Kind::Null;
+    Bytes text;                // a string as UTF-8; another scalar as it was written
+    std::vector<Value> items;  // of an object: a name and its value in turn
+
+    // The member of an object, or null.
+    const Value* find(std::string_view name) const;
+};
+
+// Errors: InvalidArgument, with the position and what was expected there.
+Result<Value> parse(const Bytes& text);
+
+bool is_utf8(std::string_view bytes);
+// A string for people: each byte that is not UTF-8 becomes U+FFFD.
+std::string quoted(std::string_view text);
+// Appends data without loss: a string if it is UTF-8, else {"base64":"..."}.
+void append_bytes(std::string& out, std::string_view bytes);
+// Appends a number, or a string if a double cannot tell it from its neighbours.
+void append_integer(std::string& out, int64_t number);
+
+std::string to_base64(std::string_view bytes);
+// Takes both alphabets, with or without padding and line ends.
+std::optional<std::string> from_base64(std::string_view text);
+
+}  // namespace asterias::json
