@@ -1,6 +1,9 @@
 #include "wire/json/json.h"
 
 #include <array>
+#include <charconv>
+
+#include "base/text.h"
 
 namespace asterias::json {
 namespace {
@@ -17,20 +20,6 @@ constexpr auto kDigits = [] {
     digits['_'] = digits['/'];
     return digits;
 }();
-
-// The length of the character at `at`, or 0 if there is none (RFC 3629, section 4).
-inline size_t character_bytes(std::string_view text, size_t at) {
-    const auto byte = [&](size_t i) { return static_cast<uint8_t>(text[at + i]); };
-    const uint8_t first = byte(0);
-    if (first < 0x80) return 1;
-    const size_t count = 2U + (first >= 0xE0) + (first >= 0xF0);
-    if (first < 0xC2 || first > 0xF4 || at + count > text.size()) return 0;
-    for (size_t i = 1; i < count; ++i)
-        if ((byte(i) & 0xC0) != 0x80) return 0;
-    const bool overlong = (first == 0xE0 && byte(1) < 0xA0) || (first == 0xF0 && byte(1) < 0x90);
-    const bool beyond = (first == 0xED && byte(1) > 0x9F) || (first == 0xF4 && byte(1) > 0x8F);
-    return overlong || beyond ? 0 : count;
-}
 
 // How each byte is written in a string.
 struct Spelling {
@@ -67,6 +56,14 @@ void append_string(std::string& out, std::string_view text) {
     out += '"';
 }
 
+template <class Number>
+Number number_of(const Value& value) {
+    Number number = 0;
+    const std::string_view digits = value.text.view();
+    if (value.kind == Value::Kind::Number) std::from_chars(digits.begin(), digits.end(), number);
+    return number;
+}
+
 }  // namespace
 
 const Value* Value::find(std::string_view name) const {
@@ -75,23 +72,56 @@ const Value* Value::find(std::string_view name) const {
     return nullptr;
 }
 
+const Value& Value::operator[](std::string_view name) const {
+    static const Value missing;
+    const Value* member = find(name);
+    return member ? *member : missing;
+}
+
+std::string Value::string(std::string_view name) const {
+    const Value& member = (*this)[name];
+    return member.kind == Kind::Null ? "" : member.text.str();
+}
+
+uint64_t Value::number(std::string_view name) const { return number_of<uint64_t>((*this)[name]); }
+double Value::decimal(std::string_view name) const { return number_of<double>((*this)[name]); }
+
+bool Value::boolean(std::string_view name) const {
+    const Value& member = (*this)[name];
+    return member.kind == Kind::Boolean && member.text.view() == "true";
+}
+
+std::span<const Value> Value::array(std::string_view name) const {
+    const Value& member = (*this)[name];
+    return member.kind == Kind::Array ? member.items : std::span<const Value>{};
+}
+
+Value parse_or_null(std::string_view text) { return parse(Bytes::copy(text)).value_or(Value{}); }
+
 bool is_utf8(std::string_view bytes) {
     for (size_t at = 0; at < bytes.size();) {
-        const size_t count = character_bytes(bytes, at);
+        const bool ascii = static_cast<uint8_t>(bytes[at]) < 0x80;
+        const size_t count = ascii ? 1 : character_bytes(bytes.substr(at));
         if (count == 0) return false;
         at += count;
     }
     return true;
 }
 
-std::string quoted(std::string_view text) {
-    std::string valid, out;
-    for (size_t at = 0; at < text.size();) {
-        const size_t count = character_bytes(text, at);
-        valid += count > 0 ? text.substr(at, count) : "\uFFFD";
-        at += count > 0 ? count : 1;
+void append_text(std::string& out, std::string_view text) {
+    if (is_utf8(text)) return append_string(out, text);
+    std::string valid;
+    while (!text.empty()) {
+        const size_t count = character_bytes(text);
+        valid += count > 0 ? text.substr(0, count) : "\uFFFD";
+        text.remove_prefix(count > 0 ? count : 1);
     }
     append_string(out, valid);
+}
+
+std::string quoted(std::string_view text) {
+    std::string out;
+    append_text(out, text);
     return out;
 }
 

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -24,14 +25,27 @@ struct Value {
 
     // The member of an object, or null.
     const Value* find(std::string_view name) const;
+    bool has(std::string_view name) const { return find(name) != nullptr; }
+
+    // The getters read a member of an object. They serve replies of older and newer nodes, so a
+    // member that is missing, null or of another kind reads as empty, 0 or false.
+    const Value& operator[](std::string_view name) const [[clang::lifetimebound]];
+    std::string string(std::string_view name) const;  // a number or boolean as it was written
+    uint64_t number(std::string_view name) const;     // without its decimals
+    double decimal(std::string_view name) const;
+    bool boolean(std::string_view name) const;
+    std::span<const Value> array(std::string_view name) const [[clang::lifetimebound]];
 };
 
 // Errors: InvalidArgument, with the position and what was expected there.
 Result<Value> parse(const Bytes& text);
+// The document, or a null value if `text` is not JSON.
+Value parse_or_null(std::string_view text);
 
 bool is_utf8(std::string_view bytes);
 // A string for people: each byte that is not UTF-8 becomes U+FFFD.
 std::string quoted(std::string_view text);
+void append_text(std::string& out, std::string_view text);
 // Appends data without loss: a string if it is UTF-8, else {"base64":"..."}.
 void append_bytes(std::string& out, std::string_view bytes);
 // Appends a number, or a string if a double cannot tell it from its neighbours.

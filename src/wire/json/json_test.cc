@@ -1,6 +1,10 @@
 #include "wire/json/json.h"
 
+#include <cmath>
+
 #include <gtest/gtest.h>
+
+#include "wire/json/writer.h"
 
 namespace asterias::json {
 namespace {
@@ -40,6 +44,40 @@ TEST(Json, Base64IsReadAsCommonToolsWriteIt) {
         EXPECT_EQ(from_base64(text), "\xfb\xff\xfe!");
     for (const char* text : {"A", "AA=A", "A A"})
         EXPECT_FALSE(from_base64(text)) << text;
+}
+
+TEST(Json, GettersReadWhatIsMissingOrOfAnotherKindAsEmpty) {
+    const Value value = parse_or_null(
+        R"({"n":18446744073709551615,"d":2.5,"s":"7","t":true,"z":null,"a":[{"n":1}],"o":{"n":2}})");
+    EXPECT_EQ(value.number("n"), UINT64_MAX);
+    EXPECT_EQ(value.number("d"), 2U);
+    EXPECT_EQ(value.decimal("d"), 2.5);
+    EXPECT_EQ(value.string("s") + value.string("d") + value.string("z"), "72.5");
+    EXPECT_TRUE(value.boolean("t"));
+    EXPECT_EQ(value.array("a")[0].number("n"), 1U);
+    EXPECT_EQ(value["o"].number("n"), 2U);
+    EXPECT_EQ(value.number("s") + value["x"]["y"].number("n") + value.array("o").size(), 0U);
+    EXPECT_FALSE(value.boolean("n") || value.has("x") || parse_or_null("<html>").has("n"));
+}
+
+TEST(JsonWriter, FieldsKeepTheirOrder) {
+    const std::vector<std::string> words{"a", "bc"};
+    Object object = Object().add("z", 1).add("a\"", "x\n\xff").add("t", true).add("0", nullptr);
+    object.add("words", Array::of(words)).add("sizes", Array::of(words, &std::string::size));
+    object.merge(Object()).merge(Object().add("in", Object().add("none", Array())));
+    EXPECT_EQ(object.text(), R"({"z":1,"a\"":"x\n�","t":true,"0":null,"words":["a","bc"],)"
+                             R"("sizes":[1,2],"in":{"none":[]}})");
+    EXPECT_EQ(Object().merge(object).text(), object.text());
+}
+
+TEST(JsonWriter, EveryKindOfValueIsWritten) {
+    Array numbers = Array().add(INT64_MIN).add(UINT64_MAX).add(uint8_t{7}).add(Exact{INT64_MAX});
+    EXPECT_EQ(numbers.text(),
+              R"([-9223372036854775808,18446744073709551615,7,"9223372036854775807"])");
+    Array others = Array().add(Fixed{2.0 / 3, 2}).add(Fixed{-1.6, 0}).add(Fixed{NAN, 1});
+    others.add(std::optional<int>()).add(std::optional("x")).add(Data{"\xff"}).add(Raw{"[1]"});
+    EXPECT_EQ(others.text(), R"([0.67,-2,null,null,"x",{"base64":"/w=="},[1]])");
+    EXPECT_TRUE(read(Array().add(Fixed{-1.7e308, 17}).text()));
 }
 
 }  // namespace
