@@ -8,7 +8,7 @@ set(MAY_test_support base)
 set(MAY_wire base wire)
 set(MAY_port base)
 set(MAY_core base wire core)
-set(MAY_facet base wire core facet)
+set(MAY_facet base wire proto core facet)
 set(MAY_proto base wire)
 set(MAY_journal base wire port)
 set(MAY_runtime base wire port)
@@ -21,6 +21,9 @@ set(MAY_sim base wire core facet proto port journal runtime engine service edge 
 set(MAY_tool base wire core facet proto port runtime service edge client tool app)
 set(MAY_app base wire core facet proto port journal runtime engine service edge client lab sim tool
             app)
+
+set(GENERATED ${CMAKE_BINARY_DIR}/generated)
+include_directories(${GENERATED})
 
 # Sets `out` to the units that compile `sources`: files that include up to ASTERIAS_BATCH of them.
 # CMake's own unity files name absolute paths, which a second clone would not find in the cache.

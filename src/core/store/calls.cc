@@ -21,17 +21,16 @@ constexpr CallSize least_size(int words, int first, int last, int step, int coun
 
 constexpr std::array<CallRow, kCallNumbersMax> kRows = [] {
     std::array<CallRow, kCallNumbersMax> rows{};
-#define DATA_COMMAND(n, function, id, name, arity, flags, first, last, step, count_at, level, ...) \
-    if (rows[n].number) throw "a number is given once";                                            \
-    rows[n] = {n,                                                                                  \
-               name,                                                                               \
-               ((flags) & kWrite) != 0,                                                            \
-               ((flags) & kDenyOom) != 0,                                                          \
-               ((flags) & kUnnamedKeys) != 0,                                                      \
-               Level::level,                                                                       \
+#define ROW(n, id, name, arity, flags, first, last, step, count_at, level, ...) \
+    if ((n) != 0 && rows[n].number) throw "a number is given once";             \
+    rows[n] = {n,                                                               \
+               name,                                                            \
+               ((flags) & kWrite) != 0,                                         \
+               ((flags) & kDenyOom) != 0,                                       \
+               ((flags) & kUnnamedKeys) != 0,                                   \
+               Level::level,                                                    \
                least_size((arity) < 0 ? -(arity) : (arity), first, last, step, count_at)};
 #include "facet/all/commands.def"
-#undef DATA_COMMAND
     return rows;
 }();
 

@@ -1,3 +1,3 @@
-module(DEPS base wire/rdb port core/store proto/resp service/execute service/pubsub
+module(DEPS base port core/store facet/all proto/resp service/execute service/pubsub
             edge/shared
-       TEST_DEPS runtime/sim)
+       TEST_DEPS wire/rdb runtime/sim)

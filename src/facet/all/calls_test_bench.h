@@ -84,10 +84,9 @@ struct TestRow {
     int first, last, step, count_at;
 };
 inline constexpr TestRow kTestRows[] = {
-#define DATA_COMMAND(number, function, id, name, arity, flags, first, last, step, count_at, ...) \
+#define ROW(number, id, name, arity, flags, first, last, step, count_at, ...) \
     {number, name, first, last, step, count_at},
 #include "facet/all/commands.def"
-#undef DATA_COMMAND
 };
 
 inline Command CallBench::command_of(const std::vector<std::string>& words) {
@@ -95,7 +94,7 @@ inline Command CallBench::command_of(const std::vector<std::string>& words) {
     for (char& c : name)
         c = static_cast<char>(c + 32);
     for (const TestRow& row : kTestRows) {
-        if (row.name != name) continue;
+        if (row.name != name || row.number == 0) continue;
         Command command = Store::make(Op::Call, {}, {}, 0, row.number);
         const int size = static_cast<int>(words.size());
         const int last = row.last < 0 ? size + row.last : row.last;

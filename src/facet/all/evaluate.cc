@@ -14,17 +14,15 @@
 
 namespace asterias::kv {
 
-#define DATA_COMMAND(number, function, ...) Reply function(Run& run);
+#define EVALUATOR(number, function) Reply function(Run& run);
 #include "facet/all/commands.def"
-#undef DATA_COMMAND
 
 namespace {
 
 constexpr auto kCalls = [] {
     std::array<Reply (*)(Run&), kCallNumbersMax> functions{};
-#define DATA_COMMAND(number, function, ...) functions[number] = &(function);
+#define EVALUATOR(number, function) functions[number] = &(function);
 #include "facet/all/commands.def"
-#undef DATA_COMMAND
     return functions;
 }();
 

@@ -1,1 +1,1 @@
-module(DEPS base core/store facet/list)
+module(DEPS base wire/rdb core/store proto/resp facet/parse facet/list)

@@ -1,1 +1,1 @@
-module(DEPS base core/store TEST_DEPS facet/all)
+module(DEPS base wire core/store proto/resp facet/parse TEST_DEPS facet/all)

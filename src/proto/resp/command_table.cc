@@ -16,7 +16,6 @@ constexpr auto kConn = CommandGroup::Connection;
 constexpr auto kGeneric = CommandGroup::Generic;
 constexpr auto kMessaging = CommandGroup::PubSub;
 constexpr auto kServer = CommandGroup::Server;
-constexpr auto kString = CommandGroup::String;
 constexpr auto kTransactions = CommandGroup::Transactions;
 constexpr auto kKeyed = CommandClass::Keyed;
 constexpr auto kBatch = CommandClass::Batch;
@@ -31,7 +30,6 @@ constexpr uint32_t kEarly = kSession | kFast | kNoAuth | kAllowBusy;
 
 // clang-format off
 constexpr std::array<CommandSpec, kCommandCount> kTable = {{
-    {Append, "append", 3, kWrite | kDenyOom | kFast, 1, 1, 1, kString, kKeyed, "Adds a string to the end of the string at a key, or creates the key with it", Append},
     {AsteriasBackup, "asterias.backup", -5, kReadOnly | kNoScript | kDangerous, 0, 0, 0, kServer, kSpan, "Reads a frozen view of a keyspace; only for the command asterias backup", AsteriasBackup},
     {AsteriasRequest, "asterias.request", -4, kNoScript | kFast, 0, 0, 0, kConn, kLocal, "Runs a command with a client ID and a sequence number, so that a repeated request takes effect only once", AsteriasRequest},
     {AsteriasRestore, "asterias.restore", -4, kWrite | kAdmin | kNoScript, 0, 0, 0, kServer, kSpan, "Fills a keyspace from a backup; only for the command asterias restore", AsteriasRestore},
@@ -62,30 +60,14 @@ constexpr std::array<CommandSpec, kCommandCount> kTable = {{
     {ConfigHelp, "config|help", 2, kAlways, 0, 0, 0, kServer, kLocal, "Lists the subcommands", Config},
     {ConfigResetStat, "config|resetstat", 2, kAdmin | kSession, 0, 0, 0, kServer, kLocal, "Resets the counters that INFO and LATENCY HISTOGRAM report", Config},
     {ConfigSet, "config|set", -4, kAdmin | kSession, 0, 0, 0, kServer, kLocal, "Changes settings of this node without saving them", Config},
-    {Copy, "copy", -3, kWrite | kDenyOom, 1, 2, 1, kGeneric, kKeyed, "Copies a key to another name or database, with its time to live", Copy},
     {DbSize, "dbsize", 1, kReadOnly | kFast, 0, 0, 0, kServer, kSpan, "Returns the number of keys in the database, or an estimate if there are many", DbSize},
     {Debug, "debug", -2, kAdmin | kSession, 0, 0, 0, kServer, kLocal, "Pauses this connection (SLEEP), if enable-debug-command allows it", Debug},
-    {Decr, "decr", 2, kWrite | kDenyOom | kFast, 1, 1, 1, kString, kKeyed, "Subtracts 1 from the integer at a key, starting from 0 if the key does not exist", Decr},
-    {DecrBy, "decrby", 3, kWrite | kDenyOom | kFast, 1, 1, 1, kString, kKeyed, "Subtracts a number from the integer at a key, starting from 0 if the key does not exist", DecrBy},
-    {Del, "del", -2, kWrite, 1, -1, 1, kGeneric, kKeyed, "Deletes the given keys", Del},
     {Discard, "discard", 1, kSession | kFast | kAllowBusy, 0, 0, 0, kTransactions, kBatch, "Drops the commands queued since MULTI and stops watching keys", Discard},
     {Echo, "echo", 2, kAlways | kFast, 0, 0, 0, kConn, kLocal, "Sends the given string back", Echo},
     {Exec, "exec", 1, kSession | kSkipSlowlog, 0, 0, 0, kTransactions, kBatch, "Runs the commands queued since MULTI as one transaction, unless a watched key has changed", Exec},
-    {Exists, "exists", -2, kReadOnly | kFast, 1, -1, 1, kGeneric, kKeyed, "Counts how many of the given keys exist", Exists},
-    {Expire, "expire", -3, kWrite | kFast, 1, 1, 1, kGeneric, kKeyed, "Makes a key expire after a number of seconds", Expire},
-    {ExpireAt, "expireat", -3, kWrite | kFast, 1, 1, 1, kGeneric, kKeyed, "Makes a key expire at a Unix time in seconds", ExpireAt},
-    {ExpireTime, "expiretime", 2, kReadOnly | kFast, 1, 1, 1, kGeneric, kKeyed, "Returns the Unix time in seconds at which a key expires", ExpireTime},
     {FlushAll, "flushall", -1, kWrite | kDangerous, 0, 0, 0, kServer, kSpan, "Deletes all keys of all databases, one keyspace after the other", FlushAll},
     {FlushDb, "flushdb", -1, kWrite | kDangerous, 0, 0, 0, kServer, kSpan, "Deletes all keys of the database, one keyspace after the other", FlushDb},
-    {Get, "get", 2, kReadOnly | kFast, 1, 1, 1, kString, kKeyed, "Returns the string at a key", Get},
-    {GetDel, "getdel", 2, kWrite | kFast, 1, 1, 1, kString, kKeyed, "Returns the string at a key and deletes the key", GetDel},
-    {GetEx, "getex", -2, kWrite | kFast, 1, 1, 1, kString, kKeyed, "Returns the string at a key, and can change when the key expires", GetEx},
-    {GetRange, "getrange", 4, kReadOnly, 1, 1, 1, kString, kKeyed, "Returns part of the string at a key", GetRange},
-    {GetSet, "getset", 3, kWrite | kDenyOom | kFast, 1, 1, 1, kString, kKeyed, "Sets a key to a string and returns its previous string", GetSet},
     {Hello, "hello", -1, kEarly, 0, 0, 0, kConn, kLocal, "Selects the protocol version, and can also authenticate and name the connection", Hello},
-    {Incr, "incr", 2, kWrite | kDenyOom | kFast, 1, 1, 1, kString, kKeyed, "Adds 1 to the integer at a key, starting from 0 if the key does not exist", Incr},
-    {IncrBy, "incrby", 3, kWrite | kDenyOom | kFast, 1, 1, 1, kString, kKeyed, "Adds a number to the integer at a key, starting from 0 if the key does not exist", IncrBy},
-    {IncrByFloat, "incrbyfloat", 3, kWrite | kDenyOom | kFast, 1, 1, 1, kString, kKeyed, "Adds a decimal number to the number at a key, starting from 0 if the key does not exist", IncrByFloat},
     {Info, "info", -1, kAlways | kDangerous, 0, 0, 0, kServer, kLocal, "Returns the version, memory use, counters and other figures of this node", Info},
     {Keys, "keys", 2, kReadOnly | kDangerous, 0, 0, 0, kGeneric, kSpan, "Returns the keys of the database that match a pattern", Keys},
     {Latency, "latency", -2, 0, 0, 0, 0, kServer, kLocal, "Groups commands about the latency of this node", Latency},
@@ -96,18 +78,13 @@ constexpr std::array<CommandSpec, kCommandCount> kTable = {{
     {LatencyHistory, "latency|history", 3, kAdmin | kSession, 0, 0, 0, kServer, kLocal, "Returns the durations recorded for an event, with their times", Latency},
     {LatencyLatest, "latency|latest", 2, kAdmin | kSession, 0, 0, 0, kServer, kLocal, "Returns the latest and the longest duration recorded for each event", Latency},
     {LatencyReset, "latency|reset", -2, kAdmin | kSession, 0, 0, 0, kServer, kLocal, "Deletes the durations recorded for the given events, or for all", Latency},
-    {Lcs, "lcs", -3, kReadOnly, 1, 2, 1, kString, kKeyed, "Finds the longest common subsequence of the strings at two keys", Lcs},
     {Lolwut, "lolwut", -1, kReadOnly | kFast, 0, 0, 0, kServer, kLocal, "Draws a starfish and shows the version of Asterias", Lolwut},
     {Memory, "memory", -2, 0, 0, 0, 0, kServer, kLocal, "Groups commands about memory use", Memory},
     {MemoryDoctor, "memory|doctor", 2, 0, 0, 0, 0, kServer, kLocal, "Reports which memory limits are nearly reached on the shard of this connection", Memory},
     {MemoryHelp, "memory|help", 2, kAlways, 0, 0, 0, kServer, kLocal, "Lists the subcommands", Memory},
     {MemoryStats, "memory|stats", 2, 0, 0, 0, 0, kServer, kLocal, "Returns how much memory the clients on the shard of this connection use", Memory},
     {MemoryUsage, "memory|usage", -3, kReadOnly, 2, 2, 1, kServer, kKeyed, "Estimates how many bytes a key and its value take in storage", Memory},
-    {MGet, "mget", -2, kReadOnly | kFast, 1, -1, 1, kString, kKeyed, "Returns the strings at the given keys", MGet},
     {Monitor, "monitor", 1, kAdmin | kSession, 0, 0, 0, kServer, kLocal, "Shows the commands that clients send to this node", Monitor},
-    {Move, "move", 3, kWrite | kFast, 1, 1, 1, kGeneric, kKeyed, "Moves a key to another database, if the key does not exist there", Move},
-    {MSet, "mset", -3, kWrite | kDenyOom, 1, -1, 2, kString, kKeyed, "Sets several keys to strings in one atomic step", MSet},
-    {MSetNx, "msetnx", -3, kWrite | kDenyOom, 1, -1, 2, kString, kKeyed, "Sets several keys to strings if none of them exists", MSetNx},
     {Multi, "multi", 1, kSession | kFast | kAllowBusy, 0, 0, 0, kTransactions, kBatch, "Begins a transaction, whose commands are queued until EXEC", Multi},
     {Object, "object", -2, 0, 0, 0, 0, kGeneric, kLocal, "Groups commands about how a value is stored", Object},
     {ObjectEncoding, "object|encoding", 3, kReadOnly, 2, 2, 1, kGeneric, kKeyed, "Returns the encoding that Redis would use for the value at a key", Object},
@@ -115,14 +92,8 @@ constexpr std::array<CommandSpec, kCommandCount> kTable = {{
     {ObjectHelp, "object|help", 2, kAlways, 0, 0, 0, kGeneric, kLocal, "Lists the subcommands", Object},
     {ObjectIdleTime, "object|idletime", 3, kReadOnly, 2, 2, 1, kGeneric, kKeyed, "Returns the number of seconds since a key was last written", Object},
     {ObjectRefCount, "object|refcount", 3, kReadOnly, 2, 2, 1, kGeneric, kKeyed, "Returns 1 if the key exists", Object},
-    {Persist, "persist", 2, kWrite | kFast, 1, 1, 1, kGeneric, kKeyed, "Removes the time to live of a key, so that it does not expire", Persist},
-    {PExpire, "pexpire", -3, kWrite | kFast, 1, 1, 1, kGeneric, kKeyed, "Makes a key expire after a number of milliseconds", PExpire},
-    {PExpireAt, "pexpireat", -3, kWrite | kFast, 1, 1, 1, kGeneric, kKeyed, "Makes a key expire at a Unix time in milliseconds", PExpireAt},
-    {PExpireTime, "pexpiretime", 2, kReadOnly | kFast, 1, 1, 1, kGeneric, kKeyed, "Returns the Unix time in milliseconds at which a key expires", PExpireTime},
     {Ping, "ping", -1, kFast, 0, 0, 0, kConn, kLocal, "Returns PONG or the given string", Ping},
-    {PSetEx, "psetex", 4, kWrite | kDenyOom, 1, 1, 1, kString, kKeyed, "Sets a key to a string, and makes it expire after a number of milliseconds", PSetEx},
     {PSubscribe, "psubscribe", -2, kSubscribing, 0, 0, 0, kMessaging, kMessage, "Subscribes to all channels whose names match the given patterns", PSubscribe},
-    {PTtl, "pttl", 2, kReadOnly | kFast, 1, 1, 1, kGeneric, kKeyed, "Returns how many milliseconds remain until a key expires", PTtl},
     {Publish, "publish", 3, kPublishing, 0, 0, 0, kMessaging, kMessage, "Sends a message to the subscribers of a channel on all nodes", Publish},
     {PubSub, "pubsub", -2, 0, 0, 0, 0, kMessaging, kMessage, "Groups commands about channels and their subscribers", PubSub},
     {PubSubChannels, "pubsub|channels", -2, kPubSub | kAlways, 0, 0, 0, kMessaging, kMessage, "Returns the channels that have subscribers", PubSub},
@@ -134,15 +105,9 @@ constexpr std::array<CommandSpec, kCommandCount> kTable = {{
     {PUnsubscribe, "punsubscribe", -1, kSubscribing, 0, 0, 0, kMessaging, kMessage, "Ends the subscriptions to the given patterns, or to all patterns", PUnsubscribe},
     {Quit, "quit", -1, kEarly, 0, 0, 0, kConn, kLocal, "Answers OK and closes the connection", Quit},
     {RandomKey, "randomkey", 1, kReadOnly, 0, 0, 0, kGeneric, kSpan, "Returns a random key of the database, each with the same probability", RandomKey},
-    {Rename, "rename", 3, kWrite, 1, 2, 1, kGeneric, kKeyed, "Gives a key a new name, and replaces a key that already has that name", Rename},
-    {RenameNx, "renamenx", 3, kWrite | kFast, 1, 2, 1, kGeneric, kKeyed, "Gives a key a new name, if no key has that name yet", RenameNx},
     {Reset, "reset", 1, kEarly, 0, 0, 0, kConn, kLocal, "Returns the connection to its initial state", Reset},
     {Scan, "scan", -2, kReadOnly, 0, 0, 0, kGeneric, kSpan, "Returns some keys of the database, and a cursor to continue with", Scan},
     {Select, "select", 2, kAlways | kFast, 0, 0, 0, kConn, kLocal, "Chooses the database for the next commands of the connection", Select},
-    {Set, "set", -3, kWrite | kDenyOom, 1, 1, 1, kString, kKeyed, "Sets a key to a string", Set},
-    {SetEx, "setex", 4, kWrite | kDenyOom, 1, 1, 1, kString, kKeyed, "Sets a key to a string, and makes it expire after a number of seconds", SetEx},
-    {SetNx, "setnx", 3, kWrite | kDenyOom | kFast, 1, 1, 1, kString, kKeyed, "Sets a key to a string if the key does not exist", SetNx},
-    {SetRange, "setrange", 4, kWrite | kDenyOom, 1, 1, 1, kString, kKeyed, "Replaces part of the string at a key, starting at a given offset", SetRange},
     {SlowLog, "slowlog", -2, 0, 0, 0, 0, kServer, kLocal, "Groups commands about the slow log of this node", SlowLog},
     {SlowLogGet, "slowlog|get", -2, kAdmin | kAlways, 0, 0, 0, kServer, kLocal, "Returns the latest entries of the slow log of this node", SlowLog},
     {SlowLogHelp, "slowlog|help", 2, kAlways, 0, 0, 0, kServer, kLocal, "Lists the subcommands", SlowLog},
@@ -150,23 +115,15 @@ constexpr std::array<CommandSpec, kCommandCount> kTable = {{
     {SlowLogReset, "slowlog|reset", 2, kAdmin | kAlways, 0, 0, 0, kServer, kLocal, "Deletes all entries of the slow log of this node", SlowLog},
     {SPublish, "spublish", 3, kPublishing, 1, 1, 1, kMessaging, kMessage, "Sends a message to the subscribers of a shard channel on all nodes", SPublish},
     {SSubscribe, "ssubscribe", -2, kSubscribing, 1, -1, 1, kMessaging, kMessage, "Subscribes to the given shard channels", SSubscribe},
-    {StrLen, "strlen", 2, kReadOnly | kFast, 1, 1, 1, kString, kKeyed, "Returns the length of the string at a key in bytes", StrLen},
     {Subscribe, "subscribe", -2, kSubscribing, 0, 0, 0, kMessaging, kMessage, "Subscribes to the given channels", Subscribe},
-    {SubStr, "substr", 4, kReadOnly, 1, 1, 1, kString, kKeyed, "Does the same as GETRANGE, which has replaced it", SubStr},
     {SUnsubscribe, "sunsubscribe", -1, kSubscribing, 1, -1, 1, kMessaging, kMessage, "Ends the subscriptions to the given shard channels, or to all shard channels", SUnsubscribe},
     {Time, "time", 1, kAlways | kFast, 0, 0, 0, kServer, kLocal, "Returns the current time on this node", Time},
-    {Touch, "touch", -2, kReadOnly | kFast, 1, -1, 1, kGeneric, kKeyed, "Counts how many of the given keys exist, like EXISTS", Touch},
-    {Ttl, "ttl", 2, kReadOnly | kFast, 1, 1, 1, kGeneric, kKeyed, "Returns how many seconds remain until a key expires", Ttl},
-    {Type, "type", 2, kReadOnly | kFast, 1, 1, 1, kGeneric, kKeyed, "Returns the type of the value at a key", Type},
-    {Unlink, "unlink", -2, kWrite | kFast, 1, -1, 1, kGeneric, kKeyed, "Deletes the given keys, like DEL", Unlink},
     {Unsubscribe, "unsubscribe", -1, kSubscribing, 0, 0, 0, kMessaging, kMessage, "Ends the subscriptions to the given channels, or to all channels", Unsubscribe},
     {Unwatch, "unwatch", 1, kSession | kFast | kAllowBusy, 0, 0, 0, kTransactions, kBatch, "Stops watching all keys", Unwatch},
     {Watch, "watch", -2, kSession | kFast | kAllowBusy, 1, -1, 1, kTransactions, kBatch, "Makes the next EXEC run only if the given keys have not changed", Watch},
-#define DATA_COMMAND(number, function, id, name, arity, flags, first, last, step, count_at, level, \
-                     group, syntax, summary)                                                       \
+#define ROW(number, id, name, arity, flags, first, last, step, count_at, level, group, syntax, summary) \
     {id, name, arity, flags, first, last, step, CommandGroup::group, kKeyed, summary, id, count_at, number},
 #include "facet/all/commands.def"
-#undef DATA_COMMAND
 }};
 // clang-format on
 
@@ -240,9 +197,12 @@ const CommandSpec* find_command(std::string_view name) { return kNames.find(kTab
 
 namespace {
 
+bool combines_sorted_sets(const CommandSpec& spec) {
+    return spec.group == CommandGroup::SortedSet && !spec.name.ends_with("mpop");
+}
+
 CommandRefused wrong_count(const CommandSpec& spec) {
-    const bool sorted_sets = spec.group == CommandGroup::SortedSet;
-    if (sorted_sets && spec.name.find("mpop") == std::string_view::npos)
+    if (combines_sorted_sets(spec))
         return {"ERR at least 1 input key is needed for '" + std::string(spec.name) + "' command"};
     return {"ERR numkeys should be greater than 0"};
 }
@@ -270,10 +230,8 @@ std::variant<std::vector<size_t>, CommandRefused> key_positions(const CommandSpe
     if (!spec.count_at) return keys;
     const auto at = static_cast<size_t>(spec.count_at);
     const auto count = integer_argument(request[at]);
-    if (const auto* error = std::get_if<ArgumentError>(&count)) {
-        const bool sorted_sets = wrong_count(spec).text.find("at least") != std::string::npos;
-        return sorted_sets ? CommandRefused{error->text} : wrong_count(spec);
-    }
+    if (const auto* error = std::get_if<ArgumentError>(&count))
+        return combines_sorted_sets(spec) ? CommandRefused{error->text} : wrong_count(spec);
     const int64_t counted = std::get<int64_t>(count);
     if (counted < 1) return wrong_count(spec);
     if (counted >= n - spec.count_at)

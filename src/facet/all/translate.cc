@@ -1,0 +1,82 @@
+#include "facet/all/translate.h"
+
+#include <algorithm>
+#include <array>
+
+#include "proto/resp/errors.h"
+
+namespace asterias::kv {
+
+#define PARSER(id, function) Translation function(const CommandWords& asked);
+#include "facet/all/commands.def"
+
+namespace {
+
+// Its keys, and all other arguments as they are.
+Translation as_call(const CommandWords& asked) {
+    const resp::CommandSpec& spec = asked.spec;
+    if (!spec.call)
+        return Refused{"ERR '" + std::string(spec.name) +
+                       "' is not a command on keys, and cannot be used here"};
+    auto found = resp::key_positions(spec, asked.words);
+    if (auto* refused = std::get_if<resp::CommandRefused>(&found))
+        return Refused{std::move(refused->text)};
+    const auto& keys = std::get<std::vector<size_t>>(found);
+    Command command{.op = Op::Call, .database = asked.database, .number = spec.call};
+    auto next_key = keys.begin();
+    for (size_t i = 1; i < asked.words.size(); ++i) {
+        if (next_key != keys.end() && *next_key == i) {
+            command.keys.push_back(asked.words[i]);
+            ++next_key;
+        } else if (i != static_cast<size_t>(spec.count_at)) {
+            command.values.push_back(asked.words[i]);
+        }
+    }
+    return Translated{std::move(command)};
+}
+
+bool has_longer(const std::vector<Bytes>& texts, size_t bytes_max) {
+    return std::ranges::any_of(texts, [=](const Bytes& text) { return text.size() > bytes_max; });
+}
+
+Refused too_long(const std::string& what, size_t bytes_max) {
+    return {"ERR " + what + " is longer than " + what + "-bytes-max (" + std::to_string(bytes_max) +
+            " bytes)"};
+}
+
+constexpr auto kParsers = [] {
+    std::array<Translation (*)(const CommandWords&), resp::kCommandCount> parsers{};
+    parsers.fill(as_call);
+#define PARSER(id, function) parsers[static_cast<size_t>(resp::CommandId::id)] = &(function);
+#include "facet/all/commands.def"
+    return parsers;
+}();
+
+}  // namespace
+
+Translation translate(const resp::CommandSpec& spec, const resp::Request& request,
+                      uint16_t database, const TranslateLimits& limits) {
+    Translation answer = kParsers[static_cast<size_t>(spec.id)]({spec, request, database, limits});
+    if (const auto* made = std::get_if<Translated>(&answer)) {
+        if (has_longer(made->command.keys, limits.key_bytes_max))
+            answer = too_long("key", limits.key_bytes_max);
+        else if (has_longer(made->command.values, limits.value_bytes_max))
+            answer = too_long("value", limits.value_bytes_max);
+    }
+    return answer;
+}
+
+Reply presented(Reply reply, Show show) {
+    using enum Reply::Kind;
+    if (show == Show::Flag && (reply.kind == Ok || reply.kind == Nil))
+        return Reply::number(reply.kind == Ok);
+    if (show == Show::BusyKey && reply.kind == Nil) return Reply::error(resp::kBusyKey);
+    if (show == Show::BusyOrWrong && reply.kind == Integer)
+        return Reply::error(reply.integer ? resp::kBusyKey : resp::kWrongDump);
+    if (show == Show::Seconds && reply.kind == Integer && reply.integer > 0)
+        reply.integer = reply.integer / 1000 + (reply.integer % 1000 >= 500);
+    if (show == Show::Map && reply.kind == Array) reply.kind = Map;
+    return reply;
+}
+
+}  // namespace asterias::kv

@@ -1,0 +1,68 @@
+// facet/parse/request.h: what the parser of a command is given, and what it returns.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <variant>
+
+#include "core/store/command.h"
+#include "proto/resp/arguments.h"
+#include "proto/resp/command_table.h"
+
+namespace asterias::kv {
+
+// How a reply is shown, where the command asks for another form than the store answers in.
+enum class Show : uint8_t {
+    AsIs,
+    Seconds,  // a positive integer of milliseconds, rounded to the nearest second as TTL of Redis
+    Flag,     // 1 for OK, 0 for nil
+    Map,      // an array of keys and values in turn
+    BusyKey,  // nil: RESTORE found the key
+    Text,     // of RESP3, verbatim
+    BusyOrWrong,  // 1: so it did; else its payload was wrong, which Redis looks at behind that
+};
+
+struct Translated {
+    Command command;
+    Show show = Show::AsIs;
+};
+struct Refused {
+    std::string text;  // a whole error reply; nothing was done
+};
+
+// In bytes, of each key and value; beyond them Refused names the option.
+struct TranslateLimits {
+    size_t key_bytes_max, value_bytes_max;
+    uint16_t databases;
+};
+
+using Translation = std::variant<Translated, Refused>;
+
+// A command as a client sent it. The number of its words fits the row.
+struct CommandWords {
+    const resp::CommandSpec& spec;
+    const resp::Request& words;
+    uint16_t database;
+    const TranslateLimits& limits;
+
+    // An operation on the key words[1].
+    Translated on_key(Op op, Show show = Show::AsIs) const {
+        Translated made{{.op = op, .database = database}, show};
+        made.command.keys.push_back(words[1]);
+        return made;
+    }
+    // An operation on `count` keys from words[first] on.
+    Translated on_keys(Op op, size_t first, size_t count) const;
+};
+
+// Sets the flags and the number that stand for the expiry.
+void set_expiry(Command& command, const resp::Expiry& expiry, Verb verb = Verb::Set);
+
+// The error, if the arguments were wrong.
+template <typename Options>
+std::optional<Refused> refusal(std::variant<Options, resp::ArgumentError>& parsed) {
+    auto* error = std::get_if<resp::ArgumentError>(&parsed);
+    return error ? std::optional(Refused{std::move(error->text)}) : std::nullopt;
+}
+
+}  // namespace asterias::kv

@@ -1,0 +1,131 @@
+// The commands on strings, parsed into operations at the gateway. A relative expiry stays relative
+// until the leader evaluates it.
+#include <limits>
+
+#include "facet/parse/request.h"
+#include "proto/resp/errors.h"
+
+namespace asterias::kv {
+namespace {
+
+Translated with_value(const CommandWords& asked, Op op, size_t at, uint16_t flags = 0) {
+    Translated made = asked.on_key(op);
+    made.command.flags = flags;
+    made.command.values.push_back(asked.words[at]);
+    return made;
+}
+
+Translation increment(const CommandWords& asked, int64_t sign) {
+    int64_t by = 1;
+    if (asked.words.size() > 2) {
+        auto parsed = resp::integer_argument(asked.words[2]);
+        if (auto refused = refusal(parsed)) return *refused;
+        by = std::get<int64_t>(parsed);
+        if (sign < 0 && by == std::numeric_limits<int64_t>::min())
+            return Refused{std::string(resp::kDecrementOverflow)};
+    }
+    Translated made = asked.on_key(Op::IncrBy);
+    made.command.number = sign * by;
+    return made;
+}
+
+}  // namespace
+
+Translation parse_get(const CommandWords& asked) { return asked.on_key(Op::Get); }
+Translation parse_get_del(const CommandWords& asked) { return asked.on_key(Op::GetDel); }
+Translation parse_str_len(const CommandWords& asked) { return asked.on_key(Op::StrLen); }
+Translation parse_append(const CommandWords& asked) { return with_value(asked, Op::Append, 2); }
+Translation parse_incr(const CommandWords& asked) { return increment(asked, 1); }
+Translation parse_decr(const CommandWords& asked) { return increment(asked, -1); }
+Translation parse_incr_by_float(const CommandWords& asked) {
+    return with_value(asked, Op::IncrByFloat, 2);
+}
+Translation parse_get_set(const CommandWords& asked) {
+    return with_value(asked, Op::Set, 2, flag::kGet);
+}
+Translation parse_mget(const CommandWords& asked) {
+    return asked.on_keys(Op::MGet, 1, asked.words.size() - 1);
+}
+
+Translation parse_set(const CommandWords& asked) {
+    if (asked.words.size() == 3) return with_value(asked, Op::Set, 2);
+    auto parsed = resp::parse_set_options(asked.words);
+    if (auto refused = refusal(parsed)) return *refused;
+    const auto& options = std::get<resp::SetOptions>(parsed);
+    Translated made = with_value(asked, Op::Set, 2);
+    using Condition = resp::SetOptions::Condition;
+    if (options.condition == Condition::IfAbsent) made.command.flags |= flag::kNx;
+    if (options.condition == Condition::IfPresent) made.command.flags |= flag::kXx;
+    if (options.get) made.command.flags |= flag::kGet;
+    set_expiry(made.command, options.expiry);
+    return made;
+}
+
+Translation parse_set_nx(const CommandWords& asked) {
+    Translated made = with_value(asked, Op::Set, 2, flag::kNx);
+    made.show = Show::Flag;
+    return made;
+}
+
+Translation parse_set_ex(const CommandWords& asked) {
+    const bool seconds = asked.spec.id == resp::CommandId::SetEx;
+    auto parsed = resp::setex_argument(asked.words[2], asked.spec.name, seconds);
+    if (auto refused = refusal(parsed)) return *refused;
+    Translated made = with_value(asked, Op::Set, 3);
+    set_expiry(made.command, std::get<resp::Expiry>(parsed), seconds ? Verb::SetEx : Verb::PSetEx);
+    return made;
+}
+
+Translation parse_get_ex(const CommandWords& asked) {
+    auto parsed = resp::parse_getex_options(asked.words);
+    if (auto refused = refusal(parsed)) return *refused;
+    Translated made = asked.on_key(asked.words.size() == 2 ? Op::Get : Op::GetEx);
+    set_expiry(made.command, std::get<resp::Expiry>(parsed), Verb::GetEx);
+    return made;
+}
+
+Translation parse_set_range(const CommandWords& asked) {
+    auto offset = resp::integer_argument(asked.words[2]);
+    if (auto refused = refusal(offset)) return *refused;
+    if (std::get<int64_t>(offset) < 0) return Refused{"ERR offset is out of range"};
+    Translated made = with_value(asked, Op::SetRange, 3);
+    made.command.number = std::get<int64_t>(offset);
+    return made;
+}
+
+Translation parse_get_range(const CommandWords& asked) {
+    auto first = resp::integer_argument(asked.words[2]);
+    if (auto refused = refusal(first)) return *refused;
+    auto last = resp::integer_argument(asked.words[3]);
+    if (auto refused = refusal(last)) return *refused;
+    Translated made = asked.on_key(Op::GetRange);
+    made.command.number = std::get<int64_t>(first);
+    made.command.number2 = std::get<int64_t>(last);
+    return made;
+}
+
+Translation parse_mset(const CommandWords& asked) {
+    if (asked.words.size() % 2 == 0) return Refused{resp::wrong_arity(asked.spec)};
+    Command command{.op = asked.spec.id == resp::CommandId::MSet ? Op::MSet : Op::MSetNx,
+                    .database = asked.database};
+    for (size_t i = 1; i < asked.words.size(); i += 2) {
+        command.keys.push_back(asked.words[i]);
+        command.values.push_back(asked.words[i + 1]);
+    }
+    return Translated{std::move(command)};
+}
+
+Translation parse_lcs(const CommandWords& asked) {
+    auto parsed = resp::parse_lcs_options(asked.words);
+    if (auto refused = refusal(parsed)) return *refused;
+    const auto& options = std::get<resp::LcsOptions>(parsed);
+    Translated made = asked.on_keys(Op::Lcs, 1, 2);
+    if (options.length) made.command.flags |= flag::kLength;
+    if (options.indexes) made.command.flags |= flag::kIndexes;
+    if (options.match_lengths) made.command.flags |= flag::kMatchLengths;
+    made.command.number = options.shortest;
+    if (options.indexes) made.show = Show::Map;
+    return made;
+}
+
+}  // namespace asterias::kv
