@@ -19,6 +19,8 @@ namespace asterias::kv {
 // From so many neighbouring elements on, one write removes their range. The engine reads more
 // slowly while it has many such writes.
 inline constexpr uint64_t kCutLeast = 8192;
+// A command that removes most elements writes up to so many others again instead.
+inline constexpr uint64_t kRebuiltMost = 100'000;
 // No disk holds more elements. Sizes up to this one can be added and negated without an overflow.
 inline constexpr uint64_t kElementsMost = uint64_t{1} << 48;
 

@@ -44,6 +44,16 @@ Members::Members(Collection& collection, Values values) : collection_(collection
     rest_ = in.raw(in.remaining());
 }
 
+wire::Reader Members::rest_in(const Record& record) {
+    wire::Reader in(record.value.suffix(kCollectionHeadBytes));
+    in.varint();  // size_
+    if (record.type == Type::SortedSet && record.fields_due_ms) {
+        in.varint();  // leftovers_
+        in.varint();  // swept_
+    }
+    return in;
+}
+
 Bytes Members::key_at(uint64_t place) const {
     BytesBuilder key(kNameAt);
     key.append(prefix_.view());

@@ -13,7 +13,7 @@
 #pragma once
 
 #include "base/prng.h"
-#include "core/collection/collection.h"
+#include "core/collection/scores.h"
 
 namespace asterias::kv {
 
@@ -21,9 +21,6 @@ struct Member {
     Bytes name;
     Bytes value;  // never empty; without values: one byte
 };
-
-// True if the order of a sorted set has this member with this value. In sorted_set.cc.
-bool is_ordered(Collection& set, std::string_view name, const Bytes& value);
 
 class Members {
 public:
@@ -67,6 +64,8 @@ public:
     void spread();
     // What the type stored behind the members, or nothing.
     wire::Reader rest() const { return wire::Reader(rest_); }
+    // The same, from the record of a spread collection.
+    static wire::Reader rest_in(const Record& record);
     // Once, if something changed: writes the record of the key, or deletes it if nothing is left.
     void store(std::string_view rest = {});
 

@@ -1,1 +1,1 @@
-module(DEPS base wire core/store)
+module(DEPS base wire wire/rdb core/store)

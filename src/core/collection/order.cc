@@ -35,6 +35,14 @@ Order::Order(Collection& collection, Space space, wire::Reader& in)
         *end = {in.bytes().str(), static_cast<int8_t>(in.u8())};
 }
 
+std::optional<Order::Bounds> Order::bounds_in(Space space, wire::Reader in) {
+    in.varint();  // size_
+    in.u8();      // levels
+    in.varint();  // last_node
+    Bounds bounds{space, in.bytes(), in.bytes()};
+    return in.ok() && !bounds.high.empty() ? std::optional(std::move(bounds)) : std::nullopt;
+}
+
 // A shorter bound holds, too.
 void Order::write(wire::Writer& out) const {
     out.varint(size_)

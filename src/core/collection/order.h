@@ -16,6 +16,14 @@ public:
     Order(Collection& collection, Space space, wire::Reader& in);
     void write(wire::Writer& out) const;
 
+    // No element in `space` has an own key before `low`, or at or behind `high`.
+    struct Bounds {
+        Space space;
+        Bytes low, high;
+    };
+    // Reads them from what write() wrote. Nothing, if the order has never had an element.
+    static std::optional<Bounds> bounds_in(Space space, wire::Reader in);
+
     uint64_t size() const { return size_; }
     // No element is before low(), or at or behind high().
     std::string_view low() const { return low_; }

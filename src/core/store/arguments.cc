@@ -1,4 +1,5 @@
-// What the commands of data types share when they parse their arguments.
+#include "core/store/arguments.h"
+
 #include <charconv>
 #include <cmath>
 #include <cstdio>

@@ -1,7 +1,6 @@
 #include "core/store/record.h"
 
 #include <algorithm>
-#include <array>
 
 #include "wire/reader.h"
 #include "wire/writer.h"
@@ -12,6 +11,9 @@ constexpr uint8_t kFormat = 1;
 constexpr uint8_t kHasExpiry = 1, kInPieces = 2, kHasFieldsDue = 4;
 constexpr size_t kHeaderBytes = 19, kExpiryBytes = 8;
 static_assert(kRecordHeadBytes == kHeaderBytes + 2 * kExpiryBytes);
+static_assert(std::ranges::all_of(kTypeRows,
+                                  [](const TypeRow& row) { return &row_of(row.type) == &row; }),
+              "types are numbered from 1 on, in the order of their rows");
 
 // Every space but Meta, in the order of their bytes, and what its keys begin with.
 enum class By : uint8_t { Group, Keyspace, Database };  // the last: keyspace and database
@@ -48,6 +50,11 @@ uint64_t number_at(std::string_view bytes, size_t at) {
     return number;
 }
 
+int possible_flags(Type type) {
+    return kHasExpiry | (type == Type::String ? kInPieces : 0) |
+           (row_of(type).is_due ? kHasFieldsDue : 0);
+}
+
 // 0 is no deadline.
 int64_t earlier(int64_t a, int64_t b) { return a && b ? std::min(a, b) : a + b; }
 }  // namespace
@@ -58,12 +65,6 @@ void append_big_endian(BytesBuilder& out, uint64_t value, int bytes) {
 }
 
 Bytes group_prefix(Space space, GroupId group) { return make_key(space, group.value, 8, ""); }
-
-std::string_view name_of(Type type) {
-    static constexpr std::array<std::string_view, 6> kNames = {"none", "string", "hash",
-                                                               "list", "set",    "zset"};
-    return kNames[static_cast<size_t>(type)];
-}
 
 std::vector<Bytes> content_prefixes(GroupId group, KeyspaceId keyspace) {
     std::vector<Bytes> prefixes;
@@ -235,9 +236,8 @@ Result<Record> decode_record(const Bytes& bytes) {
     if (flags & kHasExpiry) r.expiry_ms = static_cast<int64_t>(in.u64());
     if (flags & kHasFieldsDue) r.fields_due_ms = static_cast<int64_t>(in.u64());
     r.in_pieces = flags & kInPieces;
-    const int known = kHasExpiry | (r.type == Type::String ? kInPieces : 0) |
-                      (r.type == Type::Hash || r.type == Type::SortedSet ? kHasFieldsDue : 0);
-    if (!in.ok() || (flags & ~known) || r.type < Type::String || r.type > kLastType)
+    if (!in.ok() || r.type < Type::String || r.type > kLastType ||
+        (flags & ~possible_flags(r.type)))
         return fail(Errc::Corrupt, "record header");
     r.value = in.raw(in.remaining());
     return r;

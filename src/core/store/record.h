@@ -13,6 +13,7 @@
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "base/result.h"
+#include "core/store/level.h"
 
 namespace asterias::kv {
 
@@ -29,10 +30,26 @@ enum class Space : uint8_t {
     Deadlines = 'x',  // keys by their deadline (deadlines.h)
 };
 
-enum class Type : uint8_t { String = 1, Hash = 2, List = 3, Set = 4, SortedSet = 5 };
-inline constexpr Type kLastType = Type::SortedSet;
-// As TYPE shows it.
-std::string_view name_of(Type type);
+enum class Type : uint8_t {
+#define DATA_TYPE(number, id, ...) id = (number),
+#include "facet/types/types.def"
+#undef DATA_TYPE
+};
+
+struct TypeRow {
+    Type type;
+    std::string_view name;  // as TYPE shows it
+    Level level;
+    bool is_due;
+};
+inline constexpr TypeRow kTypeRows[] = {
+#define DATA_TYPE(number, id, name, level, is_due) {Type::id, #name, Level::level, is_due},
+#include "facet/types/types.def"
+#undef DATA_TYPE
+};
+inline constexpr auto kLastType = static_cast<Type>(std::size(kTypeRows));
+constexpr const TypeRow& row_of(Type type) { return kTypeRows[static_cast<size_t>(type) - 1]; }
+constexpr std::string_view name_of(Type type) { return row_of(type).name; }
 
 // The number of a write command in its group: above those of all commands before it. A transaction
 // is one command. It is the version of every record that the command writes.
@@ -50,7 +67,7 @@ struct Record {
     int64_t expiry_ms = 0;  // absolute wall time; 0: never
     Bytes value;
     uint64_t before = 0, behind = 0;  // bytes of the value that were not read, beside `value`
-    // The earliest deadline of a field of a hash, or the next sweep of a sorted set, or 0.
+    // When the type has work to do, such as the expiry of a field of a hash, or 0.
     int64_t fields_due_ms = 0;
     bool in_pieces = false;  // a string whose value says where its bytes are (text.h)
     uint64_t value_bytes() const { return before + value.size() + behind; }

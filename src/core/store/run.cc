@@ -50,13 +50,13 @@ bool Run::deadline(int64_t& at) const {
 }
 
 bool Run::is_released() const {
-    return std::ranges::all_of(writes, [](const Write& write) {
-        return write.record.empty() || type_of(write.record.view()) == Type::String;
+    return std::ranges::all_of(writes, [this](const Write& write) {
+        return write.record.empty() || row_of(type_of(write.record.view())).level <= context.level;
     });
 }
 
 void Run::finish(Reply& reply) {
-    if (context.level < Level::Collections && !is_released()) {
+    if (context.level < kNewestLevel && !is_released()) {
         reply = Reply::error(kNotReleased);
         writes.clear();
     }

@@ -1,7 +1,7 @@
-// core/store/run.h: one command being evaluated, inside this room: what each key holds, and
-// what becomes of it. evaluate.cc has the table of who does what.
+// core/store/run.h: one command while it is evaluated: what each key holds, and what becomes of it.
 #pragma once
 
+#include "core/store/arguments.h"
 #include "core/store/evaluation.h"
 
 namespace asterias::kv {
@@ -76,69 +76,5 @@ private:
     const KeyspaceId keyspace_;
     const std::vector<const Record*>& records_;
 };
-
-// OBJECT ENCODING tells what is in no longer value.
-inline constexpr size_t kEmbeddedMost = 44;
-// The bytes of a value that GetRange is about.
-Part range_of(const Command& command, uint64_t value_bytes);
-// Redis' string2ll: the canonical decimal form and nothing else.
-bool parse_integer(std::string_view text, int64_t& out);
-// What strtold takes as a whole, without blanks before it; also "0x10", "1e3" and "inf", not "nan".
-bool parse_float(std::string_view text, long double& out);
-// Seventeen digits behind the point, without the zeros at the end.
-Bytes float_text(long double value);
-
-// For the commands of data types, which parse their own arguments.
-inline constexpr std::string_view kSyntaxError = "ERR syntax error";
-inline constexpr std::string_view kNotInteger = "ERR value is not an integer or out of range";
-inline constexpr std::string_view kNotFloat = "ERR value is not a valid float";
-inline constexpr std::string_view kOverflow = "ERR increment or decrement would overflow";
-inline constexpr std::string_view kNoNumber = "ERR increment would produce NaN or Infinity";
-inline constexpr std::string_view kOutOfRange = "ERR value is out of range";
-// `lower` in any case.
-bool is_word(const Bytes& argument, std::string_view lower);
-Reply error_of(std::string_view text);
-Reply wrong_arity(const Run& run);
-// What is wrong with the timeout of a command that blocks, or nothing. Only its caller waits.
-std::optional<Reply> timeout_error(const Bytes& argument);
-// The argument is the name of a field or member that is too long to be part of a key.
-bool is_too_long(const Bytes& name);
-inline constexpr std::string_view kNameTooLong =
-    "ERR the name of a field or member is longer than 65536 bytes (member-bytes-max)";
-
-// The error text of a deadline that cannot be.
-Reply invalid_expire(const Command& command);
-
-// strings.cc
-Reply get(Run& run);
-Reply set(Run& run);
-Reply get_del(Run& run);
-Reply get_ex(Run& run);
-Reply mget(Run& run);
-Reply mset(Run& run);
-Reply mset_nx(Run& run);
-Reply str_len(Run& run);
-Reply append(Run& run);
-Reply set_range(Run& run);
-Reply get_range(Run& run);
-// counters.cc
-Reply incr_by(Run& run);
-Reply incr_by_float(Run& run);
-// expiry.cc
-Reply ttl(Run& run);
-Reply expire_at(Run& run);
-Reply persist(Run& run);
-// keys.cc
-Reply del(Run& run);
-Reply exists(Run& run);
-Reply type(Run& run);
-Reply rename(Run& run);
-Reply copy(Run& run);
-Reply object(Run& run);
-Reply version(Run& run);
-// span.cc
-Reply flush(Run& run);
-// lcs.cc
-Reply lcs(Run& run);
 
 }  // namespace asterias::kv

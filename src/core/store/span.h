@@ -80,4 +80,8 @@ private:
 // What Flush, or a read of all keys, answers of a keyspace that is not there any more.
 Reply nothing_there(Op op);
 
+class Run;
+// Evaluates Op::Flush.
+Reply flush(Run& run);
+
 }  // namespace asterias::kv

@@ -1,2 +1,1 @@
-module(DEPS base wire/rdb facet/string facet/hash facet/list facet/set facet/zset
-       TEST_DEPS facet/all)
+module(DEPS base proto/resp facet/parse facet/string facet/hash facet/list facet/set facet/zset)

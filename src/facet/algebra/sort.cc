@@ -5,6 +5,7 @@
 
 #include "facet/hash/hash.h"
 #include "facet/list/list.h"
+#include "facet/parse/request.h"
 #include "facet/string/text.h"
 #include "facet/zset/sorted_set.h"
 
@@ -235,6 +236,15 @@ private:
 };
 
 }  // namespace
+
+// Without STORE it travels as SORT_RO. A long read holds up no other command, while a long write
+// that reads keys which it does not name holds up its keyspace.
+Translation parse_sort(const CommandWords& asked) {
+    Translation answer = as_call(asked);
+    if (auto* made = std::get_if<Translated>(&answer); made && made->command.keys.size() == 1)
+        made->command.number = resp::command_spec(resp::CommandId::SortRo).call;
+    return answer;
+}
 
 Reply sort(Run& run) {
     SortOptions options;

@@ -156,5 +156,22 @@ TEST_F(Cuts, OfASortedSetLeaveNoMemberBehind) {
     compare(model, prng);
 }
 
+TEST_F(Cuts, SpopOfMostMembersWritesThoseThatStay) {
+    Words words{"SADD", "s"};
+    for (uint64_t i = 0; i < kCutLeast + 500; ++i)
+        words.push_back(to_string(i));
+    call(words);
+    Reply all = call({"SPOP", "s", to_string(kCutLeast)});
+    EXPECT_EQ(all.items.size(), kCutLeast);
+    EXPECT_LT(last_writes(), 500 + kFewWrites);
+    std::ranges::move(call({"SMEMBERS", "s"}).items, std::back_inserter(all.items));
+    std::set<std::string> seen;
+    for (const Reply& item : all.items)
+        seen.insert(item.text.str());
+    EXPECT_EQ(all.items.size(), seen.size());
+    EXPECT_EQ(seen, std::set<std::string>(words.begin() + 2, words.end()));
+    EXPECT_EQ(unreachable(), 0U);
+}
+
 }  // namespace
 }  // namespace asterias::kv

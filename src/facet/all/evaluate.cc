@@ -1,6 +1,7 @@
 #include "facet/all/evaluate.h"
 
 #include <algorithm>
+#include <array>
 #include <iterator>
 #include <map>
 #include <optional>
@@ -8,9 +9,11 @@
 #include "base/check.h"
 #include "core/store/calls.h"
 #include "core/store/run.h"
-#include "facet/hash/hash.h"
+#include "core/store/span.h"
+#include "facet/keys/operations.h"
+#include "facet/string/operations.h"
 #include "facet/string/text.h"
-#include "facet/zset/sorted_set.h"
+#include "facet/types/types.h"
 
 namespace asterias::kv {
 
@@ -107,24 +110,8 @@ bool has_fields_due(const Record* record, const Context& context) {
     return record && record->fields_due_ms && record->fields_due_ms <= context.now_ms;
 }
 
-Reply expire_fields(Run& run) {
-    if (run.stored(0)->type == Type::SortedSet) {
-        SortedSet set(run, 0);
-        if (set.size() > 0 && run.allowance.fields > 0) set.sweep();
-        set.store();
-        // No member has changed, so WATCH and the order of eviction are not to notice.
-        for (Write& write : run.writes) {
-            if (write.record.empty()) continue;
-            Record record = decode_record(write.record).value();
-            record.version = run.stored(0)->version;
-            record.commit_time = run.stored(0)->commit_time;
-            write.record = encode(record);
-        }
-        return Reply::ok();
-    }
-    Hash hash(run);
-    run.allowance.fields -= hash.expire(run.context.now_ms, run.allowance.fields);
-    hash.store();
+Reply run_due(Run& run) {
+    operations_of(run.stored(0)->type).on_due(run);
     return Reply::ok();
 }
 
@@ -133,7 +120,7 @@ bool deletes(const Command& command) {
 }
 
 // The commands of a batch: each is evaluated as if it were alone, against what the engine has under
-// the writes of those before it. The expiry of fields is a step before them, so a single command
+// the writes of those before it. What is due at a key is a step before them, so a single command
 // that meets it is evaluated here too.
 class BatchRun final : View {
 public:
@@ -175,7 +162,7 @@ private:
     void expire_fields_of(const Bytes& key) {
         keys_ = {key};
         try {
-            step(batch_, expire_fields);
+            step(batch_, run_due);
         } catch (const std::exception&) {
             if (!deletes(batch_)) throw;
         }

@@ -6,4 +6,5 @@ list(TRANSFORM rows REPLACE "(.+)" "#include \"\\1\"\n")
 list(JOIN rows "" text)
 file(CONFIGURE OUTPUT ${GENERATED}/facet/all/gathered.def CONTENT "${text}")
 
-module(DEPS base core/store proto/resp facet/parse ${facets} TEST_DEPS wire core/collection)
+module(DEPS base core/store proto/resp facet/parse facet/types ${facets}
+       TEST_DEPS wire core/collection)

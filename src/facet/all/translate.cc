@@ -12,29 +12,6 @@ namespace asterias::kv {
 
 namespace {
 
-// Its keys, and all other arguments as they are.
-Translation as_call(const CommandWords& asked) {
-    const resp::CommandSpec& spec = asked.spec;
-    if (!spec.call)
-        return Refused{"ERR '" + std::string(spec.name) +
-                       "' is not a command on keys, and cannot be used here"};
-    auto found = resp::key_positions(spec, asked.words);
-    if (auto* refused = std::get_if<resp::CommandRefused>(&found))
-        return Refused{std::move(refused->text)};
-    const auto& keys = std::get<std::vector<size_t>>(found);
-    Command command{.op = Op::Call, .database = asked.database, .number = spec.call};
-    auto next_key = keys.begin();
-    for (size_t i = 1; i < asked.words.size(); ++i) {
-        if (next_key != keys.end() && *next_key == i) {
-            command.keys.push_back(asked.words[i]);
-            ++next_key;
-        } else if (i != static_cast<size_t>(spec.count_at)) {
-            command.values.push_back(asked.words[i]);
-        }
-    }
-    return Translated{std::move(command)};
-}
-
 bool has_longer(const std::vector<Bytes>& texts, size_t bytes_max) {
     return std::ranges::any_of(texts, [=](const Bytes& text) { return text.size() > bytes_max; });
 }

@@ -51,6 +51,12 @@ Hash::Hash(Collection collection)
     order_.emplace(collection_, Space::Order, rest);
 }
 
+std::optional<Order::Bounds> Hash::bounds_in(const Record& record) {
+    wire::Reader rest = Members::rest_in(record);
+    rest.varint();  // horizon_ms_
+    return Order::bounds_in(Space::Order, std::move(rest));
+}
+
 uint64_t Hash::size() {
     return members_.size() -
            (horizon_ms_ ? order_->before(position_of(horizon_ms_ + 1).view()) : 0);

@@ -29,6 +29,9 @@ public:
     Hash(const Hash&) = delete;
     Hash& operator=(const Hash&) = delete;
 
+    // Of the fields with a deadline, by the record of a spread hash.
+    static std::optional<Order::Bounds> bounds_in(const Record& record);
+
     // The key holds another type, and nothing below may be called.
     bool is_other_type() const { return collection_.is_other_type(); }
     uint64_t size();

@@ -2,7 +2,8 @@
 #include <algorithm>
 #include <numeric>
 
-#include "facet/list/list.h"
+#include "facet/keys/operations.h"
+#include "facet/types/types.h"
 
 namespace asterias::kv {
 namespace {
@@ -11,26 +12,6 @@ constexpr std::string_view kNoSuchKey = "ERR no such key";
 constexpr std::string_view kNoFrequency =
     "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that "
     "when switching between policies at runtime LRU and LFU data will take some time to adjust.";
-
-// How Redis would hold the value.
-std::string_view encoding(const Record& record) {
-    const bool is_small = spread_id(record).empty();
-    switch (record.type) {
-        case Type::Hash:
-            return is_small ? "listpack" : "hashtable";
-        case Type::List:
-            return "quicklist";
-        case Type::Set:
-            return "hashtable";
-        case Type::SortedSet:
-            return is_small ? "listpack" : "skiplist";
-        case Type::String:
-            break;
-    }
-    int64_t number = 0;
-    if (record.in_pieces || record.value_bytes() > kEmbeddedMost) return "raw";
-    return parse_integer(record.value.view(), number) ? "int" : "embstr";
-}
 
 // The record of a collection under another key of the same database, with the same elements.
 void rename_collection(Run& run, const Record& from, const Bytes& to) {
@@ -54,34 +35,6 @@ bool copy_elements(Run& run, const Record& record, const Bytes& from, const Byte
         });
     }
     return bytes <= kEffectsBytesMax;
-}
-
-// The bytes of a collection's records in one space. If the collection is very large, this reads the
-// first records, and counts each further one as their median.
-uint64_t element_bytes(Run& run, const Record& record, Space space) {
-    constexpr size_t kReadMost = 100'000, kReadBytesMost = 32 * 1024 * 1024;
-    const Bytes prefix = element_prefix(space, run.keys[0], spread_id(record));
-    std::vector<uint64_t> sizes;
-    uint64_t all = 0, read = 0;
-    bool whole = true;
-    for_each(run.elements, next_key(prefix), after_prefix(prefix), [&](const Pair& pair) {
-        sizes.push_back(counted_bytes(pair.key.view(), pair.value.size()) +
-                        (record.type == Type::List ? bytes_apart(pair.value) : 0));
-        all += sizes.back();
-        read += pair.value.size();
-        return whole = sizes.size() < kReadMost && read < kReadBytesMost;
-    });
-    if (whole || sizes.size() >= spread_size(record)) return all;
-    const auto median = sizes.begin() + static_cast<std::ptrdiff_t>(sizes.size() / 2);
-    std::ranges::nth_element(sizes, median);
-    return all + *median * (spread_size(record) - sizes.size());
-}
-
-uint64_t element_bytes(Run& run, const Record& record) {
-    if (spread_id(record).empty()) return 0;
-    if (record.in_pieces) return spread_size(record);
-    const uint64_t order = record.type == Type::List ? 0 : element_bytes(run, record, Space::Order);
-    return element_bytes(run, record, Space::Elements) + order;
 }
 
 }  // namespace
@@ -157,7 +110,7 @@ Reply object(Run& run) {
     if (!r) return Reply::nil();
     switch (static_cast<Asked>(run.c.number)) {
         case Asked::Encoding:
-            return Reply::bulk(Bytes::literal(encoding(*r)));
+            return Reply::bulk(Bytes::literal(operations_of(r->type).encoding(*r)));
         case Asked::References:
             return Reply::number(1);
         case Asked::IdleSeconds: {  // since it was written: nobody notes who reads
@@ -166,9 +119,12 @@ Reply object(Run& run) {
         }
         case Asked::Frequency:
             return Reply::error(kNoFrequency);
-        case Asked::Bytes:
-            return Reply::number(static_cast<int64_t>(kHeldBytes + run.keys[0].size() +
-                                                      encoded_bytes(*r) + element_bytes(run, *r)));
+        case Asked::Bytes: {
+            const uint64_t apart =
+                spread_id(*r).empty() ? 0 : operations_of(r->type).element_bytes(run, *r);
+            return Reply::number(
+                static_cast<int64_t>(kHeldBytes + run.keys[0].size() + encoded_bytes(*r) + apart));
+        }
     }
     return Reply::error("ERR nobody asks an object this");
 }

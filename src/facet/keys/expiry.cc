@@ -3,6 +3,7 @@
 #include <limits>
 
 #include "core/store/run.h"
+#include "facet/keys/operations.h"
 
 namespace asterias::kv {
 

@@ -20,7 +20,7 @@ constexpr uint64_t kStepLeast = 32, kStepMost = 512;  // elements that are read 
 // What the deletion of an element adds to the effects of a command, at least.
 constexpr uint64_t kErasedBytes = kElementPrefixBytes + sizeof(uint64_t);
 constexpr uint64_t kErasedMost = kEffectsBytesMax / kErasedBytes;
-constexpr uint64_t kRebuiltMost = 100'000;      // elements that a trim writes again
+constexpr size_t kRebuiltBytesMost = kEffectsBytesMax / 4 * 3;  // leaves room for the counts
 constexpr size_t kNeighboursMost = 256 * 1024;  // that are held in memory until they are erased
 
 Bytes first_number(uint64_t number) {
@@ -295,6 +295,8 @@ std::optional<uint64_t> List::remove(const Bytes& value, Side from, uint64_t mos
         if (from == Side::Right) std::ranges::reverse(inline_);
         return removed;
     }
+    if (std::min(most, size()) > kErasedMost)
+        if (const auto gone = rebuild_without(value, from, most)) return gone;
     std::vector<Pair> neighbours;  // that go
     uint64_t one_by_one = 0;
     const auto erase_found = [&] {
@@ -350,6 +352,29 @@ bool List::rebuild(uint64_t first, uint64_t count, size_t bytes_most) {
     clear();
     inline_ = std::move(kept);
     return true;
+}
+
+// Makes a new collection of the elements that remove() leaves, and returns how many have gone.
+// Changes nothing and returns nothing if too many stay.
+std::optional<uint64_t> List::rebuild_without(const Bytes& value, Side from, uint64_t most) {
+    std::vector<Bytes> kept;
+    uint64_t removed = 0;
+    size_t bytes = 0;
+    const auto fits = [&] { return kept.size() <= kRebuiltMost && bytes <= kRebuiltBytesMost; };
+    walk(from, [&](const Pair& element) {
+        if (removed < most && holds(element, value)) {
+            ++removed;
+        } else {
+            kept.push_back(value_of(element));
+            bytes += kErasedBytes + kept.back().size();
+        }
+        return fits();
+    });
+    if (!fits()) return std::nullopt;
+    if (from == Side::Right) std::ranges::reverse(kept);
+    clear();
+    inline_ = std::move(kept);
+    return removed;
 }
 
 void List::spread() {

@@ -80,6 +80,7 @@ private:
 
     void clear();
     bool rebuild(uint64_t first, uint64_t count, size_t bytes_most);
+    std::optional<uint64_t> rebuild_without(const Bytes& value, Side from, uint64_t most);
     void spread();
 
     Run& run_;

@@ -20,4 +20,26 @@ void set_expiry(Command& command, const resp::Expiry& expiry, Verb verb) {
     command.number2 = static_cast<int64_t>(verb);
 }
 
+Translation as_call(const CommandWords& asked) {
+    const resp::CommandSpec& spec = asked.spec;
+    if (!spec.call)
+        return Refused{"ERR '" + std::string(spec.name) +
+                       "' is not a command on keys, and cannot be used here"};
+    auto found = resp::key_positions(spec, asked.words);
+    if (auto* refused = std::get_if<resp::CommandRefused>(&found))
+        return Refused{std::move(refused->text)};
+    const auto& keys = std::get<std::vector<size_t>>(found);
+    Command command{.op = Op::Call, .database = asked.database, .number = spec.call};
+    auto next_key = keys.begin();
+    for (size_t i = 1; i < asked.words.size(); ++i) {
+        if (next_key != keys.end() && *next_key == i) {
+            command.keys.push_back(asked.words[i]);
+            ++next_key;
+        } else if (i != static_cast<size_t>(spec.count_at)) {
+            command.values.push_back(asked.words[i]);
+        }
+    }
+    return Translated{std::move(command)};
+}
+
 }  // namespace asterias::kv

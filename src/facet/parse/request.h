@@ -55,6 +55,9 @@ struct CommandWords {
     Translated on_keys(Op op, size_t first, size_t count) const;
 };
 
+// The keys of the command, and all other arguments as they are: an Op::Call.
+Translation as_call(const CommandWords& asked);
+
 // Sets the flags and the number that stand for the expiry.
 void set_expiry(Command& command, const resp::Expiry& expiry, Verb verb = Verb::Set);
 

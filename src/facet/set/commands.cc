@@ -41,11 +41,12 @@ void keep_others(Run& run, const Members& members, const std::vector<Member>& go
     rest.members().store();
 }
 
-// A spread set that loses most of its members, and becomes small, is replaced: that is one write
-// instead of one for each member.
+// A spread set that loses most of its members is replaced, if it becomes small or loses many: that
+// writes the members that stay, instead of those that go.
 void remove(Run& run, Members& members, const std::vector<Member>& gone) {
     const uint64_t left = members.size() - gone.size();
-    if (members.is_spread() && left <= kInlineElementsMax && left < gone.size())
+    if (members.is_spread() && left < gone.size() &&
+        left <= (gone.size() < kCutLeast ? kInlineElementsMax : kRebuiltMost))
         return keep_others(run, members, gone);
     for (const Member& member : gone)
         members.erase(member.name.view());

@@ -1,6 +1,7 @@
 // Commands on the string at a key (t_string.c of Redis 7.0).
 #include <algorithm>
 
+#include "facet/string/operations.h"
 #include "facet/string/text.h"
 
 namespace asterias::kv {

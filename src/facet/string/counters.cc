@@ -4,6 +4,7 @@
 
 #include "base/mutant.h"
 #include "core/store/run.h"
+#include "facet/string/operations.h"
 
 namespace asterias::kv {
 Reply incr_by(Run& run) {

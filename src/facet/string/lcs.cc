@@ -2,6 +2,7 @@
 // long ones is told, and how matches are cut into ranges, is as there).
 #include <algorithm>
 
+#include "facet/string/operations.h"
 #include "facet/string/text.h"
 
 namespace asterias::kv {

@@ -1,6 +1,5 @@
 #include "facet/zset/sorted_set.h"
 
-#include <bit>
 #include <cmath>
 #include <cstdlib>
 #include <unordered_map>
@@ -10,24 +9,7 @@
 namespace asterias::kv {
 namespace {
 
-constexpr size_t kScoreBytes = 8;
 constexpr size_t kCutBytesLeast = 1024 * 1024;  // of changes, if the names are long
-constexpr uint64_t kSign = uint64_t{1} << 63;
-
-// -0 and 0 are the same score, so both have the bits of 0.
-uint64_t bits_of(double score) { return std::bit_cast<uint64_t>(score + 0.0); }
-
-Bytes value_of(double score) {
-    wire::Writer out(kScoreBytes);
-    out.u64(bits_of(score));
-    return out.take();
-}
-
-// Returns bits that sort like the number.
-uint64_t sortable(double score) {
-    const uint64_t bits = bits_of(score);
-    return bits & kSign ? ~bits : bits | kSign;
-}
 
 // A position that is compared without a copy. A position shorter than a score is a bound: zeros
 // complete it.
@@ -47,8 +29,7 @@ struct Place {
 
 Scored scored_at(const Bytes& position) {
     const uint64_t bits = Place(position).score;
-    return {position.suffix(kScoreBytes),
-            std::bit_cast<double>(bits & kSign ? bits & ~kSign : ~bits)};
+    return {position.suffix(kScoreBytes), from_sortable(bits)};
 }
 
 // As an Order has them.
@@ -73,25 +54,6 @@ size_t change_bytes(const Bytes& member) {
 }
 
 }  // namespace
-
-double score_of(const Bytes& value) {
-    double score = 0;
-    if (value.size() >= sizeof score) std::memcpy(&score, value.data(), sizeof score);
-    CHECK(!std::isnan(score), "scores can be sorted");
-    return score;
-}
-
-Bytes position(double score, std::string_view member) {
-    BytesBuilder out(kScoreBytes + member.size());
-    append_big_endian(out, sortable(score), kScoreBytes);
-    out.append(member);
-    return out.take();
-}
-
-bool is_ordered(Collection& set, std::string_view name, const Bytes& value) {
-    const Bytes key = element_key(set.prefix(Space::Order), position(score_of(value), name).view());
-    return set.elements().get(key).has_value();
-}
 
 SortedSet::SortedSet(Collection collection)
     : collection_(std::move(collection)), members_(collection_, Members::Values::Some) {

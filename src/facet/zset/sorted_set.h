@@ -19,8 +19,6 @@ struct Scored {
     double score = 0;
 };
 
-// The position of a member; without a name, one before all members with that score.
-Bytes position(double score, std::string_view member = {});
 inline Bytes position(const Scored& scored) { return position(scored.score, scored.member.view()); }
 
 // Positions with from <= position < to, where an empty `to` stands for the end.
@@ -88,9 +86,6 @@ private:
     bool is_loose_ = false;  // deleted positions may lie between a bound of the Order and a member
     size_t changed_bytes_ = 0;
 };
-
-// The score that a member of a sorted set has as its value.
-double score_of(const Bytes& value);
 
 template <typename Visit>
 void SortedSet::visit(Interval interval, Direction direction, uint64_t count, Visit visit) {

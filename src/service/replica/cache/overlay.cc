@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "base/mutant.h"
-#include "core/collection/bounds.h"
 #include "core/store/items.h"
+#include "facet/types/types.h"
 
 namespace asterias::replica {
 namespace {

@@ -1,12 +1,13 @@
-// core/collection/bounds.h: where an ordered collection has no elements, by the record of its key.
+// facet/types/types.h: finds the operations of a data type.
 #pragma once
 
-#include <utility>
-#include <vector>
-
-#include "base/bytes.h"
+#include "core/collection/type_operations.h"
 
 namespace asterias::kv {
+
+const TypeOperations& operations_of(Type type);
+// The type that a dump of Redis holds, if RESTORE can fill one.
+std::optional<Type> restored_from(rdb::Type dumped);
 
 // The engine keys before the first and behind the last element of the record's Order, each as
 // from <= key < to. None if the record has no Order.

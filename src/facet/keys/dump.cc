@@ -1,0 +1,60 @@
+// DUMP of any value, and RESTORE of a collection.
+//
+// parse.cc checks the options and the payload of RESTORE, and turns that of a string into a SET. For
+// a collection it sends the payload without compression, and the deadline as text. The flags kNx,
+// kExpire and kRelative, and the reply, are as for Op::Set.
+#include "facet/types/types.h"
+
+namespace asterias::kv {
+namespace {
+
+constexpr uint64_t kDumpElementsMax = 1024 * 1024;
+constexpr std::string_view kTooManyToDump =
+    "ERR the collection has more than 1048576 elements (dump-elements-max); use asterias export";
+constexpr std::string_view kTooLongToDump =
+    "ERR the collection exceeds 33554432 bytes (reply-bytes-max); use asterias export";
+constexpr std::string_view kBadData = "ERR Bad data format";
+
+}  // namespace
+
+Reply dump(Run& run) {
+    const Record* record = run.live(0);
+    if (!record) return Reply::nil();
+    if (record->type != Type::String && !spread_id(*record).empty() &&
+        spread_size(*record) > kDumpElementsMax)
+        return Reply::error(kTooManyToDump);
+    const TypeOperations& operations = operations_of(record->type);
+    rdb::DumpBuilder out(operations.dumped_as);
+    operations.visit(run, *record, [&out](const rdb::Element& element) {
+        out.add(element);
+        return out.bytes() <= kReplyBytesMax;
+    });
+    return out.bytes() <= kReplyBytesMax ? Reply::bulk(out.payload())
+                                         : Reply::error(kTooLongToDump);
+}
+
+Reply restore(Run& run) {
+    const auto dump = rdb::Dump::open(run.c.values[0].view());
+    const auto type = dump ? restored_from(dump->type) : std::nullopt;
+    if (!type) return Reply::error(kBadData);
+    Record empty{.type = *type};
+    const int64_t from_ms = run.c.flags & flag::kRelative ? run.context.now_ms : 0;
+    if (run.c.flags & flag::kExpire &&
+        (!parse_integer(run.c.values[1].view(), empty.expiry_ms) ||
+         __builtin_add_overflow(empty.expiry_ms, from_ms, &empty.expiry_ms)))
+        return Reply::error(kNotInteger);
+    const bool exists = run.live(0) != nullptr;
+    if (exists && run.c.flags & flag::kNx) return Reply::nil();
+    // The type sees an empty collection with the new deadline, whatever the key holds.
+    const std::vector<const Record*> records = {&empty};
+    Run filling(run.c, run.keyspace(), run.keys, records, run.context, run.allowance, run.elements);
+    constexpr uint64_t kByteWork = 64;  // a few bytes can be an element
+    run.elements.expect(run.c.values[0].size() * kByteWork);
+    if (!run.is_past(empty) && !operations_of(*type).fill(filling, *dump))
+        return Reply::error(kBadData);
+    if (exists && filling.writes.empty()) run.remove(0);
+    std::ranges::move(filling.writes, std::back_inserter(run.writes));
+    return Reply::ok();
+}
+
+}  // namespace asterias::kv

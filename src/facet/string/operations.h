@@ -1,0 +1,31 @@
+// facet/string/operations.h: evaluates the operations on strings.
+#pragma once
+
+#include "core/store/run.h"
+
+namespace asterias::kv {
+
+// A longer value has the encoding "raw", whatever its bytes are.
+inline constexpr size_t kEmbeddedMost = 44;
+// The bytes of a value that GetRange is about.
+Part range_of(const Command& command, uint64_t value_bytes);
+
+// commands.cc
+Reply get(Run& run);
+Reply set(Run& run);
+Reply get_del(Run& run);
+Reply get_ex(Run& run);
+Reply mget(Run& run);
+Reply mset(Run& run);
+Reply mset_nx(Run& run);
+Reply str_len(Run& run);
+Reply append(Run& run);
+Reply set_range(Run& run);
+Reply get_range(Run& run);
+// counters.cc
+Reply incr_by(Run& run);
+Reply incr_by_float(Run& run);
+// lcs.cc
+Reply lcs(Run& run);
+
+}  // namespace asterias::kv
