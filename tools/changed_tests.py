@@ -2,7 +2,7 @@
 
 A test is named as `./dev test --list` prints it. A changed file selects:
   1. the checks of its language (CHECKS);
-  2. if it is test code of a module, that module's unit tests;
+  2. if it is test code of a module, the unit tests that can include it;
   3. if tests/subjects.toml lists it, the tests listed there, and the unit tests of its module and
      of the modules that use that module directly;
   4. if it is other code of a module, every test that links the module;
@@ -18,8 +18,12 @@ import tomllib
 from collections.abc import Iterable
 
 CPP_CHECKS = ["rooms", "format", "cpp_lint", "headers", "links"]
-CHECKS = {".cc": CPP_CHECKS, ".h": CPP_CHECKS, ".py": ["python_lint"], ".js": ["js_lint"]}
-TEST_CODE = re.compile(r"_test\.cc$|_test_[^/]*\.h$|_fuzz\.cc$|/testdata/|/corpus/")
+CHECKS = {
+    **dict.fromkeys([".cc", ".h", ".def", ".cmake"], CPP_CHECKS),
+    ".py": ["python_lint"],
+    ".js": ["js_lint"],
+}
+TEST_CODE = re.compile(r"_test\.cc$|_test_[^/]*\.h$|_fuzz\.cc$|/testing/|/testdata/|/corpus/")
 IMPORT = re.compile(r"^\s*(?:from|import) ([\w.]+)", re.M)
 # The tests that run a program, by the module that has the program's main().
 PROGRAM_TESTS = {"app": ["tests/*"], "sim": ["sim_*", "mutants_listed"]}
@@ -65,7 +69,8 @@ class Chooser:
         listed = [pattern for subject in subjects for pattern in subject["tests"]]
         module = None if file.endswith(".md") else self.module_of(file)
         if module and TEST_CODE.search(file):
-            return [*checks, module.name]
+            shared = file.endswith(".h")  # the tests of other modules may include it
+            return [*checks, *(self.unit_tests({module.name}) if shared else [module.name])]
         if module and subjects:
             return [*checks, *listed, *self.unit_tests({module.name})]
         if module:
