@@ -5,13 +5,6 @@
 # Debian's own interpreter: a python3 earlier in the path may not see Debian's modules.
 set(PYTHON /usr/bin/python3)
 
-# A target outside `all`, built by a test: its failure is an answer, not a broken build.
-function(target_test name target)
-  add_test(NAME ${name} COMMAND ${CMAKE_COMMAND} --build ${CMAKE_BINARY_DIR} --target ${target})
-  # One ninja at a time in one build directory.
-  set_tests_properties(${name} PROPERTIES LABELS house RESOURCE_LOCK build_directory)
-endfunction()
-
 function(house_test name)
   add_test(NAME ${name} COMMAND ${PYTHON} ${ARGN} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
   set_tests_properties(${name} PROPERTIES LABELS house)
@@ -24,17 +17,19 @@ if(NOT ASTERIAS_FUZZ)
   house_test(tidy tools/tidy.py ${rooms_args})
   house_test(tidy_self_test tools/tidy_test.py)
   house_test(python_lint tools/lint_python.py)
-  add_test(NAME cpp_lint COMMAND ${CMAKE_SOURCE_DIR}/tools/lint.sh)
-  set_tests_properties(cpp_lint PROPERTIES LABELS house PROCESSORS 2)
+  house_test(cpp_lint tools/lint_cpp.py --build ${CMAKE_BINARY_DIR})
+  set_tests_properties(cpp_lint PROPERTIES PROCESSORS 2)
   add_test(NAME js_lint COMMAND npm run --silent lint
            WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}/tests/browser)
   set_tests_properties(js_lint PROPERTIES LABELS house)
   add_test(NAME format COMMAND ${CMAKE_SOURCE_DIR}/dev fmt --check)
   set_tests_properties(format PROPERTIES LABELS house)
 
-  # Every public header compiles alone; every room links whole with only what it declares.
-  target_test(headers all_verify_interface_header_sets)
-  target_test(links link_tests)
+  house_test(headers tools/check_headers.py ${CMAKE_BINARY_DIR})
+  # Every module links whole with only what it declares. The target is outside `all`, so that a
+  # failure is a failed test and not a broken build.
+  add_test(NAME links COMMAND ${CMAKE_COMMAND} --build ${CMAKE_BINARY_DIR} --target link_tests)
+  set_tests_properties(links PROPERTIES LABELS house)
 endif()
 
 # The simulator, briefly: each scenario, and runs that must repeat themselves. The long form is

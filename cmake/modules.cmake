@@ -91,12 +91,10 @@ function(module)
   targets_of(test_libs ${M_TEST_DEPS})
 
   module_files(sources ${dir} *.cc)
-  module_files(headers ${dir} *.h)
   set(tests ${sources})
   set(fuzzers ${sources})
   list(FILTER tests INCLUDE REGEX "_test\\.cc$")
   list(FILTER fuzzers INCLUDE REGEX "_fuzz\\.cc$")
-  list(FILTER headers EXCLUDE REGEX "_test_[^/]*\\.h$|/testing/")  # shared by tests
   list(FILTER sources EXCLUDE REGEX "(_test|_fuzz|/main)\\.cc$")
 
   batches(units ${id} "${sources}")
@@ -108,18 +106,12 @@ function(module)
   if(M_COLD)
     target_compile_options(asterias_${id} PRIVATE ${COLD_OPTIONS})
   endif()
-  # The test `headers` compiles each header alone, but not x.h if x.cc includes it first.
-  foreach(source IN LISTS sources)
-    string(REGEX REPLACE "\\.cc$" ".h" own ${source})
-    list(REMOVE_ITEM headers ${own})
-  endforeach()
   set(include_root .)
   if(dir MATCHES "^src/")
     set(include_root src)
   endif()
-  target_sources(asterias_${id} PUBLIC FILE_SET HEADERS BASE_DIRS ${include_root} FILES ${headers})
+  target_include_directories(asterias_${id} PUBLIC ${include_root})
   target_link_libraries(asterias_${id} PUBLIC ${libs} PRIVATE ${M_HEAVY})
-  set_target_properties(asterias_${id} PROPERTIES VERIFY_INTERFACE_HEADER_SETS ON)
 
   # Link test: the whole module with only what it declares (FoundationDB's trick).
   add_executable(link_${id} EXCLUDE_FROM_ALL cmake/empty_main.cc)

@@ -17,6 +17,7 @@ protected:
     // All in one transaction.
     Reply transaction(const std::vector<std::vector<std::string>>& commands) {
         std::vector<Command> batch;
+        batch.reserve(commands.size());
         for (const auto& words : commands)
             batch.push_back(command_of(words));
         return store_.run(Store::batch(std::move(batch)));

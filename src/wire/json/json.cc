@@ -73,9 +73,9 @@ const Value* Value::find(std::string_view name) const {
 }
 
 const Value& Value::operator[](std::string_view name) const {
-    static const Value missing;
+    static const Value kMissing;
     const Value* member = find(name);
-    return member ? *member : missing;
+    return member ? *member : kMissing;
 }
 
 std::string Value::string(std::string_view name) const {
