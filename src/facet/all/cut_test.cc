@@ -156,6 +156,21 @@ TEST_F(Cuts, OfASortedSetLeaveNoMemberBehind) {
     compare(model, prng);
 }
 
+TEST_F(Cuts, LremOfMostElementsWritesThoseThatStay) {
+    constexpr uint64_t kRun = kCutLeast - 1, kRuns = 2 * kRebuiltMost / kRun + 1;
+    std::string left;
+    for (uint64_t run = 0; run < kRuns; ++run) {
+        Words words{"RPUSH", "q", to_string(run)};
+        words.resize(words.size() + kRun, "x");
+        call(words);
+        left += run ? ", " + to_string(run) : "0, x, x";
+    }
+    const std::string most = to_string(kRuns * kRun - 2);
+    EXPECT_EQ(say({"LREM", "q", "-" + most, "x"}), most);
+    EXPECT_LT(last_writes(), kFewWrites);
+    EXPECT_EQ(say({"LRANGE", "q", "0", "-1"}), "[" + left + "]");
+}
+
 TEST_F(Cuts, SpopOfMostMembersWritesThoseThatStay) {
     Words words{"SADD", "s"};
     for (uint64_t i = 0; i < kCutLeast + 500; ++i)

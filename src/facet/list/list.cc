@@ -295,7 +295,7 @@ std::optional<uint64_t> List::remove(const Bytes& value, Side from, uint64_t mos
         if (from == Side::Right) std::ranges::reverse(inline_);
         return removed;
     }
-    if (std::min(most, size()) > kErasedMost)
+    if (std::min(most, size()) > 2 * kRebuiltMost)
         if (const auto gone = rebuild_without(value, from, most)) return gone;
     std::vector<Pair> neighbours;  // that go
     uint64_t one_by_one = 0;
