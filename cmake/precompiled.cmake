@@ -6,6 +6,8 @@ set(standard_headers
 
 # A precompiled header names absolute paths, so it is never taken from the compiler cache, and the
 # cache knows it by a checksum of the headers that it was made from (CCACHE_PCH_EXTSUM).
+# CMake would also name the header itself, by a path that the cache does not make relative.
+set(CMAKE_CXX_COMPILE_OPTIONS_USE_PCH -Xclang -include-pch -Xclang <PCH_FILE>)
 function(precompiled target)
   add_library(${target} OBJECT cmake/empty_module.cc)
   target_precompile_headers(${target} PRIVATE ${ARGN})
