@@ -8,7 +8,7 @@ from systems import Redis, certificate, trusting
 
 IDLE = 10_000
 # maxclients of 10,000 with handshakes beside it, of what 2,048 for files leave of the descriptors
-# (docs/limits.md).
+# (docs/reference/limits.md).
 DESCRIPTORS = 16_384
 READ_KEYS = 10_000
 NEW_CONNECTIONS = 3_000

@@ -4,5 +4,8 @@ file(READ ${TEXT} text)
 file(WRITE ${OUT} "// Made by cmake/embed_text.cmake.
 #include \"${HEADER}\"
 
+// The standard promises string literals of only 64 KiB, and the compilers have no such limit.
+#pragma GCC diagnostic ignored \"-Woverlength-strings\"
+
 std::string_view asterias::${FUNCTION}() { return R\"text(${text})text\"; }
 ")

@@ -212,13 +212,13 @@ def help_words(_):
 
 
 def written_down(_):
-    """docs/cli.md names every command, and has every exit code in the program's own words"""
-    text = (ROOT / "docs/cli.md").read_text(encoding="utf-8")
+    """cli.md names every command, and has every exit code in the program's own words"""
+    text = (ROOT / "docs/reference/cli.md").read_text(encoding="utf-8")
     for path in leaves():
-        expect(f"`{' '.join(path)}" in text, f"docs/cli.md lacks {' '.join(path)}")
+        expect(f"`{' '.join(path)}" in text, f"cli.md lacks {' '.join(path)}")
     flat = " ".join(text.split())
     for each in tree()["exit_codes"]:
-        expect(f"| {each['code']} | {each['means']} |" in flat, f"docs/cli.md lacks {each}")
+        expect(f"| {each['code']} | {each['means']} |" in flat, f"cli.md lacks {each}")
     for each in tree()["exit_codes"]:
         expect(each["means"] in run("--help").stdout, f"help lacks {each}")
 

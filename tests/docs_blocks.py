@@ -1,9 +1,10 @@
 #!/usr/bin/python3
-"""README.md and docs/*.md: every block of commands is run, and prints what the text says.
+"""The README and the manual: every block of commands is run, and prints what the text says.
 
-    docs_blocks.py [NAME...]      only documents whose path contains one of these
+    docs_blocks.py [NAME...]      only the sessions with a page whose path contains one of these
 
-A document is a session: its blocks run in order, in one shell and one new directory. Fences:
+The blocks of a session run in order, in one shell and one new directory. A session is one page, or
+the pages of a row of SESSIONS, which continue each other. Fences:
 
     ```sh         one script that has to end well (set -e)
     ```console    lines `$ ` are commands (`> ` continues one), the others what they print; a line
@@ -21,7 +22,7 @@ Any other fence is a failure. HTML comments before a fence say more:
 
 What a text says and what is run differ in this, and in nothing else:
 
-    6379 to 6383, 8080 to 8084, 7400 to 7404     free ports, also where the program's defaults are
+    6379 to 6383, 8079 to 8084, 7400 to 7404     free ports, also where the program's defaults are
     10.0.0.1 to 10.0.0.3                         127.0.0.1 to 127.0.0.3
     /var/lib/asterias, /etc/asterias             directories of the session; /var/lib of a machine
     redis-cli                                    redis-cli --no-raw: as it prints on a terminal
@@ -49,8 +50,12 @@ from _tap import Claims, Failure, expect, poll
 
 SECONDS_MAX = 60  # of one command: only a hang meets it
 UNTIL_SECONDS_MAX = 30
-FIRST_PORTS = (6379, 8080, 7400)
-PORTS_EACH = 5
+PORTS = (*range(6379, 6384), *range(8079, 8085), *range(7400, 7405))
+SESSIONS = (
+    ("README.md", "docs/guide/quickstart.md"),
+    ("README.md", "docs/guide/clients.md", "docs/guide/http.md"),
+    ("docs/operate/deploy.md", "docs/operate/scale.md", "docs/operate/recover.md"),
+)
 RUN = ("sh", "console", "python")
 DATA = ("toml", "ini", "text")
 SAYS = re.compile(r"not run: .+|goes on|ended|until|machine [123]")
@@ -64,11 +69,11 @@ case "$1" in
         names --config "$@" || names --resp-port "$@" || flags+=(--resp-port %(resp)s)
         names --config "$@" || names --http-port "$@" || flags+=(--http-port %(http)s)
         names --config "$@" || names --peer-port "$@" || flags+=(--peer-port %(peer)s)
+        [[ "$1" == serve ]] || flags+=(--dashboard-port %(dashboard)s)
         if names --config "$@"; then
             export ASTERIAS_RESP_PORT=%(resp)s ASTERIAS_HTTP_PORT=%(http)s
             export ASTERIAS_PEER_PORT=%(peer)s
         fi ;;
-    config) [[ "$2" != set ]] || flags=(--node 127.0.0.1:%(http)s) ;;
     why | status | node) names --node "$@" || flags=(--node 127.0.0.1:%(http)s) ;;
     replica | keyspace)
         names --node-address "$@" || flags=(--node-address 127.0.0.1:%(http)s) ;;
@@ -141,7 +146,6 @@ CHANGES = {
     "time": r"\b\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\b",
     "measured": r"\b\d[\d.,]*(?= (?:us|ms|s|min|h|B|[KMG]i?B|per second)\b|/s\b| ?%)",
     "process": r"(?<=\bpid )\d+",
-    "free port": r"(?<=Dashboard  http://127.0.0.1:)\d+",
     "id": r"\b[0-9a-f]{12,}\b",
     # The node that leads a keyspace, or that answers first.
     "node": r'(?<=led by node )\d|(?<=\bnode )\d(?=, keyspace | refused | saw )|(?<="leader": )\d',
@@ -182,15 +186,11 @@ def clean(output):
 
 
 class Session:
-    """One document: a shell in a directory of its own, and what goes on beside it."""
+    """A shell in a directory of its own, and what goes on beside it."""
 
     def __init__(self, ports):
         self.directory = tempfile.mkdtemp(prefix="asterias-test-")
-        self.ports = {
-            str(first + i): str(ports[PORTS_EACH * kind + i])
-            for kind, first in enumerate(FIRST_PORTS)
-            for i in range(PORTS_EACH)
-        }
+        self.ports = {str(shown): str(free) for shown, free in zip(PORTS, ports)}
         self.machine = "1"
         self.going_on = []
         self.marks = 0
@@ -206,6 +206,7 @@ class Session:
         values = {
             "resp": self.ports["6379"],
             "http": self.ports["8080"],
+            "dashboard": self.ports["8079"],
             "peer": self.ports["7400"],
             "program": os.path.abspath(ASTERIAS),
         }
@@ -344,13 +345,13 @@ def end_group(process):
         os.killpg(process.pid, signal.SIGKILL)
 
 
-def run_document(path, ports):
+def run_session(pages, ports):
     """[(claim, why it does not hold or None)]: behind the first that fails nothing is run."""
     results, session = [], None
     try:
-        blocks = blocks_of(path)
+        blocks = [block for path in pages for block in blocks_of(path)]
     except Failure as error:
-        return [(path, error)]
+        return [(pages[-1], error)]
     for block in blocks:
         try:
             if block.language in DATA:
@@ -373,15 +374,17 @@ def run_document(path, ports):
 
 
 def main():
-    documents = ["README.md", *sorted(f"docs/{p.name}" for p in (ROOT / "docs").glob("*.md"))]
+    pages = {str(path.relative_to(ROOT)) for path in (ROOT / "docs").rglob("*.md")}
+    pages = {p for p in pages if not p.startswith("docs/internals/") or "lab-protocols" in p}
+    sessions = [*SESSIONS, *((page,) for page in sorted(pages.difference(*SESSIONS)))]
     if len(sys.argv) > 1:
-        documents = [d for d in documents if any(word in d for word in sys.argv[1:])]
+        sessions = [s for s in sessions if any(word in " ".join(s) for word in sys.argv[1:])]
     claims = Claims()
-    each = PORTS_EACH * len(FIRST_PORTS)
-    ports = free_ports(each * len(documents))  # of all at once, so that no two have the same
+    each = len(PORTS)
+    ports = free_ports(each * len(sessions))  # of all at once, so that no two have the same
     runs = [ports[i : i + each] for i in range(0, len(ports), each)]
-    with concurrent.futures.ThreadPoolExecutor(len(documents)) as pool:
-        for results in pool.map(run_document, documents, runs):
+    with concurrent.futures.ThreadPoolExecutor(len(sessions)) as pool:
+        for results in pool.map(run_session, sessions, runs):
             for text, error in results:
                 with claims.claim(text):
                     if error:

@@ -1,24 +1,20 @@
 #!/usr/bin/python3
-"""docs/metrics.md lists the metrics that a node shows, docs/http.md describes its HTTP port, and
-docs/limits.md has the limits of the code.
+"""metrics.md lists the metrics that a node shows, and limits.md has the limits of the code; both
+are in docs/reference. openapi.json describes the node's HTTP port.
 
     docs_reference.py           compares the pages with a running cluster and with src/
-    docs_reference.py write     writes the tables of docs/metrics.md ($ASTERIAS is the program)
+    docs_reference.py write     writes the tables of metrics.md ($ASTERIAS is the program)
 
-In docs/metrics.md each heading such as "## `asterias_journal`" is followed by a table. Only the
+In metrics.md each heading such as "## `asterias_journal`" is followed by a table. Only the
 tables are written, and the headings that are missing; the text between them stays.
 
-In docs/http.md each heading begins a section. Two of its tables are compared:
-
-    | status | request | when |    each request is sent and has to be answered with that status;
-                                   one with status 403 is sent without the header of commands
-    | field | meaning |            the fields of the JSON answers with status 200: all of them, and
-                                   no others. A meaning that begins with "Only" is for a field that
-                                   may be missing; `name.*` stands for all fields below that name
+In openapi.json, each request of `x-examples` is sent in order, and has to be answered with its
+status. One with status 403 is sent without the header of commands. A JSON answer with status 200
+has to fit its schema, and may have no field that the schema lacks.
 
 A cluster shows all its metrics from the start. One that the code registers later is found in src/.
 
-In docs/limits.md, a row that begins with a name such as `keys-max` has the default of that setting
+In limits.md, a row that begins with a name such as `keys-max` has the default of that setting
 or the value of that constant. The constant is called kKeysMax, or a comment beside or above it has
 the name. The first number of the value is compared, but not in "twice `value-bytes-max`".
 """
@@ -30,14 +26,15 @@ import sys
 import urllib.error
 import urllib.request
 
+import jsonschema
 from _cluster import ROOT, Cluster, fetch
 from _tap import Claims, expect
 from compat_surface import fields
 
-METRICS = ROOT / "docs/metrics.md"
-HTTP = ROOT / "docs/http.md"
-LIMITS = ROOT / "docs/limits.md"
-SETTINGS = ROOT / "docs/configuration.md"
+METRICS = ROOT / "docs/reference/metrics.md"
+OPENAPI = ROOT / "src/edge/http/openapi.json"
+LIMITS = ROOT / "docs/reference/limits.md"
+SETTINGS = ROOT / "docs/reference/configuration.md"
 COMMAND = {"Asterias-Command": "1"}
 HEAD = "| name | type | labels | meaning |\n|---|---|---|---|\n"
 GROUP = re.compile(r"^## `(asterias_[a-z]+)`\n", re.M)
@@ -78,7 +75,7 @@ def with_tables(page, tables):
 
 
 def compare_metrics(node):
-    """docs/metrics.md has a row for every metric of a node, and no other row"""
+    """metrics.md has a row for every metric of a node, and no other row"""
     page = METRICS.read_text(encoding="utf-8")
     wanted = with_tables(page, metric_tables(fetch(node.http, "/metrics")))
     changes = difflib.ndiff(page.splitlines(), wanted.splitlines())
@@ -87,7 +84,7 @@ def compare_metrics(node):
 
 
 def compare_registered(_node):
-    """docs/metrics.md has a row for every metric that the code registers"""
+    """metrics.md has a row for every metric that the code registers"""
     page = METRICS.read_text(encoding="utf-8")
     names = in_sources(REGISTERED)
     expect(names, "no registrations were found in src/")
@@ -104,22 +101,9 @@ def in_sources(pattern):
     }
 
 
-def sections_of(page):
-    """[(heading, text)], without what stands before the first heading."""
-    parts = re.split(r"^## (.+)\n", page, flags=re.M)[1:]
-    return list(zip(parts[::2], parts[1::2]))
-
-
-def rows_of(section, name):
-    """The cells of the table whose first column has this name."""
-    table = re.search(rf"^\| {name} \|.*\n\|[-|]+\n((?:\|.*\n)*)", section, re.M)
-    lines = table.group(1).splitlines() if table else []
-    return [[cell.strip() for cell in line.strip("|").split("|")] for line in lines]
-
-
 def ask(node, request, headers):
     """Status and body of a request such as `GET /status`, which may end with its own body."""
-    method, path, *body = request.strip("`").split(maxsplit=2)
+    method, path, *body = request.split(maxsplit=2)
     url = f"http://{node.http[0]}:{node.http[1]}{path}"
     try:
         question = urllib.request.Request(url, "".join(body).encode(), headers, method=method)
@@ -130,34 +114,59 @@ def ask(node, request, headers):
             return error.code, error.read().decode()
 
 
-def compare_section(node, section):
-    found = set()
-    for status, request, _when in rows_of(section, "status"):
-        if not request:
-            continue  # the reason is nothing that a request can cause
-        code, body = ask(node, request, {} if status == "403" else COMMAND)
-        expect(str(code) == status, f"{request}: status {code}, not {status}: {body}")
+def described(document, schema, path=""):
+    """The paths of the fields that a schema names. `path.*` stands for fields of any name."""
+    if "$ref" in schema:
+        named = document["components"]["schemas"][schema["$ref"].rpartition("/")[2]]
+        yield from described(document, named, path)
+    for choice in schema.get("anyOf", []):
+        yield from described(document, choice, path)
+    for name, inner in schema.get("properties", {}).items():
+        yield f"{path}.{name}"
+        yield from described(document, inner, f"{path}.{name}")
+    if "items" in schema:
+        yield from described(document, schema["items"], f"{path}[]")
+    if schema.get("additionalProperties"):
+        yield f"{path}.*"
+
+
+def compare_answer(document, schema, answer):
+    validator = jsonschema.Draft202012Validator({"components": document["components"], **schema})
+    error = jsonschema.exceptions.best_match(validator.iter_errors(answer))
+    expect(not error, error and f"{list(error.absolute_path)}: {error.message}")
+    names = set(described(document, schema))
+    parents = tuple(name.removesuffix("*") for name in names if name.endswith(".*"))
+    extra = [name for name in fields(answer, "") - names if not name.startswith(parents)]
+    expect(not extra, f"fields that the schema lacks: {', '.join(sorted(extra))}")
+
+
+def compare_examples(node, document, operation):
+    for request, status in operation["x-examples"].items():
+        code, body = ask(node, request, {} if status == 403 else COMMAND)
+        expect(code == status, f"{request}: status {code}, not {status}: {body}")
         if code == 200 and body.startswith("{"):
-            found |= {name.removeprefix(".") for name in fields(json.loads(body), "")}
-    meanings = {name.strip("`"): meaning for name, meaning in rows_of(section, "field")}
-    parents = tuple(name.removesuffix("*") for name in meanings if name.endswith(".*"))
-    extra = [name for name in found if name not in meanings and not name.startswith(parents)]
-    expect(not extra, f"fields without a row: {', '.join(sorted(extra))}")
-    missing = [
-        name
-        for name, meaning in meanings.items()
-        if name not in found and not name.endswith(".*") and not meaning.startswith("Only")
-    ]
-    expect(not missing, f"rows without a field: {', '.join(missing)}")
+            content = operation["responses"]["200"]["content"]["application/json"]
+            compare_answer(document, content["schema"], json.loads(body))
+
+
+def with_examples(document):
+    """{name: what has `x-examples`}: the operations, and the document itself."""
+    operations = {
+        f"{method.upper()} {path}": operation
+        for path, methods in document["paths"].items()
+        for method, operation in methods.items()
+        if "x-examples" in operation
+    }
+    return operations | {"other requests": document}
 
 
 def compare_pages(_node):
-    """docs/http.md has a request for every path that the code serves"""
-    page = HTTP.read_text(encoding="utf-8")
-    asked = set(re.findall(r"^\| \d+ \| `[A-Z]+ (/[^?` ]*)", page, re.M))
+    """openapi.json has an example for every path that the code serves"""
+    holders = with_examples(json.loads(OPENAPI.read_text(encoding="utf-8"))).values()
+    asked = {re.split("[ ?]", request)[1] for each in holders for request in each["x-examples"]}
     paths = in_sources(ROUTE) | {f"/v1/{name}" for name in in_sources(OPERATOR_ROUTE)}
     expect(paths, "no paths were found in src/")
-    expect(paths <= asked, f"without a request: {', '.join(sorted(paths - asked))}")
+    expect(paths <= asked, f"without an example: {', '.join(sorted(paths - asked))}")
 
 
 def amount(text):
@@ -179,9 +188,9 @@ def limits_of_code():
 
 
 def compare_limits(_node):
-    """docs/limits.md has the values of the code for the limits that have a name"""
+    """limits.md has the values of the code for the limits that have a name"""
     rows = re.findall(r"^\| `([\w-]+)`.*? \| (.+?) \|", LIMITS.read_text(encoding="utf-8"), re.M)
-    expect(rows, "no limits were found in docs/limits.md")
+    expect(rows, "no limits were found in limits.md")
     code = limits_of_code()
     wrong = [
         f"{name} is {value}, in the code {code.get(name)}"
@@ -192,7 +201,7 @@ def compare_limits(_node):
 
 
 def compare_named_limits(_node):
-    """docs/limits.md has a row for every limit that the code names"""
+    """limits.md has a row for every limit that the code names"""
     page = LIMITS.read_text(encoding="utf-8")
     missing = sorted(name for name in in_sources(LIMIT) if f"\n| `{name}`" not in page)
     expect(not missing, f"without a row: {', '.join(missing)}")
@@ -209,10 +218,10 @@ def main():
             return
         claims.run([compare_metrics, compare_registered, compare_pages], node)
         claims.run([compare_limits, compare_named_limits], node)
-        for heading, section in sections_of(HTTP.read_text(encoding="utf-8")):
-            if rows_of(section, "status"):
-                with claims.claim(f"docs/http.md, {heading}: answers as described"):
-                    compare_section(node, section)
+        document = json.loads(OPENAPI.read_text(encoding="utf-8"))
+        for name, operation in with_examples(document).items():
+            with claims.claim(f"openapi.json, {name}: answers as described"):
+                compare_examples(node, document, operation)
     claims.end()
 
 

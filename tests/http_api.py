@@ -33,7 +33,7 @@ TEXTS += [bytes(range(256)), b"\xed\xa0\x80", b'{"base64":"AA=="}', b"base64", b
 
 
 def expected(reply):
-    """A reply of RESP3 as docs/http.md says that it is shown."""
+    """A reply of RESP3 as openapi.json says that it is shown."""
     if isinstance(reply, list):
         items = [expected(item) for item in reply[1:]]
         if reply[0] != b"%":

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """`asterias lab` as a user runs it: figures against the reference, bad input, and the pages of
---view. tests/docs_blocks.py runs the examples of docs/lab.md."""
+--view. tests/docs_blocks.py runs the examples of the manual."""
 import json
 import pathlib
 import re
@@ -11,7 +11,19 @@ import tempfile
 from _cluster import ROOT, run
 from _tap import Claims, equal, expect
 
-MANUAL = (ROOT / "docs/lab.md").read_text(encoding="utf-8")
+MANUAL = (ROOT / "docs/internals/lab-protocols.md").read_text(encoding="utf-8")
+
+# The reference is a simulation outside this repository. T-Man's four random candidates and gossip's
+# one pull in each round were chosen to fit it. These figures differ from it by more than 15 %:
+APART = {
+    # 1,024 steps visit about 750 members, which predicts 53.
+    ("walk", "item on 0.1%: found, %", 52, 43),
+    # The last member decides it, so it varies with the seed.
+    ("shape", "ring: rounds until none is missing", 31, 39),
+    # It is still falling from 0.5 towards that of a random graph, 0.0020.
+    ("sampling", "round 20: clustering", 0.0060, 0.0040),
+    ("sampling", "round 40: clustering", 0.0019, 0.0016),
+}
 
 
 def lab(*arguments, **options):
@@ -21,7 +33,7 @@ def lab(*arguments, **options):
 
 
 def references(_):
-    """each figure is within 15 % of its reference, or docs/lab.md lists it as it is measured"""
+    """each figure is within 15 % of its reference, or APART lists it as it is measured"""
     large = "swim sampling aggregate gossip tree flood walk chord kademlia grid shape".split()
     apart = set()
     for name, members in {**dict.fromkeys(large, 10_000), "hashing": 1000, "pieces": 500}.items():
@@ -31,12 +43,11 @@ def references(_):
             for row in rows
             if row["reference"] and abs(row["measured"] / row["reference"] - 1) > 0.15
         }
-    listed = re.findall(r"^\| `(\w+)` \| (.+?) \| ([\d.]+) \| ([\d.]+) \|", MANUAL, re.M)
-    equal(apart, {(name, what, float(ours), float(other)) for name, what, ours, other in listed})
+    equal(apart, APART)
 
 
 def documented(_):
-    """docs/lab.md has the command of every experiment"""
+    """lab-protocols.md has the command of every experiment"""
     for row in lab()["tables"][0]["rows"]:
         expect(f"asterias lab {row['name']}" in MANUAL, f"no {row['name']}")
 

@@ -15,7 +15,7 @@ from _tap import Claims, Failure, equal, expect, poll
 FAR = 4_000_000_000  # seconds since 1970: deadlines that are told, and do not pass
 
 # One connection each; a line is a command as in a terminal. What they differ in on purpose is in
-# docs/compat/resp.md, and not here.
+# docs/reference/redis.md, and not here.
 SCRIPTS = {
     "set": """
         set k v | get k | set k w nx | set k w xx get | get k | set absent v xx

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus, which scrapes every node (docs/metrics.md).
+# Alert rules for Prometheus, which scrapes every node (docs/reference/metrics.md).
 groups:
   - name: asterias
     rules:

@@ -8,7 +8,7 @@ namespace {
 using catalogue::NodeState;
 using Wish = NodeWish::What;
 
-constexpr size_t kCopies = 3, kSystemCopies = 5;  // as docs/operations.md promises
+constexpr size_t kCopies = 3, kSystemCopies = 5;  // as docs/operate/scale.md promises
 constexpr double kSometimes = 0.35;
 
 }  // namespace

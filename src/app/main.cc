@@ -116,7 +116,7 @@ CLI::App* add_config(CLI::App& app, ConfigOptions& config) {
         "config", "Show the settings that serve would use, and where each value comes from");
     add_settings(*command, config);
     command->add_flag("--markdown", config.markdown,
-                      "Print docs/configuration.md, which describes all settings");
+                      "Print docs/reference/configuration.md, which describes all settings");
     command->add_flag("--json", config.json, "Print JSON")->excludes("--markdown");
     command->footer("Example: asterias config --config node.toml --resp-port 6380");
     return command;

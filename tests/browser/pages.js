@@ -1,6 +1,5 @@
 // Layout, keyboard, the event stream, and the orders of an operator.
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import {
   NARROW,
   WIDE,
@@ -77,7 +76,9 @@ await claim(
       dev.nodes[0],
       dev.checker,
     ];
-    const manual = readFileSync(new URL("../../docs/dashboard.md", import.meta.url), "utf8");
+    const { schemas } = (await (await fetch(`${places.nodes[2]}v1/openapi.json`)).json())
+      .components;
+    const manual = ["Sample", "Event", "Dev"].map((name) => schemas[name].description).join();
     assert.deepEqual(
       objects.flatMap(Object.keys).filter((name) => !manual.includes(`\`${name}\``)),
       [],

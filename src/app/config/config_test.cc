@@ -344,9 +344,10 @@ TEST(Config, EveryDefaultIsInItsRangeAndEveryNameIsThereOnce) {
 
 TEST(Config, TheDocumentIsTheTable) {
     const auto root = std::filesystem::path(ASTERIAS_TESTDATA) / "x/../../../../..";
-    std::ifstream in(root.lexically_normal() / "docs/configuration.md");
+    std::ifstream in(root.lexically_normal() / "docs/reference/configuration.md");
     const std::string written{std::istreambuf_iterator<char>(in), {}};
-    EXPECT_EQ(written, document()) << "asterias config --markdown > docs/configuration.md";
+    EXPECT_EQ(written, document())
+        << "asterias config --markdown > docs/reference/configuration.md";
 }
 
 }  // namespace

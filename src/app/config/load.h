@@ -63,7 +63,7 @@ Reloaded reload(const Said& said, const Loaded& running);
 
 // A file that gives these settings, each with where it came from as a comment.
 std::string print(const Loaded& loaded);
-// docs/configuration.md.
+// docs/reference/configuration.md.
 std::string document();
 
 }  // namespace asterias::config

@@ -1,8 +1,8 @@
 // app/config/settings.h: everything that an operator can set of a node, in one table: from a row
 // come the key of the file, the flag, the environment variable, the checks and
-// docs/configuration.md. Contract: the defaults are those of the Options that the rooms declare; a
-// limit that is a field there and a row here is set by it. Rows have distinct names. Threading:
-// immutable, any thread.
+// docs/reference/configuration.md. Contract: the defaults are those of the Options that the rooms
+// declare; a limit that is a field there and a row here is set by it. Rows have distinct names.
+// Threading: immutable, any thread.
 #pragma once
 
 #include <cstdint>

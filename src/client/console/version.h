@@ -17,7 +17,7 @@ struct ExitCode {
     int code;
     const char* means;
 };
-// What help, the manual and docs/cli.md say of them.
+// What help, the manual and docs/reference/cli.md say of them.
 std::span<const ExitCode> exit_codes();
 
 std::string version();

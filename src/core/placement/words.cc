@@ -59,7 +59,7 @@ std::string obstacle(const View& view, NodeId node) {
         if (!g.leader)
             return "keyspace " + g.name + " has no leader, and may need a copy on " +
                    name_of(node) +
-                   ". Start the nodes that hold it, or see docs/operations.md, A majority is "
+                   ". Start the nodes that hold it, or see docs/operate/recover.md, A majority is "
                    "lost for good";
     const auto stuck = stuck_on(view, node);
     if (stuck.empty()) return {};

@@ -1,5 +1,5 @@
 // edge/resp/info.h: INFO: sections and names are those of Redis 7.0 where there is such a figure
-// here (docs/compat/resp.md tells what stands for what).
+// here (docs/reference/redis.md tells what stands for what).
 #pragma once
 
 #include <optional>

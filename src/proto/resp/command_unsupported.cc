@@ -1,5 +1,5 @@
 // The commands of Redis 7.0 that Asterias does not support, each with the reason that its error
-// gives. The lists in docs/compat/resp.md are generated from this file and command_table.cc.
+// gives. The lists in docs/reference/redis.md are generated from this file and command_table.cc.
 #include "proto/resp/command_table.h"
 #include "proto/resp/name_table.h"
 
@@ -214,7 +214,7 @@ const UnsupportedCommand* find_unsupported(std::string_view name) {
 
 std::string not_supported(const UnsupportedCommand& command) {
     return "ERR '" + std::string(command.name) +
-           "' is not supported: " + std::string(command.reason) + "; see docs/compat/resp.md";
+           "' is not supported: " + std::string(command.reason) + "; see docs/reference/redis.md";
 }
 
 }  // namespace asterias::resp

@@ -1,5 +1,5 @@
-// docs/compat/resp.md lists for each command of Redis 7.0 whether Asterias supports it. The lists
-// are generated from the tables. To update the page:
+// docs/reference/redis.md lists for each command of Redis 7.0 whether Asterias supports it. The
+// lists are generated from the tables. To update the page:
 //     ASTERIAS_WRITE=1 build/release/test_proto_resp --gtest_filter='RespCompat.*'
 #include <algorithm>
 #include <cstdlib>
@@ -17,7 +17,9 @@ namespace {
 constexpr std::string_view kMark =
     "<!-- The rest of this page is generated from the command tables. -->\n";
 
-std::string path() { return std::string(ASTERIAS_TESTDATA) + "/../../../../docs/compat/resp.md"; }
+std::string path() {
+    return std::string(ASTERIAS_TESTDATA) + "/../../../../docs/reference/redis.md";
+}
 
 std::string shown(std::string_view name) {
     std::string text(name);
@@ -80,7 +82,7 @@ std::string lists() {
     append_supported(out);
     out +=
         "\n## Unsupported commands\n\nEach of these commands returns the error\n`-ERR '...' is not "
-        "supported: <reason>; see docs/compat/resp.md`.\n\n";
+        "supported: <reason>; see docs/reference/redis.md`.\n\n";
     append_unsupported(out);
     return out;
 }
@@ -117,7 +119,7 @@ TEST(RespCompat, WhatIsNotDoneSaysWhy) {
     };
     EXPECT_EQ(refusal({"GeoAdd", "a"}),
               "ERR 'geoadd' is not supported: this data type is not stored so far; see "
-              "docs/compat/resp.md");
+              "docs/reference/redis.md");
     EXPECT_TRUE(
         refusal({"config", "REWRITE"}).starts_with("ERR 'config|rewrite' is not supported: "));
     EXPECT_TRUE(refusal({"config", "nosuch"}).starts_with("ERR unknown subcommand 'nosuch'."));

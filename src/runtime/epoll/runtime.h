@@ -1,7 +1,7 @@
 // runtime/epoll/runtime.h: the real world: threads, sockets, files and clocks behind port::Shard.
 // One thread per shard, each with its own epoll loop; a small pool for calls that block (name
 // resolution, opening and preallocating files); one disk thread per shard, started only when its
-// device is too slow to sync inline (blueprint 6 and 7).
+// device is too slow to sync inline.
 // Threading: create, run and destruction on one thread; stop() from anywhere; everything else on
 // the shard that it belongs to. Connections, listeners, files and tasks die before the Runtime.
 #pragma once

@@ -203,7 +203,7 @@ void Balancer::note_findings(const ClusterView& seen) {
             findings_.push_back(
                 {down->first, g.id, g.name,
                  "nothing is served, because no node that is up leads this keyspace",
-                 "Start the nodes that are down. If they are lost, see docs/operations.md, A "
+                 "Start the nodes that are down. If they are lost, see docs/operate/recover.md, A "
                  "majority is lost for good.",
                  Severity::Critical});
     for (const placement::Node& node : seen.view.nodes) {

@@ -19,9 +19,9 @@ constexpr microseconds kCertificateSoon = std::chrono::days(14);
 constexpr std::string_view kStartThem = "Start the missing nodes. Their logs say why they ended.";
 constexpr std::string_view kAskAgain = "Run asterias why again in a second.";
 constexpr const char* kReadOut =
-    "Stop this node, back up its directory, and start it with --salvage (docs/operations.md, The "
-    "only copy is damaged). It then serves the keys that can be read, and stops at the first one "
-    "that cannot.";
+    "Stop this node, back up its directory, and start it with --salvage (docs/operate/recover.md, "
+    "The only copy is damaged). It then serves the keys that can be read, and stops at the first "
+    "one that cannot.";
 
 // "2026-11-23 15:04:05 UTC"
 std::string utc(WallTime time) {
@@ -187,7 +187,7 @@ private:
     std::string way_to_whole() const {
         return "Keep the directory of node " + to_string(scene_.identity.node) +
                " until every keyspace that depends on it has its copies elsewhere "
-               "(docs/operations.md, A directory is damaged).";
+               "(docs/operate/recover.md, A directory is damaged).";
     }
     void no_leader(const replica::Status& g) {
         const auto& members = g.raft.membership.voters;
@@ -369,7 +369,7 @@ Finding finding_of_silent(const catalogue::Member& member, const Error& error,
         "(--peer-port " +
         std::to_string(member.peer.port) +
         "). If it ends with exit code 5, the last lines of its log say why its directory cannot "
-        "take part. If its directory is lost, see docs/operations.md, A directory is lost. If "
+        "take part. If its directory is lost, see docs/operate/recover.md, A directory is lost. If "
         "the machine is gone for good, run asterias node remove " +
         to_string(member.node) + ".";
     return f;

@@ -113,7 +113,7 @@ port::Task<Result<void>> NodeShard::open_groups(std::map<GroupId, ReplicaId> fou
                     ": the votes and log entries of group " + to_string(group) +
                     " are missing, because the journal was emptied or lost files. The node must "
                     "not take part without them. Put the files back, or replace the directory "
-                    "(docs/operations.md, A directory is damaged)");
+                    "(docs/operate/recover.md, A directory is damaged)");
         journal_->set_vote(group, {{}, {}, founding_replica(group)});
         written = true;
     }

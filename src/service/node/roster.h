@@ -18,7 +18,7 @@ struct NodeOrder {
 // From the arguments of a request. Errors: InvalidArgument.
 Result<NodeOrder> node_order_of(std::map<std::string, std::string> query, bool change);
 
-// The answer of GET /v1/node (docs/http.md).
+// The answer of GET /v1/node (openapi.json).
 std::string nodes_json(const ClusterView& seen, const BalanceOptions& options);
 
 class Roster {

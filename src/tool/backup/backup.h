@@ -1,5 +1,5 @@
 // tool/backup/backup.h: asterias backup, backup list|verify|prune, and asterias restore
-// (docs/operations.md, Backup). Each returns an exit code, or an error that is not printed yet.
+// (docs/operate/backup.md). Each returns an exit code, or an error that is not printed yet.
 #pragma once
 
 #include "tool/transfer/transfer.h"

@@ -1,5 +1,5 @@
 // tool/dev/dev_dashboard.h: the dashboard that `asterias dev` serves on a port of its own, so that
-// it outlives every node. It adds POST /v1/dev and the event `dev` (docs/dashboard.md).
+// it outlives every node. It adds POST /v1/dev and the event `dev` (openapi.json).
 // Threading: one shard, on the thread that started the nodes.
 #pragma once
 

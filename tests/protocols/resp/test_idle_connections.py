@@ -18,7 +18,7 @@ KIB = 1 << 10
 PLAIN, PLAIN_MAX = 2_000, 24 * KIB
 SEALED, SEALED_MAX = 300, 56 * KIB
 USERS = 40  # a check of a password takes 16 MiB and tens of milliseconds
-DEFAULT_WANTS = 16_384  # descriptors for 10,000 clients (docs/limits.md)
+DEFAULT_WANTS = 16_384  # descriptors for 10,000 clients (docs/reference/limits.md)
 TOO_MANY = b"-ERR max number of clients reached\r\n"
 
 

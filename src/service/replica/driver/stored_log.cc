@@ -81,7 +81,8 @@ LogIndex StoredLog::compactable(bool sending) {
     return through;
 }
 
-// From here on the state may be on one copy only (docs/limits.md): who looks after it has to know.
+// From here on the state may be on one copy only (docs/reference/limits.md): who looks after it has
+// to know.
 void StoredLog::drop_tail(LogIndex through) {
     if (dropped_ <= applier_.applied().matched_by_all)
         group_.log.warn(
