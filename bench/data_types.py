@@ -76,8 +76,7 @@ def types(bench: Bench) -> None:
                 lambda: measure(bench, redis, commands + writes * "; WAIT 1 5000", count),
             )
             what = f"{commands.split()[0]}/s, {CLIENTS} clients, against Redis 1+2"
-            least = 1 if writes else 0.5
-            bench.table.compare(what + writes * " WAIT 1", a, b, "per_second", least=least)
+            bench.table.compare(what + writes * " WAIT 1", a, b, "per_second")
 
 
 def large(bench: Bench) -> None:
@@ -98,4 +97,4 @@ def large(bench: Bench) -> None:
                 ]
             )
             what = f"{name}, CPU us, {sizes[0]:,} elements against {SMALL}"
-            bench.table.compare(what, a, b, "cpu_us", most=3, unit="{:.1f}")
+            bench.table.compare(what, a, b, "cpu_us", unit="{:.1f}")

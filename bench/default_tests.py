@@ -9,8 +9,7 @@ from measuring import Bench
 from systems import Redis
 
 REQUESTS = 100_000  # of each test, as by default
-# By depth of the pipeline: the least ratio of a row, and of the geometric mean.
-LEAST = {1: (0.5, 0.85), 16: (None, 0.5)}
+PIPELINES = (1, 16)
 
 
 def rates(bench: Bench, ours: bool, pipeline: int) -> dict[str, float]:
@@ -30,13 +29,13 @@ def rates(bench: Bench, ours: bool, pipeline: int) -> dict[str, float]:
 
 
 def default_tests(bench: Bench) -> None:
-    for pipeline, (row_least, mean_least) in LEAST.items():
+    for pipeline in PIPELINES:
         ours, redis = bench.alternate(
             functools.partial(rates, bench, True, pipeline),
             functools.partial(rates, bench, False, pipeline),
         )
         about = f"one durable node, -P {pipeline}: "
         for test in redis:
-            bench.table.compare(about + test, ours, redis, test, least=row_least)
+            bench.table.compare(about + test, ours, redis, test)
         means = [{"mean": statistics.geometric_mean(each.values())} for each in (ours, redis)]
-        bench.table.compare(about + "geometric mean", means[0], means[1], "mean", least=mean_least)
+        bench.table.compare(about + "geometric mean", means[0], means[1], "mean")

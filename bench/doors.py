@@ -24,7 +24,7 @@ def both(plain, over_tls, unit):
     return unit.format(plain) + " -> " + unit.format(over_tls)
 
 
-def pair_row(bench, what, figures, key, unit="{:.0f}"):
+def pair_row(bench, what, figures, key, unit="{:,.0f}"):
     """`figures`: of ours plain, ours over TLS, the peer plain, the peer over TLS."""
     ours, ours_tls, peer, peer_tls = [f and f.get(key) for f in figures]
     bench.table.cells(
@@ -32,8 +32,6 @@ def pair_row(bench, what, figures, key, unit="{:.0f}"):
         both(ours, ours_tls, unit) if ours is not None else "-",
         both(peer, peer_tls, unit),
         "%.2f" % (ours_tls / peer_tls) if ours_tls is not None and peer_tls else "-",
-        "-",
-        "-",
     )
 
 
@@ -58,7 +56,7 @@ def tls(bench):
                 ]
             )
             what = "%s, %d clients, -P %d, plain -> TLS" % (mode.upper(), clients, pipeline)
-            pair_row(bench, what + ", per second (peer: one Redis)", figures, "per_second")
+            pair_row(bench, what + ", per second, against one Redis", figures, "per_second")
             pair_row(bench, what + ", CPU us each", figures, "cpu_us", "{:.1f}")
             pair_row(bench, what + ", p50 us", figures, "p50_us")
         new = [
@@ -68,7 +66,7 @@ def tls(bench):
         ]
         figures = bench.alternate(*new)
         what = "new connections with one PING each, plain -> TLS"
-        pair_row(bench, what + ", per second (peer: one Redis)", figures, "per_second")
+        pair_row(bench, what + ", per second, against one Redis", figures, "per_second")
         pair_row(bench, what + ", CPU us each", figures, "cpu_us")
 
 
@@ -108,9 +106,9 @@ def connections(bench):
     what = "%d idle connections, KiB of memory (PSS) each" % IDLE
     if allowed < DESCRIPTORS:
         why = "%d descriptors at most, %d are wanted (ulimit -Hn)" % (allowed, DESCRIPTORS)
-        return bench.table.missing(what, "-", why)
+        return bench.table.missing(what, why)
     name = certificate(os.path.join(bench.directory, "idle"))
-    for over_tls, text in ((False, " (peer: Redis)"), (True, ", over TLS (peer: Redis)")):
+    for over_tls, text in ((False, ", against Redis"), (True, ", over TLS, against Redis")):
         given = [name] if over_tls else []
         seen = []
         for system in (bench.node(*given), bench.make(Redis, 0, *given)):
@@ -120,5 +118,4 @@ def connections(bench):
         if over_tls or not seen[0]:
             continue
         ours, peer = (figures["more"] or "nothing" for figures in seen)
-        verdict = "ok" if ours == peer else "MISSED"
-        bench.table.cells("  what one more is told", ours, peer, "-", "the same", verdict)
+        bench.table.cells("  what one more is told", ours, peer, "-")

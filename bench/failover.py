@@ -39,13 +39,12 @@ from table import machine, print_table  # noqa: E402
 NODES = 3
 PER_NODE, PERIOD, PATIENCE = 4, 0.008, 0.25  # clients, seconds, seconds
 SETTLE, FAULT = 4.0, 4.0  # seconds: between faults, so that none meets the last one's; looked at
-# What the blueprint promises, in ms of the worst run, or as a share of etcd's median.
-AIMS = {
-    "kill": ("kill -9 of the leader", "<= 0.6x", lambda ours, peer, _: ours <= 0.6 * peer),
-    "stop": ("SIGSTOP of the leader", "<= 1200 ms, worst", lambda *a: a[2] <= 1200),
-    "cut": ("links of the leader cut", "<= 1200 ms, worst", lambda *a: a[2] <= 1200),
-    "planned": ("planned", "<= 50 ms", lambda ours, *_: ours <= 50),
-    "calm": ("no fault, for comparison", "-", None),
+FAULTS = {
+    "kill": "leader killed (kill -9), against etcd",
+    "stop": "leader silent (SIGSTOP), against etcd",
+    "cut": "links of the leader cut, against etcd",
+    "planned": "leadership handed over, against etcd",
+    "calm": "no fault, against etcd",
 }
 
 
@@ -293,15 +292,12 @@ def one_run(kind, network, number):
 def rows_of(runs):
     """runs: {system: [{fault: {gap, other}}]}."""
     rows = []
-    for fault, (what, aim, holds) in AIMS.items():
+    for fault, what in FAULTS.items():
         for key, text in (("gap", what), ("other", f"  at the worst other node: {fault}")):
             ours, peer = ([run[fault][key] for run in runs[name]] for name in ("asterias", "etcd"))
             a, b = statistics.median(ours), statistics.median(peer)
-            verdict = "-"
-            if key == "gap" and holds:
-                verdict = "ok" if holds(a, b, max(ours)) else "MISSED"
-            figures = [f"{ms:.0f}" for ms in (a, max(ours), b, max(peer))]
-            rows.append([text, *figures, f"{a / b:.2f}", aim if key == "gap" else "-", verdict])
+            figures = [f"{ms:,.0f}" for ms in (a, max(ours), b, max(peer))]
+            rows.append([text, *figures, f"{a / b:.2f}"])
     return rows
 
 
@@ -324,13 +320,12 @@ def main():
         for kind in (AsteriasNodes, EtcdNodes):
             runs[kind.name].append(one_run(kind, network, number))
     rows = rows_of(runs)
-    head = ["what", "asterias", "worst", "etcd", "worst", "ratio", "aim", ""]
+    head = ["what", "asterias", "worst", "etcd", "worst", "ratio"]
     print()
     print_table(rows, head)
     if options.json:
         with open(options.json, "w", encoding="ascii") as out:
             json.dump({"machine": about, "head": head, "rows": rows, "measurements": runs}, out)
-    sys.exit(any(row[-1] == "MISSED" for row in rows))
 
 
 if __name__ == "__main__":

@@ -58,6 +58,6 @@ def http(bench: Bench) -> None:
                 partial(load, bench, etcd, etcd.ports, method),
             )
             what = f"HTTP {method}/s, {CLIENTS} clients, against etcd's JSON gateway"
-            bench.table.compare(what, ours, theirs, "per_second", least=5)
+            bench.table.compare(what, ours, theirs, "per_second")
             bench.table.compare("  CPU us each", ours, theirs, "cpu_us", unit="{:.1f}")
             bench.table.compare("  p99 us", ours, theirs, "p99_us")

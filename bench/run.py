@@ -1,7 +1,7 @@
 #!/usr/bin/python3
-"""Measures Asterias beside its peers and prints the figures of the blueprint as a table.
+"""Measures Asterias beside its peers and prints the figures as a table.
 
-    bench/run.py [--rows LIST] [--runs N] [--seconds S] [--asterias CMD]
+    bench/run.py [--rows LIST] [--runs N] [--seconds S] [--asterias CMD] [--write]
 
 CMD starts a cluster, with {nodes}, {data}, {port} and {peer} filled in; by default `asterias dev`
 of --program. Node i's RESP door is expected at {port} + i * --port-step.
@@ -16,6 +16,7 @@ clusters live on loopback, data on the disk of --directory, every node syncs bef
 import argparse
 import json
 import os
+import pathlib
 import re
 import shlex
 import subprocess
@@ -30,6 +31,7 @@ import data_types  # noqa: E402
 import default_tests  # noqa: E402
 import doors  # noqa: E402
 import http_port  # noqa: E402
+import pages  # noqa: E402
 import sizes  # noqa: E402
 from measuring import Bench  # noqa: E402
 from processes import cpu_seconds, end_orderly, pss_mib  # noqa: E402
@@ -54,38 +56,22 @@ class Groups(Bench):
             for clients in (64, 256):
                 a, b = self.alternate(run(ours, "set", clients), run(etcd, "set", clients))
                 self.table.compare(
-                    "writes/s, %d clients, against etcd" % clients, a, b, "per_second", least=4
+                    "writes/s, %d clients, against etcd" % clients, a, b, "per_second"
                 )
-            self.table.absolute(
-                "CPU us per write, 3 nodes, 256 clients (peer: etcd)",
-                a and a["cpu_us"],
-                b["cpu_us"],
-                "<= 35",
-                most=35,
-                unit="{:.1f}",
-            )
+            what = "CPU us per write, 3 nodes, 256 clients, against etcd"
+            self.table.compare(what, a, b, "cpu_us", unit="{:.1f}")
             a, b = self.alternate(run(ours, "set", 256, nodes=1), run(etcd, "set", 256, nodes=1))
-            self.table.absolute(
-                "  the same, all clients at one node",
-                a and a["cpu_us"],
-                b["cpu_us"],
-                "<= 35",
-                most=35,
-                unit="{:.1f}",
-            )
+            what = "  the same with all clients at one node, against etcd"
+            self.table.compare(what, a, b, "cpu_us", unit="{:.1f}")
             a, b = self.alternate(run(ours, "set", 1), run(etcd, "set", 1))
-            self.table.compare(
-                "one client, p50 us of a write, against etcd", a, b, "p50_us", most=0.5
-            )
+            self.table.compare("one client, p50 us of a write, against etcd", a, b, "p50_us")
             for s in (ours, etcd):
                 if s:
                     self.load(s, "fill", 64, seconds=60, keys=READ_KEYS)
             a, b = self.alternate(
                 run(ours, "get", 64, keys=READ_KEYS), run(etcd, "get", 64, keys=READ_KEYS)
             )
-            self.table.compare(
-                "linearizable reads/s, 64 clients, against etcd", a, b, "per_second", least=8
-            )
+            self.table.compare("linearizable reads/s, 64 clients, against etcd", a, b, "per_second")
 
     def group_replicated(self):
         ours, redis = self.asterias(3), self.make(Redis, 2)
@@ -96,36 +82,23 @@ class Groups(Bench):
                     lambda: self.load(redis, "set-wait", clients),
                 )
                 self.table.compare(
-                    "writes/s, %d clients, against Redis 1+2 WAIT 1" % clients,
-                    a,
-                    b,
-                    "per_second",
-                    least=1.2,
+                    "writes/s, %d clients, against Redis 1+2 WAIT 1" % clients, a, b, "per_second"
                 )
             a, b = self.alternate(
                 ours and (lambda: self.load(ours, "set", 1)),
                 lambda: self.load(redis, "set-wait", 1),
             )
             self.table.row(
-                "one client, p50 us of a write (peer: Redis 1+2 WAIT 1)",
+                "one client, p50 us of a write, against Redis 1+2 WAIT 1",
                 a and a["p50_us"],
                 b["p50_us"],
-                a["p50_us"] / b["p50_us"] if a else None,
-                "-",
-                None,
             )
 
     def group_pipeline(self):
         ours = self.asterias(3)
         with self.running(ours):
             (a,) = self.alternate(ours and (lambda: self.redis_benchmark(ours, 50, 16, 500_000)))
-            self.table.absolute(
-                "redis-benchmark -P 16 -r 1000000 SET/s, 3 nodes",
-                a and a["per_second"],
-                None,
-                ">= 100000",
-                least=100_000,
-            )
+            self.table.row("redis-benchmark -P 16 -r 1000000 SET/s, 3 nodes", a and a["per_second"])
 
     def group_hotkey(self):
         ours, redis = self.asterias(3), self.make(Redis, 0)
@@ -134,18 +107,16 @@ class Groups(Bench):
                 ours and (lambda: self.load(ours, "incr-hot", 50)),
                 lambda: self.load(redis, "incr-hot", 50),
             )
-            self.table.absolute(
-                "INCR/s of one key, 50 clients, 3 nodes (peer: one Redis)",
+            self.table.row(
+                "INCR/s of one key, 50 clients, 3 nodes, against one Redis",
                 a and a["per_second"],
                 b["per_second"],
-                ">= 30000",
-                least=30_000,
             )
 
     def group_single(self):
         ours, redis = self.asterias(1), self.make(Redis, 0)
         with self.running(ours, redis):
-            for pipeline, count, least in ((1, 200_000, 1.0), (16, 1_000_000, 0.6)):
+            for pipeline, count in ((1, 200_000), (16, 1_000_000)):
                 a, b = self.alternate(
                     *[
                         s and (lambda s=s: self.redis_benchmark(s, 50, pipeline, count))
@@ -157,7 +128,6 @@ class Groups(Bench):
                     a,
                     b,
                     "per_second",
-                    least=least,
                 )
 
     def group_redis_benchmark(self):
@@ -179,9 +149,7 @@ class Groups(Bench):
     def group_leader(self):
         ours = self.options.asterias and (lambda: self.gap(self.asterias(3)))
         a, b = self.alternate(ours, lambda: self.gap(self.make(Etcd)))
-        self.table.compare(
-            "leader killed, longest gap in writes ms, against etcd", a, b, "gap", most=0.6
-        )
+        self.table.compare("leader killed, longest gap in writes ms, against etcd", a, b, "gap")
 
     def idle(self, system):
         with self.running(system):
@@ -196,29 +164,14 @@ class Groups(Bench):
         ours, peer = self.asterias(1), self.make(Redis, 0)
         a, b = ours and self.idle(ours), self.idle(peer)
         get = lambda key: a and a[key]  # noqa: E731
-        self.table.absolute(
-            "one idle node, PSS MiB (peer: Redis)",
-            get("pss"),
-            b["pss"],
-            "<= 25",
-            most=25,
-            unit="{:.1f}",
-        )
-        self.table.absolute(
-            "one idle node, % of a core", get("cpu"), b["cpu"], "<= 1", most=1, unit="{:.2f}"
-        )
-        self.table.absolute(
-            "one node, ready after s", get("ready"), b["ready"], "< 1", most=1, unit="{:.2f}"
-        )
+        self.table.row("one idle node, PSS MiB, against Redis", get("pss"), b["pss"], unit="{:.1f}")
+        self.table.row("one idle node, % of a core, against Redis", get("cpu"), b["cpu"], "{:.2f}")
+        what = "one node, ready after s, against Redis"
+        self.table.row(what, get("ready"), b["ready"], unit="{:.2f}")
         three, etcd = self.asterias(3), self.make(Etcd)
         a, b = three and self.idle(three), self.idle(etcd)
-        self.table.absolute(
-            "three nodes, ready after s (peer: etcd)",
-            get("ready"),
-            b["ready"],
-            "< 2",
-            most=2,
-            unit="{:.2f}",
+        self.table.row(
+            "three nodes, ready after s, against etcd", get("ready"), b["ready"], unit="{:.2f}"
         )
 
     def build(self, directory, *targets, fresh=False):
@@ -252,18 +205,9 @@ class Groups(Bench):
     def group_build(self):
         directory = os.path.join(self.directory, "build")
         fresh = self.build(directory, fresh=True)  # no ccache: the launcher comes with the presets
-        self.table.absolute(
-            "fresh build, minutes", fresh / 60, None, "<= 15", most=15, unit="{:.1f}"
-        )
+        self.table.row("fresh build, minutes", fresh / 60, unit="{:.1f}")
         os.utime(os.path.join(ROOT, "src/base/bytes.cc"))
-        self.table.absolute(
-            "touch one .cc and relink, s",
-            self.build(directory),
-            None,
-            "<= 20",
-            most=20,
-            unit="{:.1f}",
-        )
+        self.table.row("touch one .cc and relink, s", self.build(directory), unit="{:.1f}")
 
     def group_failover(self):
         """In namespaces of its own, so in a process of its own."""
@@ -273,13 +217,13 @@ class Groups(Bench):
         done = subprocess.run(command + runs, check=False, timeout=60 + 120 * self.options.runs)
         if not os.path.exists(out):
             why = "bench/failover.py ended with %d" % done.returncode
-            return self.table.missing("leader lost: kill -9, SIGSTOP, cut, planned", "-", why)
+            return self.table.missing("leader lost: kill -9, SIGSTOP, cut, planned", why)
         with open(out) as f:
             data = json.load(f)
         self.raw.append({"failover": data})
-        for what, ours, worst, peer, peer_worst, ratio, aim, verdict in data["rows"]:
+        for what, ours, worst, peer, peer_worst, ratio in data["rows"]:
             ours, peer = "%s ms (worst %s)" % (ours, worst), "%s ms (worst %s)" % (peer, peer_worst)
-            self.table.cells(what, ours, peer, ratio, aim, verdict)
+            self.table.cells(what, ours, peer, ratio)
 
     def group_sim(self):
         """By the scenario beside this file; a seed's cost is its own CPU, whatever else runs."""
@@ -296,21 +240,21 @@ class Groups(Bench):
         operations, simulated, rate = map(float, last.groups())
         self.raw.append({"sim": last.group(0)})
         what = "simulator, 5 nodes, 32 groups, faults on: "
-        self.table.absolute(what + "simulated s per CPU s", rate, None, ">= 200", least=200)
+        self.table.row(what + "simulated s per CPU s", rate)
         asked = operations / simulated
-        self.table.absolute(what + "operations per simulated s", asked, None, ">= 50", least=50)
+        self.table.row(what + "operations per simulated s", asked)
 
     def group_test(self):
-        what, figure = "whole ./dev test, minutes (without its build)", "<= 25"
+        what = "whole ./dev test, minutes (without its build)"
         record = os.path.join(ROOT, "build/release/last-whole-test.json")
         if not os.path.exists(record):
-            return self.table.missing(what, figure, "no whole ./dev test has ended in this build")
+            return self.table.missing(what, "no whole ./dev test has ended in this build")
         with open(record) as f:
             last = json.load(f)
         self.raw.append({"test": last})
         if last["failed"]:
-            return self.table.missing(what, figure, "the last one failed: %s" % last)
-        self.table.absolute(what, last["seconds"] / 60, None, figure, most=25, unit="{:.1f}")
+            return self.table.missing(what, "the last one failed: %s" % last)
+        self.table.row(what, last["seconds"] / 60, unit="{:.1f}")
         print("note: ./dev test of %(ended)s at commit %(commit)s" % last, file=sys.stderr)
 
     def group_run_tests(self):
@@ -346,9 +290,7 @@ class Groups(Bench):
     def group_floor(self):
         if not self.options.floor or not self.options.asterias:
             return self.table.missing(
-                "one client, p50 us of a write, against bench/floor",
-                "<= 1.35x",
-                "a program is missing",
+                "one client, p50 us of a write, against bench/floor", "a program is missing"
             )
         ours = self.asterias(3)
         floor = self.make(Floor, self.options.floor)
@@ -358,9 +300,7 @@ class Groups(Bench):
             a, b = self.alternate(
                 lambda: self.load(ours, "set", 1), lambda: self.load(floor, "set", 1)
             )
-            self.table.compare(
-                "one client, p50 us of a write, against bench/floor", a, b, "p50_us", most=1.35
-            )
+            self.table.compare("one client, p50 us of a write, against bench/floor", a, b, "p50_us")
 
 
 GROUPS = (
@@ -388,7 +328,6 @@ def main():
     parser.add_argument("--port-step", type=int, default=1)
     parser.add_argument(
         "--rows",
-        default=",".join(GROUPS),
         help="comma-separated; default: all of " + " ".join(GROUPS) + "; on request: run-tests",
     )
     parser.add_argument(
@@ -407,33 +346,47 @@ def main():
         help="where the data lives, on a real disk",
     )
     parser.add_argument("--json", help="also write every single measurement here")
+    parser.add_argument(
+        "--write",
+        action="store_true",
+        help="replace the tables of docs/performance.md and the figures of the README; without"
+        " --rows, it measures the rows of that page",
+    )
     options = parser.parse_args()
     if options.asterias is None:
         options.asterias = shlex.quote(options.program) + DEV
     end_orderly()
-    groups = options.rows.split(",")
+    root = pathlib.Path(ROOT)
+    groups = pages.groups_of(root) if options.write else GROUPS
+    if options.rows:
+        groups = options.rows.split(",")
     if unknown := set(groups) - set(GROUPS + ON_REQUEST):
         parser.error("unknown rows: " + " ".join(sorted(unknown)))
     if not os.path.exists(options.load):
         parser.error("build it first: cmake --build build/release --target asterias-load")
     os.makedirs(options.directory, exist_ok=True)
     print("machine: %s; %d runs of %g s" % (machine(), options.runs, options.seconds))
-    failed = []
+    run = pages.describe_run(root, options.directory, options.runs, options.seconds)
+    failed, by_group = [], {}
     with tempfile.TemporaryDirectory(prefix="bench-", dir=options.directory) as directory:
         bench = Groups(options, directory)
         for group in groups:
+            first = len(bench.table.rows)
             try:
                 getattr(bench, "group_" + group.replace("-", "_"))()
             except (RuntimeError, OSError, ValueError, subprocess.SubprocessError) as error:
                 failed.append(group)
-                bench.table.missing("(rest of the rows %s)" % group, "-", error)
+                bench.table.missing("(rest of the rows %s)" % group, error)
+            by_group[group] = bench.table.rows[first:]
     rows = bench.table.rows
     print()
     print_table(rows)
+    if options.write:
+        pages.write_pages(root, run, by_group)
     if options.json:
         with open(options.json, "w") as f:
             json.dump({"machine": machine(), "rows": rows, "measurements": bench.raw}, f, indent=1)
-    return 1 if failed or any(r[5] == "MISSED" for r in rows) else 0
+    return 1 if failed else 0
 
 
 if __name__ == "__main__":

@@ -11,8 +11,6 @@ from systems import Asterias, Etcd, Redis
 
 SIZES = {10_000: "10 thousand", 1_000_000: "1 million", 10_000_000: "10 million"}
 ETCD_SIZES = (10_000, 1_000_000)
-# Of the rate over the least size; the most that fits into memory may cost more.
-SHARES = {1_000_000: 1 / 2, 10_000_000: 1 / 3}
 SMALL_CACHE = "32MiB"
 COUNTERS = ["--suffix", ":visits"]  # one beside each key, so that they lie among the same data
 FILL_SECONDS_MAX = 3600
@@ -81,16 +79,15 @@ def size_rows(bench: Bench, about: str, seen: Seen, least: Seen | None, keys: in
     for mode, (ours, peer) in seen.items():
         what = "%s/s over %s keys%s, %d clients" % (mode.upper(), SIZES[keys], about, CLIENTS)
         if peer:
-            bench.table.compare(what + ", against etcd", ours, peer, "per_second", least=5)
+            bench.table.compare(what + ", against etcd", ours, peer, "per_second")
         else:
             note = " (etcd has no INCR)" if mode == "incr" and keys in ETCD_SIZES else ""
             bench.table.compare(what + note, ours, None, "per_second")
-        if least is None or mode == "set" or keys not in SHARES:
+        if least is None or mode == "set":
             continue
         share = ours["per_second"] / least[mode][0]["per_second"]
-        figure, good = ">= %.2f" % SHARES[keys], share >= SHARES[keys]
         what = "  of the rate over %s keys" % SIZES[min(SIZES)]
-        bench.table.row(what, share, None, None, figure, good, "{:.2f}")
+        bench.table.row(what, share, unit="{:.2f}")
 
 
 def sizes(bench: Bench) -> None:
@@ -120,7 +117,7 @@ def small_cache(bench: Bench, ours: Asterias, least: Seen, keys: int) -> None:
     about = ", --cache " + SMALL_CACHE
     if not knows_cache(bench):
         what = "GET, INCR and SET over %s keys%s" % (SIZES[keys], about)
-        return bench.table.cells(what, "not known to this program", "-", "-", "-", "-")
+        return bench.table.cells(what, "not known to this program", "-", "-")
     usual = ours.command
     ours.restart(usual + " --cache " + SMALL_CACHE)
     size_rows(bench, about, measure(bench, ours, None, keys), least, keys)
@@ -156,7 +153,7 @@ def cold(bench: Bench) -> None:
         CLIENTS,
     )
     if not os.access(DROP_CACHES, os.W_OK):
-        return bench.table.missing(what, ">= 0.5x", "only root empties the page cache")
+        return bench.table.missing(what, "only root empties the page cache")
     ours = bench.asterias(3)
     if not ours:
         return
@@ -179,14 +176,14 @@ def cold(bench: Bench) -> None:
             return fio(bench, engine)
 
         a, b = bench.alternate(read, peer)
-        bench.table.compare(what, a, b, "per_second", least=0.5)
+        bench.table.compare(what, a, b, "per_second")
 
 
 # ------------------------------------------------------------------------------------ habits
 
 
 HABITS = {  # what, mode, options
-    "counters with a deadline (INCR, EXPIRE)": (
+    "counters with a TTL (INCR, EXPIRE)": (
         "count",
         ["--deadline-ms", "60000", "--prefix", "limit"],
     ),

@@ -1,0 +1,62 @@
+"""Writes the figures of one run into docs/performance.md and the README (`run.py --write`).
+
+In the page, `<!-- rows NAME... -->` begins the table of these groups of rows, `<!-- machine -->`
+the description of the run, and `<!-- end -->` ends either. Every table is replaced, so that the
+page never mixes two runs. A row of the README's figures is replaced by the row of the same name.
+"""
+import os
+import pathlib
+import platform
+import re
+import subprocess
+
+from table import HEAD, machine
+
+Rows = list[list[str]]
+
+BLOCK = re.compile(r"^<!-- (machine|rows [\w -]+) -->\n.*?^<!-- end -->$", re.M | re.S)
+FIGURES = re.compile(r"(?<=^## Figures\n).*?(?=^## )", re.M | re.S)
+FIGURE = re.compile(rf"^\| (?!{HEAD[0]} )(.+?) \|.*$", re.M)
+
+
+def groups_of(root: pathlib.Path) -> list[str]:
+    """The groups of rows that the page shows."""
+    marks = BLOCK.findall((root / "docs/performance.md").read_text(encoding="utf-8"))
+    return [group for mark in marks for group in mark.split()[1:]]
+
+
+def describe_run(root: pathlib.Path, directory: str, runs: int, seconds: float) -> str:
+    def output(*command: str) -> str:
+        return subprocess.run(command, capture_output=True, text=True, check=False).stdout.strip()
+
+    commit = output("git", "-C", str(root), "describe", "--always", "--dirty", "--exclude=*")
+    memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30
+    system = platform.freedesktop_os_release()["PRETTY_NAME"]
+    file_system = output("df", "--output=fstype", directory).rpartition("\n")[2]
+    return (
+        f"**Machine:** {machine()}; {memory:.0f} GiB, {system}, {file_system}.\n"
+        f"**Run:** commit `{commit}`, `--runs {runs} --seconds {seconds:g}`; "
+        "a figure is the median of these runs."
+    )
+
+
+def line_of(cells: list[str]) -> str:
+    return "| " + " | ".join(cell.strip() for cell in cells) + " |"
+
+
+def write_pages(root: pathlib.Path, run: str, groups: dict[str, Rows]) -> None:
+    def block(found: re.Match[str]) -> str:
+        rows = [row for group in found[1].split()[1:] for row in groups.get(group, [])]
+        lines = [line_of(list(HEAD)), "|" + "---|" * len(HEAD), *map(line_of, rows)]
+        table = "\n".join(lines) if rows else "This run did not measure these rows."
+        return f"<!-- {found[1]} -->\n{run if found[1] == 'machine' else table}\n<!-- end -->"
+
+    by_name = {row[0]: row for rows in groups.values() for row in rows}
+
+    def figure(found: re.Match[str]) -> str:
+        return line_of(by_name.get(found[1], [found[1], "not measured", "-", "-"]))
+
+    page, readme = root / "docs/performance.md", root / "README.md"
+    page.write_text(BLOCK.sub(block, page.read_text(encoding="utf-8")), encoding="utf-8")
+    text = FIGURES.sub(lambda part: FIGURE.sub(figure, part[0]), readme.read_text(encoding="utf-8"))
+    readme.write_text(text, encoding="utf-8")
