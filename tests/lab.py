@@ -71,6 +71,7 @@ def refusals(directory):
         ("chord", "--faults", "churn", "it takes crash, cut"),
         ("chord", "--faults", "loss=30", "loss=30%"),
         ("chord", "--faults", "loss=nan", "from 0% to 90%"),
+        ("cap", "--faults", "cut=0%", "a cut above 0%"),
         ("rules", "--faults", "crash", "takes no faults"),
         ("quorum", "--quorum", "3,4,1", "N,R,W"),
         ("calm", "needs a file"),
@@ -106,19 +107,26 @@ def pages(directory):
     expect(re.search(r"hash \w+", told.stdout)[0] in run(*seed, "--hash").stdout, told.stdout)
 
 
-def replay(directory):
-    """the last step of a page shows the members as the table does"""
-    if not shutil.which("chromium"):
-        print("skip no chromium: the script of the page is not run")
-        return
-    page = directory / "3pc.html"
-    lab("3pc", "--faults", "cut", "--view", page)
-    shown = subprocess.run(
+def last_step(directory, *arguments):
+    """The HTML that a browser shows at the end of the run on which the page opens."""
+    page = directory / "replay.html"
+    lab(*arguments, "--view", page)
+    return subprocess.run(
         ["chromium", "--headless", "--no-sandbox", "--disable-gpu", "--dump-dom",
          "--disable-background-networking", "--host-resolver-rules=MAP * ~NOTFOUND",
          f"--user-data-dir={directory}/profile", f"{page.as_uri()}#step=99999"],
         capture_output=True, text=True, timeout=120, check=True,
     ).stdout
+
+
+def replay(directory):
+    """a page opens on the run with faults, and its last step shows the members as the table does"""
+    if not shutil.which("chromium"):
+        print("skip no chromium: the script of the page is not run")
+        return
+    shown = last_step(directory, "backup", "--faults", "cut")
+    expect('"broken">expected violation: lost writes' in shown, "another run is shown")
+    shown = last_step(directory, "3pc", "--faults", "cut")
     for part in (">committed: 2</li>", ">aborted: 3</li>", '<li class="broken">'):
         expect(part in shown, f"no {part}")
 

@@ -114,14 +114,12 @@ void run_family(Lab& lab, std::string_view family) {
 }
 
 void run_cap(Lab& lab) {
-    Faults faults = lab.settings.faults;
-    if (faults.cut == 0) faults.cut = kUsualFaults.cut;
     Table& table = lab.report.table(
         "Writes acknowledged during a cut, and the damage after it has healed",
         {"protocol", "leader's side", "other side", "available", "lost", "diverged"});
     Tally tally;
     for (const Protocol& protocol : protocols()) {
-        tally = run_workload(lab, protocol, faults);
+        tally = run_workload(lab, protocol, lab.settings.faults);
         constexpr const char* kAvailable[] = {"on no side", "on one side", "on both sides"};
         const int sides = (tally.cut_off.acknowledged > 0) + (tally.rest.acknowledged > 0);
         table.add({protocol.name, tally.cut_off.acknowledged, tally.rest.acknowledged,

@@ -69,6 +69,11 @@ Result<Settings> settings_of(const Experiment& experiment, const Request& reques
                       .faults_named = !request.faults.empty(),
                       .commands = request.commands,
                       .record = request.record};
+    if (experiment.run == run_cap) {  // It has the usual cut, unless the request names another.
+        settings.faults = TRY(parse_faults("cut," + request.faults, experiment.faults));
+        if (settings.faults.cut == 0)
+            return refuse("a cut above 0%; asterias lab compare --faults none runs without one");
+    }
     if (!request.seed.empty()) settings.seed = TRY(parse_count("--seed", request.seed));
     if (!request.members.empty()) {
         if (experiment.members == 0) return refuse("no --members; leave it out");

@@ -278,8 +278,9 @@ void run_walk(Lab& lab) {
             found += run.hit.has_value();
         }
         figures.add(name + ": found, %", 100 * ratio(found, kSearches), 0, success);
-        figures.add(name + ": steps until the first hit", ratio(steps, kSearches), 0, cost);
-        figures.add(name + ": messages, with checking back", ratio(run.net.sent(), kSearches), 0);
+        // The reference is taken to count only the messages that move a walker.
+        figures.add(name + ": walk messages until the first hit", ratio(steps, kSearches), 0, cost);
+        figures.add(name + ": all messages, with checks", ratio(run.net.sent(), kSearches), 0);
         run.judge();
     };
     measure("item on 1%", 0.01, {{10'000, 100}, {100'000, 100}}, {{10'000, 144}, {100'000, 159}});

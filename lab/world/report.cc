@@ -73,8 +73,10 @@ bool Report::passed() const {
 
 std::string describe(const Check& check, const char* separator) {
     if (!check.violation) return "held: " + check.rule;
-    return (check.promised ? "FAILED: " : "broken, and not promised: ") + check.rule + separator +
-           check.run + ": " + *check.violation;
+    if (check.promised)
+        return "FAILED: " + check.rule + separator + check.run + ": " + *check.violation;
+    return "expected violation: " + *check.violation + separator + check.run +
+           ": there is no promise that " + check.rule;
 }
 
 std::string describe(const Report& report) {
