@@ -114,9 +114,10 @@ await claim(
     await page.goto(places.nodes[1]);
     await see("nodes up");
     await keys("Tab", "Tab", "Tab", "Tab", "Enter");
-    await see("Its promise");
+    await see("Every keyspace promises");
     await keys("Tab", "Enter", ..."shop", "Enter");
-    await see("on the disks of 2 of 3", card("shop"));
+    await see("follows", card("shop"));
+    assert.equal(await page.getByText("on the disks of 2 of 3").count(), 1);
     assert.equal(await page.evaluate("document.activeElement.textContent"), "Create keyspace");
 
     await press("Limit", card("shop"));
@@ -126,6 +127,7 @@ await claim(
     await audit();
     await confirm("Save", { "Maximum size": " 1.5 gb" });
     await see("1.5 GiB", card("shop"));
+    await see(/^Size$/, card("shop"));
     assert.equal((await ask("keyspace?name=shop")).keyspaces[0].bytes_max, 1.5 * 2 ** 30);
 
     await press("Limit", card("shop"));

@@ -21,7 +21,7 @@ await claim("from the card: kill the leader, see gap and verdict, read why, rest
   await screenshot("killed");
   await audit();
   await page.getByRole("link", { name: "Events", exact: true }).click();
-  await see("Start the node as before", card("Why"));
+  await see(`Press Restart for node ${leader}`, card("Why"));
   await page.goBack();
   await press(`Restart node ${leader}`);
   await see("3 of 3 nodes up");

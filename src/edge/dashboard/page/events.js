@@ -7,9 +7,17 @@ import { live } from "./stream.js";
 
 const SEVERITIES = ["critical", "warning", "note", "advice"];
 
+// The nodes do not know that `asterias dev` runs them, so they advise a command line.
+function buttonFor({ node, keyspace }) {
+  const process = !keyspace && live.dev?.nodes.find((n) => n.node === node)?.process;
+  const verb = { ended: "Restart", frozen: "Resume" }[process];
+  return verb && `Press ${verb} for node ${node} on the overview.`;
+}
+
 // The same words about several keyspaces are shown once.
 function finding(alike) {
-  const [{ severity, node, what, next }] = alike;
+  const [{ severity, node, what }] = alike;
+  const next = buttonFor(alike[0]) || alike[0].next;
   const names = alike.map((f) => f.keyspace).filter(Boolean);
   const about = [
     node && `Node ${node}`,

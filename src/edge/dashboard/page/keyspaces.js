@@ -168,6 +168,23 @@ function purposeOf(name) {
     : `All keys that begin with ${name}:`;
 }
 
+// The sentences that all keyspaces have in common are shown once.
+const sharedPromise = () =>
+  (details.groups[0]?.promise ?? []).filter((text) =>
+    details.groups.every((group) => group.promise.includes(text)),
+  );
+
+const promise = (title, sentences) =>
+  sentences.length > 0 &&
+  h(
+    "div.promise",
+    h("h3", title),
+    h(
+      "ul",
+      sentences.map((text) => h("li", text)),
+    ),
+  );
+
 function keyspaceCard(keyspace) {
   const { name, leader, nodes } = keyspace;
   const entry = details.keyspaces.find((k) => k.name === name);
@@ -175,6 +192,8 @@ function keyspaceCard(keyspace) {
   const bound = entry?.bytes_max
     ? `${size(entry.bytes_max)}${entry.evict ? ", evicts" : ""}`
     : "none";
+  const shared = sharedPromise();
+  const own = group?.promise.filter((text) => !shared.includes(text));
   return card(
     name,
     actions(
@@ -197,18 +216,11 @@ function keyspaceCard(keyspace) {
           Term: keyspace.term,
           "Lag in entries": count(keyspace.lag_entries),
           "Size limit": entry ? bound : "–",
+          // A leader counts the size only of a keyspace that has a limit.
+          ...(group?.bytes !== undefined && { Size: size(group.bytes) }),
         }),
       ),
-      h(
-        "div.promise",
-        h("h3", "Its promise"),
-        group
-          ? h(
-              "ul",
-              group.promise.map((text) => h("li", text)),
-            )
-          : h("p", "Its leader has not answered yet."),
-      ),
+      group ? promise("Its promise", own) : h("p", "Its leader has not answered yet."),
     ),
   );
 }
@@ -253,5 +265,6 @@ export function keyspacesPage() {
         notice("note", `An earlier change of ${refusal.name} was refused`, sentence(refusal.why)),
     ),
     inOrder().map(keyspaceCard),
+    promise("Every keyspace promises", sharedPromise()),
   ];
 }
