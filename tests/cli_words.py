@@ -249,7 +249,7 @@ def the_map(_):
     equal([row["number"] for row in rows], list(range(1, 129)))
     table = (ROOT / "docs/map.md").read_text(encoding="utf-8")
     there = [row for row in rows if row["there"]]
-    equal(len(there), 128 - len(re.findall(r"\| not yet \|", table)))
+    equal(len(there), 128 - len(re.findall(r"^- \d+ ", table, re.M)))
     text = run("map").stdout
     for row in rows:
         expect(row["concept"].split()[0] in text, f"no {row['concept']}")

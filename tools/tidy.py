@@ -293,29 +293,23 @@ class Tidy:
         if not path.is_file():
             self.find("docs/map.md", 1, "is not there.")
             return
-        rows = {}
+        rows = set()
         for number, line in enumerate(path.read_text().splitlines(), 1):
-            match = re.match(r"\|\s*(\d+)\s*\|(.*)\|\s*$", line)
+            missing = re.match(r"- (\d+) \*\*.+\*\*: .", line)
+            match = missing or re.match(r"\|\s*(\d+)\s*\|(.*)\|\s*$", line)
             if not match:
                 continue
-            row, cells = int(match.group(1)), [c.strip() for c in match.group(2).split("|")]
+            row = int(match.group(1))
             if row in rows:
                 self.find("docs/map.md", number, f"has row {row} twice.")
-            rows[row] = cells
-            if len(cells) not in (5, 6) or not all(cells[:3]):
-                self.find(
-                    "docs/map.md",
-                    number,
-                    f"row {row} needs: concept, what a user expects, "
-                    "state, see it live, proved by, where it is.",
-                )
-            elif cells[2] != "not yet":
-                self.check_claim(number, row, cells)
-        for row in sorted(set(range(1, MAP_ROWS + 1)) - set(rows)):
+            rows.add(row)
+            if not missing:
+                self.check_claim(number, row, [c.strip() for c in match.group(2).split("|")])
+        for row in sorted(set(range(1, MAP_ROWS + 1)) - rows):
             self.find("docs/map.md", 1, f"lacks row {row}. Rows are never dropped.")
 
     def check_claim(self, number, row, cells):
-        if len(cells) != 6 or not all(cells[3:]):
+        if len(cells) != 6 or not all(cells):
             self.find(
                 "docs/map.md",
                 number,

@@ -12,7 +12,7 @@ ADR = (
     "# 1\n\nStatus: accepted\n\n## Context\n## Options\n## Decision\n## Consequences\n"
     "## Revisit when\n"
 )
-MAP = "".join(f"| {n} | concept | expectation | not yet | | |\n" for n in range(1, 129))
+MAP = "".join(f"- {n} **concept**: expectation\n" for n in range(1, 129))
 
 
 def long_function(lines):
@@ -182,14 +182,14 @@ class House(Tree):
         self.assert_one("300 lines or more")
 
     def test_map_row_that_was_dropped_is_found(self):
-        self.write("docs/map.md", MAP.replace("| 77 | concept", "| concept"))
+        self.write("docs/map.md", MAP.replace("- 77 **", "- **"))
         self.assert_one("lacks row 77")
 
     def test_map_row_that_claims_without_proof_is_found(self):
         self.write(
             "docs/map.md",
             MAP.replace(
-                "| 65 | concept | expectation | not yet | | |",
+                "- 65 **concept**: expectation",
                 "| 65 | concept | expectation | stands | `x` | |",
             ),
         )
@@ -197,7 +197,7 @@ class House(Tree):
 
     def test_map_row_that_lies_nowhere_is_found(self):
         row = "| 65 | concept | expectation | stands | `x` | `y` |"
-        absent = "| 65 | concept | expectation | not yet | | |"
+        absent = "- 65 **concept**: expectation"
         for place, finding in ((" `docs` |", ""), ("", "row 65 claims"), (" `no` |", "in no,")):
             self.write("docs/map.md", MAP.replace(absent, row + place))
             if finding:

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cctype>
 #include <cstdio>
+#include <optional>
 
 #include "app/cli/commands.h"
 #include "client/console/text.h"
@@ -80,6 +81,33 @@ std::string json_of(const Concept& c) {
            ",\"proof\":" + json_string(c.proof) + ",\"where\":" + json_string(c.where) + "}";
 }
 
+bool is_row_number(std::string_view text) {
+    return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
+}
+
+// "| 1 | name | expected | state | see | proof | where |"
+std::optional<Concept> row_of_table(std::string_view line) {
+    std::vector<std::string> cells;
+    for (size_t from = 1; line.starts_with('|') && from < line.size();) {
+        const size_t bar = std::min(line.find('|', from), line.size());
+        cells.push_back(plain(trimmed(line.substr(from, bar - from))));
+        from = bar + 1;
+    }
+    if (cells.size() != 7 || !is_row_number(cells[0])) return std::nullopt;
+    return Concept{cells[0], cells[1], cells[2], cells[3], cells[4], cells[5], cells[6]};
+}
+
+// "- 2 **name**: expected"
+std::optional<Concept> item_of_list(std::string_view line) {
+    const size_t open = line.find(" **"), close = line.find("**: ");
+    if (!line.starts_with("- ") || close == std::string_view::npos || open > close)
+        return std::nullopt;
+    const std::string number(line.substr(2, open - 2));
+    const std::string name(line.substr(open + 3, close - open - 3));
+    if (!is_row_number(number)) return std::nullopt;
+    return Concept{number, plain(name), plain(trimmed(line.substr(close + 3))), "not yet"};
+}
+
 }  // namespace
 
 std::vector<Concept> concepts_in(std::string_view markdown) {
@@ -88,17 +116,10 @@ std::vector<Concept> concepts_in(std::string_view markdown) {
         const size_t end = std::min(markdown.find('\n', at), markdown.size());
         const std::string_view line = markdown.substr(at, end - at);
         at = end + 1;
-        std::vector<std::string> cells;
-        for (size_t from = 1; line.starts_with('|') && from < line.size();) {
-            const size_t bar = std::min(line.find('|', from), line.size());
-            cells.push_back(plain(trimmed(line.substr(from, bar - from))));
-            from = bar + 1;
-        }
-        if (cells.size() == 6) cells.emplace_back();  // not there yet: nowhere
-        if (cells.size() == 7 && !cells[0].empty() &&
-            cells[0].find_first_not_of("0123456789") == std::string::npos)
-            all.push_back({cells[0], cells[1], cells[2], cells[3], cells[4], cells[5], cells[6]});
+        if (const auto row = row_of_table(line)) all.push_back(*row);
+        if (const auto item = item_of_list(line)) all.push_back(*item);
     }
+    std::ranges::sort(all, {}, [](const Concept& c) { return std::stoi(c.number); });
     return all;
 }
 
