@@ -161,6 +161,27 @@ TEST_F(RocksDamage, of_a_file_that_is_gone_or_cut_short_is_refused_or_reported) 
     }
 }
 
+// The types of a recycled log are among them, which RocksDB does not check by their checksum.
+TEST_F(RocksDamage, of_the_type_of_a_record_of_the_manifest_is_refused) {
+    const auto manifest = std::ranges::find_if(
+        before_, [](const auto& file) { return file.first.contains("/MANIFEST-"); });
+    ASSERT_NE(manifest, before_.end());
+    const auto& [name, content] = *manifest;
+    constexpr size_t kHeaderBytes = 7;  // checksum, length, type
+    for (size_t at = 0; at < content.size();) {
+        for (const int type : {5, 6, 7, 8, 11, 131}) {
+            std::string damaged = content;
+            damaged[at + kHeaderBytes - 1] = static_cast<char>(type);
+            fs_->put(name, damaged);
+            EXPECT_EQ(outcome(), Outcome::Refused) << "type " << type << " at " << at;
+            restore();
+        }
+        uint16_t length = 0;
+        std::memcpy(&length, &content[at + 4], sizeof length);
+        at += kHeaderBytes + length;
+    }
+}
+
 // RocksDB opens only some tables at the start. A scan then finds that the damaged one cannot be
 // opened, behind another one with range tombstones.
 TEST_F(RocksDamage, of_the_end_of_a_table_is_reported_by_a_scan) {

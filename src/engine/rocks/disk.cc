@@ -4,6 +4,7 @@
 #include <rocksdb/file_system.h>
 
 #include "engine/rocks/disk_internal.h"
+#include "engine/rocks/manifest_guard.h"
 #include "engine/rocks/rocks_internal.h"
 
 namespace asterias::engine {
@@ -223,6 +224,14 @@ public:
         status = Base::GetFileSize(name, options.io_options, &size, debug);
         if (status.ok()) status = check_table(**file, size, name);
         if (!status.ok()) file->reset();
+        return status;
+    }
+    IOStatus NewSequentialFile(const std::string& name, const FileOptions& options,
+                               std::unique_ptr<rocksdb::FSSequentialFile>* file,
+                               Debug debug) override {
+        auto status = Base::NewSequentialFile(name, options, file, debug);
+        if (status.ok() && kind_of(name) == FileKind::Manifest)
+            *file = guard_manifest(std::move(*file));
         return status;
     }
     IOStatus NewDirectory(const std::string& name, IO io,

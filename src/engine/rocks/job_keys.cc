@@ -1,8 +1,8 @@
 // A compaction reports the first and the last key that it wrote, for listeners of which there are
-// none here. RocksDB 7.8 asks for them also when the compaction failed; was the range tombstone
-// that it began a table for the last thing in it, then the table has no key, and an assertion ends
-// the process. (Later versions ask only after success.) The linker binds the question to these:
-// module.cmake, --wrap. As members of CompactionState they take it as their only argument.
+// none here. RocksDB 7.8 to 9.11 asks for them also when the compaction failed. If the compaction
+// had begun a table for a range tombstone only, the table has no key, and an assertion ends the
+// process. The linker binds the question to these functions (module.cmake, --wrap). As members of
+// CompactionState they take it as their only argument.
 #include <rocksdb/slice.h>
 
 namespace asterias::engine {

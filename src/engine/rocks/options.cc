@@ -124,6 +124,8 @@ rocksdb::Options make_options(const RocksOptions& options, rocksdb::Env* env,
     o.env = env;
     o.info_log = std::make_shared<LogBridge>(options.log);
     o.paranoid_checks = true;
+    // The engine never reads that file, and must open on a full disk. The default changed in 8.8.
+    o.fail_if_options_file_error = false;
     o.max_background_jobs = static_cast<int>(options.background_jobs);
     o.max_open_files = static_cast<int>(options.open_files_max);
     // Each part of the table cache closes tables by itself: few parts, so that none is full early.

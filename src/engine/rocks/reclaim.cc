@@ -55,10 +55,15 @@ void Sizes::apply_to(rocksdb::Options& options) const {
     options.write_buffer_size = write_buffer_bytes;
     options.target_file_size_base = table_bytes;
     options.max_bytes_for_level_base = level_base_bytes;
+#if ROCKSDB_MAJOR >= 9
+    // RocksDB adds tables to the input of a compaction up to twice this limit.
+    options.max_compaction_bytes = compaction_bytes_max / 2;
+#else
     options.max_compaction_bytes = compaction_bytes_max;
+    options.ignore_max_compaction_bytes_for_input = false;
+#endif
     options.level0_slowdown_writes_trigger =
         std::min(options.level0_slowdown_writes_trigger, young_tables_max);
-    options.ignore_max_compaction_bytes_for_input = false;
     options.allow_fallocate = preallocates;
 }
 

@@ -16,6 +16,10 @@
 #include <rocksdb/env.h>
 #include <rocksdb/options.h>
 #include <rocksdb/perf_context.h>
+#include <rocksdb/version.h>
+#if ROCKSDB_MAJOR >= 8
+#include <rocksdb/advanced_cache.h>  // the class Cache
+#endif
 
 #include "base/time.h"
 #include "engine/rocks/engine.h"
