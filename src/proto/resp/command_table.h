@@ -196,7 +196,7 @@ struct UnsupportedCommand {
 // In no order that matters.
 std::span<const UnsupportedCommand> unsupported_commands();
 const UnsupportedCommand* find_unsupported(std::string_view name);
-// "ERR 'x' is not supported: <reason>; see docs/reference/redis.md".
+// "ERR 'x' is not supported: <reason>; see docs/reference/redis.md". READONLY gets Redis' text.
 std::string not_supported(const UnsupportedCommand& command);
 
 // By name alone: "GET"; also "config|get". Null if unknown.

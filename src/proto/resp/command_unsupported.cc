@@ -213,6 +213,8 @@ const UnsupportedCommand* find_unsupported(std::string_view name) {
 }
 
 std::string not_supported(const UnsupportedCommand& command) {
+    // redis-cli 8 sends READONLY before --bigkeys and --memkeys, and goes on only after this text.
+    if (command.name == "readonly") return "ERR This instance has cluster support disabled";
     return "ERR '" + std::string(command.name) +
            "' is not supported: " + std::string(command.reason) + "; see docs/reference/redis.md";
 }
