@@ -8,8 +8,9 @@
 
 namespace asterias::node {
 
-// Text of any bytes as a JSON string; control characters become spaces.
-inline std::string quoted(std::string_view text) {
+// Text of any bytes as a JSON string; control characters become spaces. It is an object, since
+// std::quoted would win over a function for an argument of type std::string.
+inline constexpr auto quoted = [](std::string_view text) {
     std::string out = "\"";
     for (char c : text) {
         if (c == '"' || c == '\\') out += '\\';
@@ -19,7 +20,7 @@ inline std::string quoted(std::string_view text) {
             out += c;
     }
     return out + "\"";
-}
+};
 inline std::string number(uint64_t n) { return std::to_string(n); }
 inline std::string boolean(bool b) { return b ? "true" : "false"; }
 // The items are JSON texts.
