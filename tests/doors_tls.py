@@ -30,7 +30,8 @@ def certificate(name, subject, signer=None, days=90):
         *["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"],
         *["-keyout", f"{name}.key", "-out", f"{name}.crt", "-subj", f"/CN={subject}"],
         *["-days", str(days), "-addext", f"subjectAltName=IP:{HOST}"],
-        *(["-addext", "basicConstraints=critical,CA:FALSE"] if signer else []),
+        # Python 3.13 refuses an authority without keyUsage.
+        *["-addext", "basicConstraints=critical,CA:FALSE" if signer else "keyUsage=keyCertSign"],
         *sign,
     )
     equal(made.returncode, 0, made.stderr)

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """The RESP door and the clients that people have: redis-cli, redis-benchmark, python3-redis."""
 import concurrent.futures
-import ctypes
+import ctypes.util
 import os
 import pty
 import select
@@ -50,22 +50,20 @@ def others(cluster):
 # --------------------------------------------------------------------------------------- hiredis
 
 
-class HiredisReply(ctypes.Structure):
-    """redisReply of hiredis 0.14, Debian 12's."""
-
-    _fields_ = (
-        ("type", ctypes.c_int),
-        ("integer", ctypes.c_longlong),
-        ("length", ctypes.c_size_t),
-        ("text", ctypes.c_void_p),
-        ("elements", ctypes.c_size_t),
-        ("element", ctypes.c_void_p),
-    )
+def hiredis_reply(library_name):
+    """The first fields of redisReply. Since hiredis 1.0 a double is among them."""
+    fields = [("type", ctypes.c_int), ("integer", ctypes.c_longlong)]
+    if ".so.0." not in library_name:
+        fields.append(("double", ctypes.c_double))
+    fields += [("length", ctypes.c_size_t), ("text", ctypes.c_void_p)]
+    return type("Reply", (ctypes.Structure,), {"_fields_": fields})
 
 
 def hiredis(cluster):
     """hiredis, the C client: 1,000 pipelined commands with zero bytes, their replies in order"""
-    c = ctypes.CDLL("libhiredis.so.0.14")
+    name = ctypes.util.find_library("hiredis")
+    expect(name, "hiredis is not installed")
+    c = ctypes.CDLL(name)
     c.redisConnect.restype = ctypes.c_void_p
     node, other = cluster.nodes[:2]
     context = ctypes.c_void_p(c.redisConnect(node.resp[0].encode(), node.resp[1]))
@@ -78,7 +76,7 @@ def hiredis(cluster):
                 ),
                 0,
             )
-    reply = ctypes.POINTER(HiredisReply)()
+    reply = ctypes.POINTER(hiredis_reply(name))()
     for i in range(500):
         for wanted in (b"OK", b"\0%d" % i):
             equal(c.redisGetReply(context, ctypes.byref(reply)), 0)

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """The same commands to Asterias and to a real redis-server 7.0: the bytes of the replies are equal,
-in RESP2 and in RESP3. Without a redis-server of that version the claims are skipped."""
+in RESP2 and in RESP3. _redis8.py has what differs if the server is 8.0. With any other version the
+claims are skipped."""
 import random
 import shlex
 import socket
@@ -8,6 +9,7 @@ import subprocess
 import sys
 import tempfile
 
+import _redis8
 from _cluster import HOST, Cluster, free_ports
 from _resp import Resp, encode
 from _tap import Claims, Failure, equal, expect, poll
@@ -266,6 +268,14 @@ def compared(ours, theirs, commands):
             raise Failure(f"{words}: {differ}; before: {before}")
 
 
+def compared_with_8(ours, theirs, commands):
+    commands = _redis8.answered(commands)
+    found = [ours.ask(words) for words in commands]
+    wanted = [_redis8.REPLIES_OF_7.get(b" ".join(words), theirs.ask(words)) for words in commands]
+    for one, other in zip(*(_redis8.comparable(commands, side) for side in (found, wanted))):
+        equal(one, other)
+
+
 def everything(ours):
     names = set("abcdefghijklmnopqrstuvwxyz")
     for script in SCRIPTS.values():
@@ -278,6 +288,7 @@ def everything(ours):
 
 def scripts(cluster, server):
     """scripted corner cases: string keys, transactions, messages, clients: the same bytes"""
+    compare = compared_with_8 if _redis8.IS_PEER else compared
     for version in (2, 3):
         for name, script in SCRIPTS.items():
             with Raw(cluster.nodes[0].resp) as ours, Raw((HOST, server)) as theirs:
@@ -286,7 +297,7 @@ def scripts(cluster, server):
                 ours.ask([b"hello", str(version).encode()])
                 theirs.ask([b"hello", str(version).encode()])
                 try:
-                    compared(ours, theirs, list(lines(script)))
+                    compare(ours, theirs, list(lines(script)))
                 except Failure as failure:
                     raise Failure(f"RESP{version} {name}: {failure}") from failure
 
@@ -420,38 +431,42 @@ def told(cluster, server):
 
     with Resp(cluster.nodes[0].resp) as ours, Resp((HOST, server)) as theirs:
         wanted = described(theirs)
+        if _redis8.IS_PEER:
+            wanted = {name: _redis8.described_as_in_7(name, *one) for name, one in wanted.items()}
         for name, found in described(ours).items():
             if name in wanted:
                 equal(found, wanted[name], name)
 
 
+NO_CLUSTER = "ERR This instance has cluster support disabled"  # redis-cli 8 compares this text
+
+
+def refusal(client, *words):
+    client.send(encode(*words))
+    return str(client.reply())
+
+
 def refused(cluster, server):
     """what Redis 7.0 has and this has not is refused with a reason; what is unknown, as unknown"""
     with Resp((HOST, server)) as theirs:
-        names = [info[0].decode() for info in theirs.call("command")]
+        names = {info[0].decode() for info in theirs.call("command")}
+        equal(refusal(theirs, "readonly"), NO_CLUSTER)
+    names -= _redis8.later_commands((HOST, server))
     with Resp(cluster.nodes[0].resp) as ours:
         known = {info[0].decode() for info in ours.call("command")}
-        for name in names:
-            if name in known:
-                continue
-            ours.send(encode(name, "x", "y"))
-            answer = str(ours.reply())
+        equal(refusal(ours, "readonly"), NO_CLUSTER)
+        for name in sorted(names - known - {"readonly"}):
+            answer = refusal(ours, name, "x", "y")
             expect(answer.startswith(f"ERR '{name}' is not supported: "), answer)
 
 
 class Server:
-    """A redis-server without persistence; `port` is None if there is none of version 7.0."""
+    """A redis-server without persistence; `port` is None if there is none of version 7.0 or 8.0."""
 
     def __enter__(self):
         self.port = self.process = None
         self.directory = tempfile.TemporaryDirectory()
-        try:
-            about = subprocess.run(
-                ["redis-server", "--version"], capture_output=True, text=True, check=True
-            )
-        except (FileNotFoundError, subprocess.CalledProcessError):
-            return self
-        if " v=7.0." not in about.stdout:
+        if not _redis8.CAN_COMPARE:
             return self
         self.port = free_ports(1)[0]
         self.process = subprocess.Popen(
@@ -480,7 +495,7 @@ def main():
     claims = Claims()
     with Server() as server:
         if server.port is None:
-            print("ok # SKIP there is no redis-server 7.0 to compare with")
+            print("ok # SKIP there is no redis-server 7.0 or 8.0 to compare with")
             return sys.exit(0)
         with Cluster(options=DEBUG) as cluster:
             claims.run([scripts, silences, drawn, dumps, idle, told, refused], cluster, server.port)

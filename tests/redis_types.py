@@ -1,11 +1,12 @@
 #!/usr/bin/python3
 """The same random commands on hashes, lists, sets and sorted sets to three nodes and to a
-redis-server 7.0: the replies are the same. $COMMANDS (20,000) are drawn from $SEED (1). Without a
-redis-server of that version the claims are skipped."""
+redis-server 7.0: the replies are the same. $COMMANDS (20,000) are drawn from $SEED (1). _redis8.py has
+what differs if the server is 8.0. With any other version the claims are skipped."""
 import collections
 import os
 import sys
 
+import _redis8
 from _cluster import HOST, Cluster
 from _drawn import ANY_KEY, TYPES, Draw, names
 from _replies import Client, Step
@@ -196,14 +197,23 @@ def complete(cluster, port):
     for category in CATEGORIES:
         found = redis.ask(b"command", b"list", b"filterby", b"aclcat", category.encode())
         wanted |= {name[1:].decode() for name in found[1:]}
+    wanted -= _redis8.later_commands((HOST, port))
     equal(sorted(wanted - names()), [], "not tested")
     equal(sorted(wanted - known_commands(cluster.nodes[0].resp)), [], "not there")
+
+
+class DrawFor8(Draw):
+    def command(self, in_transaction=False):
+        while _redis8.differs(words := super().command(in_transaction)):
+            pass
+        return words
 
 
 def drawn(cluster, port):
     """random commands, alone, in pipelines and in transactions: the same replies from all nodes"""
     known = names() & known_commands(cluster.nodes[0].resp)
-    comparison = Comparison(cluster, port, Draw(SEED, known))
+    draw = DrawFor8 if _redis8.IS_PEER else Draw
+    comparison = Comparison(cluster, port, draw(SEED, known))
     try:
         while comparison.count < COUNT:
             comparison.season()
@@ -275,6 +285,8 @@ def served_at_once(connect):
 def served_later(connect):
     """commands that block, served by another client of another node: the same replies"""
     for line in WAITS.strip().splitlines():
+        if _redis8.IS_PEER and line.strip() in _redis8.OTHER_WAITS:
+            continue
         waiting, *others = commands_of(line)
         waiter, other = connect(0), connect(1)
         other.ask(b"set", b"q3", b"x")
@@ -350,7 +362,7 @@ def main():
     claims = Claims()
     with Server() as server:
         if server.port is None:
-            print("ok # SKIP there is no redis-server 7.0 to compare with")
+            print("ok # SKIP there is no redis-server 7.0 or 8.0 to compare with")
             return sys.exit(0)
         with Cluster() as cluster:
             claims.run([complete, drawn], cluster, server.port)
