@@ -2,7 +2,7 @@
 
 namespace asterias::app {
 
-std::string version() { return "0.0.1"; }
+std::string version() { return ASTERIAS_VERSION; }
 
 std::span<const ExitCode> exit_codes() {
     static constexpr ExitCode kAll[] = {
