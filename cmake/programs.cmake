@@ -2,6 +2,7 @@
 add_executable(asterias src/app/main.cc)
 target_link_libraries(asterias PRIVATE asterias_app CLI11::CLI11)
 target_compile_options(asterias PRIVATE ${COLD_OPTIONS})
+target_link_options(asterias PRIVATE LINKER:-z,relro,-z,now)  # its table of symbols is read-only
 add_executable(asterias-sim sim/main.cc)
 target_link_libraries(asterias-sim PRIVATE asterias_sim)
 

@@ -73,7 +73,7 @@ install_without_starting() {
 # need_packages GROUP...: makes sure that these are installed; says what it does and why.
 need_packages() {
     if ! command -v apt-get >/dev/null || ! command -v dpkg-query >/dev/null; then
-        say "no apt here: this needs what Debian 12 calls: $(packages_of "$@" | tr '\n' ' ')"
+        say "no apt here: this needs what Debian calls: $(packages_of "$@" | tr '\n' ' ')"
         return
     fi
     local package missing=()

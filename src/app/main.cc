@@ -74,6 +74,8 @@ void add_settings(CLI::App& command, ConfigOptions& options) {
         ->check([](const std::string& path) {
             return path.empty() ? "the path of a file is wanted, this one is empty" : "";
         });
+    command.add_option("--default-data", options.default_data,
+                       "Data directory, unless the setting `data` names one");
     for (const config::Row& row : config::rows()) {
         const std::string name = row.name;
         CLI::Option* option = nullptr;

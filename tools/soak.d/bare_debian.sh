@@ -1,27 +1,11 @@
 #!/usr/bin/env bash
-# shows: a bare Debian 12 with git: clone, up, clients at every node, test; nothing else installed
-# Needs root and debootstrap, and takes about an hour: the compiler's cache is empty there, too.
-# With TESTS=no it ends after the clients, in some ten minutes.
+# shows: a bare Debian 12 and 13 with git: clone, up, clients at every node, test; nothing else installed
+# Needs root and debootstrap. Each release takes up to an hour, since the compiler's cache is empty.
+# DEBIAN=13 checks one release. With TESTS=no it ends after the clients, in some ten minutes.
 set -euo pipefail
-((EUID == 0)) || { echo "this line needs root, for a chroot"; exit 1; }
-command -v debootstrap >/dev/null || { echo "this line needs debootstrap"; exit 1; }
-bare="$STATE/root"
+source tools/soak.d/shared.bash
 
-end() {
-    umount "$bare/dev/pts" "$bare/dev" 2>/dev/null || true
-    rm -rf --one-file-system "$bare"
-}
-trap end EXIT
-end
-debootstrap --variant=minbase --include=git,ca-certificates bookworm "$bare" >"$STATE/debootstrap"
-# Only what is committed counts.
-git clone -q --no-hardlinks "$ROOT" "$bare/asterias"
-cp /etc/resolv.conf "$bare/etc/resolv.conf"
-echo "127.0.0.1 localhost" >"$bare/etc/hosts" # every installed Debian has it
-mount --bind /dev "$bare/dev"
-mount --bind /dev/pts "$bare/dev/pts"
-
-cat >"$bare/inside.sh" <<'INSIDE'
+cat >"$STATE/inside.sh" <<'INSIDE'
 set -euo pipefail
 cd /asterias
 git log -1 --format='bare: commit %h'
@@ -59,10 +43,15 @@ wait "$up" || true
 echo "bare: clients work through ${#ports[@]} nodes"
 if [[ "$1" == no ]]; then echo "not run"; else ./dev test; fi
 INSIDE
-unshare --mount --pid --fork --mount-proc="$bare/proc" --kill-child \
-    chroot "$bare" /usr/bin/env -i HOME=/root PATH=/usr/sbin:/usr/bin:/sbin:/bin LANG=C.UTF-8 \
-    bash /inside.sh "${TESTS:-yes}" 2>&1 | tee "$STATE/output"
-card="$(sed -n 's/^bare: clone to card in //p' "$STATE/output")"
-tests="$(tail -n 1 "$STATE/output")"
-[[ "$tests" == *" 0 failed"* || "${TESTS:-}" == no ]]
-echo "figure: card after $card; clients through every node; ./dev test: $tests"
+
+for release in ${DEBIAN:-12 13}; do
+    make_root "$release" git,ca-certificates
+    git clone -q --no-hardlinks "$ROOT" "$BARE/asterias" # only what is committed counts
+    cp "$STATE/inside.sh" "$BARE"
+    output="$STATE/output-$release"
+    in_root bash /inside.sh "${TESTS:-yes}" 2>&1 | tee "$output"
+    card="$(sed -n 's/^bare: clone to card in //p' "$output")"
+    tests="$(tail -n 1 "$output")"
+    [[ "$tests" == *" 0 failed"* || "${TESTS:-}" == no ]]
+    echo "figure: Debian $release: card after $card; clients through every node; ./dev test: $tests"
+done

@@ -47,6 +47,16 @@ TEST(Config, AFlagWinsOverTheEnvironmentThatOverTheFileThatOverTheDefault) {
         EXPECT_NE(shown.find(std::string(line) + "\n"), shown.npos) << line << "\n" << shown;
 }
 
+TEST(Config, TheFileWinsOverAnotherDefaultOfData) {
+    Said said;
+    said.default_data = "/var/lib/node";
+    const Loaded running = load(said);
+    EXPECT_EQ(running.settings.data, "/var/lib/node");
+    EXPECT_TRUE(reload(said, running).waiting.empty());
+    said.file = {"n.toml", "data = \"/srv/node\"\n"};
+    EXPECT_EQ(load(said).settings.data, "/srv/node");
+}
+
 TEST(Config, AnUnknownKeyIsRefusedWithItsLineAndTheNearestName) {
     EXPECT_EQ(problems(of_file("\npipeline-maximum = 5\n")),
               "n.toml:2: there is no setting 'pipeline-maximum'; did you mean pipeline-max (1 to "

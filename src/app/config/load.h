@@ -26,6 +26,7 @@ struct Said {
     std::function<const char*(const std::string&)> environment;
     std::vector<std::string> variables;        // that are set and begin with kVariables
     std::map<std::string, std::string> flags;  // by the name of their row
+    std::string default_data;                  // replaces the default of `data`, unless empty
 };
 
 enum class Source : unsigned char { Default, Cluster, File, Environment, Flag };

@@ -119,6 +119,7 @@ std::vector<std::string> variables() {
 // File, environment and flags. What is wrong with the file itself; empty: nothing.
 std::string read_all(const ConfigOptions& options, config::Said& said) {
     said.flags = options.flags;
+    said.default_data = options.default_data;
     said.environment = variable;
     said.variables = variables();
     if (options.file.empty()) return "";

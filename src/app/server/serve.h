@@ -22,6 +22,7 @@ int run_init(const InitOptions& options);
 struct ConfigOptions {
     std::string file;                          // empty: none
     std::map<std::string, std::string> flags;  // by the name of their row (app/config)
+    std::string default_data;                  // as config::Said has it
     bool markdown = false;
     bool json = false;
 };

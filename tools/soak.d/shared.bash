@@ -1,0 +1,64 @@
+# shellcheck shell=bash
+# Functions that several checks of this folder use.
+
+fail() {
+    echo "$*" >&2
+    exit 1
+}
+
+EARLIER_RELEASE=ddb8215
+
+# earlier_files DIRECTORY [PATH...]: unpacks these files of the last release, or all of them.
+earlier_files() {
+    git cat-file -e "$EARLIER_RELEASE^{commit}" 2>/dev/null ||
+        fail "this clone lacks $EARLIER_RELEASE. Run git fetch --unshallow"
+    mkdir -p "$1"
+    git archive "$EARLIER_RELEASE" "${@:2}" | tar -x -C "$1"
+}
+
+# Sets ASTERIAS_EARLIER to the program of the last release, unless it is set. It is built once.
+need_earlier_program() {
+    local tree="$STATE/$EARLIER_RELEASE"
+    if [[ -z "${ASTERIAS_EARLIER:-}" ]]; then
+        ASTERIAS_EARLIER="$ROOT/build/soak/asterias-$EARLIER_RELEASE"
+        if [[ ! -x "$ASTERIAS_EARLIER" ]]; then
+            earlier_files "$tree"
+            (cd "$tree" && ./dev build release asterias)
+            mv "$tree/build/release/asterias" "$ASTERIAS_EARLIER"
+            rm -rf "$tree"
+        fi
+    fi
+    [[ -x "$ASTERIAS_EARLIER" ]] || fail "ASTERIAS_EARLIER is not a program: $ASTERIAS_EARLIER"
+}
+
+# make_root RELEASE PACKAGE,...: a bare Debian 12 or 13 in $BARE, which is removed at the exit.
+make_root() {
+    local suite
+    case "$1" in
+        12) suite=bookworm ;;
+        13) suite=trixie ;;
+        *) fail "this check knows Debian 12 and 13, not '$1'" ;;
+    esac
+    ((EUID == 0)) || fail "this check needs root, for a chroot"
+    command -v debootstrap >/dev/null || fail "this check needs debootstrap"
+    BARE="$STATE/root"
+    trap 'rm -rf --one-file-system "$BARE"' EXIT
+    rm -rf --one-file-system "$BARE"
+    debootstrap --variant=minbase --include="$2" "$suite" "$BARE" >"$STATE/debootstrap" ||
+        fail "debootstrap failed; its output is in $STATE/debootstrap"
+    cp /etc/resolv.conf "$BARE/etc/resolv.conf"
+    echo "127.0.0.1 localhost" >"$BARE/etc/hosts" # every installed Debian has it
+}
+
+# in_root COMMAND...: runs it in $BARE. Its mounts and its processes end with it.
+in_root() {
+    # shellcheck disable=SC2016  # expanded by the inner shell
+    unshare --mount --pid --fork --kill-child bash -ec '
+        mount --bind "$0" "$0" # a mount namespace can only be made if the root is a mount point
+        mount -t proc proc "$0/proc"
+        mount --rbind /dev "$0/dev"
+        mount --rbind /sys "$0/sys"
+        chroot "$0" /usr/bin/env -i HOME=/root PATH=/usr/sbin:/usr/bin:/sbin:/bin LANG=C.UTF-8 \
+            DEBIAN_FRONTEND=noninteractive "$@"
+    ' "$BARE" "$@"
+}
