@@ -1,6 +1,6 @@
-"""Asterias answers as Redis 7.0, which Debian 12 has. Debian 13 has Redis 8.0. This file names where
-that version differs from 7.0, so that the comparisons can run with it. With 7.0 none of it applies.
-"""
+"""Asterias answers as Redis 7.0, which Debian 12 has. Debian 13 has Redis 8.0. This file names
+where that version differs from 7.0, so that the comparisons can run with it. With 7.0 none of it
+applies."""
 import subprocess
 
 from _resp import Resp
@@ -63,8 +63,8 @@ def answered(commands):
 
 
 def comparable(commands, replies):
-    """The replies, and apart from them the pushed messages: 8.0 answers PUBLISH before it pushes the
-    message to the same client. A DUMP is without its last 10 bytes, the version and the checksum."""
+    """The replies, and apart from them the pushed messages: 8.0 answers PUBLISH before it pushes
+    the message to the same client. A DUMP is without its last 10 bytes: version and checksum."""
     cut = [
         reply[:-12] if words[0] == b"dump" and reply[:1] == b"$" and len(reply) > 12 else reply
         for words, reply in zip(commands, replies)

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """The same random commands on hashes, lists, sets and sorted sets to three nodes and to a
-redis-server 7.0: the replies are the same. $COMMANDS (20,000) are drawn from $SEED (1). _redis8.py has
-what differs if the server is 8.0. With any other version the claims are skipped."""
+redis-server 7.0: the replies are the same. $COMMANDS (20,000) are drawn from $SEED (1).
+_redis8.py has what differs if the server is 8.0. With any other version the claims are skipped."""
 import collections
 import os
 import sys

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# shows: a bare Debian 12 and 13 with git: clone, up, clients at every node, test; nothing else installed
+# shows: a bare Debian 12 and 13 with only git: clone, up, clients at every node, test
 # Needs root and debootstrap. Each release takes up to an hour, since the compiler's cache is empty.
 # DEBIAN=13 checks one release. With TESTS=no it ends after the clients, in some ten minutes.
 set -euo pipefail

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# shows: on a bare Debian the package installs, serves, upgrades from the last release, and is purged
+# shows: on a bare Debian the package installs, serves, upgrades the last release, and is purged
 # Needs root and debootstrap. The release of Debian is that of this machine, since the package fits
 # no other. ASTERIAS and ASTERIAS_EARLIER name programs to package; otherwise they are built.
 set -euo pipefail

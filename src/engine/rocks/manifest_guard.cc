@@ -3,6 +3,8 @@
 #include <cstring>
 #include <span>
 
+#include <rocksdb/file_system.h>
+
 namespace asterias::engine {
 namespace {
 

@@ -1,13 +1,15 @@
-// A manifest is a log of records, each with a type in its header. If damage turns that type into one
-// of a recycled log, RocksDB 9.10 reads the same header again for ever (log::Reader::
-// ReadPhysicalRecord returns kBadRecord without moving on), and earlier versions take the record
-// for the end of the log. A manifest never has such a type, so the guard replaces it with one that
-// has no meaning. RocksDB then judges the record by its length and checksum, like any other damage.
+// A manifest is a log of records, each with a type in its header. If damage turns that type into
+// one of a recycled log, RocksDB 9.10 reads the same header again for ever (ReadPhysicalRecord
+// returns kBadRecord without moving on), and earlier versions take the record for the end of the
+// log. A manifest never has such a type, so the guard replaces it with one that has no meaning.
+// RocksDB then judges the record by its length and checksum, like any other damage.
 #pragma once
 
 #include <memory>
 
-#include <rocksdb/file_system.h>
+namespace rocksdb {
+class FSSequentialFile;
+}
 
 namespace asterias::engine {
 

@@ -7,9 +7,9 @@ module(DEPS base port
 # and the tests were run (README.md, Versions of RocksDB).
 if(RocksDB_VERSION VERSION_LESS 7.8 OR RocksDB_VERSION VERSION_GREATER_EQUAL 10 OR
    RocksDB_VERSION MATCHES "^9\\.[01]\\.")
-  message(FATAL_ERROR "RocksDB ${RocksDB_VERSION} in ${RocksDB_DIR} is not supported. Use a version "
-                      "from 7.8 to 8.11 or from 9.2 to 9.11; -DRocksDB_DIR=FOLDER selects one. "
-                      "src/engine/rocks/README.md has the reasons.")
+  message(FATAL_ERROR "RocksDB ${RocksDB_VERSION} in ${RocksDB_DIR} is not supported. Use a "
+                      "version from 7.8 to 8.11 or from 9.2 to 9.11; -DRocksDB_DIR=FOLDER "
+                      "selects one. src/engine/rocks/README.md has the reasons.")
 endif()
 
 # The functions of RocksDB that job_keys.cc and tombstones.cc replace.
@@ -28,7 +28,8 @@ if(RocksDB_VERSION VERSION_LESS 9.5)
       IKNS_14SliceTransformEEPPNS_11TableReaderEPNS_13HistogramImplENS_17TableReaderCallerE
       PNS_5ArenaEbimPKNS_11InternalKeyESV_b ${added} PPNS_25TruncatedRangeDelIteratorE)
   list(APPEND wrapped ${new_iterator})
-  target_compile_definitions(asterias_engine_rocks PRIVATE TABLE_CACHE_NEW_ITERATOR="${new_iterator}")
+  target_compile_definitions(asterias_engine_rocks
+                             PRIVATE TABLE_CACHE_NEW_ITERATOR="${new_iterator}")
 endif()
 
 # The linker can only redirect a call from one object file to another, and says nothing if there is
@@ -39,9 +40,9 @@ execute_process(COMMAND ${CMAKE_NM} --undefined-only ${rocksdb_library}
                 COMMAND grep -F ${patterns} OUTPUT_VARIABLE called ERROR_QUIET)
 foreach(symbol IN LISTS wrapped)
   if(NOT called MATCHES " ${symbol}\n")
-    message(FATAL_ERROR "${CMAKE_NM} finds no call of ${symbol} in ${rocksdb_library}, so the guard "
-                        "against a crash in that function would not apply. Use a static library of "
-                        "unchanged RocksDB, built without link-time optimisation "
+    message(FATAL_ERROR "${CMAKE_NM} finds no call of ${symbol} in ${rocksdb_library}, so the "
+                        "guard against a crash in that function would not apply. Use a static "
+                        "library of unchanged RocksDB, built without link-time optimisation "
                         "(src/engine/rocks/README.md, Versions of RocksDB).")
   endif()
   target_link_options(asterias_engine_rocks INTERFACE LINKER:--wrap=${symbol})
