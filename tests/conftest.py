@@ -5,7 +5,7 @@ import random
 import pytest
 from _cluster import Cluster
 
-pytest_plugins = ["harness.scripts", "harness.schedule"]
+pytest_plugins = ["harness.scripts", "harness.schedule", "harness.memory_disk"]
 
 FAILED = pytest.StashKey[bool]()
 
