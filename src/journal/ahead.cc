@@ -29,7 +29,8 @@ port::Task<Result<void>> Writer::prepare_next() {
     segment_refused_ = !file && file.error().code == Errc::NoSpace;
     tell_space();
     if (!file) co_return std::unexpected(file.error());
-    ready_.push_back({prepare_sequence_++, std::move(*file)});
+    ready_.push_back(std::move(*file));
+    ++prepare_sequence_;
     co_return Result<void>();
 }
 
@@ -117,17 +118,18 @@ uint64_t Writer::bytes_left() const {
     const uint64_t head = kSegmentHeaderBytes + record_bytes(kStartBodyBytes) +
                           (chains_.size() / marks_max + 1) * record_bytes(0) +
                           chains_.size() * kGroupMarkBytes;
-    uint64_t left = 0;
-    const auto add = [&](uint64_t sequence) {
-        if (!opening_ && sequence == stage_at_.segment)
-            left += above(options_.segment_bytes, stage_at_.offset + lost);
-        else if (opening_ || sequence > stage_at_.segment)
-            left += above(options_.segment_bytes, head + lost);
+    uint64_t left = 0, largest = 0;
+    const auto add = [&](const OpenSegment& segment) {
+        largest = std::max(largest, segment.bytes);
+        if (!opening_ && segment.sequence == stage_at_.segment)
+            left += above(stage_end_, stage_at_.offset + lost);
+        else if (opening_ || segment.sequence > stage_at_.segment)
+            left += above(segment.bytes, head + lost);
     };
-    if (current_.sequence != 0) add(current_.sequence);
-    for (const Open& open : ready_)
-        add(open.sequence);
-    return above(left, options_.segment_bytes / 8);
+    if (current_.sequence != 0) add(current_);
+    for (const OpenSegment& segment : ready_)
+        add(segment);
+    return above(left, largest / 8);
 }
 
 bool Writer::fits(const std::vector<wire::Entry>& entries) const {

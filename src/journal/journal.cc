@@ -14,7 +14,8 @@ Result<void> check(const Options& options) {
     if (options.segment_bytes > kSegmentBytesMax)
         return fail(Errc::InvalidArgument, "segment_bytes is at most 1 GiB");
     if (options.slice_bytes_max == 0 ||
-        options.segment_bytes / 2 < kSegmentHeaderBytes + record_bytes(options.slice_bytes_max))
+        options.segment_bytes_min() / 2 <
+            kSegmentHeaderBytes + record_bytes(options.slice_bytes_max))
         return fail(Errc::InvalidArgument, "segment_bytes holds two slices at least");
     return {};
 }

@@ -16,6 +16,7 @@
 // Threading: one shard.
 #pragma once
 
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <memory>
@@ -41,10 +42,14 @@ struct Options {
     ClusterId cluster;  // segments of another cluster or node are refused
     NodeId node;
     uint64_t segment_bytes = 64 * 1024 * 1024;
+    // A new journal begins with segments of this size, which double until they have segment_bytes.
+    uint64_t first_segment_bytes = 8 * 1024 * 1024;
     uint64_t slice_bytes_max = 1024 * 1024;  // larger entries are written in slices of this size
     uint64_t retained_bytes_max = uint64_t{4} << 30;  // status says so above it
     // Of the file system, to stay available; nothing: port::default_reserve().
     std::optional<uint64_t> reserve_bytes{};
+
+    uint64_t segment_bytes_min() const { return std::min(segment_bytes, first_segment_bytes); }
 };
 
 // The durable vote of one group (mirrors raft::HardState; the journal does not know the core).

@@ -58,7 +58,9 @@ public:
 private:
     Options options() {
         const uint64_t slice = prng_.chance(0.2) ? 8192 : prng_.between(2, 16) * 64;
-        return small_options(prng_.between(2, 6) * 2048 + 4 * slice, slice);
+        Options drawn = small_options(prng_.between(2, 6) * 2048 + 4 * slice, slice);
+        if (prng_.chance(0.5)) drawn.first_segment_bytes = 2048 + 3 * slice;
+        return drawn;
     }
 
     std::string payload() {

@@ -28,13 +28,12 @@ port::Task<SpareSegments::Prepared> SpareSegments::create(uint64_t sequence) {
 port::Task<Result<void>> SpareSegments::finish(port::File& file, uint64_t sequence, bool sized) {
     // A header must never outlive the size that it promises.
     if (!sized)
-        if (auto filled = co_await file.preallocate(options_.segment_bytes); !filled)
-            co_return filled;
+        if (auto filled = co_await file.preallocate(attempt_.bytes); !filled) co_return filled;
     // The header is durable before any record is written: from then on whoever finds a record of
     // this segment without a header has found damage.
     std::vector<Bytes> header;
     header.push_back(encode(SegmentHeader{.sequence = sequence,
-                                          .segment_bytes = options_.segment_bytes,
+                                          .segment_bytes = attempt_.bytes,
                                           .cluster = options_.cluster,
                                           .node = options_.node,
                                           .shard = shard_,
@@ -58,15 +57,47 @@ port::Task<Result<void>> SpareSegments::clear_failed() {
     co_return removed;
 }
 
-port::Task<SpareSegments::Prepared> SpareSegments::prepare(uint64_t sequence) {
-    auto made = co_await try_prepare(sequence);
+uint64_t SpareSegments::planned_bytes(uint64_t sequence) const {
+    constexpr uint64_t kAtStart = 3;  // the segment in use, and the two that are ready ahead
+    uint64_t bytes = std::max(options_.segment_bytes_min(), largest_found_);
+    for (uint64_t at = first_ + kAtStart; at <= sequence && bytes < options_.segment_bytes; ++at)
+        bytes *= 2;
+    return std::min(bytes, options_.segment_bytes);
+}
+
+uint64_t SpareSegments::cheapest_bytes(uint64_t sequence) const {
+    const auto promised = promised_.find(sequence);
+    const uint64_t least =
+        promised == promised_.end() ? options_.segment_bytes_min() : promised->second;
+    SegmentFile youngest{.bytes = least};
+    for (const SegmentFile& spare : spare_)
+        if (spare.bytes >= least && spare.bytes <= options_.segment_bytes &&
+            spare.sequence > youngest.sequence)
+            youngest = spare;
+    return youngest.bytes;
+}
+
+uint64_t SpareSegments::promise_bytes(uint64_t sequence) {
+    return promised_[sequence] =
+               sequence == attempt_.sequence ? attempt_.bytes : planned_bytes(sequence);
+}
+
+port::Task<Result<OpenSegment>> SpareSegments::prepare(uint64_t sequence) {
+    // A start must take the youngest spare file whatever its size: see try_prepare().
+    const bool cheap = sequence == first_ || sequence == attempt_.sequence;
+    auto made =
+        co_await try_prepare(sequence, cheap ? cheapest_bytes(sequence) : planned_bytes(sequence));
     while (!made && made.error().code == Errc::NoSpace) {
-        const auto dropped = co_await drop_unfit();
-        if (!dropped) co_return std::unexpected(dropped.error());
-        if (!*dropped) break;
-        made = co_await try_prepare(sequence);
+        if (cheapest_bytes(sequence) >= attempt_.bytes) {
+            const auto dropped = co_await drop_unfit();
+            if (!dropped) co_return std::unexpected(dropped.error());
+            if (!*dropped) break;
+        }
+        made = co_await try_prepare(sequence, cheapest_bytes(sequence));
     }
-    co_return made;
+    if (!made) co_return std::unexpected(made.error());
+    promised_.erase(sequence);
+    co_return OpenSegment{sequence, attempt_.bytes, std::move(*made)};
 }
 
 // The youngest first, and durably, for the same reason as in try_prepare().
@@ -86,15 +117,15 @@ port::Task<Result<bool>> SpareSegments::drop_unfit() {
     co_return true;
 }
 
-port::Task<SpareSegments::Prepared> SpareSegments::try_prepare(uint64_t sequence) {
+port::Task<SpareSegments::Prepared> SpareSegments::try_prepare(uint64_t sequence, uint64_t bytes) {
+    attempt_ = {sequence, bytes};
     if (auto cleared = co_await clear_failed(); !cleared)
         co_return std::unexpected(cleared.error());
     // The youngest: should this fail, those that an earlier opening made ready and that are left
     // still follow the segments in use (SegmentHeader::opening_first).
     auto fit = spare_.end();
     for (auto spare = spare_.begin(); spare != spare_.end(); ++spare)
-        if (spare->bytes == options_.segment_bytes &&
-            (fit == spare_.end() || spare->sequence > fit->sequence))
+        if (spare->bytes == bytes && (fit == spare_.end() || spare->sequence > fit->sequence))
             fit = spare;
     port::Task<Prepared> making;
     bool sized = false;

@@ -1,8 +1,14 @@
 // journal/segments.h: the segment files that nobody writes records to yet: made ready ahead of
 // need, from files that are no longer needed where there are any. A recycled file saves the
 // zero-filling, which costs as much disk bandwidth as the journal itself.
+//
+// Sizes: the first three segments of an opening have the size of the largest file that the opening
+// found, or Options::first_segment_bytes. Each further one is twice as large, up to segment_bytes.
+// On a full disk a segment may be smaller than that, so that any freed file can be recycled.
 #pragma once
 
+#include <algorithm>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -15,6 +21,12 @@
 
 namespace asterias::journal {
 
+struct OpenSegment {
+    uint64_t sequence = 0;
+    uint64_t bytes = 0;
+    std::unique_ptr<port::File> file;
+};
+
 class SpareSegments {
 public:
     // `disk` outlives this.
@@ -24,10 +36,15 @@ public:
 
     void add(SegmentFile file) { spare_.push_back(file); }
 
-    // The file for `sequence`: of full size, with its header, name and header durable. Spare files
-    // of another size go if there is no space otherwise. Errors: NoSpace (nothing is left behind
+    // Reports a file that the opening found. Requires: prepare() was not called yet.
+    void found(const SegmentFile& file) { largest_found_ = std::max(largest_found_, file.bytes); }
+
+    // The file for `sequence`: filled, with its header, name and header durable. Spare files of
+    // another size go if there is no space otherwise. Errors: NoSpace (nothing is left behind
     // under that name: ask again), Io.
-    port::Task<Result<std::unique_ptr<port::File>>> prepare(uint64_t sequence);
+    port::Task<Result<OpenSegment>> prepare(uint64_t sequence);
+    // The least size that the segment will have, for staging records before it is ready.
+    uint64_t promise_bytes(uint64_t sequence);
     // Deletes all spare files but one. Deletions need not be durable: a file that comes back is
     // found to be spare again.
     port::Task<Result<void>> trim();
@@ -37,7 +54,10 @@ public:
 private:
     static constexpr size_t kKeep = 1;
     using Prepared = Result<std::unique_ptr<port::File>>;
-    port::Task<Prepared> try_prepare(uint64_t sequence);
+    uint64_t planned_bytes(uint64_t sequence) const;
+    // The size of the youngest spare file that can become this segment, or else the least size.
+    uint64_t cheapest_bytes(uint64_t sequence) const;
+    port::Task<Prepared> try_prepare(uint64_t sequence, uint64_t bytes);
     // Deletes a spare file of another size; false: there is none.
     port::Task<Result<bool>> drop_unfit();
     port::Task<Prepared> recycle(SegmentFile file, uint64_t sequence);
@@ -50,6 +70,9 @@ private:
     const ShardId shard_;
     const uint64_t life_, first_;
     std::vector<SegmentFile> spare_;
+    uint64_t largest_found_ = 0;
+    SegmentFile attempt_;                    // the number and size that try_prepare() got last
+    std::map<uint64_t, uint64_t> promised_;  // bytes, by the number of a segment that is not ready
     uint64_t failed_ = 0;  // the file of this name could not be made ready and must go
 };
 

@@ -56,10 +56,14 @@ Writer::Writer(port::Shard& shard, Options options, Registry& registry, Log log,
       idle_(shard),
       progress_(shard),
       scope_(shard) {
-    for (const SegmentFile& file : recovery.used)
+    for (const SegmentFile& file : recovery.used) {
         sealed_[file.sequence] = {file.bytes, file.end};
-    for (const SegmentFile& file : recovery.spare)
+        spares_.found(file);
+    }
+    for (const SegmentFile& file : recovery.spare) {
         spares_.add(file);
+        spares_.found(file);
+    }
     // The first segment in the life of a journal is needed from the start.
     if (oldest_ == 0) oldest_ = next_sequence_;
     update_gauges();
@@ -153,8 +157,7 @@ void Writer::stage_entry(RecordType type, GroupId group, const wire::Entry& entr
 
 void Writer::stage(RecordHeader header, const Bytes& body) {
     CHECK(!closed_, "nothing is appended after close()");
-    if (opening_ || stage_at_.offset + record_bytes(body.size()) > options_.segment_bytes)
-        begin_segment();
+    if (opening_ || stage_at_.offset + record_bytes(body.size()) > stage_end_) begin_segment();
     header.body_bytes = static_cast<uint32_t>(body.size());
     const bool covered_by_entry_crc =
         header.fragment == Fragment::Whole &&
@@ -178,6 +181,8 @@ void Writer::begin_segment() {
     const Start start{.previous_end = stage_at_, .opening = opening_};
     opening_ = false;
     stage_at_ = {next_sequence_++, kSegmentHeaderBytes};
+    const auto ready = std::ranges::find(ready_, stage_at_.segment, &OpenSegment::sequence);
+    stage_end_ = ready != ready_.end() ? ready->bytes : spares_.promise_bytes(stage_at_.segment);
     uint8_t body[kStartBodyBytes];
     encode(start, body);
     put({.type = RecordType::Start}, {reinterpret_cast<const char*>(body), sizeof body});
@@ -196,7 +201,7 @@ void Writer::begin_segment() {
         put({.type = RecordType::Groups}, marks.view());
         marks.clear();
     }
-    if (stage_at_.offset + record_bytes(options_.slice_bytes_max) > options_.segment_bytes)
+    if (stage_at_.offset + record_bytes(options_.slice_bytes_max) > stage_end_)
         fail_node("journal: segment_bytes is too small for the number of groups");
 }
 
@@ -310,8 +315,7 @@ port::Task<bool> Writer::use_segment(uint64_t sequence) {
         if (failed_) co_return false;
     }
     waiting_for_segment_ = false;
-    if (current_.sequence != 0)
-        sealed_[current_.sequence] = {options_.segment_bytes, durable_.offset};
+    if (current_.sequence != 0) sealed_[current_.sequence] = {current_.bytes, durable_.offset};
     CHECK(ready_.front().sequence == sequence, "segments are used in the order of their numbers");
     current_ = std::move(ready_.front());
     ready_.pop_front();
@@ -339,7 +343,7 @@ void Writer::update_gauges() {
 Journal::Usage Writer::usage() const {
     Usage usage;
     usage.segments = sealed_.size() + (current_.sequence != 0);
-    if (current_.sequence != 0) usage.bytes = options_.segment_bytes;
+    usage.bytes = current_.bytes;
     for (const auto& [sequence, segment] : sealed_)
         usage.bytes += segment.bytes;
     usage.last_sync = last_sync_;

@@ -48,11 +48,6 @@ private:
         Histogram &sync, &sync_seconds;
         Gauge &segments, &segment_bytes, &over_retained, &no_space;
     };
-    struct Open {
-        uint64_t sequence = 0;
-        std::unique_ptr<port::File> file;
-    };
-
     struct Sealed {
         uint64_t bytes, end;  // of the file; of its records
     };
@@ -111,8 +106,9 @@ private:
 
     // Staged.
     std::map<GroupId, GroupChain> chains_;
-    Position stage_at_;    // where the next record goes; the end of the last opening at first
-    bool opening_ = true;  // nothing was staged yet
+    Position stage_at_;       // where the next record goes; the end of the last opening at first
+    uint64_t stage_end_ = 0;  // of the segment of stage_at_
+    bool opening_ = true;     // nothing was staged yet
     uint64_t next_sequence_;
     Batch collecting_, flying_;
     BatchId batch_{1};
@@ -124,14 +120,14 @@ private:
     Retention retention_;
     uint64_t oldest_;                    // needed, as far as is durable
     std::map<uint64_t, Sealed> sealed_;  // by sequence
-    Open current_;
+    OpenSegment current_;
     uint64_t sliced_segment_ = 0, sliced_bytes_ = 0;  // of an entry whose last slice is to come
     Duration last_sync_{};
 
     // Ahead.
     SpareSegments spares_;
     uint64_t prepare_sequence_;
-    std::deque<Open> ready_;  // by sequence; they follow each other
+    std::deque<OpenSegment> ready_;  // by sequence; they follow each other
     bool preparing_ = false, waiting_for_segment_ = false;
     bool segment_refused_ = false;  // for lack of space, by the last attempt
     bool below_reserve_ = false, looking_ = false, told_no_space_ = false;
