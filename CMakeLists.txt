@@ -17,7 +17,7 @@ set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -g1")
 add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-conversion
                     -Wno-missing-field-initializers -Werror -fno-omit-frame-pointer)
 # No object names the folder of the clone, so the compiler cache serves other clones too.
-add_compile_options(-fdebug-compilation-dir=.)
+add_compile_options(-fdebug-compilation-dir=. -ffile-prefix-map=${CMAKE_SOURCE_DIR}/=)
 add_link_options(-fuse-ld=lld)
 # crc32c uses the SSE4.2 instruction where the target has it; every x86-64-v2 machine does.
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64")
