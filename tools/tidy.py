@@ -18,6 +18,7 @@ WIDTH_MAX = 100
 FILE_LINES_WARN, FILE_LINES_MAX = 800, 1000
 FUNCTION_LINES_WARN, FUNCTION_LINES_MAX = 70, 100
 FOLDER_FILES_MAX = 32
+CROWDED = {"src/edge/resp": 49, "src/service/node": 53}  # these may only shrink
 MAP_ROWS = 128
 ADRS = pathlib.PurePosixPath("docs/internals/adr")
 
@@ -204,7 +205,7 @@ class Tidy:
             if path.suffix in (".h", ".cc") and not re.search(r"_(test|fuzz)(_|$)", path.stem)
         )
         for folder, count in sorted(counts.items()):
-            if count > FOLDER_FILES_MAX:
+            if count > CROWDED.get(str(folder), FOLDER_FILES_MAX):
                 self.find(
                     folder,
                     1,

@@ -28,8 +28,8 @@ struct TypeOperations {
 };
 
 // The bytes of a spread collection's records in one space. If the collection is very large, this
-// reads the first records, and counts each further one as their median. `apart` gives the bytes that
-// belong to a record and lie elsewhere.
+// reads the first records, and counts each further one as their median. `apart` gives the bytes
+// that belong to a record and lie elsewhere.
 uint64_t sampled_bytes(Run& run, const Record& record, Space space,
                        uint64_t (*apart)(const Bytes& value) = nullptr);
 // The sum of that for Space::Elements and Space::Order.

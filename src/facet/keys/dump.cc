@@ -1,8 +1,8 @@
 // DUMP of any value, and RESTORE of a collection.
 //
-// parse.cc checks the options and the payload of RESTORE, and turns that of a string into a SET. For
-// a collection it sends the payload without compression, and the deadline as text. The flags kNx,
-// kExpire and kRelative, and the reply, are as for Op::Set.
+// parse.cc checks the options and the payload of RESTORE, and turns that of a string into a SET.
+// For a collection it sends the payload without compression, and the deadline as text. The flags
+// kNx, kExpire and kRelative, and the reply, are as for Op::Set.
 #include "facet/types/types.h"
 
 namespace asterias::kv {

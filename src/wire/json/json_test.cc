@@ -47,8 +47,8 @@ TEST(Json, Base64IsReadAsCommonToolsWriteIt) {
 }
 
 TEST(Json, GettersReadWhatIsMissingOrOfAnotherKindAsEmpty) {
-    const Value value = parse_or_null(
-        R"({"n":18446744073709551615,"d":2.5,"s":"7","t":true,"z":null,"a":[{"n":1}],"o":{"n":2}})");
+    const Value value = parse_or_null(R"({"n":18446744073709551615,"d":2.5,"s":"7","t":true,)"
+                                      R"("z":null,"a":[{"n":1}],"o":{"n":2}})");
     EXPECT_EQ(value.number("n"), UINT64_MAX);
     EXPECT_EQ(value.number("d"), 2U);
     EXPECT_EQ(value.decimal("d"), 2.5);
