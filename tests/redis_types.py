@@ -122,11 +122,10 @@ class Comparison:
                 units.append([draw.command()])
                 continue
             if prng.random() < 0.5:
-                units += [
-                    [[b"watch", *prng.sample(ANY_KEY, 3)]],
-                    [draw.command()],
-                    [draw.command()],
-                ]
+                units.append([[b"watch", *prng.sample(ANY_KEY, 3)]])
+                # Only Redis counts an LTRIM that removes nothing as a change.
+                between = [draw.command(), draw.command()]
+                units += [[words] for words in between if words[0] != b"ltrim"]
             inside = [draw.command(in_transaction=True) for _ in range(prng.randrange(12))]
             units.append([[b"multi"], *inside, [b"exec"]])
         return units
