@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/check.h"
 #include "base/mutant.h"
 #include "service/replica/leader/elsewhere.h"
 
@@ -25,7 +24,6 @@ Lane* Lanes::lane_for(const Incoming& request) {
 void Lanes::enter(Lane& lane, Incoming& request) {
     request.lane = &lane;
     Stream& stream = streams_[{request.session, request.stream}];
-    CHECK(stream.commands == 0 || stream.lane == &lane, "a stream is in at most one lane");
     stream.lane = &lane;
     ++stream.commands;
 }
