@@ -103,10 +103,10 @@ class Comparison:
             raise Failure(self.told(self.count - len(left), left[0], failure)) from failure
 
     def told(self, step, words, fault):
-        """With the command before, and the last ones on the same keys."""
+        """With the commands just before, and the last ones on the same keys."""
         keys = set(words) & set(ANY_KEY)
         before = [one for one in self.sent if one[0] < step]
-        before = [one for one in before if one[0] == step - 1 or keys & set(one[2])][-12:]
+        before = [one for one in before if one[0] >= step - 6 or keys & set(one[2])][-12:]
         print(f"  seed {SEED}, step {step}: {fault}")
         for number, at, sent in [*before, (step, self.sent[-1][1], words)]:
             line = b" ".join(word[:40] or b'""' for word in sent)
