@@ -45,7 +45,9 @@ def main() -> int:
     for with_libraries in (False, True):
         group = [name for name in headers if bool(libraries[name]) == with_libraries]
         first = sorted({library for name in group for library in libraries[name]})
-        prelude = sources.precompiled() + "".join(f"#include {library}\n" for library in first)
+        # Some exist only in other versions of their library.
+        includes = [f"#if __has_include({one})\n#include {one}\n#endif\n" for one in first]
+        prelude = sources.precompiled() + "".join(includes)
         if group and not compile_together(sources, group, prelude):
             failed = True
             continue

@@ -1,7 +1,4 @@
 // The command line of backups.
-#include <bit>
-#include <cmath>
-
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
@@ -140,24 +137,6 @@ int run_backups(const BackupOptions& options) {
     if (code) return *code;
     if (code.error().code == Errc::Corrupt) return caller.fail(kCheckFailed, code.error().context);
     return print_error(caller, code.error());
-}
-
-std::string size_text(uint64_t bytes) {
-    if (bytes < 1024) return count_text(bytes, "byte");
-    const int unit = (63 - std::countl_zero(bytes)) / 10;
-    return fmt::format("{:.1f} {}iB", std::ldexp(static_cast<double>(bytes), -10 * unit),
-                       "KMGTPE"[unit - 1]);
-}
-
-std::string count_text(uint64_t count, const std::string& noun) {
-    return std::to_string(count) + " " + noun + (count == 1 ? "" : "s");
-}
-
-std::string json_strings(const std::vector<std::string>& texts) {
-    std::string items;
-    for (const std::string& text : texts)
-        items += (items.empty() ? "" : ",") + json_string(text);
-    return "[" + items + "]";
 }
 
 }  // namespace asterias::app
