@@ -27,7 +27,7 @@ inline constexpr std::string_view kOutOfRange = "ERR value is out of range";
 bool is_word(const Bytes& argument, std::string_view lower);
 Reply error_of(std::string_view text);
 Reply wrong_arity(const Run& run);
-// What is wrong with the timeout of a command that blocks, or nothing. Only its caller waits.
+// Returns an error if the timeout of a blocking command is invalid. The door does the waiting.
 std::optional<Reply> timeout_error(const Bytes& argument);
 // The argument is the name of a field or member that is too long to be part of a key.
 bool is_too_long(const Bytes& name);

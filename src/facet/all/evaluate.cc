@@ -120,7 +120,7 @@ bool deletes(const Command& command) {
 }
 
 // The commands of a batch: each is evaluated as if it were alone, against what the engine has under
-// the writes of those before it. What is due at a key is a step before them, so a single command
+// the writes of those before it. The due work of a key is a step before them, so a single command
 // that meets it is evaluated here too.
 class BatchRun final : View {
 public:

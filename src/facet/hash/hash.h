@@ -29,7 +29,7 @@ public:
     Hash(const Hash&) = delete;
     Hash& operator=(const Hash&) = delete;
 
-    // Of the fields with a deadline, by the record of a spread hash.
+    // Reads the bounds of the fields with a deadline from the record of a spread hash.
     static std::optional<Order::Bounds> bounds_in(const Record& record);
 
     // The key holds another type, and nothing below may be called.
