@@ -1,5 +1,6 @@
 #include "wire/json/json.h"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 
@@ -26,13 +27,17 @@ struct Spelling {
     std::array<char, 7> text;
     uint8_t size;
 };
+constexpr Spelling escape_of(size_t code) {
+    constexpr std::string_view kHex = "0123456789abcdef";
+    return {{'\\', 'u', '0', '0', kHex[code >> 4], kHex[code & 15]}, 6};
+}
 constexpr auto kSpellings = [] {
     constexpr std::string_view kEscaped = "\"\\\n\r\t", kLetters = "\"\\nrt";
     std::array<Spelling, 256> all{};
     for (size_t c = 0; c < all.size(); ++c)
         all[c] = {{static_cast<char>(c)}, 1};
     for (size_t c = 0; c < ' '; ++c)
-        all[c] = {{'\\', 'u', '0', '0', "01"[c >> 4], "0123456789abcdef"[c & 15]}, 6};
+        all[c] = escape_of(c);
     for (size_t i = 0; i < kEscaped.size(); ++i)
         all[static_cast<uint8_t>(kEscaped[i])] = {{'\\', kLetters[i]}, 2};
     return all;
@@ -109,14 +114,25 @@ bool is_utf8(std::string_view bytes) {
 }
 
 void append_text(std::string& out, std::string_view text) {
-    if (is_utf8(text)) return append_string(out, text);
-    std::string valid;
+    constexpr uint8_t kDelete = 0x7F;
+    if (std::ranges::all_of(text, [](uint8_t c) { return c < kDelete; }))
+        return append_string(out, text);
+    out += '"';
     while (!text.empty()) {
         const size_t count = character_bytes(text);
-        valid += count > 0 ? text.substr(0, count) : "\uFFFD";
-        text.remove_prefix(count > 0 ? count : 1);
+        const std::string_view character = text.substr(0, std::max<size_t>(count, 1));
+        const auto last = static_cast<uint8_t>(character.back());
+        if (count == 0)
+            out += "\uFFFD";
+        else if (last == kDelete || (character[0] == '\xC2' && last < 0xA0))  // or a C1 control
+            out.append(escape_of(last).text.data(), escape_of(last).size);
+        else if (count == 1)
+            out.append(kSpellings[last].text.data(), kSpellings[last].size);
+        else
+            out += character;
+        text.remove_prefix(character.size());
     }
-    append_string(out, valid);
+    out += '"';
 }
 
 std::string quoted(std::string_view text) {

@@ -43,7 +43,8 @@ Result<Value> parse(const Bytes& text);
 Value parse_or_null(std::string_view text);
 
 bool is_utf8(std::string_view bytes);
-// A string for people: each byte that is not UTF-8 becomes U+FFFD.
+// A string for people: each byte that is not UTF-8 becomes U+FFFD. All control characters are
+// escaped, so that the string cannot steer a terminal.
 std::string quoted(std::string_view text);
 void append_text(std::string& out, std::string_view text);
 // Appends data without loss: a string if it is UTF-8, else {"base64":"..."}.

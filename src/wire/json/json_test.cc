@@ -47,8 +47,9 @@ TEST(Json, Base64IsReadAsCommonToolsWriteIt) {
 }
 
 TEST(Json, GettersReadWhatIsMissingOrOfAnotherKindAsEmpty) {
-    const Value value = parse_or_null(R"({"n":18446744073709551615,"d":2.5,"s":"7","t":true,)"
-                                      R"("z":null,"a":[{"n":1}],"o":{"n":2}})");
+    const Value value = parse_or_null(
+        R"({"n":18446744073709551615,"d":2.5,"s":"7","t":true,"z":null,"a":[{"n":1}],)"
+        R"("o":{"n":2}})");
     EXPECT_EQ(value.number("n"), UINT64_MAX);
     EXPECT_EQ(value.number("d"), 2U);
     EXPECT_EQ(value.decimal("d"), 2.5);
@@ -78,6 +79,20 @@ TEST(JsonWriter, EveryKindOfValueIsWritten) {
     others.add(std::optional<int>()).add(std::optional("x")).add(Data{"\xff"}).add(Raw{"[1]"});
     EXPECT_EQ(others.text(), R"([0.67,-2,null,null,"x",{"base64":"/w=="},[1]])");
     EXPECT_TRUE(read(Array().add(Fixed{-1.7e308, 17}).text()));
+}
+
+TEST(JsonWriter, TextCannotSteerATerminal) {
+    EXPECT_EQ(json::quoted("\x1b\x7f\xc2\x9b\xc2\xa0\"\n"),
+              "\"\\u001b\\u007f\\u009b\xc2\xa0\\\"\\n\"");
+}
+
+TEST(JsonWriter, AListingHasOneItemOnEachLine) {
+    Listing listing;
+    std::string text = Listing::begin(Object().add("a", 1), "all");
+    text += listing.item(Object());
+    text += listing.item(Array());
+    EXPECT_EQ(text + Listing::end(Object().add("b", 2)), "{\"a\":1,\"all\":[\n{},\n[]],\"b\":2}\n");
+    EXPECT_EQ(Listing::begin({}, "none") + Listing::end(), "{\"none\":[]}\n");
 }
 
 }  // namespace

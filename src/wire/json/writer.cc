@@ -34,4 +34,18 @@ void append(std::string& out, Fixed value) {
     append_chars<kSize>(out, value.number, std::chars_format::fixed, value.decimals);
 }
 
+std::string Listing::begin(Object head, std::string_view name) {
+    std::string text = std::move(head).add(name, Raw{"["}).text();
+    text.pop_back();
+    return text;
+}
+
+std::string Listing::item(const Document& value) {
+    return (std::exchange(first_, false) ? "\n" : ",\n") + value.text();
+}
+
+std::string Listing::end(const Object& tail) {
+    return (tail.empty() ? "]" : "],") + tail.text().substr(1) + "\n";
+}
+
 }  // namespace asterias::json

@@ -126,4 +126,18 @@ public:
     }
 };
 
+// Writes an object with one long array piece by piece, with each item on a line of its own. The
+// caller prints what begin(), each item() and end() return.
+class Listing {
+public:
+    // The fields of `head`, and the start of the array `name`.
+    static std::string begin(Object head, std::string_view name);
+    std::string item(const Document& value);
+    // The end of the array, the fields of `tail`, and the end of the line.
+    static std::string end(const Object& tail = {});
+
+private:
+    bool first_ = true;
+};
+
 }  // namespace asterias::json
