@@ -22,6 +22,7 @@ HEAVY = {
     "boost/": set(),
     "rocksdb/": {"engine/rocks"},
     "openssl/": {"runtime/epoll", "client/tls", "tool/archive"},
+    "curl/": {"client"},
     "zstd.h": {"tool/archive"},
     "nghttp2/": {"edge/etcd"},
     "google/": {"edge/etcd"},

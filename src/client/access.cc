@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "client/console/version.h"
+#include "client/endpoints.h"
 #include "client/login.h"
 #include "client/view.h"
 
@@ -55,7 +56,7 @@ std::expected<RespClient, int> RedisDoors::enter(bool quiet) {
         if (!client && client.error().code == Errc::Conflict)
             return refuse(client.error().context.starts_with("TRYAGAIN") ? kFailed : kRefused,
                           address.describe() + ": " + client.error().context);
-        const auto there =
+        auto there =
             client ? client->call({"PING"}) : Result<resp::Value>(std::unexpect, client.error());
         if (there && !there->is_error()) {
             client->set_timeout(kAnswerTime);
@@ -67,6 +68,16 @@ std::expected<RespClient, int> RedisDoors::enter(bool quiet) {
             if (access_.password.empty()) return refuse(kRefused, kPasswordWays);
             return enter(quiet);
         }
+        if (!there && there.error().code == Errc::Corrupt) {
+            const auto found = redis_endpoint_of(address);
+            if (found) {
+                addresses_[at_] = *found;
+                return enter(quiet);
+            }
+            if (found.error().code == Errc::Conflict)
+                return refuse(kRefused, found.error().context);
+            if (found.error().code != Errc::NotFound) there = std::unexpected(found.error());
+        }
         silent += (silent.empty() ? "" : "\n") +
                   (there ? address.describe() + ": " + there->text.str() : there.error().context);
         if (!there && there.error().context.find(address.describe()) == std::string::npos)
@@ -74,9 +85,16 @@ std::expected<RespClient, int> RedisDoors::enter(bool quiet) {
     }
     if (find_others()) return enter(quiet);
     return refuse(kUnreachable,
-                  silent + "\nCheck that this is the --resp-port of a node" +
+                  silent + "\nCheck that this is the Redis or HTTP port of a node" +
                       (access_.tls ? ", and that it uses TLS" : " (if it uses TLS, add --tls)") +
                       ". To ask another node, use " + caller_.flag + ".");
+}
+
+void RedisDoors::visit_all() {
+    for (size_t i = 1; i < addresses_.size(); ++i) {
+        pass_on();
+        std::ignore = enter(true);
+    }
 }
 
 int exit_code_of(const resp::Value& error) {

@@ -14,8 +14,8 @@ namespace asterias::app {
 
 // As it was said on the command line; the password never stands there, where ps would show it.
 struct AccessOptions {
-    // HOST:RESP_PORT, with commas; empty: 127.0.0.1:6379, and when that is silent the other nodes
-    // of `asterias dev`.
+    // Redis or HTTP ports as HOST:PORT, with commas. Empty: 127.0.0.1:6379, and when that is silent
+    // the other nodes of `asterias dev`.
     std::string nodes;
     std::string user = "default";
     std::string password_file;  // empty: ASTERIAS_PASSWORD, then the terminal
@@ -34,6 +34,8 @@ public:
     std::expected<RespClient, int> enter(bool quiet = false);
     // The present one failed: the next is asked first.
     void pass_on() { at_ = (at_ + 1) % addresses_.size(); }
+    // Enters each node once, so that addresses() has Redis ports where HTTP ports were named.
+    void visit_all();
 
     const std::vector<port::Address>& addresses() const { return addresses_; }
     const port::Address& present() const { return addresses_[at_]; }

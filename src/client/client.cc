@@ -12,25 +12,25 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include "client/http_exchange.h"
 #include "client/login.h"
 #include "runtime/epoll/system.h"
 #include "wire/json/json.h"
 
 namespace asterias::app {
-namespace {
-constexpr size_t kHttpAnswerMost = 64 * 1024 * 1024;
-}  // namespace
+
+Result<std::vector<runtime::SocketAddress>> resolve(const port::Address& address) {
+    if (const auto numeric = runtime::numeric_address(address)) return std::vector{*numeric};
+    auto found = TRY(runtime::resolve_name(address));
+    if (found.empty())
+        return fail(Errc::Unavailable, address.describe() + ": this name has no address");
+    return found;
+}
 
 Result<Socket> Socket::connect(const port::Address& address, Duration timeout,
                                std::shared_ptr<tls::ClientContext> tls) {
-    std::vector<runtime::SocketAddress> found;
-    if (const auto numeric = runtime::numeric_address(address))
-        found = {*numeric};
-    else
-        found = TRY(runtime::resolve_name(address));
-    Result<Socket> socket =
-        fail(Errc::Unavailable, address.describe() + ": this name has no address");
-    for (const auto& to : found)
+    Result<Socket> socket = Socket(-1);
+    for (const auto& to : TRY(resolve(address)))
         if (socket = connect(to, timeout); socket) break;
     if (!socket)
         return fail(socket.error().code, address.describe() + ": " + socket.error().context);
@@ -150,30 +150,10 @@ Result<resp::Value> RespClient::answer() {
 
 namespace {
 
-// `request` lacks its empty line.
-Result<HttpAnswer> exchange(const port::Address& address, const std::string& request,
-                            Duration timeout) {
-    const auto deadline = std::chrono::steady_clock::now() + timeout;
-    const auto wrong = [&](const char* what) {
-        return fail(Errc::Unavailable, address.describe() + ": " + what);
-    };
-    auto socket = Socket::connect(address, timeout, TRY(login()).tls);
-    if (!socket) return std::unexpected(socket.error());
-    if (auto sent = socket->write(request + "\r\n"); !sent) return std::unexpected(sent.error());
-    std::string all;
-    for (;;) {
-        const auto left = deadline - std::chrono::steady_clock::now();
-        if (left <= Duration::zero()) return wrong("the answer was not complete in time");
-        socket->set_timeout(std::max<Duration>(left, milliseconds(1)));
-        auto more = socket->read();
-        if (!more) return fail(more.error().code, address.describe() + ": " + more.error().context);
-        if (more->empty()) break;
-        all += *more;
-        if (all.size() > kHttpAnswerMost) return wrong("the answer is longer than 64 MiB");
-    }
-    auto answer = parse_http_answer(all);
-    if (!answer) return wrong(answer.error().context.c_str());
-    return answer;
+// The code of the protocol with which a node refuses a request, or an empty text.
+std::string denial_code(const HttpAnswer& answer) {
+    if (answer.code != 401 && answer.code != 403) return "";
+    return json::parse_or_null(answer.body).string("code");
 }
 
 }  // namespace
@@ -182,30 +162,32 @@ Result<HttpAnswer> exchange(const port::Address& address, const std::string& req
 // belong to other programs. A request that was refused so has done nothing.
 Result<HttpAnswer> http_ask(const port::Address& address, const std::string& method,
                             const std::string& path, Duration timeout) {
-    const auto request_to = [&](const port::Address& host) {
-        return method + " " + path + " HTTP/1.1\r\nHost: " + host.describe() +
-               "\r\nAsterias-Command: cli\r\nConnection: close\r\n";
-    };
-    std::string request = request_to(address);
-    auto answer = exchange(address, request, timeout);
+    HttpRequest request{
+        .address = address,
+        .method = method,
+        .path = path,
+        .headers = {"Host: " + address.describe(), "Asterias-Command: cli", "Connection: close"},
+        .tls = TRY(login()).tls,
+        .timeout = timeout};
+    auto answer = http_exchange(request);
     // A proxy may need the name. A node refuses names that it does not know, to stop web pages.
-    if (answer && denies_access(*answer) && answer->body.contains("http-names")) {
-        const auto numeric = TRY(runtime::resolve_name(address));
-        if (!numeric.empty()) request = request_to(numeric.front().to_address());
-        answer = exchange(address, request, timeout);
+    if (answer && denial_code(*answer) == "NOPERM" && !runtime::numeric_address(address)) {
+        request.headers[0] = "Host: " + TRY(resolve(address)).front().to_address().describe();
+        auto again = http_exchange(request);
+        const bool from_proxy =
+            again && again->code >= 400 && !json::parse(Bytes::copy(again->body));
+        if (!from_proxy) answer = std::move(again);
     }
     if (!answer || !denies_access(*answer) || answer->code != 401) return answer;
     const Access access = TRY(login_with_password());
     if (access.password.empty()) return answer;
-    const std::string basic = json::to_base64(access.user + ":" + access.password);
-    return exchange(address, request + "Authorization: Basic " + basic + "\r\n", timeout);
+    request.headers.push_back("Authorization: Basic " +
+                              json::to_base64(access.user + ":" + access.password));
+    return http_exchange(request);
 }
 
 bool denies_access(const HttpAnswer& answer) {
-    if (answer.code != 401 && answer.code != 403) return false;
-    const auto body = json::parse(Bytes::copy(answer.body));
-    const json::Value* code = body ? body->find("code") : nullptr;
-    const std::string_view word = code ? code->text.view() : "";
+    const std::string word = denial_code(answer);
     return word == "NOAUTH" || word == "WRONGPASS" || word == "NOPERM";
 }
 
@@ -218,18 +200,6 @@ Result<std::string> http_get(const port::Address& address, const std::string& pa
         return fail(Errc::Unavailable, address.describe() + path + " answered with status " +
                                            std::to_string(answer->code));
     return answer->body;
-}
-
-Result<HttpAnswer> parse_http_answer(const std::string& all) {
-    constexpr std::string_view kStatusLine = "HTTP/1.1 ", kLength = "\r\nContent-Length: ";
-    const size_t head = all.find("\r\n\r\n");
-    if (head == std::string::npos || !all.starts_with(kStatusLine))
-        return fail(Errc::Corrupt, "the answer is not HTTP");
-    const size_t length = all.find(kLength);
-    if (length < head &&
-        std::strtoull(all.c_str() + length + kLength.size(), nullptr, 10) > all.size() - head - 4)
-        return fail(Errc::Corrupt, "the answer is incomplete");
-    return HttpAnswer{std::atoi(all.c_str() + kStatusLine.size()), all.substr(head + 4)};
 }
 
 std::string percent_encoded(const std::string& text) {

@@ -19,6 +19,9 @@ struct SocketAddress;
 
 namespace asterias::app {
 
+// The numeric addresses of a host, at least one. A name is resolved, which blocks.
+Result<std::vector<runtime::SocketAddress>> resolve(const port::Address& address);
+
 // A connected TCP socket; every call fails with Timeout after `timeout` without progress.
 class Socket {
 public:
@@ -87,8 +90,6 @@ bool denies_access(const HttpAnswer& answer);
 // The body of GET path. Conflict: access is denied. Any other status than 200 is Unavailable.
 Result<std::string> http_get(const port::Address& address, const std::string& path,
                              Duration timeout);
-// `all` is what a node sent until it closed the connection.
-Result<HttpAnswer> parse_http_answer(const std::string& all);
 // For a value in a query.
 std::string percent_encoded(const std::string& text);
 

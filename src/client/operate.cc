@@ -5,11 +5,12 @@
 #include <cstdio>
 
 #include "client/client.h"
-#include "client/console/text.h"
+#include "client/console/json_output.h"
 #include "client/console/version.h"
-#include "client/fields.h"
+#include "client/endpoints.h"
 #include "client/login.h"
 #include "client/view.h"
+#include "wire/json/json.h"
 
 namespace asterias::app {
 namespace {
@@ -34,10 +35,10 @@ Result<port::Address> first_of(const std::vector<port::Address>& doors) {
     std::string silent;
     Errc why = Errc::Unavailable;
     for (const port::Address& door : doors) {
-        const auto there = is_a_node(door);
-        if (there || there.error().code == Errc::Conflict) return door;
-        why = there.error().code;
-        silent += (silent.empty() ? "" : "\n") + there.error().context;
+        auto found = http_port_at(door);
+        if (found || found.error().code == Errc::Conflict) return found;
+        why = found.error().code;
+        silent += (silent.empty() ? "" : "\n") + found.error().context;
     }
     return fail(doors.size() == 1 ? why : Errc::Unavailable, silent);
 }
@@ -70,8 +71,7 @@ void Caller::tell(const std::string& text) const {
 
 int Caller::fail(int exit_code, const std::string& text) const {
     tell(text);
-    if (json)
-        std::printf("{\"error\":%s,\"exit_code\":%d}\n", json_string(text).c_str(), exit_code);
+    if (json) print_json(error_fields(text, exit_code));
     return exit_code;
 }
 
@@ -91,9 +91,21 @@ std::expected<std::vector<port::Address>, int> addresses_of(const std::string& t
     return all;
 }
 
+Result<port::Address> http_port_at(const port::Address& address) {
+    const auto there = is_a_node(address);
+    if (there || there.error().code == Errc::Conflict) return address;
+    if (there.error().code == Errc::Corrupt)
+        if (auto found = http_endpoint_of(address); found || found.error().code != Errc::NotFound)
+            return found;
+    return std::unexpected(there.error());
+}
+
 Result<port::Address> local_door() {
     const port::Address first{"127.0.0.1", kDevHttpPort};
-    if (first_of({first})) return first;
+    // Not http_port_at: a Redis that nobody has named must not receive the password.
+    const auto there = is_a_node(first);
+    if (there || there.error().code == Errc::Conflict) return first;
+    if (there.error().code == Errc::Unsupported) return std::unexpected(there.error());
     std::string strangers;
     for (uint16_t i = 1; i < kDevNodesMost; ++i) {
         const port::Address door{"127.0.0.1", static_cast<uint16_t>(kDevHttpPort + i)};
@@ -121,7 +133,8 @@ std::expected<port::Address, int> door_of(const std::string& nodes, const Caller
         if (!doors) return std::unexpected(doors.error());
         door = first_of(*doors);
         // A single one that is silent or ill is asked all the same: whoever does that hears why.
-        if (!door && doors->size() == 1 && door.error().code != Errc::InvalidArgument)
+        if (!door && doors->size() == 1 && door.error().code != Errc::InvalidArgument &&
+            door.error().code != Errc::Conflict)
             return doors->front();
     }
     if (!door) return std::unexpected(unreachable(door.error(), caller));
@@ -130,17 +143,19 @@ std::expected<port::Address, int> door_of(const std::string& nodes, const Caller
 
 int unreachable(const Error& error, const Caller& caller) {
     if (error.code == Errc::Conflict) return caller.fail(kRefused, error.context);
+    if (error.code == Errc::Unsupported) return caller.fail(kFailed, error.context);
     return caller.fail(kUnreachable,
                        error.context +
-                           "\nCheck that this is the --http-port of a node. To ask another node, "
-                           "use " +
+                           "\nCheck that this is the Redis or HTTP port of a node (if it uses TLS, "
+                           "add --tls). To ask another node, use " +
                            caller.flag +
                            ". A node that waits for its founding members does not listen yet.");
 }
 
 std::string error_in(const HttpAnswer& answer) {
-    std::string why = json_field(answer.body, "error");
-    if (why.empty()) why = json_field(answer.body, "detail");
+    const json::Value body = json::parse_or_null(answer.body);
+    std::string why = body.string("error");
+    if (why.empty()) why = body.string("detail");
     if (why.starts_with("NOAUTH")) return kPasswordWays;
     return why.empty() ? "the node answered with status " + std::to_string(answer.code) : why;
 }

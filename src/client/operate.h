@@ -26,6 +26,9 @@ std::expected<std::vector<port::Address>, int> addresses_of(const std::string& t
                                                             const Caller& caller);
 // The HTTP door to ask: the first that answers of those that are named; when none is, local_door().
 std::expected<port::Address, int> door_of(const std::string& nodes, const Caller& caller);
+// The HTTP port of the node whose Redis or HTTP port is `address`. Conflict: the Redis port
+// refuses the login. InvalidArgument: the address leads to no HTTP port of a node.
+Result<port::Address> http_port_at(const port::Address& address);
 // The first node of `asterias dev` on this machine, or another one of its cluster. Unavailable:
 // none answers.
 Result<port::Address> local_door();

@@ -29,9 +29,10 @@ void declare_door(CLI::App& command, AccessOptions& access, bool nodes = true) {
     const char* const group = "Connection";
     if (nodes)
         command
-            .add_option("--node,--node-address", access.nodes,
-                        "HOST:RESP_PORT of a node, or of several, separated by commas: if one is "
-                        "lost, the next one is asked")
+            .add_option(
+                "--node,--node-address", access.nodes,
+                "HOST:PORT of a node (its Redis or HTTP port), or of several, separated by commas: "
+                "if one is lost, the next one is asked")
             ->default_str("127.0.0.1:6379")
             ->group(group);
     command.add_option("--user", access.user, "Name of the user to log in as")
@@ -76,8 +77,8 @@ void declare_http_door(CLI::App& command, std::string& address, bool numbers) {
     command
         .add_option(
             numbers ? "--node-address" : "--node,--node-address", address,
-            "HOST:HTTP_PORT of any node, or of several, separated by commas: the first that "
-            "answers is asked")
+            "HOST:PORT of any node (its Redis or HTTP port), or of several, separated by commas: "
+            "the first that answers is asked")
         ->default_str("127.0.0.1:8080 to 8086");
 }
 

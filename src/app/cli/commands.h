@@ -18,7 +18,7 @@ struct UserOptions {
 // Reads a password from standard input and prints the line for [users].
 int run_user_hash(const UserOptions& options);
 
-// `address` of these and the following: HOST:HTTP_PORT of nodes, with commas; see door_of().
+// `address` of these and the following: HOST:PORT of nodes, with commas; see door_of().
 struct StatusOptions {
     std::string address;
     bool all = false;  // every group, also when that is more than a screen

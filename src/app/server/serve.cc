@@ -21,8 +21,8 @@
 #include "app/server/process.h"
 #include "app/server/records.h"
 #include "app/server/routes.h"
+#include "client/console/json_output.h"
 #include "client/console/log_sink.h"
-#include "client/console/text.h"
 #include "client/console/version.h"
 #include "client/operate.h"
 #include "edge/dashboard/node_dashboard.h"
@@ -30,6 +30,7 @@
 #include "edge/resp/door.h"
 #include "engine/rocks/engine.h"
 #include "runtime/epoll/runtime.h"
+#include "runtime/epoll/system.h"
 #include "service/node/node.h"
 
 namespace asterias::app {
@@ -60,11 +61,8 @@ edge_resp::DebugFor parse_debug(const std::string& text) {
     return text == "local" ? edge_resp::DebugFor::Loopback : edge_resp::DebugFor::Nobody;
 }
 
-bool is_port(const Error& error) { return error.context.starts_with("listen on "); }
-
 // Starting again as it is does not help.
 bool is_hopeless(const Error& error) {
-    if (is_port(error)) return false;
     switch (error.code) {
         case Errc::Corrupt:
         case Errc::Conflict:
@@ -255,14 +253,15 @@ private:
         if (!settings) started = std::unexpected(settings.error());
         if (started) started = co_await node_->start();
         if (!started) {
-            if (is_hopeless(started.error())) co_return refuse(started.error());
-            co_return fail(started.error(), "--peer-port");
+            const Error& error = started.error();
+            if (is_about_peer_port(shard, error)) co_return fail_to_listen(error, "--peer-port");
+            co_return is_hopeless(error) ? refuse(error) : fail(error);
         }
         open_http(shard);
         dashboard_ = std::make_unique<dashboard::NodeDashboard>(
             *node_, registry_, *http_, port::Address{options_.host, options_.http_port});
         if (auto listening = http_->listen(); !listening)
-            co_return fail(listening.error(), "--http-port");
+            co_return fail_to_listen(listening.error(), "--http-port");
         for (size_t i = 0; i < doors_.size(); ++i) {
             if (i == 0)
                 open_door(0);
@@ -423,8 +422,8 @@ private:
         about.evicted = &registry_.counter("asterias_evicted_keys_total",
                                            "Keys deleted by the leaders on this node because their "
                                            "keyspace had reached its maximum size.");
-        about.replication = [&member] {
-            std::string out;
+        about.replication = [this, &member] {
+            std::string out = "asterias_http_port:" + std::to_string(options_.http_port) + "\r\n";
             for (const auto& [group, leader] : member.status().leaders)
                 out +=
                     "asterias_group_" + to_string(group) + "_leader:" + to_string(leader) + "\r\n";
@@ -433,7 +432,7 @@ private:
         doors_[i] = std::make_unique<edge_resp::Door>(member.shard(), node_->strategy(ShardId(i)),
                                                       std::move(about), options, registry_, log_);
         if (auto listening = doors_[i]->listen(); !listening)
-            fail(listening.error(), "--resp-port");
+            fail_to_listen(listening.error(), "--resp-port");
     }
 
     // On any shard. What they take is what holds when they come to it, so the last change wins.
@@ -492,14 +491,23 @@ private:
             error.describe().c_str(), options_.data.c_str());
         ::_exit(kRefused);
     }
-    // `port_flag` is what moves the port, if that is what was in the way.
-    void fail(const Error& error, const char* port_flag) {
-        std::string way;
-        if (is_port(error) && error.context.ends_with(std::strerror(EADDRNOTAVAIL)))
-            way = "\n" + options_.host +
-                  " is not an address of this machine. Set --host to one that is.";
-        else if (is_port(error))
-            way = std::string("\nTo use another port, set ") + port_flag;
+    // A node tries its peer port before it reads its directory, and the codes of both overlap.
+    bool is_about_peer_port(port::Shard& shard, const Error& error) const {
+        const auto probe =
+            shard.net().listen({options_.host, options_.peer_port}, [](const auto&) {});
+        return !probe && probe.error().code == error.code;
+    }
+
+    // `port_flag` is the option that moves the port.
+    void fail_to_listen(const Error& error, const char* port_flag) {
+        if (error.code == Errc::InvalidArgument && runtime::numeric_address({options_.host, 0}))
+            fail(error, "\n" + options_.host +
+                            " is not an address of this machine. Set --host to one that is.");
+        else
+            fail(error, std::string("\nTo use another port, set ") + port_flag);
+    }
+
+    void fail(const Error& error, const std::string& way = "") {
         std::fprintf(stderr, "asterias serve: %s%s\n", error.describe().c_str(), way.c_str());
         result_ = kFailed;
         runtime_.stop();
@@ -573,8 +581,10 @@ int run_init(const InitOptions& options) {
                                                            error.describe());
     }
     if (options.json) {
-        std::printf("{\"data\":%s,\"nodes\":%u,\"shards\":%u}\n", json_string(options.data).c_str(),
-                    options.nodes, options.shards);
+        print_json(json::Object()
+                       .add("data", options.data)
+                       .add("nodes", options.nodes)
+                       .add("shards", options.shards));
         return kDone;
     }
     std::printf("A cluster of %u node%s begins in %s.\nStart it:       asterias serve --data %s\n",

@@ -28,6 +28,17 @@ public:
     // InvalidArgument names the file and what is wrong with it.
     static Result<std::shared_ptr<ClientContext>> make(const ClientOptions& options);
 
+    bool verifies() const { return options_.verify; }
+    // The name that the certificate of `host` must contain, and that is sent as SNI.
+    const std::string& name_for(const std::string& host) const {
+        return options_.name.empty() ? host : options_.name;
+    }
+    // Gives the context of another library the same authorities, name and client certificate.
+    // Returns false if OpenSSL refuses.
+    bool apply_to(ssl_ctx_st* other, const std::string& host) const;
+    // The error text of a failed handshake. `verdict` is the result of the certificate's check.
+    std::string explain(long verdict, const std::string& otherwise) const;
+
 private:
     friend class ClientStream;
     explicit ClientContext(ClientOptions options);
@@ -37,7 +48,7 @@ private:
 
 class ClientStream {
 public:
-    // The handshake, on a blocking socket, whose timeouts hold. `host`: a numeric address. The
+    // The handshake, on a blocking socket, whose timeouts hold. `host`: a name or address. The
     // stream does not own `fd`. Error: Unavailable, with what was wrong.
     static Result<ClientStream> connect(std::shared_ptr<ClientContext> context, int fd,
                                         const std::string& host);

@@ -1,1 +1,1 @@
-module(COLD DEPS base HEAVY OpenSSL::SSL)
+module(COLD DEPS base runtime/epoll HEAVY OpenSSL::SSL)

@@ -9,12 +9,6 @@ using Clock = std::chrono::steady_clock;
 constexpr int kHttpAttempts = 5;  // while the Redis port of the same node answers
 
 uint64_t number_of(const std::string& text) { return std::strtoull(text.c_str(), nullptr, 10); }
-
-const json::Value& member(const json::Value& object, std::string_view name) {
-    static const json::Value kAbsent;
-    const json::Value* found = object.find(name);
-    return found ? *found : kAbsent;
-}
 }  // namespace
 
 void Pace::rest(uint64_t bytes, Duration least) {
@@ -39,6 +33,14 @@ Link::Command FrozenView::command(kv::ViewStep step, const std::string& cursor) 
             cursor};
 }
 
+Result<port::Address> BackupCluster::named_http_port() {
+    if (named_http_port_) return *named_http_port_;
+    const port::Address given = TRY(port::Address::parse(options_.http));
+    const auto found = http_port_at(given);
+    if (found) named_http_port_ = *found;
+    return found.value_or(given);  // the request to a silent port reports why
+}
+
 Result<HttpAnswer> BackupCluster::ask_http(const char* method, const std::string& path) {
     int failures = 0;
     for (const Patience patience(options_);;) {
@@ -46,7 +48,7 @@ Result<HttpAnswer> BackupCluster::ask_http(const char* method, const std::string
         const auto port = TRY(demand({"CONFIG", "GET", "http-port"}, 2));
         port::Address address = link_.address();
         address.port = static_cast<uint16_t>(number_of(port.items[1].text.str()));
-        if (!options_.http.empty()) address = TRY(port::Address::parse(options_.http));
+        if (!options_.http.empty()) address = TRY(named_http_port());
         auto answer = http_ask(address, method, path, seconds(20));
         if (answer && answer->code < 500) return answer;
         const uint64_t lost = link_.connections_lost();
@@ -74,27 +76,25 @@ Result<std::string> BackupCluster::order(const std::string& path) {
 
 Result<uint64_t> BackupCluster::nodes() {
     const json::Value status = TRY(get("/status"));
-    if (member(status, "cluster").text.view() != id())
+    if (status.string("cluster") != id())
         return fail(
             Errc::InvalidArgument,
             "the HTTP port belongs to another cluster than the Redis port; name the right one "
             "with --http HOST:PORT");
-    return member(status, "members").items.size();
+    return status.array("members").size();
 }
 
 Result<std::vector<LiveKeyspace>> BackupCluster::keyspaces() {
     TRY(nodes());  // checks that it is the right cluster
     const json::Value page = TRY(get("/v1/keyspace"));
     std::vector<LiveKeyspace> all;
-    for (const json::Value& one : member(page, "keyspaces").items) {
-        const auto text = [&](const char* name) { return member(one, name).text.str(); };
-        const uint64_t copies = text("copies_chosen") == "true" ? number_of(text("copies")) : 0;
-        all.push_back(
-            {{text("name"), copies, number_of(text("bytes_max")), text("evict") == "true"},
-             text("id"),
-             member(page, "generation").text.str(),
-             text("state"),
-             text("settled") == "true"});
+    for (const json::Value& one : page.array("keyspaces")) {
+        const uint64_t copies = one.boolean("copies_chosen") ? one.number("copies") : 0;
+        all.push_back({{one.string("name"), copies, one.number("bytes_max"), one.boolean("evict")},
+                       one.string("id"),
+                       page.string("generation"),
+                       one.string("state"),
+                       one.boolean("settled")});
     }
     if (all.empty()) return fail(Errc::Io, "the node lists no keyspaces");
     return all;
@@ -102,7 +102,7 @@ Result<std::vector<LiveKeyspace>> BackupCluster::keyspaces() {
 
 Result<std::map<std::string, std::string>> BackupCluster::settings() {
     const json::Value page = TRY(get("/v1/config"));
-    const auto& items = member(page, "settings").items;
+    const auto& items = page["settings"].items;
     std::map<std::string, std::string> all;
     for (size_t i = 0; i + 1 < items.size(); i += 2)
         all[items[i].text.str()] = items[i + 1].text.str();

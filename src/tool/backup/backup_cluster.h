@@ -59,12 +59,15 @@ public:
                                       const catalogue::RestoreStep& step);
 
 private:
+    // Requires: --http was given.
+    Result<port::Address> named_http_port();
     Result<HttpAnswer> ask_http(const char* method, const std::string& path);
     Result<json::Value> get(const std::string& path);
     Result<resp::Value> demand(Link::Command command, size_t items);
 
     Link link_;
     const BackupOptions& options_;
+    std::optional<port::Address> named_http_port_;
 };
 
 // Spreads work evenly. Time that was lost is not made up for by a burst.

@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include <utility>
 
+#include "client/console/json_output.h"
 #include "client/console/terminal.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
@@ -32,6 +33,7 @@ public:
     int run() {
         // A wrong password is told once, not by every connection.
         if (auto client = doors_.enter(); !client) return client.error();
+        doors_.visit_all();
         std::signal(SIGINT, on_interrupt);
         std::signal(SIGTERM, on_interrupt);
         if (options_.mode != "set")
@@ -133,15 +135,24 @@ private:
         const auto failed = static_cast<unsigned long long>(f.failed);
         const auto again = static_cast<unsigned long long>(f.reconnects);
         if (options_.json) {
-            std::printf(
-                "{\"mode\":\"%s\",\"connections\":%u,\"pipeline\":%u,\"value_bytes\":%u,"
-                "\"seconds\":%.3f,\"operations\":%.0f,\"per_second\":%.1f,\"p50_us\":%.1f,"
-                "\"p90_us\":%.1f,\"p99_us\":%.1f,\"p999_us\":%.1f,\"max_us\":%.1f,"
-                "\"longest_gap_ms\":%.1f,\"failed\":%llu,\"reconnects\":%llu,"
-                "\"first_failure\":%s}\n",
-                options_.mode.c_str(), options_.connections, options_.pipeline,
-                options_.value_bytes, f.seconds, done, rate, at(0.5), at(0.9), at(0.99), at(0.999),
-                most, gap, failed, again, json_string(f.first_failure).c_str());
+            using json::Fixed;
+            print_json(json::Object()
+                           .add("mode", options_.mode)
+                           .add("connections", options_.connections)
+                           .add("pipeline", options_.pipeline)
+                           .add("value_bytes", options_.value_bytes)
+                           .add("seconds", Fixed{f.seconds, 3})
+                           .add("operations", f.latency.count())
+                           .add("per_second", Fixed{rate, 1})
+                           .add("p50_us", Fixed{at(0.5), 1})
+                           .add("p90_us", Fixed{at(0.9), 1})
+                           .add("p99_us", Fixed{at(0.99), 1})
+                           .add("p999_us", Fixed{at(0.999), 1})
+                           .add("max_us", Fixed{most, 1})
+                           .add("longest_gap_ms", Fixed{gap, 1})
+                           .add("failed", failed)
+                           .add("reconnects", again)
+                           .add("first_failure", f.first_failure));
             return;
         }
         std::printf("%s: %.0f operations in %.1f s, %.0f a second\n", options_.mode.c_str(), done,

@@ -1,1 +1,1 @@
-module(COLD DEPS base client/console client tool/load)
+module(COLD DEPS base wire/json client/console client tool/load)

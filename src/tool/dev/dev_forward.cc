@@ -20,6 +20,18 @@ struct Reader final : port::ConnectionHandler {
     port::Signal ended;
 };
 
+// `all` is what a node sent until it closed the connection; a node sends no chunks here. libcurl
+// is not used, because it would block the shard. Returns no value if the answer is incomplete.
+std::optional<HttpAnswer> parse_http_answer(const std::string& all) {
+    constexpr std::string_view kStatusLine = "HTTP/1.1 ", kLength = "\r\nContent-Length: ";
+    const auto number_at = [&](size_t at) { return std::strtoull(all.c_str() + at, nullptr, 10); };
+    const size_t head = all.find("\r\n\r\n"), length = all.find(kLength);
+    if (head == std::string::npos || !all.starts_with(kStatusLine)) return std::nullopt;
+    if (length < head && number_at(length + kLength.size()) > all.size() - head - 4)
+        return std::nullopt;
+    return HttpAnswer{static_cast<int>(number_at(kStatusLine.size())), all.substr(head + 4)};
+}
+
 }  // namespace
 
 port::Task<edge_http::Response> forward_to(port::Shard& shard, std::vector<port::Address> nodes,

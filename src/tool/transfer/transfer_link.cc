@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "client/console/version.h"
+#include "client/endpoints.h"
 #include "tool/transfer/transfer_report.h"
 
 namespace asterias::app {
@@ -35,6 +36,10 @@ bool is_lost_cursor(const resp::Value& reply) {
     return reply.is_error() && reply.text.view().ends_with("again with cursor 0");
 }
 
+bool is_cluster_down(const Error& error) {
+    return error.code == Errc::Timeout && error.context.starts_with("CLUSTERDOWN ");
+}
+
 Link::Link(RedisDoors doors, std::optional<RespClient> client, const Caller& caller,
            double timeout_s)
     : doors_(std::move(doors)), client_(std::move(client)), caller_(caller), timeout_(timeout_s) {
@@ -57,13 +62,13 @@ Result<> Link::learn() {
                                       {"CONFIG", "GET", "key-bytes-max"},
                                       {"CONFIG", "GET", "value-bytes-max"},
                                       {"TIME"}}));
-    const std::string_view info = replies[0].text.view();
-    const size_t id = info.find("asterias_cluster:");
-    if (id == std::string_view::npos)
+    const std::string id = cluster_in_info(replies[0].text.view());
+    if (id.empty())
         return fail(Errc::InvalidArgument,
                     "this server is not a node of Asterias; name one with --node. "
                     "To fetch the file of a Redis, use redis-cli --rdb FILE");
-    cluster_ = {.id = std::string(info.substr(id, info.find('\r', id) - id)),
+    // The state of an interrupted transfer contains the id in this form.
+    cluster_ = {.id = "asterias_cluster:" + id,
                 .databases = number_at(replies[1], 1),
                 .key_bytes_max = number_at(replies[2], 1),
                 .value_bytes_max = number_at(replies[3], 1),

@@ -61,5 +61,7 @@ private:
 std::unexpected<Error> refusal(const resp::Value& reply);
 // The reply says that a SCAN must start again.
 bool is_lost_cursor(const resp::Value& reply);
+// Whether a Link gave up on a command whose last reply had the code CLUSTERDOWN.
+bool is_cluster_down(const Error& error);
 
 }  // namespace asterias::app

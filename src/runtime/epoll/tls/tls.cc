@@ -7,10 +7,10 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509.h>
-#include <unistd.h>
 #include <utility>
 
 #include "base/check.h"
+#include "runtime/epoll/tls/pem_files.h"
 
 namespace asterias::runtime {
 namespace {
@@ -20,29 +20,6 @@ constexpr size_t kAnswersMost = 64 * 1024;  // alerts and the like, while the ne
 // RFC 8446, 5.5 wants a new key every 2^24 records. Making one costs some microseconds, and asking
 // for it 27 bytes.
 constexpr uint64_t kFreeKeyUpdates = 64, kRecordsPerKeyUpdate = 1000;
-
-// The newest word of OpenSSL, without codes; the rest is forgotten.
-std::string last_words(const char* otherwise) {
-    const unsigned long code = ERR_peek_last_error();
-    const char* reason = code ? ERR_reason_error_string(code) : nullptr;
-    ERR_clear_error();
-    return reason ? reason : otherwise;
-}
-
-// What is wrong with a file that OpenSSL did not take, in words that it has none for.
-std::unexpected<Error> refuse(const std::string& setting, const std::string& file,
-                              const char* lacks) {
-    ERR_clear_error();
-    const std::string why =
-        ::access(file.c_str(), R_OK) == 0 ? lacks : std::string(": ") + std::strerror(errno);
-    return fail(Errc::InvalidArgument, setting + " " + file + why);
-}
-
-// Of a key that was not taken: it can be read, and is another certificate's.
-bool is_foreign_key() { return ERR_GET_LIB(ERR_peek_last_error()) == ERR_LIB_X509; }
-
-// A key with a passphrase would ask for it on the terminal.
-int no_passphrase(char*, int, int, void*) { return 0; }
 
 }  // namespace
 
@@ -66,20 +43,12 @@ Result<std::shared_ptr<TlsContext>> TlsContext::load(const TlsFiles& files) {
     SSL_CTX_set_num_tickets(c, 0);
     SSL_CTX_set_session_cache_mode(c, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_mode(c, SSL_MODE_RELEASE_BUFFERS);
-    SSL_CTX_set_default_passwd_cb(c, no_passphrase);
-    if (SSL_CTX_use_certificate_chain_file(c, files.certificate.c_str()) != 1)
-        return refuse("tls-cert", files.certificate, " holds no certificate");
-    const bool taken = SSL_CTX_use_PrivateKey_file(c, files.key.c_str(), SSL_FILETYPE_PEM) == 1;
-    if (!taken && !is_foreign_key())
-        return refuse("tls-key", files.key, " holds no key without a passphrase");
-    if (!taken || SSL_CTX_check_private_key(c) != 1)
-        return refuse("tls-key", files.key, " does not belong to tls-cert");
+    const PemLoader loader{.context = c, .settings = "tls-", .lacks = "holds no"};
+    TRY(loader.load_certificate(files.certificate, files.key));
     if (!files.client_ca.empty()) {
+        TRY(loader.load_authorities("client-ca", files.client_ca));
         STACK_OF(X509_NAME)* names = SSL_load_client_CA_file(files.client_ca.c_str());
-        if (!names || SSL_CTX_load_verify_file(c, files.client_ca.c_str()) != 1) {
-            sk_X509_NAME_pop_free(names, X509_NAME_free);
-            return refuse("tls-client-ca", files.client_ca, " holds no certificate");
-        }
+        if (!names) return loader.refuse("client-ca", files.client_ca, "certificate");
         SSL_CTX_set_client_CA_list(c, names);
         SSL_CTX_set_verify(c, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
     }
@@ -181,7 +150,7 @@ TlsSession::~TlsSession() = default;
 bool TlsSession::failed(int result) {
     const int error = SSL_get_error(impl_->ssl, result);
     if (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE) return false;
-    failure_ = "TLS: " + last_words("the connection broke");
+    failure_ = "TLS: " + last_tls_error("the connection broke");
     return true;
 }
 

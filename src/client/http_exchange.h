@@ -1,0 +1,25 @@
+// client/http_exchange.h: one HTTP request on a connection of its own, made by libcurl (ADR 0029).
+// 1. The request goes to the given address: no proxy of the environment, and no redirect.
+// 2. The library is loaded by the first request, so a node never loads it.
+// Threading: any thread.
+#pragma once
+
+#include "client/client.h"
+
+namespace asterias::app {
+
+inline constexpr size_t kHttpAnswerBytesMax = 64 * 1024 * 1024;  // cli-answer-bytes-max
+
+struct HttpRequest {
+    port::Address address;
+    std::string method, path;          // the path has its query; there is no body
+    std::vector<std::string> headers;  // "Name: value", with Host
+    std::shared_ptr<tls::ClientContext> tls;
+    Duration timeout;  // for each address of the host, from the connect to the last byte
+};
+
+// Errors name the address: Corrupt if the port accepts connections but does not speak HTTP;
+// Timeout; Unsupported if libcurl is missing; or else Unavailable.
+Result<HttpAnswer> http_exchange(const HttpRequest& request);
+
+}  // namespace asterias::app
