@@ -241,13 +241,13 @@ def told_in_lines(_):
     equal(done.returncode, DONE, f"exit code with {done.stdout} {done.stderr}")
     for text in (
         "promised   An acknowledged increment",
-        "sonnets of William Shakespeare",
+        "text       generated: 5,000 words",
         "kill -9    node ",
         ", a follower",
         "recovered  all nodes serve",
         "each of 3 nodes",
         "all equal",
-        "'and'",
+        "'ta'",
         "verdict    exact: nothing lost, nothing twice",
     ):
         expect(text in done.stdout, f"no {text!r} in {done.stdout}")

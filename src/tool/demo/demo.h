@@ -7,7 +7,7 @@
 namespace asterias::app {
 
 struct DemoOptions {
-    std::string file;    // empty: the text that is built in
+    std::string file;    // empty: generated text
     std::string column;  // of a CSV file: its name, or its number from 1; empty: words of a text
     uint32_t nodes = 3;
     uint32_t clients = 24;

@@ -7,6 +7,7 @@
 #include "tool/demo/demo_round.h"
 #include "tool/demo/demo_screen.h"
 #include "tool/demo/demo_text.h"
+#include "tool/demo/demo_words.h"
 
 namespace asterias::app {
 namespace {
@@ -78,11 +79,16 @@ TEST(DemoText, AQuoteThatStaysOpenIsSaidWithItsLine) {
               "has a quote in the row that begins at line 4 that is never closed");
 }
 
-TEST(DemoText, TheBuiltInTextHasWords) {
-    const auto text = words_of(sonnets());
-    ASSERT_TRUE(text);
-    EXPECT_GT(text->items.size(), 4000u);
-    EXPECT_TRUE(std::ranges::binary_search(text->names, "temperate"));
+TEST(DemoText, GeneratedTextFollowsItsSeedAndZipfsLaw) {
+    EXPECT_EQ(generate_text(1, 100), generate_text(1, 100));
+    EXPECT_NE(generate_text(1, 100), generate_text(2, 100));
+    DemoText text = words_of(generate_text(1, 50'000)).value();
+    EXPECT_EQ(text.items.size(), 50'000U);
+    EXPECT_GT(text.names.size(), 2500U);
+    std::ranges::sort(text.counts, std::greater());
+    for (const int64_t rank : {2, 10, 100})
+        EXPECT_LT(std::abs(text.counts[rank - 1] * rank - text.counts[0]), text.counts[0] / 5)
+            << rank;
 }
 
 TEST(DemoWork, EndsAfterAWholePass) {

@@ -9,8 +9,13 @@
 #include <map>
 #include <numeric>
 
+#include "tool/demo/demo_words.h"
+
 namespace asterias::app {
 namespace {
+
+constexpr uint64_t kTextSeed = 1;
+constexpr size_t kTextWords = 5000;
 
 class Counter {
 public:
@@ -217,13 +222,14 @@ Result<DemoText> column_of(std::string_view csv, const std::string& column) {
 }
 
 Result<DemoText> load_demo_text(const std::string& file, const std::string& column) {
-    auto text = file.empty() ? words_of(sonnets()) : read_text(file, column);
+    auto text =
+        file.empty() ? words_of(generate_text(kTextSeed, kTextWords)) : read_text(file, column);
     if (!text) {
         text.error().context = file + " " + text.error().context;
         return text;
     }
     if (file.empty())
-        text->source = "sonnets of William Shakespeare, 1609";
+        text->source = "generated";
     else
         text->source = file + (column.empty() ? "" : ", column " + column);
     return text;

@@ -31,11 +31,8 @@ Result<DemoText> words_of(std::string_view text);
 // never closed (with its line), a zero byte, no value.
 Result<DemoText> column_of(std::string_view csv, const std::string& column);
 
-// The text that is built in.
-std::string_view sonnets();
-
-// `file` empty: the sonnets. With a column it is read as CSV, else as text; *.csv without a column
-// is an error that lists the columns. At most kDemoTextBytesMax.
+// An empty `file` selects generated text. With a column the file is read as CSV, else as text;
+// *.csv without a column is an error that lists the columns. At most kDemoTextBytesMax.
 inline constexpr size_t kDemoTextBytesMax = 64 << 20;
 Result<DemoText> load_demo_text(const std::string& file, const std::string& column);
 
