@@ -4,7 +4,7 @@
 add_executable(asterias-load EXCLUDE_FROM_ALL load/main.cc load/etcd_session.cc
                load/pattern_session.cc)
 target_include_directories(asterias-load PRIVATE .)
-target_link_libraries(asterias-load PRIVATE asterias_tool_load)
+target_link_libraries(asterias-load PRIVATE asterias_tool_load asterias_wire_json)
 
 find_package(benchmark QUIET)
 if(benchmark_FOUND)

@@ -56,6 +56,26 @@ NOISE = re.compile(
     r"|(?<![0-9A-Fa-f])'(?:\\.|[^'\\\n])*'",
     re.S,
 )
+# In a C++ literal: the name of a field with its colon.
+JSON_TEXT = re.compile(r'(^|"[\w{}%]*)":')
+JSON_HOME = "src/wire/json"
+# Files that still build or search JSON as text. Remove a pattern when its files are converted.
+JSON_LATER = (
+    "src/service/node/*",
+    "src/edge/http/*",
+    "src/app/main.cc",
+    "src/app/server/routes.cc",
+    "src/app/cli/config_command.cc",
+    "src/app/cli/keyspace_command.cc",
+    "src/app/cli/node_command.cc",
+    "src/app/cli/replica_command.cc",
+    "src/app/cli/upgrade_command.cc",
+    "src/app/cli/why_command.cc",
+    "src/client/view.cc",
+    "src/client/fields.h",
+    "sim/world/keyspaces.cc",
+    "sim/world/raft_process.cc",
+)
 DIRECTIVE = re.compile(r"^[ \t]*#(?:[^\n]*\\\n)*[^\n]*", re.M)
 SCOPE = re.compile(r"\b(namespace|class|struct|union|enum)\b|^\s*extern\b")
 CONTROL = re.compile(r"^\s*(\}?\s*else\b|if|for|while|switch|do|try|catch|case|default|return)\b")
@@ -165,6 +185,26 @@ class Tidy:
                 self.warnings.append(
                     f"{path}:{first} {name} has {count} lines; a screen is "
                     f"{FUNCTION_LINES_WARN}."
+                )
+
+    def check_json(self, path: pathlib.PurePosixPath, text: str) -> None:
+        if path.is_relative_to(JSON_HOME) or re.search(r"_(test|fuzz)(_|$)", path.stem):
+            return
+        if any(path.match(pattern) for pattern in JSON_LATER):
+            return
+        for match in NOISE.finditer(text):
+            literal = match.group(0)
+            if literal.startswith(("/", "'")):
+                continue
+            content = literal[literal.index('"') + 1 : -1].replace('\\"', '"')
+            line = text.count("\n", 0, match.start()) + 1
+            is_help = text.split("\n")[line - 1].endswith("// JSON for people")
+            if JSON_TEXT.search(content) and not is_help:
+                self.find(
+                    path,
+                    line,
+                    "has JSON in a literal. Write it with wire/json/writer.h, and read it with "
+                    "json::parse. If a message only shows JSON, add `// JSON for people`.",
                 )
 
     def check_header(self, path, text):
@@ -357,6 +397,8 @@ class Tidy:
             self.check_text(path, text)
             if path.suffix in CODE and "testdata" not in path.parts:
                 self.check_code_length(path, text)
+            if path.suffix in (".h", ".cc"):
+                self.check_json(path, text)
             if path.suffix == ".h":
                 self.check_header(path, text)
             if path.suffix == ".md":

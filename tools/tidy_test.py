@@ -53,6 +53,19 @@ class Text(Tree):
         self.write("src/base/t.h", '#pragma once\nauto x = "// clang-format off";\n' + wide)
         self.assert_one("src/base/t.h:3 is 123 columns wide")
 
+    def test_json_in_a_literal_is_found(self):
+        for literal in (r'"{\"node\":"', r'"\":"', 'R"({"a":1})"', r'",\"%s\":"'):
+            self.write("src/base/t.h", f"#pragma once\nauto x = {literal};\n")
+            self.assert_one("src/base/t.h:2 has JSON in a literal")
+
+    def test_json_may_stand_in_its_module_in_tests_in_comments_and_in_help(self):
+        code = '#pragma once\nauto x = R"({"a":1})";'
+        self.write("src/wire/json/t.h", code + "\n")
+        self.write("src/base/t_test_bench.h", code + "\n")
+        self.write("src/base/help.h", code + "  // JSON for people\n")
+        self.write("src/base/t.h", '#pragma once\n// {"a":1}\nauto x = a ? "b":"c=\\"d\\"";\n')
+        self.assert_clean()
+
     def test_tab_is_found(self):
         self.write("README.md", "a\tb\n")
         self.assert_one("README.md:1 has a tab")

@@ -10,6 +10,7 @@
 #include "load/etcd_session.h"
 #include "load/pattern_session.h"
 #include "tool/load/generator.h"
+#include "wire/json/writer.h"
 
 namespace {
 
@@ -185,18 +186,6 @@ double cpu_seconds() {
     return seconds(usage.ru_utime) + seconds(usage.ru_stime);
 }
 
-std::string json_text(const std::string& text) {
-    std::string out;
-    for (const char c : text)
-        if (c == '"' || c == '\\')
-            out.append({'\\', c});
-        else if (c >= ' ' && c <= '~')
-            out.push_back(c);
-        else
-            out.push_back(' ');
-    return out;
-}
-
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -207,16 +196,23 @@ int main(int argc, char** argv) {
         return static_cast<double>(f.latency.quantile(part)) / 1e3;
     };
     const auto done = static_cast<double>(f.latency.count());
-    std::printf(
-        "{\"operations\": %.0f, \"acknowledged\": %llu, \"per_second\": %.1f, \"failed\": %llu, "
-        "\"reconnects\": %llu, \"unsent\": %llu, "
-        "\"seconds\": %.3f, \"p50_us\": %.1f, \"p99_us\": %.1f, \"p999_us\": %.1f, "
-        "\"max_us\": %.1f, \"longest_gap_ms\": %.1f, \"generator_cpu_seconds\": %.2f, "
-        "\"first_failure\": \"%s\"}\n",
-        done, static_cast<unsigned long long>(f.acknowledged), f.seconds > 0 ? done / f.seconds : 0,
-        static_cast<unsigned long long>(f.failed), static_cast<unsigned long long>(f.reconnects),
-        static_cast<unsigned long long>(f.unsent), f.seconds, us(0.5), us(0.99), us(0.999),
-        static_cast<double>(f.latency.max()) / 1e3, static_cast<double>(f.longest_gap_ns) / 1e6,
-        cpu_seconds(), json_text(f.first_failure).c_str());
+    using asterias::json::Fixed;
+    const auto result =
+        asterias::json::Object()
+            .add("operations", f.latency.count())
+            .add("acknowledged", f.acknowledged)
+            .add("per_second", Fixed{f.seconds > 0 ? done / f.seconds : 0, 1})
+            .add("failed", f.failed)
+            .add("reconnects", f.reconnects)
+            .add("unsent", f.unsent)
+            .add("seconds", Fixed{f.seconds, 3})
+            .add("p50_us", Fixed{us(0.5), 1})
+            .add("p99_us", Fixed{us(0.99), 1})
+            .add("p999_us", Fixed{us(0.999), 1})
+            .add("max_us", Fixed{static_cast<double>(f.latency.max()) / 1e3, 1})
+            .add("longest_gap_ms", Fixed{static_cast<double>(f.longest_gap_ns) / 1e6, 1})
+            .add("generator_cpu_seconds", Fixed{cpu_seconds(), 2})
+            .add("first_failure", f.first_failure);
+    std::puts(result.text().c_str());
     return f.latency.count() > 0 ? 0 : 1;
 }

@@ -6,6 +6,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "app/cli/backup_command.h"
 #include "app/cli/cluster_commands.h"
 #include "app/cli/command_line.h"
 #include "app/cli/commands.h"
@@ -14,7 +15,6 @@
 #include "client/console/terminal.h"
 #include "client/console/text.h"
 #include "sim/command.h"
-#include "tool/backup/backup.h"
 #include "tool/demo/demo.h"
 #include "tool/dev/dev.h"
 
@@ -393,9 +393,9 @@ void add_replica(CLI::App& app, ReplicaOptions& replica) {
 CLI::App* add_demo(CLI::App& app, DemoOptions& demo) {
     auto* command = app.add_subcommand(
         "demo", "Count the words of a text through all nodes while nodes are killed");
-    auto* file = command->add_option("file,--text", demo.file,
-                                     "Text file, or CSV file with --column; by default, sonnets of "
-                                     "Shakespeare");
+    auto* file =
+        command->add_option("file,--text", demo.file,
+                            "Text file, or CSV file with --column; by default, generated text");
     file->check(CLI::ExistingFile);
     command
         ->add_option("--column", demo.column,

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstdio>
 
-#include "client/fields.h"
+#include "wire/json/json.h"
 
 namespace asterias::app {
 namespace {
@@ -17,9 +17,9 @@ Doors::Doors(port::Address first, const Caller& caller)
 Result<void> Doors::learn() {
     const auto answer = http_ask(present(), "GET", "/v1/nodes", kSoon);
     if (!answer) return std::unexpected(answer.error());
-    for (size_t at = answer->body.find("\"http\":"); at != std::string::npos;
-         at = answer->body.find("\"http\":", at + 1)) {
-        const auto address = port::Address::parse(json_field(answer->body, "http", at));
+    const json::Value page = json::parse_or_null(answer->body);
+    for (const json::Value& node : page.array("nodes")) {
+        const auto address = port::Address::parse(node.string("http"));
         if (address && std::find(doors_.begin(), doors_.end(), *address) == doors_.end())
             doors_.push_back(*address);
     }

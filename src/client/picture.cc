@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "client/fields.h"
+#include "wire/json/json.h"
 
 namespace asterias::app {
 namespace {
@@ -63,11 +63,10 @@ void Photographer::learn() {
     for (const auto& door : doors) {
         const auto told = http_get(door, "/v1/nodes", kLearnPatience);
         if (!told) continue;
-        for (size_t at = told->find("{\"node\":"); at != std::string::npos;
-             at = told->find("{\"node\":", at + 1)) {
-            auto http = port::Address::parse(json_field(*told, "http", at));
-            if (http) http_[std::stoull("0" + json_field(*told, "node", at))] = *http;
-        }
+        const json::Value page = json::parse_or_null(*told);
+        for (const json::Value& node : page.array("nodes"))
+            if (auto http = port::Address::parse(node.string("http")))
+                http_[node.number("node")] = *http;
         break;
     }
     // The one that was named is among them by its number, unless it is under another address.

@@ -1,11 +1,9 @@
-// The command line of backups.
+#include "app/cli/backup_command.h"
+
 #include <CLI/CLI.hpp>
-#include <fmt/format.h>
 
 #include "app/cli/command_line.h"
 #include "app/config/settings.h"
-#include "client/console/text.h"
-#include "tool/backup/backup.h"
 #include "tool/transfer/transfer_report.h"
 
 namespace asterias::app {
@@ -54,7 +52,8 @@ void add_cluster(CLI::App& command, BackupOptions& options, uint64_t& rate) {
         ->default_str(config::text_of_bytes(rate));
     command.add_option(
         "--http", options.http,
-        "HOST:HTTP_PORT of a node, if it is reached at another port than it listens on");
+        "HOST:PORT of a node, if the HTTP port of --node is reached at another port than it "
+        "listens on");
     declare_link(command, options.link);
 }
 

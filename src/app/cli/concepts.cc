@@ -8,7 +8,7 @@
 #include <optional>
 
 #include "app/cli/commands.h"
-#include "client/console/text.h"
+#include "wire/json/writer.h"
 
 namespace asterias::app {
 namespace {
@@ -74,11 +74,16 @@ void print_names(const std::vector<const Concept*>& rows) {
     std::printf("%s\n", text.c_str());
 }
 
-std::string json_of(const Concept& c) {
-    return "{\"number\":" + c.number + ",\"concept\":" + json_string(c.name) +
-           ",\"expected\":" + json_string(c.expected) + ",\"state\":" + json_string(c.state) +
-           ",\"there\":" + (c.there() ? "true" : "false") + ",\"see\":" + json_string(c.see) +
-           ",\"proof\":" + json_string(c.proof) + ",\"where\":" + json_string(c.where) + "}";
+json::Object json_of(const Concept& c) {
+    return json::Object()
+        .add("number", json::Raw{c.number})
+        .add("concept", c.name)
+        .add("expected", c.expected)
+        .add("state", c.state)
+        .add("there", c.there())
+        .add("see", c.see)
+        .add("proof", c.proof)
+        .add("where", c.where);
 }
 
 bool is_row_number(std::string_view text) {
@@ -130,10 +135,11 @@ int run_map(const MapOptions& options) {
                             [&](const std::string& word) { return has(c, word); });
     });
     if (options.json) {
-        std::string all;
+        json::Listing listing;
+        std::string all = json::Listing::begin({}, "concepts");
         for (const auto& row : rows)
-            all += (all.empty() ? "" : ",\n") + json_of(row);
-        std::printf("{\"concepts\":[%s]}\n", all.c_str());
+            all += listing.item(json_of(row));
+        std::fputs((all + json::Listing::end()).c_str(), stdout);
         return rows.empty() ? kCheckFailed : kDone;
     }
     if (rows.empty()) {

@@ -6,6 +6,7 @@
 #include <cstring>
 
 #include "app/cli/commands.h"
+#include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/keys.h"
 
@@ -22,9 +23,9 @@ public:
         if (!answer) return answer.error();
         if (answer->is_error()) return refused(*answer);
         if (options_.json) {
-            std::printf(
-                "{%s,\"found\":%s%s}\n", key_json().c_str(), answer->is_null() ? "false" : "true",
-                answer->is_null() ? "" : ("," + json_bytes("value", answer->text.view())).c_str());
+            json::Object found = key_field().add("found", !answer->is_null());
+            if (!answer->is_null()) found.merge(bytes_field("value", answer->text.view()));
+            print_json(found);
         } else if (!answer->is_null()) {
             const auto text = answer->text.view();
             std::fwrite(text.data(), 1, text.size(), stdout);
@@ -48,8 +49,7 @@ public:
         if (!answer) return answer.error();
         if (answer->is_error()) return refused(*answer);
         if (options_.json)
-            std::printf("{%s,\"done\":%s}\n", key_json().c_str(),
-                        answer->is_null() ? "false" : "true");
+            print_json(key_field().add("done", !answer->is_null()));
         else if (!answer->is_null())
             std::puts("OK");
         if (!answer->is_null()) return kDone;
@@ -64,7 +64,7 @@ public:
         if (answer->is_error()) return refused(*answer);
         const auto deleted = static_cast<long long>(answer->integer);
         if (options_.json)
-            std::printf("{%s,\"deleted\":%lld}\n", key_json().c_str(), deleted);
+            print_json(key_field().add("deleted", deleted));
         else
             std::printf("%lld\n", deleted);
         return kDone;
@@ -75,13 +75,13 @@ public:
         if (auto client = doors_.enter(); !client) return client.error();
         KeyScan keys(doors_, options_.key, options_.values);
         uint64_t told = 0;
-        if (options_.json) std::fputs("{\"keys\":[", stdout);
+        if (options_.json) std::fputs(json::Listing::begin({}, "keys").c_str(), stdout);
         while (!keys.ended()) {
             const auto page = keys.next();
             if (!page) return end_of_scan(told, page.error(), keys.trouble());
             for (const auto& [key, value] : *page) {
-                print(key, value, told++ == 0);
-                if (told == options_.limit) return end_of_scan(told, kDone, "");
+                print(key, value);
+                if (++told == options_.limit) return end_of_scan(told, kDone, "");
             }
             // Whoever read it is gone.
             if (std::fflush(stdout) != 0) return kFailed;
@@ -90,7 +90,7 @@ public:
     }
 
 private:
-    std::string key_json() const { return json_bytes("key", options_.key); }
+    json::Object key_field() const { return bytes_field("key", options_.key); }
 
     int refused(const resp::Value& error) const {
         return caller_.fail(exit_code_of(error), error.text.str());
@@ -126,21 +126,21 @@ private:
             kFailed, answer.error().context + "; the write may or may not have happened"));
     }
 
-    void print(const std::string& key, const std::optional<std::string>& value, bool first) const {
-        if (options_.json)
-            std::printf("%s\n{%s%s}", first ? "" : ",", json_bytes("key", key).c_str(),
-                        value ? ("," + json_bytes("value", *value)).c_str() : "");
-        else
+    void print(const std::string& key, const std::optional<std::string>& value) {
+        if (options_.json) {
+            json::Object item = bytes_field("key", key);
+            if (value) item.merge(bytes_field("value", *value));
+            std::fputs(listing_.item(item).c_str(), stdout);
+        } else {
             std::printf("%s%s%s\n", shown(key).c_str(), value ? "\t" : "",
                         value ? shown(*value).c_str() : "");
+        }
     }
 
     // Closes what was begun: half a list must not look like a whole one.
     int end_of_scan(uint64_t told, int code, const std::string& trouble) const {
-        if (options_.json && code != kDone)
-            std::printf("],\"error\":%s,\"exit_code\":%d}\n", json_string(trouble).c_str(), code);
-        else if (options_.json)
-            std::printf("]}\n");
+        const json::Object tail = code == kDone ? json::Object() : error_fields(trouble, code);
+        if (options_.json) std::fputs(json::Listing::end(tail).c_str(), stdout);
         if (code != kDone) caller_.tell(trouble + (told ? "; the list above is incomplete" : ""));
         return code;
     }
@@ -148,6 +148,7 @@ private:
     const KvOptions& options_;
     const Caller& caller_;
     RedisDoors doors_;
+    json::Listing listing_;
 };
 
 }  // namespace

@@ -8,6 +8,7 @@
 
 #include "app/cli/commands.h"
 #include "app/config/nearest.h"
+#include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/operate.h"
 #include "lab/experiments/lab.h"
@@ -18,39 +19,38 @@ namespace {
 
 constexpr size_t kCalmBytesMax = 64 * 1024 * 1024;
 
-std::string json_array(const auto& items, const auto& json_of) {
-    std::string text;
-    for (const auto& item : items)
-        text += (text.empty() ? "" : ",") + json_of(item);
-    return "[" + text + "]";
-}
-
-std::string json_of_table(const lab::Table& table) {
+json::Object json_of_table(const lab::Table& table) {
     const auto json_of_row = [&table](const std::vector<lab::Cell>& row) {
-        std::string text;
-        for (size_t i = 0; i < row.size(); ++i) {
-            const std::string value = row[i].is_number ? row[i].text : json_string(row[i].text);
-            text += (i == 0 ? "" : ",") + json_string(table.columns[i]) + ":" +
-                    (row[i].text.empty() ? "null" : value);
-        }
-        return "{" + text + "}";
+        json::Object fields;
+        for (size_t i = 0; i < row.size(); ++i)
+            if (row[i].text.empty())
+                fields.add(table.columns[i], nullptr);
+            else if (row[i].is_number)
+                fields.add(table.columns[i], json::Raw{row[i].text});
+            else
+                fields.add(table.columns[i], row[i].text);
+        return fields;
     };
-    return "{\"title\":" + json_string(table.title) +
-           ",\"rows\":" + json_array(table.rows, json_of_row) + "}";
+    return json::Object()
+        .add("title", table.title)
+        .add("rows", json::Array::of(table.rows, json_of_row));
 }
 
-std::string json_of_check(const lab::Check& check) {
-    return "{\"run\":" + json_string(check.run) + ",\"rule\":" + json_string(check.rule) +
-           ",\"promised\":" + (check.promised ? "true" : "false") +
-           ",\"violation\":" + (check.violation ? json_string(*check.violation) : "null") + "}";
+json::Object json_of_check(const lab::Check& check) {
+    return json::Object()
+        .add("run", check.run)
+        .add("rule", check.rule)
+        .add("promised", check.promised)
+        .add("violation", check.violation);
 }
 
-std::string json_of(const lab::Report& report) {
-    return "{\"tables\":" + json_array(report.tables, json_of_table) +
-           ",\"notes\":" + json_array(report.notes, json_string) +
-           ",\"checks\":" + json_array(report.checks, json_of_check) +
-           ",\"passed\":" + (report.passed() ? "true" : "false") + ",\"hash\":\"" +
-           std::to_string(report.hash) + "\"}\n";
+json::Object json_of(const lab::Report& report) {
+    return json::Object()
+        .add("tables", json::Array::of(report.tables, json_of_table))
+        .add("notes", json::Array::of(report.notes))
+        .add("checks", json::Array::of(report.checks, json_of_check))
+        .add("passed", report.passed())
+        .add("hash", std::to_string(report.hash));
 }
 
 // Cells can hold lines of a user's file, which must not steer a terminal.
@@ -137,7 +137,10 @@ int run_lab(const LabOptions& options) {
             options.view, {command_of(options), text_of(*report), report->recordings});
         if (!saved) return caller.fail(kFailed, shown(saved.error().context));
     }
-    std::fputs((options.json ? json_of(*report) : text_of(*report)).c_str(), stdout);
+    if (options.json)
+        print_json(json_of(*report));
+    else
+        std::fputs(text_of(*report).c_str(), stdout);
     return report->passed() ? kDone : kCheckFailed;
 }
 

@@ -6,9 +6,9 @@
 
 #include "app/cli/cluster_commands.h"
 #include "app/cli/commands.h"
+#include "client/console/text.h"
 #include "client/doors.h"
 #include "client/fields.h"
-#include "tool/backup/backup.h"
 
 namespace asterias::app {
 namespace {

@@ -3,7 +3,9 @@
 #include <gtest/gtest.h>
 
 #include "app/cli/concepts.h"
+#include "client/console/json_output.h"
 #include "client/view.h"
+#include "wire/json/json.h"
 
 namespace asterias::app {
 namespace {
@@ -11,22 +13,24 @@ namespace {
 TEST(text, utf8_is_what_rfc_3629_says) {
     for (const char* good : {"", "a", "\xC2\x80", "\xDF\xBF", "\xE0\xA0\x80", "\xED\x9F\xBF",
                              "\xEF\xBF\xBF", "\xF0\x90\x80\x80", "\xF4\x8F\xBF\xBF"})
-        EXPECT_TRUE(is_utf8(good)) << good;
+        EXPECT_TRUE(json::is_utf8(good)) << good;
     for (const char* bad :
          {"\x80", "\xC0\x80", "\xC1\xBF", "\xE0\x9F\xBF", "\xED\xA0\x80", "\xF0\x8F\xBF\xBF",
           "\xF4\x90\x80\x80", "\xF5\x80\x80\x80", "\xE2\x82", "a\xFF", "\xC2"})
-        EXPECT_FALSE(is_utf8(bad)) << bad;
+        EXPECT_FALSE(json::is_utf8(bad)) << bad;
 }
 
 TEST(text, json_keeps_every_byte) {
-    EXPECT_EQ(json_string(std::string_view("a\"\\\n\0\x7F", 6)), R"("a\"\\\u000a\u0000\u007f")");
-    EXPECT_EQ(json_string("\xC3\xBC\xFF."), "\"\xC3\xBC\\ufffd.\"");
-    EXPECT_EQ(json_bytes("v", "ok"), R"("v":"ok")");
+    const auto json_bytes = [](auto name, auto bytes) { return bytes_field(name, bytes).text(); };
+    EXPECT_EQ(json_bytes("v", std::string_view("a\"\\\n\0\x7F", 6)),
+              R"({"v":"a\"\\\n\u0000\u007f"})");
+    EXPECT_EQ(json::quoted("\xC3\xBC\xFF."), "\"\xC3\xBC\uFFFD.\"");
+    EXPECT_EQ(json_bytes("v", "ok"), R"({"v":"ok"})");
     // RFC 4648, section 10, behind a byte that is no UTF-8.
-    EXPECT_EQ(json_bytes("v", "\xFF"), R"("v_base64":"/w==")");
-    EXPECT_EQ(json_bytes("v", "\xFF\xFE"), R"("v_base64":"//4=")");
-    EXPECT_EQ(json_bytes("v", "\xFF\xFE\xFD"), R"("v_base64":"//79")");
-    EXPECT_EQ(json_bytes("v", "\xFF\xFE\xFD\xFC"), R"("v_base64":"//79/A==")");
+    EXPECT_EQ(json_bytes("v", "\xFF"), R"({"v_base64":"/w=="})");
+    EXPECT_EQ(json_bytes("v", "\xFF\xFE"), R"({"v_base64":"//4="})");
+    EXPECT_EQ(json_bytes("v", "\xFF\xFE\xFD"), R"({"v_base64":"//79"})");
+    EXPECT_EQ(json_bytes("v", "\xFF\xFE\xFD\xFC"), R"({"v_base64":"//79/A=="})");
 }
 
 TEST(text, what_is_shown_cannot_steer_a_terminal) {

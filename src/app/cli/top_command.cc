@@ -13,6 +13,7 @@
 
 #include "app/cli/commands.h"
 #include "base/text.h"
+#include "client/console/json_output.h"
 #include "client/console/terminal.h"
 #include "client/console/text.h"
 #include "client/picture.h"
@@ -90,46 +91,51 @@ std::vector<std::string> lines_of(const Picture& p) {
     return all;
 }
 
-std::string json_of(const Picture& p) {
-    const auto or_null = [](const std::optional<double>& v) {
-        return v ? number(v, "%.1f") : std::string("null");
+json::Object json_of_node(const Picture::Node& n) {
+    const auto tenths = [](double value) { return json::Fixed{value, 1}; };
+    json::Object node = json::Object()
+                            .add("node", n.node)
+                            .add("answers", n.answers)
+                            .add("door", n.door)
+                            .add("http", n.http)
+                            .add("commands_per_second", n.commands.transform(tenths))
+                            .add("connections", json::Fixed{n.connections, 0})
+                            .add("sync_us", n.sync_us.transform(tenths));
+    if (const auto& r = n.reads)
+        node.add("reads", json::Object()
+                              .add("count", r->reads)
+                              .add("median_us", r->median_us)
+                              .add("max_us", r->max_us)
+                              .add("longest_gap_ms", r->gap_ms)
+                              .add("trouble", r->trouble));
+    return node;
+}
+
+json::Object json_of_group(const Picture::Group& g) {
+    const auto count = [](const std::string& digits) {
+        return digits.empty() ? std::nullopt : std::optional(json::Raw{digits});
     };
-    std::string nodes, groups;
-    for (const auto& n : p.nodes) {
-        nodes +=
-            (nodes.empty() ? "" : ",") +
-            line("{\"node\":%llu,\"answers\":%s,\"door\":", static_cast<unsigned long long>(n.node),
-                 n.answers ? "true" : "false") +
-            json_string(n.door) + ",\"http\":" + json_string(n.http) +
-            ",\"commands_per_second\":" + or_null(n.commands) +
-            line(",\"connections\":%.0f", n.connections) + ",\"sync_us\":" + or_null(n.sync_us);
-        if (const auto& r = n.reads)
-            nodes += line(
-                         ",\"reads\":{\"count\":%zu,\"median_us\":%llu,\"max_us\":%llu,"
-                         "\"longest_gap_ms\":%s,\"trouble\":",
-                         r->reads, static_cast<unsigned long long>(r->median_us),
-                         static_cast<unsigned long long>(r->max_us),
-                         r->gap_ms ? std::to_string(*r->gap_ms).c_str() : "null") +
-                     json_string(r->trouble) + "}";
-        nodes += "}";
-    }
-    for (const auto& g : p.groups) {
-        const auto& s = g.said;
-        groups +=
-            (groups.empty() ? "" : ",") +
-            line(
-                "{\"group\":%llu,\"leader\":%llu,\"term\":%llu,\"copies\":%s,\"wanted\":%s,"
-                "\"heard\":%s,\"behind\":%llu,\"well\":%s,\"keyspace\":",
-                static_cast<unsigned long long>(s.group), static_cast<unsigned long long>(s.leader),
-                static_cast<unsigned long long>(s.term),
-                s.copies.empty() ? "null" : s.copies.c_str(),
-                s.wanted.empty() ? "null" : s.wanted.c_str(),
-                s.heard.empty() ? "null" : s.heard.c_str(),
-                static_cast<unsigned long long>(g.behind), s.well() ? "true" : "false") +
-            json_string(s.keyspace) + ",\"commands_per_second\":" + or_null(g.commands) + "}";
-    }
-    return "{\"cluster\":" + json_string(p.cluster) + line(",\"seconds\":%.3f", p.seconds) +
-           ",\"nodes\":[" + nodes + "],\"groups\":[" + groups + "]}\n";
+    const auto& s = g.said;
+    return json::Object()
+        .add("group", s.group)
+        .add("leader", s.leader)
+        .add("term", s.term)
+        .add("copies", count(s.copies))
+        .add("wanted", count(s.wanted))
+        .add("heard", count(s.heard))
+        .add("behind", g.behind)
+        .add("well", s.well())
+        .add("keyspace", s.keyspace)
+        .add("commands_per_second",
+             g.commands.transform([](double rate) { return json::Fixed{rate, 1}; }));
+}
+
+json::Object json_of(const Picture& p) {
+    return json::Object()
+        .add("cluster", p.cluster)
+        .add("seconds", json::Fixed{p.seconds, 3})
+        .add("nodes", json::Array::of(p.nodes, json_of_node))
+        .add("groups", json::Array::of(p.groups, json_of_group));
 }
 
 // Keys come one by one and unseen, and what was on the screen comes back at the end.
@@ -197,7 +203,7 @@ int print_once(Photographer& photographer, const TopOptions& options, const Call
     const auto picture = photographer.take();
     if (!picture) return unreachable(picture.error(), caller);
     if (options.json)
-        std::fputs(json_of(*picture).c_str(), stdout);
+        print_json(json_of(*picture));
     else
         for (const auto& each : lines_of(*picture))
             std::puts(each.c_str());
@@ -214,10 +220,8 @@ int show(Photographer& photographer, const TopOptions& options, const Caller& ca
             picture ? lines_of(*picture)
                     : std::vector<std::string>{"no node answers: " + picture.error().context};
         if (options.json) {
-            std::fputs(picture
-                           ? json_of(*picture).c_str()
-                           : ("{\"error\":" + json_string(picture.error().context) + "}\n").c_str(),
-                       stdout);
+            print_json(picture ? json_of(*picture)
+                               : json::Object().add("error", picture.error().context));
         } else if (screen.live()) {
             screen.draw(lines);
         } else {

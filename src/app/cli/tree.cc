@@ -5,7 +5,7 @@
 #include <CLI/CLI.hpp>
 
 #include "app/cli/commands.h"
-#include "client/console/text.h"
+#include "wire/json/writer.h"
 
 namespace asterias::app {
 namespace {
@@ -66,19 +66,24 @@ void add_all(const CommandWord& command, std::vector<const CommandWord*>& to) {
         add_all(below, to);
 }
 
-std::string list_json(const std::vector<std::string>& texts) {
-    std::string all;
-    for (const auto& text : texts)
-        all += (all.empty() ? "" : ",") + json_string(text);
-    return "[" + all + "]";
+json::Object json_of_option(const OptionWord& o) {
+    return json::Object()
+        .add("names", json::Array::of(o.names))
+        .add("positional", o.positional)
+        .add("takes_value", o.takes_value)
+        .add("repeats", o.repeats)
+        .add("required", o.required)
+        .add("choices", json::Array::of(o.choices))
+        .add("default", o.otherwise)
+        .add("what", o.what);
 }
 
-std::string json_of_option(const OptionWord& o) {
-    const auto truth = [](bool b) { return b ? "true" : "false"; };
-    return "{\"names\":" + list_json(o.names) + ",\"positional\":" + truth(o.positional) +
-           ",\"takes_value\":" + truth(o.takes_value) + ",\"repeats\":" + truth(o.repeats) +
-           ",\"required\":" + truth(o.required) + ",\"choices\":" + list_json(o.choices) +
-           ",\"default\":" + json_string(o.otherwise) + ",\"what\":" + json_string(o.what) + "}";
+json::Object json_of_command(const CommandWord& command) {
+    return json::Object()
+        .add("path", json::Array::of(command.path))
+        .add("what", command.what)
+        .add("leaf", command.commands.empty())
+        .add("options", json::Array::of(command.options, json_of_option));
 }
 
 }  // namespace
@@ -99,21 +104,14 @@ std::vector<const CommandWord*> all_of(const CommandWord& root) {
 }
 
 std::string json_of(const CommandWord& root) {
-    std::string all;
-    for (const auto* command : all_of(root)) {
-        std::string options;
-        for (const auto& option : command->options)
-            options += (options.empty() ? "" : ",") + json_of_option(option);
-        all += std::string(all.empty() ? "" : ",\n") + "{\"path\":" + list_json(command->path) +
-               ",\"what\":" + json_string(command->what) +
-               ",\"leaf\":" + (command->commands.empty() ? "true" : "false") + ",\"options\":[" +
-               options + "]}";
-    }
-    std::string codes;
+    json::Listing listing;
+    std::string all = json::Listing::begin({}, "commands");
+    for (const auto* command : all_of(root))
+        all += listing.item(json_of_command(*command));
+    json::Array codes;
     for (const ExitCode& each : exit_codes())
-        codes += std::string(codes.empty() ? "" : ",") + "{\"code\":" + std::to_string(each.code) +
-                 ",\"means\":" + json_string(each.means) + "}";
-    return "{\"commands\":[" + all + "],\n\"exit_codes\":[" + codes + "]}\n";
+        codes.add(json::Object().add("code", each.code).add("means", each.means));
+    return all + json::Listing::end(json::Object().add("exit_codes", codes));
 }
 
 }  // namespace asterias::app

@@ -5,10 +5,11 @@
 #include <unistd.h>
 
 #include "app/cli/commands.h"
+#include "client/console/json_output.h"
 #include "client/console/secret.h"
-#include "client/console/text.h"
 #include "client/operate.h"
 #include "runtime/epoll/password.h"
+#include "wire/json/json.h"
 
 namespace asterias::app {
 
@@ -25,10 +26,9 @@ int run_user_hash(const UserOptions& options) {
     if (!hash) return caller.fail(kUsage, hash.error().context);
     const std::string text = runtime::describe(*hash);
     if (options.json)
-        std::printf("{\"user\":%s,\"hash\":%s}\n", json_string(options.user).c_str(),
-                    json_string(text).c_str());
+        print_json(json::Object().add("user", options.user).add("hash", text));
     else
-        std::printf("%s = \"%s\"\n", json_string(options.user).c_str(), text.c_str());
+        std::printf("%s = \"%s\"\n", json::quoted(options.user).c_str(), text.c_str());
     return kDone;
 }
 

@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "app/cli/commands.h"
+#include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/keys.h"
 
@@ -122,9 +123,10 @@ private:
 
     void say_how() const {
         if (options_.json)
-            std::printf("{%s,\"prefix\":%s,\"by\":\"polling\",\"interval_ms\":%u}\n",
-                        json_bytes("watching", options_.key).c_str(),
-                        options_.prefix ? "true" : "false", options_.interval_ms);
+            print_json(bytes_field("watching", options_.key)
+                           .add("prefix", options_.prefix)
+                           .add("by", "polling")
+                           .add("interval_ms", options_.interval_ms));
         else
             caller_.tell("polling every " + std::to_string(options_.interval_ms) +
                          " ms; a value that changes and changes back between two polls is missed");
@@ -133,9 +135,11 @@ private:
     void say(const char* what, const std::string& key, const std::string* value) {
         changes_ += what != std::string_view("is");
         if (options_.json)
-            std::printf("{\"at\":\"%s\",\"event\":\"%s\",%s%s}\n", time_now().c_str(), what,
-                        json_bytes("key", key).c_str(),
-                        value ? ("," + json_bytes("value", *value)).c_str() : "");
+            print_json(json::Object()
+                           .add("at", time_now())
+                           .add("event", what)
+                           .merge(bytes_field("key", key))
+                           .merge(value ? bytes_field("value", *value) : json::Object()));
         else
             std::printf("%s %s%s%s\n", what, shown(key).c_str(), value ? "\t" : "",
                         value ? shown(*value).c_str() : "");

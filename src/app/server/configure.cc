@@ -13,7 +13,7 @@
 
 #include "app/config/cluster.h"
 #include "app/config/identity_file.h"
-#include "client/console/text.h"
+#include "client/console/json_output.h"
 #include "service/node/findings.h"
 #include "service/node/keyspaces.h"
 
@@ -36,22 +36,22 @@ std::string read_file(const std::string& path, config::Said& said) {
 }
 
 // The settings, or what is wrong with them.
-std::string json_of(const config::Loaded& loaded) {
-    std::string all;
-    for (const auto& problem : loaded.problems)
-        all += (all.empty() ? "" : ",") + json_string(problem);
-    if (!all.empty())
-        return "{\"error\":" + json_string(loaded.problems.front()) + ",\"problems\":[" + all +
-               "],\"exit_code\":" + std::to_string(kUsage) + "}\n";
+json::Object json_of(const config::Loaded& loaded) {
+    if (!loaded.problems.empty())
+        return json::Object()
+            .add("error", loaded.problems.front())
+            .add("problems", json::Array::of(loaded.problems))
+            .add("exit_code", kUsage);
+    json::Object settings;
     for (size_t i = 0; i < config::rows().size(); ++i) {
         const config::Row& row = config::rows()[i];
         const auto& origin = loaded.origins[i];
-        all += (i ? "," : "") + json_string(row.name) +
-               ":{\"value\":" + json_string(config::get(row, loaded.settings)) + ",\"from\":" +
-               json_string(origin.source == config::Source::Default ? "default" : origin.where) +
-               "}";
+        const bool is_default = origin.source == config::Source::Default;
+        settings.add(row.name, json::Object()
+                                   .add("value", config::get(row, loaded.settings))
+                                   .add("from", is_default ? "default" : origin.where));
     }
-    return "{\"settings\":{" + all + "}}\n";
+    return json::Object().add("settings", settings);
 }
 
 // What is wrong with the files that it names, as far as they are to be used.
@@ -176,7 +176,7 @@ int run_config(const ConfigOptions& options) {
         return kDone;
     }
     const config::Loaded loaded = configure(options);
-    if (options.json) std::fputs(json_of(loaded).c_str(), stdout);
+    if (options.json) print_json(json_of(loaded));
     if (!loaded.problems.empty()) return tell_problems("config", loaded);
     if (!options.json) std::fputs(config::print(loaded).c_str(), stdout);
     return kDone;
@@ -191,7 +191,7 @@ int run_check_config(const std::string& file, bool json) {
         loaded = config::load(said);
     for (std::string& problem : trouble_with_tls(loaded))
         loaded.problems.push_back(std::move(problem));
-    if (json) std::fputs(json_of(loaded).c_str(), stdout);
+    if (json) print_json(json_of(loaded));
     if (!loaded.problems.empty()) return tell_problems("check-config", loaded);
     if (!json) std::printf("%s is valid.\n", file.c_str());
     warn_of_certificate(loaded.settings);

@@ -1,11 +1,14 @@
 #include "client/console/log_sink.h"
 
+#include <ctime>
+
+#include <fmt/chrono.h>
 #include <spdlog/async.h>
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
 
 #include "base/text.h"
-#include "client/console/text.h"
+#include "wire/json/writer.h"
 
 namespace asterias::app {
 namespace {
@@ -24,6 +27,18 @@ spdlog::level::level_enum level_of(LogLevel level) {
     return spdlog::level::err;
 }
 
+std::string_view name_of(LogLevel level) {
+    const auto name = spdlog::level::to_string_view(level_of(level));
+    return {name.data(), name.size()};
+}
+
+// RFC 3339, with microseconds.
+std::string utc_now() {
+    timespec now{};
+    ::clock_gettime(CLOCK_REALTIME, &now);
+    return fmt::format("{:%FT%T}.{:06}Z", fmt::gmtime(now.tv_sec), now.tv_nsec / 1000);
+}
+
 class StderrSink : public LogSink {
 public:
     StderrSink(LogLevel lowest, LogForm form, std::string prefix)
@@ -37,8 +52,7 @@ public:
         logger_->set_level(level_of(lowest));
         logger_->flush_on(spdlog::level::info);
         if (form == LogForm::Json)
-            logger_->set_pattern(R"({"time":"%Y-%m-%dT%H:%M:%S.%fZ","level":"%l",%v})",
-                                 spdlog::pattern_time_type::utc);
+            logger_->set_pattern("%v");
         else
             logger_->set_pattern("%Y-%m-%d %H:%M:%S.%e %^%-5l%$ %v");
     }
@@ -52,8 +66,14 @@ public:
 private:
     void put(LogLevel level, std::string_view room, const std::string& text) {
         if (form_ == LogForm::Json)
-            logger_->log(level_of(level), R"("node":{},"room":{},"text":{})", json_string(prefix_),
-                         json_string(room), json_string(text));
+            logger_->log(level_of(level), "{}",
+                         json::Object()
+                             .add("time", utc_now())
+                             .add("level", name_of(level))
+                             .add("node", prefix_)
+                             .add("room", room)
+                             .add("text", text)
+                             .text());
         else
             logger_->log(level_of(level), "{}{}{}: {}", prefix_, prefix_.empty() ? "" : " ", room,
                          without_controls(text));

@@ -5,7 +5,7 @@
 #include <numeric>
 #include <tuple>
 
-#include "edge/dashboard/object.h"
+#include "wire/json/writer.h"
 
 namespace asterias::dashboard {
 namespace {
@@ -86,42 +86,41 @@ void take_traffic(Sample& sample, const Report& earlier, const Report& report) {
             keyspace.commands += rate(rise(from.commands.at(name), to.commands.at(name)));
 }
 
-std::string with_traffic(Object& object, const Traffic& traffic) {
-    return object.add("commands_per_second", rounded(traffic.commands))
+json::Object traffic_fields(const Traffic& traffic) {
+    return json::Object()
+        .add("commands_per_second", rounded(traffic.commands))
         .add("errors_per_second", rounded(traffic.errors))
         .add("p50_us", quantile(traffic.latency, 0.5))
         .add("p99_us", quantile(traffic.latency, 0.99))
         .add("sync_p99_us", quantile(traffic.sync, 0.99))
-        .add("gap_ms", traffic.gap_ms)
-        .text();
+        .add("gap_ms", traffic.gap_ms);
 }
 
-std::string node_json(const std::pair<const uint64_t, Sample::Node>& entry) {
+json::Object node_json(const std::pair<const uint64_t, Sample::Node>& entry) {
     constexpr std::string_view kHealth[] = {"up", "silent", "down"};
     const auto& [number, node] = entry;
-    Object object;
-    object.add("node", number)
+    return json::Object()
+        .add("node", number)
         .add("health", kHealth[static_cast<size_t>(node.health)])
         .add("state", node.member.state)
         .add("zone", node.member.zone)
         .add("redis", node.member.redis)
         .add("http", node.http)
-        .numbers("unreached", node.unreached);
-    return with_traffic(object, node.traffic);
+        .add("unreached", json::Array::of(node.unreached))
+        .merge(traffic_fields(node.traffic));
 }
 
-std::string keyspace_json(const std::pair<const std::string, Sample::Keyspace>& entry) {
+json::Object keyspace_json(const std::pair<const std::string, Sample::Keyspace>& entry) {
     const auto& [copy, commands] = entry.second;
-    return Object()
+    return json::Object()
         .add("name", entry.first)
         .add("leader", copy.leader)
         .add("term", copy.term)
-        .numbers("nodes", copy.nodes)
+        .add("nodes", json::Array::of(copy.nodes))
         .add("wanted", copy.wanted)
         .add("up", copy.up)
         .add("lag_entries", copy.lag_entries)
-        .add("commands_per_second", rounded(commands))
-        .text();
+        .add("commands_per_second", rounded(commands));
 }
 
 }  // namespace
@@ -154,16 +153,15 @@ uint64_t quantile(const Buckets& buckets, double q) {
 }
 
 std::string total_json(const Sample& sample) {
-    return with_traffic(Object().add("at", static_cast<uint64_t>(sample.at.millis())),
-                        sample.total);
+    return json::Object().add("at", sample.at.millis()).merge(traffic_fields(sample.total)).text();
 }
 
 std::string sample_json(const Sample& sample, uint64_t self) {
-    return Object()
+    return json::Object()
         .add("node", self)
-        .raw("total", total_json(sample))
-        .list("nodes", sample.nodes, node_json)
-        .list("keyspaces", sample.keyspaces, keyspace_json)
+        .add("total", json::Raw{total_json(sample)})
+        .add("nodes", json::Array::of(sample.nodes, node_json))
+        .add("keyspaces", json::Array::of(sample.keyspaces, keyspace_json))
         .text();
 }
 

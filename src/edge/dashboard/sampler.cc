@@ -1,8 +1,8 @@
 #include "edge/dashboard/sampler.h"
 
-#include "edge/dashboard/object.h"
 #include "service/node/calls.h"
 #include "service/rpc/call.h"
+#include "wire/json/writer.h"
 
 namespace asterias::dashboard {
 namespace {
@@ -36,7 +36,11 @@ port::Task<> Sampler::close() {
 void Sampler::note(const Change& change) {
     const auto at = static_cast<uint64_t>(shard_.clock().wall().millis());
     keep(timeline_,
-         Object().add("at", at).add("severity", change.severity).add("text", change.text).text(),
+         json::Object()
+             .add("at", at)
+             .add("severity", change.severity)
+             .add("text", change.text)
+             .text(),
          kTimelineEventsMax);
     events_.publish("timeline", timeline_.back());
 }
@@ -44,11 +48,11 @@ void Sampler::note(const Change& change) {
 std::string Sampler::greet() {
     if (!watched()) due_.notify();
     watched_until_ = shard_.clock().now() + kLinger;
-    std::string text =
-        edge_http::event_text("history", Object()
-                                             .list("points", points_, std::identity())
-                                             .list("timeline", timeline_, std::identity())
-                                             .text());
+    const auto raw = [](const std::string& document) { return json::Raw{document}; };
+    const auto history = json::Object()
+                             .add("points", json::Array::of(points_, raw))
+                             .add("timeline", json::Array::of(timeline_, raw));
+    std::string text = edge_http::event_text("history", history.text());
     if (!sample_text_.empty()) text += edge_http::event_text("sample", sample_text_);
     if (!findings_.empty()) text += edge_http::event_text("findings", findings_);
     return text;
@@ -104,7 +108,7 @@ void Sampler::publish() {
 port::Task<> Sampler::ask_why() {
     const auto answer = co_await source_.why();
     asking_why_ = false;
-    const std::string found = answer.value_or(R"({"findings":null})");
+    const std::string found = answer.value_or(json::Object().add("findings", nullptr).text());
     if (std::exchange(findings_, found) != found) events_.publish("findings", findings_);
 }
 

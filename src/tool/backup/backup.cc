@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
 #include "tool/archive/chunker.h"
@@ -81,8 +82,8 @@ private:
     Result<> leave_out(const LiveKeyspace& keyspace, const Error& why) {
         const std::string& name = keyspace.settings.name;
         // The others are needed most when one keyspace has lost its majority.
-        const bool own = why.code == Errc::NotFound || why.code == Errc::AlreadyExists ||
-                         why.context.contains("CLUSTERDOWN");
+        const bool own =
+            why.code == Errc::NotFound || why.code == Errc::AlreadyExists || is_cluster_down(why);
         if (!own || name == "default")
             return fail(why.code, "keyspace " + name + ": " + why.context);
         caller_.tell("keyspace " + name + " is left out: " + why.context);
@@ -218,18 +219,22 @@ Result<int> take_backup(const BackupOptions& options, const Caller& caller) {
     const auto made = backup.run();
     if (!made) return fail(made.error().code, made.error().context + "\nNo backup was made.");
     TRY(directory->commit(*made));
-    const std::string text =
-        caller.json
-            ? fmt::format(R"({{"id":"{}","keyspaces":{},"keys":{},"bytes":{},)"
-                          R"("written_bytes":{},"encrypted":{},"left_out":{}}})",
-                          made->id, made->keyspaces.size(), made->keys(), made->bytes(),
-                          directory->written_bytes(), directory->is_encrypted(),
-                          json_strings(made->left_out))
-            : fmt::format("Backup {} has {} of {} ({}). Wrote {}{}.", made->id,
-                          keys_text(made->keys()), count_text(made->keyspaces.size(), "keyspace"),
-                          size_text(made->bytes()), size_text(directory->written_bytes()),
-                          directory->is_encrypted() ? ", encrypted" : "");
-    std::puts(text.c_str());
+    if (caller.json)
+        print_json(json::Object()
+                       .add("id", made->id)
+                       .add("keyspaces", made->keyspaces.size())
+                       .add("keys", made->keys())
+                       .add("bytes", made->bytes())
+                       .add("written_bytes", directory->written_bytes())
+                       .add("encrypted", directory->is_encrypted())
+                       .add("left_out", json::Array::of(made->left_out)));
+    else
+        std::puts(fmt::format("Backup {} has {} of {} ({}). Wrote {}{}.", made->id,
+                              keys_text(made->keys()),
+                              count_text(made->keyspaces.size(), "keyspace"),
+                              size_text(made->bytes()), size_text(directory->written_bytes()),
+                              directory->is_encrypted() ? ", encrypted" : "")
+                      .c_str());
     return made->left_out.empty() ? kDone : kCheckFailed;
 }
 

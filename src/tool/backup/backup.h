@@ -4,10 +4,6 @@
 
 #include "tool/transfer/transfer.h"
 
-namespace CLI {
-class App;
-}
-
 namespace asterias::app {
 
 inline constexpr uint32_t kStoreTimeoutSeconds = 3600;
@@ -29,10 +25,6 @@ struct BackupOptions {
     bool cancel = false;               // restore
 };
 
-// `app` keeps pointers into `options`.
-void declare_backups(CLI::App& app, BackupOptions& options);
-int run_backups(const BackupOptions& options);
-
 // kCheckFailed: a keyspace was left out.
 Result<int> take_backup(const BackupOptions& options, const Caller& caller);
 // kCheckFailed, of these two: a backup is damaged.
@@ -40,12 +32,5 @@ Result<int> list_backups(const BackupOptions& options, const Caller& caller);
 Result<int> verify_backups(const BackupOptions& options, const Caller& caller);
 Result<int> prune_backups(const BackupOptions& options, const Caller& caller);
 Result<int> restore_backup(const BackupOptions& options, const Caller& caller);
-
-// "12.5 MiB".
-std::string size_text(uint64_t bytes);
-// "1 backup", "2 backups".
-std::string count_text(uint64_t count, const std::string& noun);
-// A JSON array of strings.
-std::string json_strings(const std::vector<std::string>& texts);
 
 }  // namespace asterias::app

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
 #include "tool/backup/backup_directory.h"
@@ -17,17 +18,23 @@ namespace {
 
 using Use = BackupDirectory::Use;
 
-std::string json_of(const archive::Manifest& m) {
-    std::vector<std::string> keyspaces;
-    keyspaces.reserve(m.keyspaces.size());
-    for (const archive::Keyspace& k : m.keyspaces)
-        keyspaces.push_back(fmt::format(R"({{"name":{},"keys":{},"bytes":{},"index":{}}})",
-                                        json_string(k.name), k.keys, k.bytes, k.index));
-    return fmt::format(R"({{"id":{},"began_ms":{},"cluster":{},"version":{},"keys":{},)"
-                       R"("bytes":{},"keyspaces":[{}],"left_out":{}}})",
-                       json_string(m.id), m.began_ms, json_string(m.cluster),
-                       json_string(m.version), m.keys(), m.bytes(), fmt::join(keyspaces, ","),
-                       json_strings(m.left_out));
+json::Object json_of(const archive::Manifest& m) {
+    const auto keyspace = [](const archive::Keyspace& k) {
+        return json::Object()
+            .add("name", k.name)
+            .add("keys", k.keys)
+            .add("bytes", k.bytes)
+            .add("index", k.index);
+    };
+    return json::Object()
+        .add("id", m.id)
+        .add("began_ms", m.began_ms)
+        .add("cluster", m.cluster)
+        .add("version", m.version)
+        .add("keys", m.keys())
+        .add("bytes", m.bytes())
+        .add("keyspaces", json::Array::of(m.keyspaces, keyspace))
+        .add("left_out", json::Array::of(m.left_out));
 }
 
 std::string line_of(const archive::Manifest& m) {
@@ -107,21 +114,24 @@ Result<std::vector<std::string>> too_old(BackupDirectory& directory, const Backu
 Result<int> list_backups(const BackupOptions& options, const Caller& caller) {
     const auto directory = TRY(BackupDirectory::open(options, caller, Use::Read));
     TRY(directory->fetch_manifests());
-    std::vector<std::string> backups, problems;
+    json::Array backups, problems;
+    std::string lines;
     for (const std::string& id : directory->ids()) {
-        if (const auto manifest = directory->manifest(id))
-            backups.push_back(caller.json ? json_of(*manifest) : line_of(*manifest));
-        else
-            caller.tell(problems.emplace_back(manifest.error().context));
+        if (const auto manifest = directory->manifest(id)) {
+            backups.add(json_of(*manifest));
+            lines += line_of(*manifest) + "\n";
+        } else {
+            problems.add(manifest.error().context);
+            caller.tell(manifest.error().context);
+        }
     }
     if (caller.json)
-        std::puts(fmt::format(R"({{"encrypted":{},"backups":[{}],"problems":{}}})",
-                              directory->is_encrypted(), fmt::join(backups, ","),
-                              json_strings(problems))
-                      .c_str());
+        print_json(json::Object()
+                       .add("encrypted", directory->is_encrypted())
+                       .add("backups", backups)
+                       .add("problems", problems));
     else
-        std::puts(backups.empty() ? "There is no complete backup."
-                                  : fmt::format("{}", fmt::join(backups, "\n")).c_str());
+        std::fputs(lines.empty() ? "There is no complete backup.\n" : lines.c_str(), stdout);
     return problems.empty() ? kDone : kCheckFailed;
 }
 
@@ -135,8 +145,11 @@ Result<int> verify_backups(const BackupOptions& options, const Caller& caller) {
             (TRY(verifier.is_whole(id)) ? whole : damaged).push_back(id);
     std::string text = "Verified " + count_text(whole.size(), "backup") + ".";
     if (caller.json)
-        text = fmt::format(R"({{"whole":{},"damaged":{},"problems":{}}})", json_strings(whole),
-                           json_strings(damaged), json_strings(verifier.problems()));
+        text = json::Object()
+                   .add("whole", json::Array::of(whole))
+                   .add("damaged", json::Array::of(damaged))
+                   .add("problems", json::Array::of(verifier.problems()))
+                   .text();
     else if (!damaged.empty())
         text = fmt::format(
             "{}\nDamaged backups: {}. Whole backups: {}.\n"
@@ -162,9 +175,11 @@ Result<int> prune_backups(const BackupOptions& options, const Caller& caller) {
             "prune after it deletes the rest");
     const size_t kept = directory->ids().size() - doomed.size();
     if (caller.json) {
-        std::puts(fmt::format(R"({{"deleted":{},"kept":{},"freed_bytes":{},"dry_run":{}}})",
-                              json_strings(doomed), kept, bytes, options.dry_run)
-                      .c_str());
+        print_json(json::Object()
+                       .add("deleted", json::Array::of(doomed))
+                       .add("kept", kept)
+                       .add("freed_bytes", bytes)
+                       .add("dry_run", options.dry_run));
         return kDone;
     }
     for (const std::string& id : doomed)

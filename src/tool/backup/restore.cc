@@ -14,6 +14,7 @@
 #include "tool/backup/backup_cluster.h"
 #include "tool/backup/backup_directory.h"
 #include "tool/transfer/transfer_report.h"
+#include "wire/json/writer.h"
 
 namespace asterias::app {
 namespace {
@@ -321,7 +322,7 @@ Result<int> cancel(const BackupOptions& options, const Caller& caller) {
     }
     std::string text = fmt::format("Cancelled the restore of {}.", fmt::join(names, ", "));
     if (names.empty()) text = "There is no unfinished restore.";
-    if (caller.json) text = "{\"cancelled\":" + json_strings(names) + "}";
+    if (caller.json) text = json::Object().add("cancelled", json::Array::of(names)).text();
     std::puts(text.c_str());
     return kDone;
 }
@@ -354,12 +355,14 @@ Result<int> restore_backup(const BackupOptions& options, const Caller& caller) {
         names.push_back(part.name);
         keys += part.saved->keys;
     }
-    const std::string text =
-        caller.json
-            ? fmt::format(R"({{"id":{},"keyspaces":{},"keys":{},"notes":{}}})", json_string(id),
-                          json_strings(names), keys, json_strings(restore.notes()))
-            : fmt::format("Restored {} of backup {} into {}.", keys_text(keys), id,
-                          fmt::join(names, ", "));
+    const std::string text = caller.json ? json::Object()
+                                               .add("id", id)
+                                               .add("keyspaces", json::Array::of(names))
+                                               .add("keys", keys)
+                                               .add("notes", json::Array::of(restore.notes()))
+                                               .text()
+                                         : fmt::format("Restored {} of backup {} into {}.",
+                                                       keys_text(keys), id, fmt::join(names, ", "));
     std::puts(text.c_str());
     return kDone;
 }

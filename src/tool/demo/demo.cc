@@ -16,7 +16,6 @@
 
 #include "client/console/version.h"
 #include "client/operate.h"
-#include "service/node/json.h"
 #include "tool/demo/demo_round.h"
 
 namespace asterias::app {
@@ -65,12 +64,13 @@ void tell_promise(DemoScreen& screen, const DemoOptions& options, const DemoText
         "             A repeated request counts once. Every node gives the same answer.");
     screen.say("  text       " + text.source + ": " + words + what + different + " different" +
                (text.note.empty() ? "" : "; " + text.note));
-    screen.event("promised", "\"text\":" + node::quoted(text.source) +
-                                 ",\"items\":" + std::to_string(text.items.size()) +
-                                 ",\"different\":" + std::to_string(text.names.size()) +
-                                 ",\"nodes\":" + std::to_string(options.nodes) +
-                                 ",\"clients\":" + std::to_string(options.clients) +
-                                 ",\"chaos\":" + node::quoted(options.chaos));
+    screen.event("promised", json::Object()
+                                 .add("text", text.source)
+                                 .add("items", text.items.size())
+                                 .add("different", text.names.size())
+                                 .add("nodes", options.nodes)
+                                 .add("clients", options.clients)
+                                 .add("chaos", options.chaos));
 }
 
 // A cluster, a count, a verdict. The exit code.
@@ -103,7 +103,7 @@ int run_round(const DemoOptions& options, const DemoText& text, DemoScreen& scre
     if (!keep) std::filesystem::remove_all(data, ec);
     if (keep && std::filesystem::exists(data, ec)) {
         screen.say("  data       " + data);
-        screen.event("data", "\"directory\":" + node::quoted(data));
+        screen.event("data", json::Object().add("directory", data));
     } else if (asked_to_end) {
         screen.say("  ended      the nodes were stopped, and their directory was deleted");
     }
@@ -135,7 +135,7 @@ int run_demo(const DemoOptions& options) {
                    (code == kDone          ? ""
                     : code == kCheckFailed ? "; then one that is WRONG"
                                            : "; then one that was not finished"));
-        screen.event("end", "\"exact_rounds\":" + std::to_string(rounds));
+        screen.event("end", json::Object().add("exact_rounds", rounds));
     }
     // Ctrl-C is how a loop ends; before a round was done there is nothing to say 0 for.
     if (asked_to_end && code != kCheckFailed) return rounds > 0 ? kDone : kFailed;

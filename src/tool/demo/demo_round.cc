@@ -4,7 +4,6 @@
 #include <cstdio>
 
 #include "client/console/version.h"
-#include "service/node/json.h"
 #include "tool/demo/demo.h"
 
 namespace asterias::app {
@@ -17,11 +16,8 @@ constexpr size_t kWordsMin = 100'000;
 constexpr Duration kCalm = milliseconds(1500), kHold = milliseconds(2000);
 constexpr Duration kPatience = seconds(60);
 
-std::string names_of(const std::vector<size_t>& nodes) {
-    std::string names;
-    for (const size_t node : nodes)
-        names += (names.empty() ? "" : ",") + std::to_string(node + 1);
-    return names;
+json::Array numbers_of(const std::vector<size_t>& nodes) {
+    return json::Array::of(nodes, [](size_t node) { return node + 1; });
 }
 
 }  // namespace
@@ -52,24 +48,22 @@ DemoRound::DemoRound(LocalCluster& cluster, const DemoText& text, DemoScreen& sc
       done_(cluster.size(), Done::Nothing) {}
 
 int DemoRound::run() {
-    std::string nodes;
+    json::Array nodes;
     for (size_t i = 0; i < cluster_.size(); ++i)
-        nodes += std::string(i ? "," : "") +
-                 "{\"redis\":" + node::quoted(cluster_.resp(i).describe()) +
-                 ",\"http\":" + node::quoted(cluster_.http(i).describe()) +
-                 ",\"pid\":" + std::to_string(cluster_.pid(i)) + "}";
-    screen_.event("ready",
-                  "\"data\":" + node::quoted(cluster_.data()) + ",\"nodes\":[" + nodes + "]");
+        nodes.add(json::Object()
+                      .add("redis", cluster_.resp(i).describe())
+                      .add("http", cluster_.http(i).describe())
+                      .add("pid", cluster_.pid(i)));
+    screen_.event("ready", json::Object().add("data", cluster_.data()).add("nodes", nodes));
     if (plan_.drawn) {
-        std::string order, fields;
-        for (const auto& kind : plan_.kinds) {
+        std::string order;
+        for (const auto& kind : plan_.kinds)
             order += (order.empty() ? "" : ", ") + kind;
-            fields += (fields.empty() ? "" : ",") + node::quoted(kind);
-        }
         screen_.say("  chaos      " + order + " (--seed " + std::to_string(plan_.seed) +
                     " repeats it)");
-        screen_.event("plan",
-                      "\"seed\":" + std::to_string(plan_.seed) + ",\"kinds\":[" + fields + "]");
+        screen_.event(
+            "plan",
+            json::Object().add("seed", plan_.seed).add("kinds", json::Array::of(plan_.kinds)));
     }
     screen_.say("");
     start_clients();
@@ -145,7 +139,7 @@ bool DemoRound::strike(const std::string& kind) {
                                       (victims_[0] == leader ? ", the leader" : ", a follower");
     doing_ = (stops ? "SIGSTOP of " : "kill -9 of ") + who;
     tell(stops ? "SIGSTOP" : "kill -9", who, stops ? "stopped" : "killed",
-         "\"chaos\":" + node::quoted(kind) + ",\"nodes\":[" + names_of(victims_) + "]");
+         json::Object().add("chaos", kind).add("nodes", numbers_of(victims_)));
     return true;
 }
 
@@ -164,10 +158,10 @@ void DemoRound::mend() {
     }
     const std::string who = victims_.size() == cluster_.size() && cluster_.size() > 1
                                 ? "all nodes"
-                                : "node " + names_of(victims_);
+                                : "node " + std::to_string(victims_[0] + 1);
     if (!progress_.give_up)
         tell(stopped ? "SIGCONT" : "started", who + (stopped ? " continues" : " again"),
-             stopped ? "continued" : "started", "\"nodes\":[" + names_of(victims_) + "]");
+             stopped ? "continued" : "started", json::Object().add("nodes", numbers_of(victims_)));
     victims_.clear();
 }
 
@@ -181,8 +175,9 @@ void DemoRound::recovered() {
                                        : std::string()) +
              "; longest gap " + fixed(gap, 0) + " ms",
          "recovered",
-         "\"leader\":" + std::to_string(leader < cluster_.size() ? leader + 1 : 0) +
-             ",\"gap_ms\":" + fixed(gap, 1));
+         json::Object()
+             .add("leader", leader < cluster_.size() ? leader + 1 : 0)
+             .add("gap_ms", json::Fixed{gap, 1}));
 }
 
 bool DemoRound::tick() {
@@ -213,12 +208,14 @@ bool DemoRound::play_until(const std::function<bool()>& condition, Duration time
 }
 
 void DemoRound::tell(const std::string& what, const std::string& text, const std::string& kind,
-                     const std::string& fields) {
+                     const json::Object& fields) {
     char line[64];
     std::snprintf(line, sizeof line, "  %6.1f s   %-10s ", seconds_now(), what.c_str());
     screen_.say(line + text);
-    screen_.event(kind, "\"seconds\":" + fixed(seconds_now(), 3) +
-                            ",\"words\":" + std::to_string(progress_.done.load()) + "," + fields);
+    screen_.event(kind, json::Object()
+                            .add("seconds", json::Fixed{seconds_now(), 3})
+                            .add("words", progress_.done.load())
+                            .merge(fields));
 }
 
 void DemoRound::sample() {
@@ -334,16 +331,19 @@ int DemoRound::judge(const Finding& finding) {
                                     ? "WRONG"
                                     : "stopped: " + (stopped.empty() ? finding.trouble : stopped);
     screen_.say("  verdict    " + verdict);
-    screen_.event("result", std::string("\"exact\":") + (exact ? "true" : "false") +
-                                ",\"stopped\":" + (read ? "false" : "true") + ",\"verdict\":" +
-                                node::quoted(verdict) + ",\"words\":" + std::to_string(words) +
-                                ",\"passes\":" + std::to_string(work_.passes()) +
-                                ",\"different\":" + std::to_string(text_.names.size()) +
-                                ",\"wrong\":" + std::to_string(finding.wrong) + ",\"seconds\":" +
-                                fixed(taken_, 3) + ",\"gap_ms\":" + fixed(gap_ms, 1) +
-                                ",\"retries\":" + std::to_string(progress_.retries) +
-                                ",\"unknown\":" + std::to_string(progress_.unknown) +
-                                ",\"lost_answers\":" + std::to_string(progress_.lost_answers));
+    screen_.event("result", json::Object()
+                                .add("exact", exact)
+                                .add("stopped", !read)
+                                .add("verdict", verdict)
+                                .add("words", words)
+                                .add("passes", work_.passes())
+                                .add("different", text_.names.size())
+                                .add("wrong", finding.wrong)
+                                .add("seconds", json::Fixed{taken_, 3})
+                                .add("gap_ms", json::Fixed{gap_ms, 1})
+                                .add("retries", progress_.retries.load())
+                                .add("unknown", progress_.unknown.load())
+                                .add("lost_answers", progress_.lost_answers.load()));
     return exact ? kDone : read ? kCheckFailed : kFailed;
 }
 

@@ -55,7 +55,7 @@ private:
     bool play_until(const std::function<bool()>& condition, Duration time);
     // `what` for people, `kind` of the event.
     void tell(const std::string& what, const std::string& text, const std::string& kind,
-              const std::string& fields);
+              const json::Object& fields);
     DemoPicture picture();
     void sample();
     Finding check();

@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "client/console/json_output.h"
 #include "client/console/terminal.h"
-#include "service/node/json.h"
 
 namespace asterias::app {
 namespace {
@@ -179,15 +179,16 @@ std::string line_of(const DemoPicture& p) {
            " retries";
 }
 
-std::string event_of(const DemoPicture& p) {
-    std::string nodes;
-    for (const DemoNode node : p.nodes)
-        nodes += (nodes.empty() ? "" : ",") + node::quoted(name_of(node));
-    return "\"seconds\":" + fixed(p.seconds, 3) + ",\"nodes\":[" + nodes +
-           "],\"words\":" + std::to_string(p.words) + ",\"rate\":" + fixed(p.rate, 0) +
-           ",\"gap_ms\":" + fixed(p.gap_ms, 1) + ",\"retries\":" + std::to_string(p.retries) +
-           ",\"unknown\":" + std::to_string(p.unknown) +
-           ",\"lost_answers\":" + std::to_string(p.lost_answers);
+json::Object event_of(const DemoPicture& p) {
+    return json::Object()
+        .add("seconds", json::Fixed{p.seconds, 3})
+        .add("nodes", json::Array::of(p.nodes, name_of))
+        .add("words", p.words)
+        .add("rate", json::Fixed{p.rate, 0})
+        .add("gap_ms", json::Fixed{p.gap_ms, 1})
+        .add("retries", p.retries)
+        .add("unknown", p.unknown)
+        .add("lost_answers", p.lost_answers);
 }
 
 DemoScreen::DemoScreen(bool json)
@@ -205,10 +206,9 @@ void DemoScreen::say(const std::string& text) {
     std::fflush(stdout);
 }
 
-void DemoScreen::event(const std::string& kind, const std::string& fields) {
+void DemoScreen::event(const std::string& kind, const json::Object& fields) {
     if (mode_ != Mode::Events) return;
-    std::printf("{\"event\":\"%s\"%s%s}\n", kind.c_str(), fields.empty() ? "" : ",",
-                fields.c_str());
+    print_json(json::Object().add("event", kind).merge(fields));
     std::fflush(stdout);
 }
 

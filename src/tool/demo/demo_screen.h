@@ -9,6 +9,8 @@
 #include <string_view>
 #include <vector>
 
+#include "wire/json/writer.h"
+
 namespace asterias::app {
 
 enum class DemoNode : uint8_t { Serves, Leads, Silent, Killed, Stopped, Starting };
@@ -38,7 +40,7 @@ std::string in_doubt(const DemoPicture& picture);
 // The picture as one line.
 std::string line_of(const DemoPicture& picture);
 // The picture as the fields of an event.
-std::string event_of(const DemoPicture& picture);
+json::Object event_of(const DemoPicture& picture);
 
 // 1234567 as 1,234,567.
 std::string grouped(uint64_t n);
@@ -51,8 +53,8 @@ public:
     ~DemoScreen() { clear(); }
     // A line that stays: above the picture, if there is one. Nothing with --json.
     void say(const std::string& text);
-    // `"name":value,...` of an event, its kind first. Nothing without --json.
-    void event(const std::string& kind, const std::string& fields);
+    // Prints the kind and the fields of an event. Nothing without --json.
+    void event(const std::string& kind, const json::Object& fields);
     // Does what it has to when it is time.
     void show(const DemoPicture& picture);
     // Takes the picture away.

@@ -1,11 +1,10 @@
 #include "tool/demo/demo_watch.h"
 
 #include <algorithm>
-#include <cstdlib>
 
 #include "client/client.h"
-#include "client/fields.h"
 #include "tool/demo/demo_load.h"
+#include "wire/json/json.h"
 
 namespace asterias::app {
 
@@ -69,12 +68,13 @@ void DemoWatch::look_at(size_t node) {
     const auto status = http_get(cluster_.http(node), "/status", milliseconds(500));
     View view{.generation = generation, .leader = views_.size()};
     if (status) {
-        const size_t at = status->find(std::string("\"keyspace\":\"") + kDemoKeyspace + "\"");
+        const json::Value page = json::parse_or_null(*status);
         view.answers = true;
-        view.holds = at != std::string::npos;
-        if (view.holds) {
-            view.term = std::strtoull(json_field(*status, "term", at).c_str(), nullptr, 10);
-            view.leader = cluster_.leader_in(*status, kDemoKeyspace);
+        for (const json::Value& group : page.array("groups")) {
+            if (group.string("keyspace") != kDemoKeyspace) continue;
+            view.holds = true;
+            view.term = group.number("term");
+            view.leader = cluster_.index_of(page, group.number("leader"));
         }
     }
     const std::lock_guard lock(mutex_);

@@ -5,8 +5,8 @@
 #include <cstdio>
 #include <cstring>
 
+#include "client/console/json_output.h"
 #include "client/console/log_sink.h"
-#include "client/console/text.h"
 #include "client/console/version.h"
 #include "client/operate.h"
 #include "runtime/epoll/runtime.h"
@@ -60,18 +60,22 @@ void print_card(const LocalCluster& cluster, const DevOptions& options,
     std::fflush(stdout);
 }
 
-void print_json(const LocalCluster& cluster, const DevOptions& options,
-                const std::string& dashboard, double seconds_taken) {
-    std::string nodes;
+void print_summary_json(const LocalCluster& cluster, const DevOptions& options,
+                        const std::string& dashboard, double seconds_taken) {
+    json::Array nodes;
     for (size_t i = 0; i < cluster.size(); ++i)
         if (cluster.running(i))
-            nodes += std::string(nodes.empty() ? "" : ",") +
-                     "{\"node\":" + std::to_string(cluster.number(i)) +
-                     ",\"directory\":" + json_string(cluster.directory(i)) + ",\"redis\":\"" +
-                     cluster.resp(i).describe() + "\",\"http\":\"" + cluster.http(i).describe() +
-                     "\",\"pid\":" + std::to_string(cluster.pid(i)) + "}";
-    std::printf("{\"ready_seconds\":%.3f,\"dashboard\":\"%s\",\"data\":%s,\"nodes\":[%s]}\n",
-                seconds_taken, dashboard.c_str(), json_string(options.data).c_str(), nodes.c_str());
+            nodes.add(json::Object()
+                          .add("node", cluster.number(i))
+                          .add("directory", cluster.directory(i))
+                          .add("redis", cluster.resp(i).describe())
+                          .add("http", cluster.http(i).describe())
+                          .add("pid", cluster.pid(i)));
+    print_json(json::Object()
+                   .add("ready_seconds", json::Fixed{seconds_taken, 3})
+                   .add("dashboard", dashboard)
+                   .add("data", options.data)
+                   .add("nodes", nodes));
     std::fflush(stdout);
 }
 
@@ -121,7 +125,7 @@ Result<int> supervise(LocalCluster& cluster, const DevOptions& options, double s
         }
         dashboard = std::make_unique<DevDashboard>(shard, cluster, *door);
         const std::string url = "http://" + door->address().describe() + "/";
-        (options.json ? print_json : print_card)(cluster, options, url, seconds_taken);
+        (options.json ? print_summary_json : print_card)(cluster, options, url, seconds_taken);
         scope.spawn("dev.watch", watch(*runtime, *dashboard, code));
     });
     return code;

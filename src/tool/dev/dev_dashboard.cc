@@ -4,13 +4,12 @@
 #include <numeric>
 
 #include "edge/dashboard/files.h"
-#include "edge/dashboard/object.h"
 #include "tool/dev/dev_forward.h"
+#include "wire/json/writer.h"
 
 namespace asterias::app {
 namespace {
 
-using dashboard::Object;
 using edge_http::Request;
 using edge_http::Rule;
 
@@ -19,9 +18,9 @@ constexpr size_t kMarks = 80;
 constexpr Duration kWarmUp = milliseconds(750);  // a fault needs writes that it could lose
 constexpr Duration kOrderTime = seconds(20), kWhyTime = seconds(3);
 
-std::string checker_json(const Checker::Figures& f) {
+json::Object checker_json(const Checker::Figures& f) {
     constexpr std::string_view kStates[] = {"idle", "running", "finishing", "finished"};
-    return Object()
+    return json::Object()
         .add("state", kStates[static_cast<size_t>(f.state)])
         .add("acknowledged", std::reduce(f.acknowledged.begin(), f.acknowledged.end()))
         .add("refused", f.refused)
@@ -29,9 +28,8 @@ std::string checker_json(const Checker::Figures& f) {
         .add("verified", f.verdict.verified)
         .add("lost", f.verdict.lost)
         .add("wrong", f.verdict.wrong)
-        .raw("current", f.current ? "true" : "false")
-        .add("gap_ms", static_cast<uint64_t>(f.gap / milliseconds(1)))
-        .text();
+        .add("current", f.current)
+        .add("gap_ms", f.gap / milliseconds(1));
 }
 
 }  // namespace
@@ -173,21 +171,19 @@ void DevDashboard::record_availability() {
 }
 
 std::string DevDashboard::state_json() const {
-    std::vector<std::string> nodes(cluster_.size());
-    for (size_t i = 0; i < nodes.size(); ++i)
-        nodes[i] = Object()
-                       .add("node", faults_.number(i))
-                       .add("process", faults_.process(i))
-                       .add("availability", availability_[i].marks)
-                       .text();
+    json::Array nodes;
+    for (size_t i = 0; i < cluster_.size(); ++i)
+        nodes.add(json::Object()
+                      .add("node", faults_.number(i))
+                      .add("process", faults_.process(i))
+                      .add("availability", availability_[i].marks));
     const auto link = [this](const Faults::Link& ends) {
-        return "[" + std::to_string(faults_.number(ends[0])) + "," +
-               std::to_string(faults_.number(ends[1])) + "]";
+        return json::Array().add(faults_.number(ends[0])).add(faults_.number(ends[1]));
     };
-    return Object()
-        .list("nodes", nodes, std::identity())
-        .list("cuts", faults_.cuts(), link)
-        .raw("checker", checker_json(figures()))
+    return json::Object()
+        .add("nodes", nodes)
+        .add("cuts", json::Array::of(faults_.cuts(), link))
+        .add("checker", checker_json(figures()))
         .text();
 }
 

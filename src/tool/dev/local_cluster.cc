@@ -25,7 +25,6 @@
 #include "app/config/ports.h"
 #include "client/client.h"
 #include "client/console/version.h"
-#include "client/fields.h"
 #include "runtime/epoll/disk.h"
 #include "service/node/keyspaces.h"
 #include "service/node/node_shard.h"
@@ -73,6 +72,8 @@ pid_t run_program(const std::vector<std::string>& arguments, const std::string& 
         ::dup2(log, 1);
         ::dup2(log, 2);
     }
+    ::close_range(STDERR_FILENO + 1, ~0U,
+                  CLOSE_RANGE_CLOEXEC);  // libcurl does not mark its sockets
     std::vector<char*> argv;
     for (const auto& a : arguments)
         argv.push_back(const_cast<char*>(a.c_str()));
@@ -102,6 +103,11 @@ std::string last_words(const std::string& file, uintmax_t from) {
     for (const auto& line : lines)
         text += "\n  | " + line;
     return text;
+}
+
+bool all_have_leaders(const json::Value& status) {
+    const auto has_leader = [](const json::Value& group) { return group.number("leader") != 0; };
+    return status.has("groups") && std::ranges::all_of(status.array("groups"), has_leader);
 }
 
 }  // namespace
@@ -386,7 +392,7 @@ bool LocalCluster::wait_ready(Duration timeout) {
     for (size_t i = 0; i < pids_.size();) {
         if (SteadyClock::now() > deadline) return false;
         auto status = http_get(http(i), "/status", seconds(1));
-        bool ready = status ? status->contains("\"groups\":") && !status->contains("\"leader\":0")
+        bool ready = status ? all_have_leaders(json::parse_or_null(*status))
                             : !running(i) && was_removed(*this, i);
         if (ready) {
             ++i;
@@ -402,17 +408,10 @@ bool LocalCluster::wait_ready(Duration timeout) {
     return true;
 }
 
-size_t LocalCluster::leader_in(const std::string& status, const std::string& keyspace) const {
-    const size_t at = status.find("\"keyspace\":\"" + keyspace + "\"");
-    if (at == std::string::npos) return size();
-    const std::string node = json_field(status, "leader", at);
-    if (node.empty() || node == "0") return size();
-    // The node's number is the cluster's, its index is ours: matched by the peer port.
-    const size_t member = status.find("{\"node\":" + node + ",\"peer\":");
-    if (member == std::string::npos) return size();
-    const std::string address = json_field(status, "peer", member);
-    for (size_t k = 0; k < size(); ++k)
-        if (peer(k).describe() == address) return k;
+size_t LocalCluster::index_of(const json::Value& status, uint64_t node) const {
+    for (const json::Value& member : status.array("members"))
+        for (size_t k = 0; k < size() && member.number("node") == node; ++k)
+            if (peer(k).describe() == member.string("peer")) return k;
     return size();
 }
 

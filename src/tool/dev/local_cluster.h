@@ -11,6 +11,7 @@
 #include "base/result.h"
 #include "base/time.h"
 #include "port/net.h"
+#include "wire/json/json.h"
 
 namespace asterias::app {
 
@@ -72,9 +73,9 @@ public:
     // How node `node` is started, ready to paste.
     std::string command_line(size_t node) const;
     size_t running_count() const;
-    // Index of the node that leads this keyspace, by what a node answered at /status; size() if it
-    // knows none. Any thread.
-    size_t leader_in(const std::string& status, const std::string& keyspace) const;
+    // The index of the node with this number in a reply of /status, or size() if there is none. Any
+    // thread.
+    size_t index_of(const json::Value& status, uint64_t node) const;
 
 private:
     static uint16_t port_of(uint16_t base, size_t node) {

@@ -1,3 +1,3 @@
 module(COLD
-       DEPS base port runtime/epoll service/node edge/http edge/dashboard client/console
+       DEPS base wire/json port runtime/epoll service/node edge/http edge/dashboard client/console
             client app/config)

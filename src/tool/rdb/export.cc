@@ -2,6 +2,7 @@
 // of the names, and renames that file when it is complete.
 #include <filesystem>
 
+#include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
 #include "tool/rdb/export_names.h"
@@ -250,8 +251,10 @@ Summary Export::summary() const {
     const std::string bytes = std::to_string(file_.size());
     return {.sentence = "Exported " + keys_text(keys_) + " to " + shown(options_.file) + " (" +
                         bytes + " bytes). " + readers_of(version_),
-            .fields = json_bytes("file", options_.file) + ",\"exported\":" + std::to_string(keys_) +
-                      ",\"bytes\":" + bytes + ",\"rdb_version\":" + std::to_string(version_)};
+            .fields = bytes_field("file", options_.file)
+                          .add("exported", keys_)
+                          .add("bytes", file_.size())
+                          .add("rdb_version", version_)};
 }
 
 Result<> check_target(const TransferOptions& options) {

@@ -5,6 +5,7 @@
 #include <bit>
 #include <filesystem>
 
+#include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
 #include "facet/hash/hash.h"
@@ -312,9 +313,10 @@ Summary summary_of(const Counts& counts, uint64_t problems) {
     if (counts.equal) sentence += " Already there: " + keys_text(counts.equal) + ".";
     if (counts.expired) sentence += " Expired: " + keys_text(counts.expired) + ".";
     if (problems) sentence += " Not imported: " + std::to_string(problems) + ", listed above.";
-    return {sentence, "\"imported\":" + std::to_string(counts.imported) +
-                          ",\"already_there\":" + std::to_string(counts.equal) +
-                          ",\"expired\":" + std::to_string(counts.expired)};
+    return {sentence, json::Object()
+                          .add("imported", counts.imported)
+                          .add("already_there", counts.equal)
+                          .add("expired", counts.expired)};
 }
 
 Result<TransferFile> scratch_file() {
@@ -334,9 +336,7 @@ Result<TransferFile> state_file(const std::string& path, const Caller& caller) {
 Result<int> refuse_strictly(const Caller& caller, Ledger& found) {
     const std::string why =
         "Nothing was imported, because of --strict and the problems that are listed.";
-    TRY(print_result(
-        caller, found,
-        {why, "\"error\":" + json_string(why) + ",\"exit_code\":" + std::to_string(kRefused)}));
+    TRY(print_result(caller, found, {why, error_fields(why, kRefused)}));
     return kRefused;
 }
 

@@ -1,1 +1,1 @@
-module(COLD DEPS base wire/rdb core/collection facet/hash client/console tool/transfer)
+module(COLD DEPS base wire/json wire/rdb core/collection facet/hash client/console tool/transfer)

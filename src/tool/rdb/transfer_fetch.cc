@@ -14,10 +14,13 @@ using Take = std::function<Result<>(size_t, const Fetched&)>;
 constexpr uint64_t kFetchBytesAtOnce = 4 * 1024 * 1024, kFetchElementsAtOnce = 4096;
 // By MEMORY USAGE. The DUMP of a larger collection may exceed command-timeout on a busy leader.
 constexpr int64_t kExportAtomicBytesMax = 16 * 1024 * 1024;
+// A key may change its type between DUMP and TYPE, but an error that stays must end the export.
+constexpr int kDumpAttempts = 10;
 
-bool is_too_large(const resp::Value& reply) {
-    return reply.is_error() && (reply.text.view().contains("(reply-bytes-max)") ||
-                                reply.text.view().contains("(dump-elements-max)"));
+// A reply that would be too large has no code of its own. If an ERR has another cause, the smaller
+// read that follows meets that cause, too.
+bool may_be_too_large(const resp::Value& reply) {
+    return reply.is_error() && reply.text.view().starts_with("ERR ");
 }
 
 // Four commands that read something of a key together with its deadline.
@@ -39,7 +42,7 @@ public:
     Fetch(Link& link, std::span<const std::string> keys, const Take& take)
         : link_(link), keys_(keys), take_(take) {}
 
-    Result<> dump(size_t from, size_t to) {
+    Result<> dump(size_t from, size_t to, int attempt = 0) {
         std::vector<Link::Command> commands;
         for (size_t i = from; i < to; ++i)
             append_read(commands, "DUMP", keys_[i]);
@@ -47,8 +50,8 @@ public:
         for (size_t i = from; i < to; ++i) {
             const resp::Value& reply = replies[i - from];
             const resp::Value& payload = reply.items.size() == 2 ? reply.items[0] : reply;
-            if (is_too_large(payload)) {
-                TRY(large(i));
+            if (may_be_too_large(payload) && attempt < kDumpAttempts) {
+                TRY(large(i, attempt));
             } else if (payload.is_error() || reply.items.size() != 2) {
                 return refusal(payload);
             } else if (!payload.is_null()) {
@@ -59,7 +62,7 @@ public:
         return {};
     }
 
-    Result<> large(size_t i) {
+    Result<> large(size_t i, int attempt = 0) {
         std::vector<Link::Command> commands;
         append_read(commands, "TYPE", keys_[i]);
         const auto reply = TRY(link_.ask_all(std::move(commands), kReadWidth)).front();
@@ -70,7 +73,7 @@ public:
                                                                 {"hash", Type::Hash}};
         for (const auto& [name, type] : kTypes)
             if (reply.items[0].text.view() == name) return take_(i, {type, deadline_in(reply), {}});
-        return dump(i, i + 1);  // a string, or it has just been deleted
+        return dump(i, i + 1, attempt + 1);  // a string, or it has just been deleted
     }
 
 private:
@@ -88,7 +91,7 @@ public:
     Result<bool> read(const rdb::Visitor& visit) {
         while (!ended_) {
             const resp::Value reply = TRY(link_.ask(command()));
-            if (is_too_large(reply) && count_ > 1) {
+            if (may_be_too_large(reply) && count_ > 1) {
                 count_ = 1;
                 continue;
             }

@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <unistd.h>
 
+#include "client/console/json_output.h"
 #include "client/console/terminal.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
@@ -39,27 +40,28 @@ void Progress::show(uint64_t done, uint64_t keys) {
     write_controls(stderr, terminal_ ? kEraseLine + line + "\r" : line + "\n");
 }
 
-std::string keys_text(uint64_t count) {
-    return std::to_string(count) + (count == 1 ? " key" : " keys");
-}
+std::string keys_text(uint64_t count) { return count_text(count, "key"); }
 
 Result<> print_result(const Caller& caller, Ledger& ledger, const Summary& summary) {
-    if (caller.json) std::printf("{%s,\"problems\":[", summary.fields.c_str());
-    const char* comma = "";
-    auto listed = ledger.for_each([&](const Problem& problem) {
-        std::string where;
-        if (const auto database = problem.database; database && caller.json)
-            where = "\"database\":" + std::to_string(*database) + "," +
-                    json_bytes("key", problem.key) + ",";
-        else if (database)
-            where = "db" + std::to_string(*database) + "\t" + shown(problem.key) + "\t";
-        if (caller.json)
-            std::printf("%s\n{%s\"reason\":%s}", std::exchange(comma, ","), where.c_str(),
-                        json_string(problem.reason).c_str());
-        else
+    if (!caller.json) {
+        auto listed = ledger.for_each([](const Problem& problem) {
+            std::string where;
+            if (problem.database)
+                where = "db" + std::to_string(*problem.database) + "\t" + shown(problem.key) + "\t";
             std::puts((where + shown(problem.reason)).c_str());
+        });
+        std::puts(summary.sentence.c_str());
+        return listed;
+    }
+    json::Listing listing;
+    std::fputs(json::Listing::begin(summary.fields, "problems").c_str(), stdout);
+    auto listed = ledger.for_each([&](const Problem& problem) {
+        json::Object item;
+        if (problem.database)
+            item.add("database", *problem.database).merge(bytes_field("key", problem.key));
+        std::fputs(listing.item(item.add("reason", problem.reason)).c_str(), stdout);
     });
-    std::puts(caller.json ? "]}" : summary.sentence.c_str());
+    std::fputs(json::Listing::end().c_str(), stdout);
     return listed;
 }
 

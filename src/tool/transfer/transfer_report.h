@@ -6,6 +6,7 @@
 
 #include "client/operate.h"
 #include "tool/transfer/transfer_ledger.h"
+#include "wire/json/writer.h"
 
 namespace asterias::app {
 
@@ -30,7 +31,8 @@ std::string keys_text(uint64_t count);
 
 // Prints the problems and `sentence`, or with --json the problems and `fields`.
 struct Summary {
-    std::string sentence, fields;
+    std::string sentence;
+    json::Object fields;
 };
 Result<> print_result(const Caller& caller, Ledger& ledger, const Summary& summary);
 
