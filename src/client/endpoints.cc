@@ -68,7 +68,7 @@ Result<port::Address> cross(const port::Address& given, PortKind from, PortKind 
     if (!here)
         return fail(here.error().code == Errc::Conflict ? Errc::Conflict : Errc::NotFound,
                     here.error().context);
-    const port::Address found{given.host, here->other_port};
+    port::Address found{given.host, here->other_port};
     const auto there = to.ask(found);
     if (there && there->cluster == here->cluster) return found;
     if (!there && there.error().code == Errc::Conflict) return std::unexpected(there.error());

@@ -181,11 +181,11 @@ private:
 }  // namespace
 
 Result<HttpAnswer> http_exchange(const HttpRequest& request) {
-    static const Result<Libcurl> curl = load_libcurl();
-    if (!curl) return std::unexpected(curl.error());
+    static const Result<Libcurl> kCurl = load_libcurl();
+    if (!kCurl) return std::unexpected(kCurl.error());
     Result<HttpAnswer> answer;
     for (const runtime::SocketAddress& to : TRY(resolve(request.address))) {
-        Transfer transfer(*curl, request);
+        Transfer transfer(*kCurl, request);
         answer = transfer.run(to.to_address());
         if (answer || transfer.has_connected()) break;
     }
