@@ -15,7 +15,9 @@ set(CMAKE_CXX_FLAGS_DEBUG "-O1 -g -gsplit-dwarf")
 set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -g1")
 
 add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-conversion
-                    -Wno-missing-field-initializers -Werror -fno-omit-frame-pointer)
+                    -Wno-missing-field-initializers -fno-omit-frame-pointer)
+# A warning does not stop the build. It is kept beside its object, and fails the test `warnings`.
+list(PREPEND CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_SOURCE_DIR}/cmake/keep_warnings.sh)
 # No object names the folder of the clone, so the compiler cache serves other clones too.
 add_compile_options(-fdebug-compilation-dir=. -ffile-prefix-map=${CMAKE_SOURCE_DIR}/=)
 add_link_options(-fuse-ld=lld)

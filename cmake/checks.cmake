@@ -29,7 +29,9 @@ if(NOT ASTERIAS_FUZZ)
   # Every module links whole with only what it declares. The target is outside `all`, so that a
   # failure is a failed test and not a broken build.
   add_test(NAME links COMMAND ${CMAKE_COMMAND} --build ${CMAKE_BINARY_DIR} --target link_tests)
-  set_tests_properties(links PROPERTIES LABELS house)
+  house_test(warnings tools/check_warnings.py ${CMAKE_BINARY_DIR})
+  # Both run ninja, and only one ninja may work in a build directory at a time.
+  set_tests_properties(links warnings PROPERTIES LABELS house RESOURCE_LOCK build_directory)
 endif()
 
 # The simulator, briefly: each scenario, and runs that must repeat themselves. The long form is
