@@ -1,6 +1,6 @@
 # The programs. Each has a main.cc in a module, and links that module.
 add_executable(asterias src/app/main.cc)
-target_link_libraries(asterias PRIVATE asterias_app CLI11::CLI11)
+target_link_libraries(asterias PRIVATE asterias_app)
 target_compile_options(asterias PRIVATE ${COLD_OPTIONS})
 target_link_options(asterias PRIVATE LINKER:-z,relro,-z,now)  # its table of symbols is read-only
 add_executable(asterias-sim sim/main.cc)

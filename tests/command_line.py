@@ -551,10 +551,10 @@ def why(_):
         status_told = run("status", "--node", address).stdout
         expect(f":{peer} is not connected" in status_told, status_told)
         cluster.nodes[0].kill()
-        lost = "keyspace orders: no leader, so nothing is served: 2 of 3 copies are needed"
+        lost = "orders: no leader, so nothing is served: 2 of 3 copies are needed"
         poll(lambda: says(lost), 20, "what two losses mean")
         found = json.loads(run(*ask, "--keyspace", "orders", "--json").stdout)["findings"]
-        expect({"orders", ""} == {each["keyspace"] for each in found}, found)
+        expect([each["affects"] for each in found] == 2 * [["orders"]], found)
         refused(run(*ask, "--keyspace", "none"), USAGE, "no keyspace 'none'", "orders")
 
 

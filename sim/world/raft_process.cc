@@ -9,6 +9,7 @@
 #include "core/catalogue/boundary.h"
 #include "core/store/census.h"
 #include "core/store/record.h"
+#include "service/cluster/membership/leader_change.h"
 #include "service/replica/apply/state.h"
 
 namespace asterias::sim {
@@ -308,29 +309,30 @@ void RaftProcess::operate(const Operation& operation, std::function<void(std::st
 
 port::Task<> RaftProcess::operate_task(Operation op, std::function<void(std::string)> done) {
     using What = Operation::What;
-    node::Order order;
+    node::ReplicaChange order;
     order.keyspace = node::keyspace_name(*node_->member(ShardId(0)).known_catalogue(), op.group);
     order.node = op.node;
     order.from = op.from;
     // Whoever would be refused by a wise operator is the one that is looked for here.
     order.force = op.what != What::Transfer;
     order.witness = op.witness;
-    order.what = op.what == What::Add       ? node::Order::What::Add
-                 : op.what == What::Remove  ? node::Order::What::Remove
-                 : op.what == What::Replace ? node::Order::What::Replace
-                                            : node::Order::What::Transfer;
+    order.what = op.what == What::Add       ? node::ReplicaChange::What::Add
+                 : op.what == What::Remove  ? node::ReplicaChange::What::Remove
+                 : op.what == What::Replace ? node::ReplicaChange::What::Replace
+                                            : node::ReplicaChange::What::Transfer;
     Result<void> result;
     bool under_way = false;  // taken on; its end is not waited for
     if (!op.direct) {
-        auto answer = co_await node_->order(order);
+        auto answer = co_await node_->cluster().replicas().apply(order);
         if (!answer)
             result = std::unexpected(answer.error());
         else
-            under_way = answer->starts_with("{\"done\":false");
+            under_way = !answer->done;
     } else if (op.what == What::Transfer) {
-        result = co_await node_->member(ShardId(0)).transfer(op.group, op.node);
+        result = co_await node::transfer_lead(node_->member(ShardId(0)), op.group, op.node);
     } else {
-        result = co_await node_->member(ShardId(0)).change(op.group, node::change_of(order), true);
+        result = co_await node::change_members(node_->member(ShardId(0)), op.group,
+                                               node::change_of(order), true);
     }
     done(under_way ? "under way"
          : result  ? "done"
@@ -345,8 +347,8 @@ CatalogueView RaftProcess::catalogue() const {
 
 void RaftProcess::change_keyspace(bool create, bool force, std::string name, uint32_t copies,
                                   std::function<void(std::string)> done) {
-    node::KeyspaceOrder order;
-    order.what = create ? node::KeyspaceOrder::What::Create : node::KeyspaceOrder::What::Drop;
+    node::KeyspaceChange order;
+    order.what = create ? node::KeyspaceChange::What::Create : node::KeyspaceChange::What::Drop;
     order.name = std::move(name);
     order.copies = copies;
     order.move = create;
@@ -356,25 +358,25 @@ void RaftProcess::change_keyspace(bool create, bool force, std::string name, uin
     });
 }
 
-port::Task<> RaftProcess::keyspace_task(node::KeyspaceOrder order,
+port::Task<> RaftProcess::keyspace_task(node::KeyspaceChange order,
                                         std::function<void(std::string)> done) {
-    auto answer = co_await node_->order_keyspace(std::move(order));
-    done(answer ? *answer
+    auto answer = co_await node_->cluster().keyspaces().apply(std::move(order));
+    done(answer ? to_json(*answer).text()
                 : std::string(to_string(answer.error().code)) + ": " + answer.error().context);
 }
 
 void RaftProcess::change_node(const NodeWish& wish, std::function<void(std::string)> done) {
-    using What = node::NodeOrder::What;
+    using What = node::NodeChange::What;
     static constexpr What kWhat[] = {What::Drain, What::Remove, What::Cancel, What::Move};
-    const node::NodeOrder order{kWhat[static_cast<size_t>(wish.what)], wish.node, wish.to};
+    const node::NodeChange order{kWhat[static_cast<size_t>(wish.what)], wish.node, wish.to};
     birth_.shards[0]->post([this, order, done = std::move(done)]() mutable {
         scope_->spawn("sim.node", node_task(order, std::move(done)));
     });
 }
 
-port::Task<> RaftProcess::node_task(node::NodeOrder order, std::function<void(std::string)> done) {
-    const auto answer = co_await node_->roster().order(std::move(order));
-    done(answer ? *answer : answer.error().describe());
+port::Task<> RaftProcess::node_task(node::NodeChange order, std::function<void(std::string)> done) {
+    const auto answer = co_await node_->cluster().roster().apply(std::move(order));
+    done(answer ? to_json(*answer).text() : answer.error().describe());
 }
 
 // The labels are those of service/replica.

@@ -5,6 +5,7 @@
 #include "base/metrics.h"
 #include "edge/resp/door.h"
 #include "port/scope.h"
+#include "service/cluster/services.h"
 #include "service/node/node.h"
 #include "sim/world/frame_faults.h"
 #include "sim/world/process.h"
@@ -38,8 +39,8 @@ private:
     void open_door(size_t shard);
     void give_up(const Error& error);
     port::Task<> operate_task(Operation operation, std::function<void(std::string)> done);
-    port::Task<> keyspace_task(node::KeyspaceOrder order, std::function<void(std::string)> done);
-    port::Task<> node_task(node::NodeOrder order, std::function<void(std::string)> done);
+    port::Task<> keyspace_task(node::KeyspaceChange order, std::function<void(std::string)> done);
+    port::Task<> node_task(node::NodeChange order, std::function<void(std::string)> done);
     ReplicaView view_of(const replica::Status& status) const;
     ContentView content_of(port::EngineSnapshot& snapshot, GroupId group) const;
     node::Options options() const;

@@ -5,7 +5,7 @@
 #include "client/console/version.h"
 #include "client/endpoints.h"
 #include "client/login.h"
-#include "client/view.h"
+#include "wire/admin/status.h"
 
 namespace asterias::app {
 namespace {
@@ -36,8 +36,8 @@ bool RedisDoors::find_others() {
         door ? http_get(*door, "/status", kEntryTime) : std::unexpected(door.error());
     if (!status) return false;
     std::vector<port::Address> others;
-    for (const auto& member : view_of(*status).members)
-        if (auto address = port::Address::parse(member.door); address && member.connected)
+    for (const auto& member : admin::from_text<admin::NodeStatus>(*status).members)
+        if (auto address = port::Address::parse(member.door); address && !member.away())
             others.push_back(std::move(*address));
     if (others.empty()) return false;
     addresses_ = std::move(others);

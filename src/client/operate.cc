@@ -9,7 +9,7 @@
 #include "client/console/version.h"
 #include "client/endpoints.h"
 #include "client/login.h"
-#include "client/view.h"
+#include "wire/admin/status.h"
 #include "wire/json/json.h"
 
 namespace asterias::app {
@@ -46,7 +46,7 @@ Result<port::Address> first_of(const std::vector<port::Address>& doors) {
 // The cluster of the node that is silent, not one that happens to be beside it.
 bool has_dev_door(const port::Address& door) {
     const auto status = http_get(door, "/status", kOperateSoon);
-    return status && std::ranges::any_of(view_of(*status).members,
+    return status && std::ranges::any_of(admin::from_text<admin::NodeStatus>(*status).members,
                                          [](const auto& m) { return m.door == kDevDoor; });
 }
 

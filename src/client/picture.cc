@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "client/metrics.h"
 #include "wire/json/json.h"
 
 namespace asterias::app {
@@ -93,7 +94,7 @@ std::map<uint64_t, Photographer::Said> Photographer::ask_all(Error& trouble) {
                 errors[i] = status.error();
                 return;
             }
-            answers[i].view = view_of(*status);
+            answers[i].view = admin::from_text<admin::NodeStatus>(*status);
             if (const auto metrics = http_get(doors[i], "/metrics", kPatience))
                 answers[i].counters = metrics_in(*metrics);
         });
@@ -154,14 +155,14 @@ void Photographer::add_groups(Picture& picture, const std::map<uint64_t, Said>& 
             if (const auto commands = rate(node, each, name))
                 group.commands = group.commands.value_or(0) + *commands;
             // Its leader knows best, of several that think so the one of the highest term.
-            const auto weight = [](const View::Group& v) {
-                return std::pair(v.role == "Leader", v.term);
+            const auto weight = [](const admin::NodeStatus::Group& v) {
+                return std::pair(v.leads(), v.term);
             };
             if (group.said.group == 0 || weight(g) > weight(group.said)) group.said = g;
         }
     for (auto& [id, group] : groups) {
         for (const auto& copy : group.said.peers)
-            if (group.said.role == "Leader")
+            if (group.said.leads())
                 group.behind =
                     std::max(group.behind, group.said.last - std::min(group.said.last, copy.match));
         picture.groups.push_back(std::move(group));

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "client/probe.h"
-#include "client/view.h"
+#include "wire/admin/status.h"
 
 namespace asterias::app {
 
@@ -26,7 +26,7 @@ struct Picture {
         std::optional<Probe::Seen> reads;
     };
     struct Group {
-        View::Group said;  // by its leader, else by whoever holds it
+        admin::NodeStatus::Group said;  // by its leader, else by whoever holds it
         std::optional<double> commands;
         uint64_t behind = 0;  // entries that the last copy lacks, as its leader knows
     };
@@ -47,7 +47,7 @@ public:
 
 private:
     struct Said {
-        std::optional<View> view;
+        std::optional<admin::NodeStatus> view;
         std::map<std::string, double> counters;
     };
     using Clock = std::chrono::steady_clock;

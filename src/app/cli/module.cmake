@@ -1,5 +1,5 @@
 module(COLD
-       DEPS base wire/json runtime/epoll service/node client/console client app/config
-            tool/transfer tool/rdb tool/backup tool/bench sim/replay lab/experiments
-       HEAVY fmt::fmt CLI11::CLI11)
+       DEPS base wire/json wire/admin runtime/epoll client/console client app/config sim/replay
+            lab/experiments
+       HEAVY fmt::fmt)
 embed_text(asterias_app_cli docs/map.md app/cli/concepts.h app::map_text)

@@ -4,7 +4,8 @@
 
 #include "app/cli/concepts.h"
 #include "client/console/json_output.h"
-#include "client/view.h"
+#include "client/metrics.h"
+#include "wire/admin/status.h"
 #include "wire/json/json.h"
 
 namespace asterias::app {
@@ -50,7 +51,7 @@ TEST(text, what_is_cut_ends_between_characters) {
 }
 
 TEST(view, fields_of_one_object_are_not_taken_from_the_next) {
-    const View view = view_of(
+    const admin::NodeStatus view = admin::from_text<admin::NodeStatus>(
         R"({"cluster":"c","node":2,"incarnation":7,"members":[)"
         R"({"node":1,"peer":"a:1","door":"a:2","connected":false,"since":"long"},)"
         R"({"node":2,"peer":"b:1","door":"b:2"}],"groups":[)"
@@ -63,8 +64,8 @@ TEST(view, fields_of_one_object_are_not_taken_from_the_next) {
         R"("last":0,"damage":"a block","peers":[]}],"shards":[{"shard":0}]})");
     EXPECT_EQ(view.node, 2u);
     ASSERT_EQ(view.members.size(), 2u);
-    EXPECT_FALSE(view.members[0].connected);
-    EXPECT_TRUE(view.members[1].connected);
+    EXPECT_TRUE(view.members[0].away());
+    EXPECT_FALSE(view.members[1].away());
     EXPECT_EQ(view.members[1].door, "b:2");
     ASSERT_EQ(view.groups.size(), 3u);
     EXPECT_EQ(view.groups[0].below, "few");
@@ -73,13 +74,12 @@ TEST(view, fields_of_one_object_are_not_taken_from_the_next) {
     EXPECT_EQ(view.groups[0].peers[0].match, 2u);
     EXPECT_FALSE(view.groups[0].peers[1].heard);
     EXPECT_EQ(view.groups[1].up(), "?");
-    EXPECT_EQ(view.groups[1].stopped, "damage");
-    EXPECT_EQ(view.groups[1].damage, "") << "once is enough";
+    EXPECT_EQ(view.groups[1].why, "damage");
     EXPECT_EQ(view.groups[2].damage, "a block");
     EXPECT_FALSE(view.groups[2].well());
     EXPECT_TRUE(view.groups[1].peers.empty());
-    EXPECT_TRUE(view_of("").groups.empty());
-    EXPECT_TRUE(view_of("{\"groups\":[{\"group\":").groups.size() <= 1);
+    EXPECT_TRUE(admin::from_text<admin::NodeStatus>("").groups.empty());
+    EXPECT_TRUE(admin::from_text<admin::NodeStatus>("{\"groups\":[{\"group\":").groups.size() <= 1);
 }
 
 TEST(view, metrics_are_read_by_name_and_labels) {

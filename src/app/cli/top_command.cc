@@ -83,10 +83,10 @@ std::vector<std::string> lines_of(const Picture& p) {
         all.push_back(line("%-5s %-21s %10s %7s %8s %9s %8s", id(s.group).c_str(),
                            s.keyspace.c_str(), number(g.commands).c_str(),
                            s.leader ? id(s.leader).c_str() : "none", id(s.term).c_str(),
-                           s.up().c_str(), s.role == "Leader" ? id(g.behind).c_str() : "?"));
-        if (!s.stopped.empty()) all.push_back("      stopped: " + s.stopped);
-        if (!s.damage.empty()) all.push_back("      damaged: " + s.damage);
-        if (!s.below.empty()) all.push_back("      " + s.below);
+                           s.up().c_str(), s.leads() ? id(g.behind).c_str() : "?"));
+        if (s.why) all.push_back("      stopped: " + *s.why);
+        if (s.damage && !s.why) all.push_back("      damaged: " + *s.damage);
+        if (s.below) all.push_back("      " + *s.below);
     }
     return all;
 }
@@ -112,17 +112,14 @@ json::Object json_of_node(const Picture::Node& n) {
 }
 
 json::Object json_of_group(const Picture::Group& g) {
-    const auto count = [](const std::string& digits) {
-        return digits.empty() ? std::nullopt : std::optional(json::Raw{digits});
-    };
     const auto& s = g.said;
     return json::Object()
         .add("group", s.group)
         .add("leader", s.leader)
         .add("term", s.term)
-        .add("copies", count(s.copies))
-        .add("wanted", count(s.wanted))
-        .add("heard", count(s.heard))
+        .add("copies", s.copies)
+        .add("wanted", s.wanted)
+        .add("heard", s.heard)
         .add("behind", g.behind)
         .add("well", s.well())
         .add("keyspace", s.keyspace)

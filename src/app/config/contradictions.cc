@@ -8,7 +8,7 @@
 #include "base/check.h"
 #include "proto/http/request.h"
 #include "runtime/epoll/host.h"
-#include "service/node/join.h"
+#include "service/node/identity/join.h"
 
 namespace asterias::config {
 namespace {

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "service/node/identity.h"
+#include "service/node/identity/identity.h"
 
 namespace asterias::app {
 

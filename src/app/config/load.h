@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "app/config/settings.h"
+#include "core/catalogue/nodes.h"
 
 namespace asterias::config {
 

@@ -1,1 +1,2 @@
-module(COLD DEPS base proto/resp proto/http runtime/epoll service/node edge/resp edge/http)
+module(COLD DEPS base core/catalogue proto/resp proto/http runtime/epoll service/node/identity
+            service/node/shard edge/resp edge/http)

@@ -17,7 +17,7 @@
 #include "edge/resp/door.h"
 #include "runtime/epoll/password.h"
 #include "runtime/epoll/runtime.h"
-#include "service/node/node_shard.h"
+#include "service/node/shard/options.h"
 
 namespace asterias::config {
 

@@ -14,8 +14,8 @@
 #include "app/config/cluster.h"
 #include "app/config/identity_file.h"
 #include "client/console/json_output.h"
-#include "service/node/findings.h"
-#include "service/node/keyspaces.h"
+#include "service/cluster/health/findings.h"
+#include "service/node/identity/keyspaces.h"
 
 namespace asterias::app {
 namespace {

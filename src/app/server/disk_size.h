@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "service/node/node_shard.h"
+#include "service/node/shard/options.h"
 
 namespace asterias::app {
 

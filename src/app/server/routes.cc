@@ -1,121 +1,18 @@
 #include "app/server/routes.h"
 
-#include <charconv>
+#include <algorithm>
 
-#include "app/config/cluster.h"
+#include "app/admin/table.h"
 #include "edge/http/pages.h"
-#include "runtime/epoll/host.h"
+#include "service/cluster/health/probes.h"
+#include "service/cluster/services.h"
 #include "service/node/node.h"
-#include "wire/json/json.h"
 
 namespace asterias::app {
 namespace {
 
 using edge_http::Request;
 using edge_http::Rule;
-// The node and the request outlive these tasks.
-using Json = port::Task<Result<std::string>>;
-
-// These two were released with status 404 for a POST.
-Json why(node::Node& node, Request& request) {
-    if (request.changes()) co_return fail(Errc::NotFound, "there is no page " + request.path);
-    co_return co_await node.why_json(request.query["keyspace"]);
-}
-
-Json nodes(node::Node& node, Request& request) {
-    if (request.changes()) co_return fail(Errc::NotFound, "there is no page " + request.path);
-    co_return co_await node.nodes_json();
-}
-
-Json upgrade(node::Node& node, Request& request) {
-    const std::string& op = request.query["op"];
-    if (request.changes() && op != "finalize")
-        co_return fail(Errc::InvalidArgument, "op must be finalize, not '" + op + "'");
-    co_return co_await node.upgrade(request.changes());
-}
-
-Json keyspace(node::Node& node, Request& request) {
-    auto order = node::keyspace_order_of(request.query, request.changes());
-    if (!order) co_return std::unexpected(order.error());
-    co_return co_await node.order_keyspace(std::move(*order));
-}
-
-Json replica(node::Node& node, Request& request) {
-    node::Order order;
-    order.keyspace = request.query["keyspace"];
-    order.witness = request.query["witness"] == "1";
-    order.force = request.query["force"] == "1";
-    if (request.changes()) {
-        const auto what = node::what_of(request.query["op"]);
-        if (!what) co_return std::unexpected(what.error());
-        order.what = *what;
-    }
-    for (const auto& [name, number] : {std::pair{"node", &order.node}, {"from", &order.from}}) {
-        const std::string& text = request.query[name];
-        const auto [end, ec] =
-            std::from_chars(text.data(), text.data() + text.size(), number->value);
-        if (!text.empty() && (ec != std::errc() || end != text.data() + text.size()))
-            co_return fail(Errc::InvalidArgument,
-                           std::string(name) + ": '" + text + "' is not a number");
-    }
-    co_return co_await node.order(order);
-}
-
-Json roster(node::Node& node, Request& request) {
-    auto order = node::node_order_of(request.query, request.changes());
-    if (!order) co_return std::unexpected(order.error());
-    const std::string& host = order->to.host;
-    if (!host.empty() && (!runtime::parse_host(host) || host == "0.0.0.0" || host == "::"))
-        co_return fail(
-            Errc::InvalidArgument,
-            "'" + host + "' is not the address of a machine: give a numeric one, as for --host");
-    co_return co_await node.roster().order(std::move(*order));
-}
-
-std::string object_of(const std::map<std::string, std::string>& texts) {
-    std::string out;
-    for (const auto& [name, text] : texts)
-        out += (out.empty() ? "" : ",") + json::quoted(name) + ":" + json::quoted(text);
-    return "{" + out + "}";
-}
-
-Json settings(node::ClusterAccess& access, const config::Loaded& running, Request& request) {
-    if (request.changes()) {
-        const std::string& op = request.query["op"];
-        if (op != "set" && op != "unset")
-            co_return fail(Errc::InvalidArgument, "op must be set or unset, not '" + op + "'");
-        const auto value = op == "set" ? std::optional(request.query["value"]) : std::nullopt;
-        const auto stored = co_await access.change_catalogue(
-            [&](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
-                return with_settings(
-                    now, TRY(config::changed(now.settings, request.query["name"], value)));
-            });
-        if (!stored) co_return std::unexpected(stored.error());
-    }
-    if (const uint64_t wanted = std::strtoull(request.query["generation"].c_str(), nullptr, 10))
-        co_await access.pause(node::ClusterAccess::kAsk, wanted - 1);
-    co_return "{\"generation\":" + std::to_string(access.catalogue()->generation) +
-        ",\"settings\":" + object_of(running.cluster) + ",\"unused\":" + object_of(running.unused) +
-        "}";
-}
-
-struct Row {
-    const char* name;
-    std::string_view methods;
-    Rule rule;
-    Json (*answer)(node::Node&, Request&);
-};
-
-// Each row is served as /v1/NAME with its rule, and as /v1/admin/NAME with Rule::Operator. A new
-// row takes Rule::Operator; Rule::Order is for those that were released without users.
-constexpr Row kRows[] = {
-    {"why", "GET, POST", Rule::Order, why},
-    {"nodes", "GET, POST", Rule::Order, nodes},
-    {"upgrade", "GET, POST", Rule::Order, upgrade},
-    {"replica", "GET, POST", Rule::Order, replica},
-    {"keyspace", "GET, POST", Rule::Order, keyspace},
-    {"node", "GET, POST", Rule::Operator, roster},
-};
 
 int status_of(Errc code) {
     switch (code) {
@@ -133,13 +30,33 @@ int status_of(Errc code) {
     }
 }
 
-port::Task<edge_http::Response> respond(Json task, Rule rule) {
-    auto result = co_await std::move(task);
-    if (result) co_return edge_http::json_response(std::move(*result));
-    const int code = status_of(result.error().code);
-    const std::string member = "\"error\":" + json::quoted(result.error().context);
-    if (rule == Rule::Order) co_return edge_http::json_response("{" + member + "}", code);
-    co_return edge_http::problem(code, result.error().context, "," + member);
+// The command and the request outlive this task, and the next one.
+AdminReply dispatch(const AdminCommand& command, AdminTarget target, const Request& request) {
+    Arguments arguments{request.query};
+    const auto operation = command.operation_for(request.changes(), arguments.op());
+    if (!operation) co_return std::unexpected(operation.error());
+    if (!*operation) co_return fail(Errc::NotFound, "there is no page " + request.path);
+    arguments.values["op"] = (*operation)->name;
+    co_return co_await (*operation)->handler(target, arguments);
+}
+
+port::Task<edge_http::Response> respond(const AdminCommand& command, AdminTarget target, Rule rule,
+                                        const Request& request) {
+    auto reply = co_await dispatch(command, target, request);
+    if (reply) co_return edge_http::json_response(std::move(*reply).text());
+    const int code = status_of(reply.error().code);
+    const auto error = json::Object().add("error", reply.error().context);
+    if (rule == Rule::Order) co_return edge_http::json_response(error.text(), code);
+    co_return edge_http::problem(code, reply.error().context,
+                                 "," + error.text().substr(1, error.text().size() - 2));
+}
+
+port::Task<std::string> status_text(AdminTarget target) {
+    const auto row = std::ranges::find(admin_commands(), "status", &AdminCommand::name);
+    const Arguments none;
+    auto reply = co_await row->operations.front().handler(target, none);
+    CHECK(reply.has_value(), "a node always knows its status");
+    co_return std::move(*reply).text();
 }
 
 port::Task<std::vector<edge_http::Check>> checks(port::Task<std::vector<node::Check>> asked) {
@@ -151,27 +68,24 @@ port::Task<std::vector<edge_http::Check>> checks(port::Task<std::vector<node::Ch
 
 }  // namespace
 
-void add_config_route(edge_http::Door& door, node::Node& node, const config::Loaded& running) {
-    for (const char* path : {"/v1/config", "/v1/admin/config"})
-        door.add({path, "GET, POST", Rule::Operator, [&node, &running](Request& request) {
-                      return respond(settings(node.access(), running, request), Rule::Operator);
-                  }});
-}
-
-void add_operator_routes(edge_http::Door& door, node::Node& node,
+void add_operator_routes(edge_http::Door& door, node::Node& node, const config::Loaded& running,
                          std::function<std::string()> metrics) {
+    node::ClusterAccess& access = node.cluster().access();
+    const AdminTarget target{node.cluster(), running};
     add_pages(door, {.metrics = std::move(metrics),
-                     .status = [&node] { return node.status_json(); },
-                     .live = [&node] { return checks(node.live()); },
-                     .ready = [&node] { return checks(node.ready()); }});
-    const auto add = [&](const std::string& prefix, const Row& row, Rule rule) {
-        door.add({prefix + row.name, row.methods, rule, [&node, &row, rule](Request& request) {
-                      return respond(row.answer(node, request), rule);
-                  }});
-    };
-    for (const Row& row : kRows) {
-        add("/v1/", row, row.rule);
-        add("/v1/admin/", row, Rule::Operator);
+                     .status = [target] { return status_text(target); },
+                     .live = [&access] { return checks(node::check_live(access)); },
+                     .ready = [&access] { return checks(node::check_ready(access)); }});
+    for (const AdminCommand& command : admin_commands()) {
+        if (!command.page.empty()) continue;
+        const auto add = [&](std::string path, Rule rule) {
+            door.add(
+                {std::move(path), "GET, POST", rule, [&command, target, rule](Request& request) {
+                     return respond(command, target, rule, request);
+                 }});
+        };
+        add(command.path(), command.rights == Rights::HttpOpen ? Rule::Order : Rule::Operator);
+        add(command.admin_path(), Rule::Operator);
     }
 }
 

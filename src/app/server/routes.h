@@ -12,10 +12,9 @@ class Node;
 
 namespace asterias::app {
 
-// On shard 0. The node outlives the door. `metrics` returns the page /metrics.
-void add_operator_routes(edge_http::Door& door, node::Node& node,
+// Adds the pages, and the routes of all rows of app/admin. On shard 0. The node and `running`,
+// which is kept up to date there, outlive the door. `metrics` returns the page /metrics.
+void add_operator_routes(edge_http::Door& door, node::Node& node, const config::Loaded& running,
                          std::function<std::string()> metrics);
-// /v1/config. `running` is kept up to date on shard 0, and outlives the door.
-void add_config_route(edge_http::Door& door, node::Node& node, const config::Loaded& running);
 
 }  // namespace asterias::app

@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "app/admin/openapi.h"
 #include "app/config/cluster.h"
 #include "app/config/memory.h"
 #include "app/server/configure.h"
@@ -31,6 +32,8 @@
 #include "engine/rocks/engine.h"
 #include "runtime/epoll/runtime.h"
 #include "runtime/epoll/system.h"
+#include "service/cluster/health/findings.h"
+#include "service/node/identity/join.h"
 #include "service/node/node.h"
 
 namespace asterias::app {
@@ -324,9 +327,8 @@ private:
             log_.warn(
                 "keyspaces can be changed and dropped over HTTP without a user; "
                 "to prevent that, set http-open");
-        edge_http::add_api(*http_, {run, cluster, version()}, log_);
-        add_config_route(*http_, *node_, running_);
-        add_operator_routes(*http_, *node_, [this] {
+        edge_http::add_api(*http_, {run, cluster, version(), admin_openapi_paths()}, log_);
+        add_operator_routes(*http_, *node_, running_, [this] {
             count_cache();
             return registry_.print();
         });

@@ -1,4 +1,5 @@
-module(COLD DEPS base wire/json port service/rpc service/router service/node edge/http)
+module(COLD DEPS base wire/json port service/rpc service/router service/cluster service/node
+            edge/http)
 file(GLOB page CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/edge/dashboard/page/*)
 add_custom_command(OUTPUT ${CMAKE_BINARY_DIR}/dashboard_page.cc
                    COMMAND ${CMAKE_COMMAND} -DOUT=${CMAKE_BINARY_DIR}/dashboard_page.cc

@@ -1,6 +1,8 @@
 #include "edge/dashboard/node_dashboard.h"
 
 #include "edge/dashboard/files.h"
+#include "service/cluster/health/status.h"
+#include "service/cluster/services.h"
 
 namespace asterias::dashboard {
 namespace {
@@ -26,7 +28,7 @@ NodeDashboard::NodeDashboard(node::Node& node, Registry& registry, edge_http::Do
       probe_(home_.shard(), home_.router()),
       sampler_(home_.shard(), *this, door.events()) {
     serve_files(door);
-    node_.on_sample([this](const Bytes& payload) { return report(payload.view() == kWatched); });
+    node_.calls().add(node::kSample, std::bind_front(&NodeDashboard::answer_sample, this));
     sampler_.note({"note", "Node " + std::to_string(self()) + " started, and its timeline begins"});
 }
 
@@ -60,8 +62,18 @@ Counts NodeDashboard::count() {
 port::Task<Bytes> NodeDashboard::report(bool watched) {
     Counts counts = count();
     if (watched) counts.gap_ms = millis(probe_.measure());
-    const std::string status = co_await node_.status_json();
+    const std::string status = to_json(co_await node::node_status(node_.cluster().access())).text();
     co_return Bytes::copy(encode_report(status, http_, counts));
+}
+
+port::Task<Result<Bytes>> NodeDashboard::answer_sample(Bytes payload) {
+    co_return co_await report(payload.view() == kWatched);
+}
+
+port::Task<Result<std::string>> NodeDashboard::why() {
+    const auto found = co_await node_.cluster().diagnoser().diagnose("");
+    if (!found) co_return std::unexpected(found.error());
+    co_return to_json(*found).text();
 }
 
 port::Task<Source::Plan> NodeDashboard::plan(bool watched) {

@@ -20,8 +20,9 @@ public:
 private:
     uint64_t self() const override { return node_.identity().node.value; }
     port::Task<Plan> plan(bool watched) override;
-    port::Task<Result<std::string>> why() override { return node_.why_json(""); }
+    port::Task<Result<std::string>> why() override;
     port::Task<Bytes> report(bool watched);
+    port::Task<Result<Bytes>> answer_sample(Bytes payload);
     Counts count();
 
     node::Node& node_;

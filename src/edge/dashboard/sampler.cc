@@ -1,6 +1,6 @@
 #include "edge/dashboard/sampler.h"
 
-#include "service/node/calls.h"
+#include "service/cluster/calls.h"
 #include "service/rpc/call.h"
 #include "wire/json/writer.h"
 

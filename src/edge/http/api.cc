@@ -102,7 +102,8 @@ void add_api(Door& door, Store store, const Log& log) {
     add("/v1/kv/*", "GET, PUT, DELETE", serve_key);
     door.add({"/v1/whoami", "GET", Rule::Data, show_user});
     door.add({"/v1/openapi.json", "GET", Rule::File,
-              [page = json_response(openapi_document(calls->store().version))](Request&) {
+              [page = json_response(openapi_document(calls->store().version,
+                                                     calls->store().openapi_paths))](Request&) {
                   return at_once(page);
               }});
 }

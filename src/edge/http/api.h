@@ -11,6 +11,7 @@ struct Store {
     edge::RunCall run;
     std::string cluster;  // a part of each ETag, because another cluster counts the same versions
     std::string version;  // of the program
+    std::map<std::string, std::string> openapi_paths{};  // of other routes, see openapi.h
 };
 
 void add_api(Door& door, Store store, const Log& log);

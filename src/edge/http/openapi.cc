@@ -29,7 +29,8 @@ std::string schema_of(const resp::CommandSpec& spec) {
 
 }  // namespace
 
-std::string openapi_document(std::string_view version) {
+std::string openapi_document(std::string_view version,
+                             const std::map<std::string, std::string>& paths) {
     std::string commands;
     for (const resp::CommandSpec& spec : resp::command_table()) {
         const bool only_groups = !resp::subcommands(spec).empty() && !spec.arity_fits(1);
@@ -42,6 +43,12 @@ std::string openapi_document(std::string_view version) {
     };
     fill("\"@version\"", json::quoted(version));
     fill("\"@commands\"", commands);
+    const json::Value written = json::parse_or_null(openapi_template());
+    std::string opening = R"("paths": {)";
+    const size_t mark = opening.size();
+    for (const auto& [path, item] : paths)
+        if (!written["paths"].has(path)) opening += '\n' + json::quoted(path) + ':' + item + ',';
+    fill(opening.substr(0, mark), opening);
     return document;
 }
 

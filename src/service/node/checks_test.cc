@@ -1,7 +1,7 @@
 // What /livez and /readyz are made of.
-#include "service/node/checks.h"
+#include "service/cluster/health/checks.h"
 
-#include "service/node/keyspaces.h"
+#include "service/node/identity/keyspaces.h"
 #include "service/node/node_test_cluster.h"
 
 namespace asterias::node::checks_test {
@@ -13,10 +13,11 @@ port::Task<> note(port::Task<std::vector<Check>> what, Told heard) {
     *heard = co_await std::move(what);
 }
 
-std::vector<Check> ask(Cluster& c, size_t i, port::Task<std::vector<Check>> (Node::*what)()) {
+std::vector<Check> ask(Cluster& c, size_t i,
+                       port::Task<std::vector<Check>> (*what)(ClusterAccess&)) {
     const auto heard = std::make_shared<std::optional<std::vector<Check>>>();
     Process* p = c.processes[i];
-    p->scope.spawn("check", note((*p->node.*what)(), heard));
+    p->scope.spawn("check", note(what(p->node->cluster().access()), heard));
     EXPECT_TRUE(c.world.run_until([&] { return heard->has_value(); }, seconds(1)))
         << "a probe has a second";
     return heard->value_or(std::vector<Check>{});
@@ -30,7 +31,7 @@ std::string failing(const std::vector<Check>& checks) {
         if (!check.trouble.empty()) all += check.name + ": " + check.trouble + "\n";
     return all;
 }
-std::string not_ready(Cluster& c, size_t i) { return failing(ask(c, i, &Node::ready)); }
+std::string not_ready(Cluster& c, size_t i) { return failing(ask(c, i, check_ready)); }
 
 struct Running : Cluster {
     explicit Running(uint32_t nodes, size_t shards = 1) : Cluster(nodes, 1, shards) {
@@ -49,7 +50,7 @@ TEST(Checks, ANodeIsReadyThatNobodyUsedYetAndThatHoldsNoCopy) {
     Running c(5, 2);
     for (size_t i = 0; i < 5; ++i) {
         EXPECT_EQ(not_ready(c, i), "") << i;
-        EXPECT_EQ(ask(c, i, &Node::live), (std::vector<Check>{{"loops", ""}}));
+        EXPECT_EQ(ask(c, i, check_live), (std::vector<Check>{{"loops", ""}}));
     }
 }
 
@@ -67,7 +68,7 @@ TEST(Checks, WithoutAMajorityANodeLivesAndIsNotReadyAndSaysWhoIsMissing) {
         << why;
     EXPECT_TRUE(says(why, "; q: no leader")) << "every keyspace is named: " << why;
     EXPECT_FALSE(says(why, "system")) << "clients do not want it: " << why;
-    EXPECT_EQ(failing(ask(c, 0, &Node::live)), "");
+    EXPECT_EQ(failing(ask(c, 0, check_live)), "");
     c.boot(1);
     EXPECT_TRUE(c.world.run_until([&] { return c.up(1); }, seconds(20)));
     c.world.run_for(seconds(5));

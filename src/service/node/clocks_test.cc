@@ -1,5 +1,5 @@
 // A node whose clock is wrong: keys live and die by the clock of whoever leads.
-#include "service/node/clocks.h"
+#include "service/cluster/health/clocks.h"
 
 #include "service/node/node_test_cluster.h"
 

@@ -4,10 +4,10 @@
 #include <cstdlib>
 
 #include "core/raft/types.h"
-#include "service/node/join.h"
-#include "service/node/keyspaces.h"
-#include "service/node/orders.h"
-#include "service/node/report.h"
+#include "service/cluster/balancer/report.h"
+#include "service/cluster/membership/replica_change.h"
+#include "service/node/identity/join.h"
+#include "service/node/identity/keyspaces.h"
 #include "service/replica/apply/state.h"
 
 using namespace asterias;
@@ -47,15 +47,16 @@ void join(const Bytes& data) {
 }
 
 void order(const Bytes& data) {
-    const auto o = decode_order(data);
+    const auto o = decode_replica_change(data);
     if (!o) return;
-    require(*decode_order(encode(*o)) == *o);
+    require(*decode_replica_change(encode(*o)) == *o);
     Founding founding;
     founding.expected = 2;
     for (uint64_t n : {1, 2})
         founding.members.push_back({NodeId(n), n, {"h", 1}, {"h", 2}});
     if (!check(*o, catalogue_at_birth(founding))) return;
-    if (o->what != Order::What::List && o->what != Order::What::Transfer) (void)change_of(*o);
+    if (o->what != ReplicaChange::What::List && o->what != ReplicaChange::What::Transfer)
+        (void)change_of(*o);
 }
 
 void report(const Bytes& data) {

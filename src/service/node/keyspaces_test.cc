@@ -1,5 +1,5 @@
 // Keyspaces that are made and dropped while everything runs.
-#include "service/node/keyspaces.h"
+#include "service/node/identity/keyspaces.h"
 
 #include <algorithm>
 #include <ranges>
@@ -10,7 +10,7 @@
 namespace asterias::node::keyspaces_test {
 namespace {
 
-using What = KeyspaceOrder::What;
+using What = KeyspaceChange::What;
 using Heard = std::shared_ptr<std::optional<Result<std::string>>>;
 
 kv::Command set(const std::string& key, std::string_view value, int64_t expiry_ms = 0) {
@@ -36,25 +36,33 @@ struct Running : Cluster {
                              std::shared_ptr<std::optional<Result<T>>> heard) {
         *heard = co_await std::move(what);
     }
-    Heard begin(KeyspaceOrder order, size_t at = 0) {
+    Heard begin(KeyspaceChange order, size_t at = 0) {
         auto heard = std::make_shared<std::optional<Result<std::string>>>();
         Process* p = processes[at];
-        p->scope.spawn("order", note(p->node->order_keyspace(std::move(order)), heard));
+        p->scope.spawn(
+            "order", note(as_text(p->node->cluster().keyspaces().apply(std::move(order))), heard));
         return heard;
     }
-    Result<std::string> ask(KeyspaceOrder order, size_t at = 0) {
+    Result<std::string> ask(KeyspaceChange order, size_t at = 0) {
         const auto heard = begin(std::move(order), at);
         world.run_until([&] { return heard->has_value(); }, seconds(30));
         return heard->value_or(fail(Errc::Timeout, "no answer"));
     }
     Result<std::string> create(const std::string& name, uint32_t copies = 3, bool move = false) {
-        KeyspaceOrder order{What::Create, name, copies, {}, move, false};
+        KeyspaceChange order{What::Create, name, copies, {}, move, false};
         return ask(order);
     }
     Result<std::string> drop(const std::string& name, bool force = false) {
         return ask({What::Drop, name, 0, {}, false, force});
     }
-    std::string list() { return ask({}).value_or("no list"); }
+    Result<std::string> describe(const std::string& name) {
+        auto heard = std::make_shared<std::optional<Result<std::string>>>();
+        Process* p = processes[0];
+        p->scope.spawn("list", note(as_text(p->node->cluster().keyspaces().list(name)), heard));
+        world.run_until([&] { return heard->has_value(); }, seconds(30));
+        return heard->value_or(fail(Errc::Timeout, "no answer"));
+    }
+    std::string list() { return describe("").value_or("no list"); }
     const catalogue::Catalogue& catalogue(size_t i) {
         return *processes[i]->node->member(ShardId(0)).known_catalogue();
     }
@@ -208,14 +216,14 @@ TEST(Keyspaces, ANewKeyspaceGetsOnlyTheResultsThatMayConcernIt) {
     c.execute(0, command(kv::Op::Del, {"cart:n"}));
     ASSERT_TRUE(c.create("cart"));
     ASSERT_TRUE(c.settled("cart", true));
-    auto told = std::make_shared<std::optional<Result<NodeShard::Slice>>>();
+    auto told = std::make_shared<std::optional<Result<Slice>>>();
     Process* p = c.processes[c.follower_of(kCart)];
-    const NodeShard::SliceOf all{kCart, {}, "", NodeShard::SliceOf::Part::Results, {}};
+    const SliceOf all{kCart, {}, "", SliceOf::Part::Results, {}};
     for (const auto& [name, count] : {std::pair{"", 1u}, {"other", 1u}, {"cart", 2u}}) {
-        NodeShard::SliceOf what = all;
+        SliceOf what = all;
         what.name = name;
         c.world.run_for(seconds(1));
-        p->scope.spawn("slice", c.note(p->node->member(ShardId(0)).slice(what), told));
+        p->scope.spawn("slice", c.note(read_local_slice(p->node->member(ShardId(0)), what), told));
         ASSERT_TRUE(c.world.run_until([&] { return told->has_value(); }, seconds(5)));
         EXPECT_EQ(std::exchange(*told, {})->value().pairs.size(), count) << name;
     }
@@ -228,7 +236,7 @@ TEST(Keyspaces, OrdersThatCannotBeAreRefusedWithTheWayOut) {
     EXPECT_EQ(c.create("q").error().code, Errc::Conflict);
     EXPECT_EQ(c.create("big", 7).error().code, Errc::InvalidArgument) << "four nodes";
     EXPECT_EQ(c.drop("none").error().code, Errc::NotFound);
-    EXPECT_EQ(c.ask({What::Describe, "none", 0, {}, false, false}).error().code, Errc::NotFound);
+    EXPECT_EQ(c.describe("none").error().code, Errc::NotFound);
     EXPECT_EQ(c.ask({What::Create, "on", 0, {NodeId(9)}, false, false}).error().code,
               Errc::InvalidArgument);
     const auto made = c.ask({What::Create, "on", 0, {NodeId(2), NodeId(4)}, false, false}, 3);
@@ -333,11 +341,12 @@ TEST(Keyspaces, AReplicaThatIsRemovedMeanwhileTellsAllOfItsKeysOrNone) {
             return g && g->raft.leader && g->in_engine == g->raft.commit;
         },
         seconds(100)));
-    auto told = std::make_shared<std::optional<Result<NodeShard::Slice>>>();
+    auto told = std::make_shared<std::optional<Result<Slice>>>();
     Process* p = c.processes[slow];
-    p->scope.spawn("slice",
-                   c.note(p->node->member(ShardId(0)).slice({kQ, LogIndex(1), "", {}, {}}), told));
-    change(c, (slow + 1) % 4, {Order::What::Remove, "q", c.id(slow), {}, false, true});
+    p->scope.spawn(
+        "slice",
+        c.note(read_local_slice(p->node->member(ShardId(0)), {kQ, LogIndex(1), "", {}, {}}), told));
+    change(c, (slow + 1) % 4, {ReplicaChange::What::Remove, "q", c.id(slow), {}, false, true});
     ASSERT_TRUE(c.world.run_until([&] { return told->has_value(); }, seconds(20)));
     EXPECT_FALSE(c.replica(slow, kQ)) << "it went before it told";
     EXPECT_TRUE(!**told || (**told)->pairs.size() == 10) << (**told)->pairs.size();
@@ -371,7 +380,7 @@ TEST(Keyspaces, ACopyThatCannotBeOpenedGoesWithItsKeyspace) {
     Running c;
     ASSERT_TRUE(c.create("cart"));
     const size_t at = c.follower_of(kCart);
-    change(c, 0, {Order::What::Remove, "cart", c.id(at), {}, false, true});
+    change(c, 0, {ReplicaChange::What::Remove, "cart", c.id(at), {}, false, true});
     ASSERT_TRUE(c.world.run_until([&] { return !c.replica(at, kCart); }, seconds(20)));
     c.world.run_for(seconds(2));
     c.crash(at, sim::CrashKind::Kill);

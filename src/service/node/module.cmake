@@ -1,3 +1,4 @@
-module(DEPS base wire port core/raft core/store core/catalogue core/placement journal
-            service/rpc service/replica service/router service/pubsub
-       TEST_DEPS runtime/sim engine/mem service/execute)
+module(COLD
+       DEPS base wire port core/raft core/store core/catalogue service/rpc service/replica
+            service/node/identity service/node/shard service/cluster
+       TEST_DEPS wire/admin runtime/sim engine/mem service/execute)

@@ -6,7 +6,7 @@
 #include "engine/mem/mem.h"
 #include "runtime/sim/disk.h"
 #include "runtime/sim/test_support.h"
-#include "service/node/calls.h"
+#include "service/cluster/calls.h"
 #include "service/node/node_test_cluster.h"
 #include "wire/fields.h"
 
@@ -468,8 +468,8 @@ TEST(Node, AnOrderThatLooksForALeaderGivesUpWhenItsNodeIsToldToEnd) {
     c.world.run_for(seconds(5));
     const auto answer = std::make_shared<std::optional<Result<std::string>>>();
     Process* p = c.processes[0];
-    p->scope.spawn("order",
-                   give(p->node.get(), {Order::What::List, "default", {}, {}, false}, answer));
+    p->scope.spawn("order", give(p->node.get(),
+                                 {ReplicaChange::What::List, "default", {}, {}, false}, answer));
     c.world.run_for(seconds(1));
     ASSERT_FALSE(*answer) << "it looks for one";
     p->shards[0]->post([p] { p->node->give_up_orders(); });
@@ -488,7 +488,8 @@ TEST(Node, AnOrderWhoseLeaderDiesIsNotToldAsRefusedIfItWasDone) {
                 c.boot(i);
             ASSERT_TRUE(c.started());
             c.world.run_for(seconds(2));
-            const std::string list = order(c, 0, {Order::What::List, "system", {}, {}, false});
+            const std::string list =
+                order(c, 0, {ReplicaChange::What::List, "system", {}, {}, false});
             const NodeId lead(std::stoull(list.substr(list.find("\"leader\":") + 9)));
             size_t leader = 0, at = 5, gone = 5;
             for (size_t i = 0; i < 5; ++i) {
@@ -503,13 +504,16 @@ TEST(Node, AnOrderWhoseLeaderDiesIsNotToldAsRefusedIfItWasDone) {
             const auto answer = std::make_shared<std::optional<Result<std::string>>>();
             Process* p = c.processes[at];
             p->scope.spawn(
-                "order", give(p->node.get(),
-                              Order{Order::What::Remove, "system", goes, {}, false, true}, answer));
+                "order",
+                give(p->node.get(),
+                     ReplicaChange{ReplicaChange::What::Remove, "system", goes, {}, false, true},
+                     answer));
             c.world.run_for(microseconds(us));
             if (*answer) break;
             c.crash(leader, sim::CrashKind::Kill, farewell);
             ASSERT_TRUE(c.world.run_until([&] { return answer->has_value(); }, seconds(40)));
-            const std::string now = order(c, at, {Order::What::List, "system", {}, {}, false});
+            const std::string now =
+                order(c, at, {ReplicaChange::What::List, "system", {}, {}, false});
             if (now.find("{\"node\":" + to_string(goes) + ",") != std::string::npos) continue;
             ++done;
             if (!**answer) {
@@ -537,8 +541,8 @@ TEST(Node, ThousandsOfCallsAtATimeAreRefused) {
     const auto refused = std::make_shared<size_t>(0);
     c.processes[0]->shards[0]->post([node, question, refused] {
         for (int i = 0; i < 1000; ++i)
-            static_cast<CallHandler*>(node)->on_call(
-                question, [refused](Result<Bytes> a) { *refused += !a; });
+            static_cast<NodeEvents*>(node)->on_call(question,
+                                                    [refused](Result<Bytes> a) { *refused += !a; });
     });
     c.world.run_for(milliseconds(200));
     EXPECT_GE(*refused, 900u);

@@ -12,8 +12,12 @@
 #include "engine/mem/mem.h"
 #include "runtime/sim/disk.h"
 #include "runtime/sim/test_support.h"
-#include "service/node/calls.h"
-#include "service/node/join.h"
+#include "service/cluster/calls.h"
+#include "service/cluster/health/probes.h"
+#include "service/cluster/keyspaces/slice.h"
+#include "service/cluster/membership/leader_change.h"
+#include "service/cluster/services.h"
+#include "service/node/identity/join.h"
 #include "service/node/node.h"
 
 namespace asterias::node {
@@ -195,13 +199,24 @@ inline bool ends(Cluster& c, size_t i) {
                              seconds(20));
 }
 
-// The answer may come when nobody waits any more.
-inline port::Task<> give(Node* node, Order order,
-                         std::shared_ptr<std::optional<Result<std::string>>> answer) {
-    *answer = co_await node->order(order);
+// The reply as an operator receives it.
+template <admin::Record T>
+port::Task<Result<std::string>> as_text(port::Task<Result<T>> asked) {
+    const Result<T> reply = co_await std::move(asked);
+    if (!reply) co_return std::unexpected(reply.error());
+    co_return to_json(*reply).text();
 }
 
-inline std::string order(Cluster& c, size_t i, const Order& o) {
+// The answer may come when nobody waits any more.
+inline port::Task<> give(Node* node, ReplicaChange order,
+                         std::shared_ptr<std::optional<Result<std::string>>> answer) {
+    ReplicaChanger& replicas = node->cluster().replicas();
+    auto asked = order.what == ReplicaChange::What::List ? as_text(replicas.members(order.keyspace))
+                                                         : as_text(replicas.apply(order));
+    *answer = co_await std::move(asked);
+}
+
+inline std::string order(Cluster& c, size_t i, const ReplicaChange& o) {
     const auto answer = std::make_shared<std::optional<Result<std::string>>>();
     Process* p = c.processes[i];
     p->scope.spawn("order", give(p->node.get(), o, answer));
@@ -211,15 +226,15 @@ inline std::string order(Cluster& c, size_t i, const Order& o) {
 }
 
 // Ordered, and done.
-inline void change(Cluster& c, size_t i, const Order& o) {
+inline void change(Cluster& c, size_t i, const ReplicaChange& o) {
     const std::string told = order(c, i, o);
     EXPECT_TRUE(told.starts_with("{\"done\":")) << told;
     const std::string mark = "{\"node\":" + to_string(o.node) + ",";
     std::string list;
     for (int looks = 0; looks < 100; ++looks) {
-        list = order(c, i, {Order::What::List, o.keyspace, {}, {}, false});
+        list = order(c, i, {ReplicaChange::What::List, o.keyspace, {}, {}, false});
         const bool there = list.find(mark) != std::string::npos;
-        if (there == (o.what == Order::What::Add) &&
+        if (there == (o.what == ReplicaChange::What::Add) &&
             list.find("\"settled\":true") != std::string::npos)
             return;
         c.world.run_for(milliseconds(100));

@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <set>
 
-#include "service/node/calls.h"
+#include "service/cluster/calls.h"
 #include "service/node/node_test_cluster.h"
 
 namespace asterias::node::place_test {
@@ -30,7 +30,7 @@ TEST(Place, AnEmptyDirectoryTakesALostPlaceOnceNobodyCountsOnItAndHoldsNothingBy
               std::string::npos);
     lose_directory();
     for (const char* keyspace : {"system", "default", "q"})
-        change(c, 2, {Order::What::Remove, keyspace, lost, {}, false});
+        change(c, 2, {ReplicaChange::What::Remove, keyspace, lost, {}, false});
     c.boot(1);
     ASSERT_TRUE(c.started());
     const auto groups = [&] { return c.processes[1]->node->member(ShardId(0)).status().groups; };
@@ -40,7 +40,7 @@ TEST(Place, AnEmptyDirectoryTakesALostPlaceOnceNobodyCountsOnItAndHoldsNothingBy
     EXPECT_EQ(life_of(c.processes[1]->node->identity().incarnation), 1u);
     EXPECT_EQ(c.execute(1, command(kv::Op::IncrBy, {"n"})), kv::Reply::number(2));
     for (const char* keyspace : {"system", "default", "q"})
-        change(c, 2, {Order::What::Add, keyspace, lost, {}, false});
+        change(c, 2, {ReplicaChange::What::Add, keyspace, lost, {}, false});
     c.crash(0);
     EXPECT_EQ(c.execute(1, command(kv::Op::IncrBy, {"n"})), kv::Reply::number(3)) << "it counts";
     c.crash(1);
@@ -65,7 +65,7 @@ TEST(Place, APlaceThatWasGivenAwayIsNotTakenBackByTheLostDirectory) {
     };
     c.crash(1);
     for (const char* keyspace : {"system", "default", "q"})
-        change(c, 2, {Order::What::Remove, keyspace, lost, {}, false});
+        change(c, 2, {ReplicaChange::What::Remove, keyspace, lost, {}, false});
     c.replace = lost;
     c.boot(1);
     bool fails = true;
@@ -92,7 +92,7 @@ TEST(Place, TwoWhoAskForOnePlaceAtATimeAreAnsweredAndNotGivenOneLife) {
     const NodeId lost = c.processes[1]->node->identity().node;
     c.crash(1);
     for (const char* keyspace : {"system", "default", "q"})
-        change(c, 2, {Order::What::Remove, keyspace, lost, {}, false});
+        change(c, 2, {ReplicaChange::What::Remove, keyspace, lost, {}, false});
     c.world.run_for(seconds(10));
     port::Address at;
     for (const auto& m : c.founding(0).members)
@@ -102,7 +102,7 @@ TEST(Place, TwoWhoAskForOnePlaceAtATimeAreAnsweredAndNotGivenOneLife) {
     const auto ask = [&](std::vector<uint64_t> nonces) {
         p->shards[0]->post([=] {
             for (uint64_t nonce : nonces)
-                static_cast<CallHandler*>(p->node.get())
+                static_cast<NodeEvents*>(p->node.get())
                     ->on_call(join_call({nonce, at, {}, lost}),
                               [answers](Result<Bytes> a) { answers->push_back(std::move(a)); });
         });
@@ -154,9 +154,9 @@ struct GivenAway : Cluster {
         world.run_for(seconds(10));
         const std::string mark = "{\"node\":" + to_string(lost) + ",";
         for (const char* keyspace : {"system", "default", "q"})
-            if (order(*this, 2, {Order::What::List, keyspace, {}, {}, false}).find(mark) !=
+            if (order(*this, 2, {ReplicaChange::What::List, keyspace, {}, {}, false}).find(mark) !=
                 std::string::npos)
-                change(*this, 2, {Order::What::Remove, keyspace, lost, {}, false});
+                change(*this, 2, {ReplicaChange::What::Remove, keyspace, lost, {}, false});
     }
     void give_away() {
         replace = lost;
@@ -211,13 +211,14 @@ TEST(Place, ANumberThatWasGivenToTheLostDirectoryIsNotHeldByTheNewOne) {
     ASSERT_TRUE(c.world.run_until([&] { return c.up(untold); }, seconds(20)));
     c.world.run_for(seconds(3));
     for (int tries = 0; tries < 20; ++tries) {
-        const std::string list = order(c, untold, {Order::What::List, "system", {}, {}, false});
+        const std::string list =
+            order(c, untold, {ReplicaChange::What::List, "system", {}, {}, false});
         if (list.find("\"leader\":" + to_string(leader) + ",") != std::string::npos) break;
-        order(c, untold, {Order::What::Transfer, "system", leader, {}, false});
+        order(c, untold, {ReplicaChange::What::Transfer, "system", leader, {}, false});
         c.world.run_for(seconds(1));
     }
     const std::string told =
-        order(c, untold, {Order::What::Add, "system", c.lost, {}, false, true});
+        order(c, untold, {ReplicaChange::What::Add, "system", c.lost, {}, false, true});
     ASSERT_TRUE(told.starts_with("{\"done\":false")) << told;
     c.machines[c.at]->engine = {};
     c.directory = "data-new";
@@ -226,8 +227,8 @@ TEST(Place, ANumberThatWasGivenToTheLostDirectoryIsNotHeldByTheNewOne) {
     c.world.run_for(seconds(5));
     const auto groups = [&] { return c.processes[c.at]->node->member(ShardId(0)).status().groups; };
     EXPECT_TRUE(groups().empty());
-    change(c, untold, {Order::What::Remove, "system", c.lost, {}, false});
-    change(c, untold, {Order::What::Add, "system", c.lost, {}, false});
+    change(c, untold, {ReplicaChange::What::Remove, "system", c.lost, {}, false});
+    change(c, untold, {ReplicaChange::What::Add, "system", c.lost, {}, false});
     ASSERT_EQ(groups().size(), 1u);
     EXPECT_EQ(raft::life_of(groups().front().self), 1u) << "its number says whose it is";
 }

@@ -70,7 +70,8 @@ TEST(Relay, AnOrderThatDoesNotGetToTheLeaderSaysWhereItWould) {
     EXPECT_EQ(c.execute(c.gateway, command(kv::Op::IncrBy, {"n"})), kv::Reply::number(1));
     c.world.run_for(seconds(8));
     EXPECT_EQ(c.execute(c.gateway, command(kv::Op::IncrBy, {"n"})), kv::Reply::number(2));
-    const Order transfer{Order::What::Transfer, "default", c.id(c.middle), {}, false};
+    const ReplicaChange transfer{
+        ReplicaChange::What::Transfer, "default", c.id(c.middle), {}, false};
     const std::string told = order(c, c.gateway, transfer);
     EXPECT_NE(told.find("nothing was done"), std::string::npos) << told;
     EXPECT_NE(told.find("Ask node " + to_string(c.id(c.middle))), std::string::npos) << told;

@@ -57,8 +57,8 @@ struct Moving : Cluster {
     Heard begin(raft::Change change, NodeId at, ShardId shard = ShardId(0), bool force = true) {
         auto heard = std::make_shared<std::optional<Result<void>>>();
         Process* p = processes[place_of(at)];
-        p->scope.spawn("change",
-                       note(p->node->member(shard).change(kDefault, change, force), heard));
+        p->scope.spawn(
+            "change", note(change_members(p->node->member(shard), kDefault, change, force), heard));
         return heard;
     }
     // Asks whoever leads until it is done.
@@ -187,7 +187,7 @@ TEST(Replicas, TheLeadGoesWhereItIsSent) {
     auto heard = std::make_shared<std::optional<Result<void>>>();
     Process* p = c.processes[c.place_of(c.leader())];
     p->scope.spawn("transfer",
-                   Moving::note(p->node->member(ShardId(0)).transfer(kDefault, to), heard));
+                   Moving::note(transfer_lead(p->node->member(ShardId(0)), kDefault, to), heard));
     ASSERT_TRUE(c.until([&] { return heard->has_value(); }));
     EXPECT_TRUE(heard->value().has_value());
     EXPECT_TRUE(c.until([&] { return c.leader() == to; }));

@@ -1,11 +1,12 @@
 // Nodes that join, drain, leave and move, and the balancer, on whole nodes in virtual time.
+#include "service/cluster/membership/upgrade.h"
 #include "service/node/node_test_cluster.h"
-#include "service/node/reshard.h"
+#include "service/node/shard/reshard.h"
 
 namespace asterias::node::roster_test {
 namespace {
 
-using What = NodeOrder::What;
+using What = NodeChange::What;
 
 template <typename T>
 port::Task<> keep(port::Task<T> task, std::shared_ptr<std::optional<T>> out) {
@@ -45,8 +46,9 @@ public:
         EXPECT_TRUE(world.run_until([&] { return out->has_value(); }, seconds(60)));
         return out->value();
     }
-    std::string ask(size_t i, NodeOrder what = {}) {
-        const auto answer = await(i, processes[i]->node->roster().order(std::move(what)));
+    std::string ask(size_t i, NodeChange what = {}) {
+        const auto answer =
+            await(i, as_text(processes[i]->node->cluster().roster().apply(std::move(what))));
         return answer ? *answer : answer.error().context;
     }
     bool settles(size_t i) {
@@ -58,7 +60,7 @@ public:
     }
     // "123": the nodes that hold it.
     std::string holders(size_t i, const std::string& keyspace = "default") {
-        const std::string list = order(*this, i, {Order::What::List, keyspace, {}, {}});
+        const std::string list = order(*this, i, {ReplicaChange::What::List, keyspace, {}, {}});
         std::string nodes;
         for (char n = '1'; n <= '9'; ++n)
             if (list.contains(std::string("{\"node\":") + n)) nodes += n;
@@ -117,7 +119,7 @@ TEST(Roster, ANodeThatIsAwayIsReplacedAfterFifteenMinutesWhoeverLeads) {
     ASSERT_EQ(c.start(3), "");
     c.crash(2);
     for (const uint64_t leader : {1u, 2u}) {
-        order(c, 0, {Order::What::Transfer, "system", NodeId(leader), {}});
+        order(c, 0, {ReplicaChange::What::Transfer, "system", NodeId(leader), {}});
         c.world.run_for(seconds(7 * 60));
     }
     EXPECT_EQ(c.holders(0), "123");
@@ -154,7 +156,7 @@ TEST(Roster, ACopyThatStillNamesALostDirectoryIsRemoved) {
         member.life = 1;
         return with(now, member);
     };
-    ASSERT_TRUE(c.await(0, c.processes[0]->node->access().change_catalogue(next_life)));
+    ASSERT_TRUE(c.await(0, c.processes[0]->node->cluster().access().change_catalogue(next_life)));
     c.world.run_for(seconds(5));
     EXPECT_EQ(c.holders(0), "12");
 }
@@ -162,7 +164,7 @@ TEST(Roster, ACopyThatStillNamesALostDirectoryIsRemoved) {
 TEST(Roster, AStoppedNodeMovesToAnotherAddress) {
     Growing c(3);
     c.found();
-    const NodeOrder move{What::Move, NodeId(3), {"n2", 9}};
+    const NodeChange move{What::Move, NodeId(3), {"n2", 9}};
     EXPECT_TRUE(c.ask(0, move).contains("Stop it first"));
     c.crash(2);
     c.peer_port = 9;
@@ -218,7 +220,7 @@ TEST(Balancer, SpreadsOverZonesButLeavesWhatAnOperatorPlaced) {
     c.balance.mode = "on";
     c.zone = "a";
     c.found();
-    change(c, 0, {Order::What::Remove, "q", NodeId(3), {}, false, true});
+    change(c, 0, {ReplicaChange::What::Remove, "q", NodeId(3), {}, false, true});
     for (const size_t i : {3u, 4u}) {
         c.zone = "z" + std::to_string(i);
         ASSERT_EQ(c.start(i), "");
@@ -226,8 +228,8 @@ TEST(Balancer, SpreadsOverZonesButLeavesWhatAnOperatorPlaced) {
     ASSERT_TRUE(c.settles(0));
     EXPECT_EQ(c.holders(0).substr(1), "45");
     EXPECT_EQ(c.holders(0, "q"), "12");
-    KeyspaceOrder five{.what = KeyspaceOrder::What::Set, .name = "q", .copies = 5, .on = {}};
-    ASSERT_TRUE(c.await(0, c.processes[0]->node->order_keyspace(five)));
+    KeyspaceChange five{.what = KeyspaceChange::What::Set, .name = "q", .copies = 5, .on = {}};
+    ASSERT_TRUE(c.await(0, c.processes[0]->node->cluster().keyspaces().apply(five)));
     ASSERT_TRUE(c.settles(0));
     EXPECT_EQ(c.holders(0, "q"), "12345");
 }
@@ -235,7 +237,8 @@ TEST(Balancer, SpreadsOverZonesButLeavesWhatAnOperatorPlaced) {
 TEST(Balancer, AMoveThatWasPlannedForOtherMembersIsRefused) {
     Growing c(3);
     c.found();
-    const Order late{Order::What::Remove, "q", NodeId(3), {}, false, true, LogIndex(77)};
+    const ReplicaChange late{
+        ReplicaChange::What::Remove, "q", NodeId(3), {}, false, true, LogIndex(77)};
     EXPECT_TRUE(order(c, 0, late).contains("have changed since this move was planned"));
 }
 
@@ -245,7 +248,8 @@ TEST(Roster, AnUpgradedClusterTakesNodesOnceItIsFinalized) {
     c.found();
     EXPECT_TRUE(c.start(3).contains("asterias upgrade finalize"));
     c.crash(3);
-    ASSERT_TRUE(c.await(0, c.processes[0]->node->upgrade(true)));
+    ASSERT_TRUE(c.await(0, upgrade(c.processes[0]->node->cluster().access(), true,
+                                   c.processes[0]->node->cluster().log())));
     ASSERT_EQ(c.start(3), "");
     EXPECT_EQ(c.count(3), 2);
 }

@@ -1,4 +1,6 @@
 // A cluster that another version founded, and the release of what is new.
+#include "service/cluster/membership/upgrade.h"
+
 #include "core/store/calls.h"
 #include "core/store/evaluation.h"
 #include "service/node/node_test_cluster.h"
@@ -21,7 +23,10 @@ struct Upgraded : Cluster {
     }
     Result<std::string> upgrade(bool finalize) {
         const auto heard = std::make_shared<std::optional<Result<std::string>>>();
-        processes[1]->scope.spawn("upgrade", note(processes[1]->node->upgrade(finalize), heard));
+        ClusterServices& services = processes[1]->node->cluster();
+        processes[1]->scope.spawn(
+            "upgrade",
+            note(as_text(node::upgrade(services.access(), finalize, services.log())), heard));
         world.run_until([&] { return heard->has_value(); }, seconds(30));
         return heard->value_or(fail(Errc::Timeout, "no answer"));
     }

@@ -26,8 +26,8 @@
 #include "client/client.h"
 #include "client/console/version.h"
 #include "runtime/epoll/disk.h"
-#include "service/node/keyspaces.h"
-#include "service/node/node_shard.h"
+#include "service/node/identity/keyspaces.h"
+#include "service/node/identity/store.h"
 
 namespace asterias::app {
 namespace {

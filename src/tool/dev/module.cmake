@@ -1,3 +1,3 @@
 module(COLD
-       DEPS base wire/json port runtime/epoll service/node edge/http edge/dashboard client/console
-            client app/config)
+       DEPS base wire/json port runtime/epoll service/node/identity edge/http edge/dashboard
+            client/console client app/config)

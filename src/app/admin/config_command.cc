@@ -1,0 +1,125 @@
+// asterias config set, unset and list: the settings for all nodes, and which nodes do not use them.
+#include <cstdio>
+
+#include "app/admin/invocation.h"
+#include "app/config/cluster.h"
+#include "client/console/json_output.h"
+#include "service/cluster/services.h"
+
+namespace asterias::app {
+namespace {
+
+constexpr Duration kSettingsAnswerTime = seconds(4);
+
+AdminReply list_settings(const AdminTarget& target, const Arguments& arguments) {
+    node::ClusterAccess& access = target.cluster.access();
+    if (const uint64_t wanted = arguments.number("generation").value_or(0))
+        co_await access.pause(node::ClusterAccess::kAsk, wanted - 1);
+    co_return to_json(admin::Settings{access.catalogue()->generation, target.settings.cluster,
+                                      target.settings.unused});
+}
+
+AdminReply change_setting(const AdminTarget& target, const Arguments& arguments) {
+    const auto value =
+        arguments.op() == "set" ? std::optional(arguments.text("value")) : std::nullopt;
+    const auto stored = co_await target.cluster.access().change_catalogue(
+        [&](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
+            return with_settings(now,
+                                 TRY(config::changed(now.settings, arguments.text("name"), value)));
+        });
+    if (!stored) co_return std::unexpected(stored.error());
+    co_return co_await list_settings(target, arguments);
+}
+
+struct SettingsReport {
+    struct Unused {
+        uint64_t node = 0;
+        std::string name, why;
+        JSON_FIELDS(node, name, why)
+    };
+    admin::Texts settings;
+    std::vector<Unused> unused;
+    JSON_FIELDS(settings, unused)
+};
+
+// Asks every node that is up. Each one first waits for the catalogue of that generation.
+std::vector<SettingsReport::Unused> unused_settings(const port::Address& first,
+                                                    uint64_t generation) {
+    std::vector<SettingsReport::Unused> all;
+    const auto listed = http_ask(first, "GET", "/v1/nodes", kSettingsAnswerTime);
+    const auto endpoints = admin::from_text<admin::Endpoints>(listed ? listed->body : "");
+    for (const auto& each : endpoints.nodes) {
+        const auto address = port::Address::parse(each.http);
+        if (!address) continue;
+        const auto answer =
+            http_ask(*address, "GET", "/v1/config?generation=" + std::to_string(generation),
+                     kSettingsAnswerTime);
+        if (!answer || answer->code != 200) {
+            all.push_back({each.node, "", "it could not be asked"});
+            continue;
+        }
+        const auto settings = admin::from_text<admin::Settings>(answer->body);
+        for (const auto& [name, why] : settings.unused)
+            all.push_back({each.node, name, why});
+    }
+    return all;
+}
+
+int run_settings(Invocation& call) {
+    auto& values = call.arguments.values;
+    // NAME=VALUE may be one word.
+    if (const size_t at = values["name"].find('=');
+        at != std::string::npos && values["value"].empty()) {
+        values["value"] = values["name"].substr(at + 1);
+        values["name"].resize(at);
+    }
+    const auto body = call.ask();
+    if (!body) return body.error();
+    const auto stored = admin::from_text<admin::Settings>(*body);
+    const SettingsReport report{stored.settings,
+                                unused_settings(call.address(), stored.generation)};
+    if (call.caller.json) {
+        print_json(admin::to_json(report));
+        return kDone;
+    }
+    for (const auto& [name, value] : report.settings)
+        std::printf("%s = %s\n", name.c_str(), value.c_str());
+    if (report.settings.empty()) std::puts("No settings are stored in the cluster.");
+    for (const auto& [number, name, why] : report.unused)
+        std::printf("node %s%s%s: %s\n", std::to_string(number).c_str(), name.empty() ? "" : ", ",
+                    name.c_str(), why.c_str());
+    return kDone;
+}
+
+}  // namespace
+
+AdminCommand config_command() {
+    const Parameter name{
+        .name = "name", .help = "Name of the setting", .position = "name", .required = true};
+    const Parameter value{.name = "value", .help = "Its value", .position = "value"};
+    return {
+        .name = "config",
+        .help = "Show and change the settings for all nodes",
+        .operations = {
+            {.name = "set",
+             .help = "Store a setting for all nodes; a flag, variable or file of a node still wins",
+             .footer = "Example: asterias config set replace-after 30min",
+             .changes = true,
+             .parameters = {name, value},
+             .handler = change_setting,
+             .run = run_settings},
+            {.name = "unset",
+             .help = "Take a setting for all nodes back",
+             .footer = "Example: asterias config unset replace-after",
+             .changes = true,
+             .parameters = {name},
+             .handler = change_setting,
+             .run = run_settings},
+            {.name = "list",
+             .help = "List the settings for all nodes, and the nodes that do not use them",
+             .footer = "Example: asterias config list",
+             .handler = list_settings,
+             .run = run_settings}}};
+}
+
+}  // namespace asterias::app

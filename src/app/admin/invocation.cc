@@ -1,0 +1,150 @@
+#include "app/admin/invocation.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdio>
+#include <thread>
+
+#include "app/admin/printer.h"
+#include "app/config/settings.h"
+#include "client/console/json_output.h"
+#include "client/console/text.h"
+
+namespace asterias::app {
+namespace {
+
+// Returns the exit code if a size is invalid.
+std::optional<int> convert_sizes(const std::vector<Parameter>& parameters, Invocation& call) {
+    for (const Parameter& parameter : parameters) {
+        const std::string text = call.arguments.text(parameter.name);
+        if (parameter.type != Parameter::Type::Size || text.empty()) continue;
+        const auto bytes = config::bytes_of(text);
+        if (!bytes)
+            return call.caller.fail(
+                kUsage, parameter.option() +
+                            " takes a size such as 2GiB, or 0 for no limit, not '" + text + "'");
+        call.arguments.values[parameter.name] = std::to_string(*bytes);
+    }
+    return std::nullopt;
+}
+
+int ask_and_print(const Operation& operation, Invocation& call) {
+    const auto body = call.ask();
+    if (!body) return body.error();
+    const json::Value reply = json::parse_or_null(*body);
+    if (call.caller.json)
+        std::fputs(body->c_str(), stdout);
+    else if (operation.print)
+        operation.print(reply, call.arguments);
+    else
+        std::fputs(generic_text(reply).c_str(), stdout);
+    return operation.exit_code ? operation.exit_code(reply) : kDone;
+}
+
+}  // namespace
+
+bool takes_node_option(const AdminCommand& command, const Operation& operation) {
+    return std::ranges::any_of(command.parameters_of(operation), [](const Parameter& p) {
+        return p.name == "node" && p.position.empty();
+    });
+}
+
+Parameter no_wait_parameter(std::string help) {
+    return {
+        .name = "no_wait", .type = Parameter::Type::Flag, .help = std::move(help), .local = true};
+}
+
+Parameter timeout_parameter(std::string fallback, std::string help) {
+    return {.name = "timeout",
+            .type = Parameter::Type::Number,
+            .help = std::move(help),
+            .local = true,
+            .fallback = std::move(fallback)};
+}
+
+int run_admin(const AdminOptions& options) {
+    const AdminCommand& command = *options.command;
+    const Operation& operation = *options.operation;
+    const bool numbers = std::ranges::any_of(command.operations, [&](const Operation& each) {
+        return takes_node_option(command, each);
+    });
+    const Caller caller{command.name.c_str(), numbers ? "--node-address" : "--node", options.json};
+    const auto address = door_of(options.address, caller);
+    if (!address) return address.error();
+    Invocation call(options, caller, *address);
+    const std::vector<Parameter> parameters = command.parameters_of(operation);
+    call.arguments.values["op"] = operation.name;
+    for (const Parameter& parameter : parameters)
+        call.arguments.values.try_emplace(parameter.name, parameter.fallback);
+    if (const auto refused = convert_sizes(parameters, call)) return *refused;
+    return operation.run ? operation.run(call) : ask_and_print(operation, call);
+}
+
+std::string Invocation::target(const Arguments& query) const {
+    std::string text;
+    for (const auto& [name, value] : query.values)
+        if (!value.empty())
+            text += (text.empty() ? "?" : "&") + name + "=" + percent_encoded(value);
+    return options_.command->path() + text;
+}
+
+std::string Invocation::own_target() const {
+    Arguments query = arguments;
+    for (const Parameter& parameter : options_.command->parameters_of(*options_.operation))
+        if (parameter.local) query.values.erase(parameter.name);
+    return target(query);
+}
+
+std::expected<std::string, int> Invocation::ask() {
+    auto answer = http_ask(address(), options_.operation->changes ? "POST" : "GET", own_target(),
+                           options_.command->patience);
+    if (!answer) return std::unexpected(unreachable(answer.error(), caller));
+    if (answer->code != 200) return std::unexpected(failed(*answer, caller));
+    return std::move(answer->body);
+}
+
+std::expected<void, int> Invocation::learn_nodes() {
+    if (const auto there = doors_.learn(); !there)
+        return std::unexpected(unreachable(there.error(), caller));
+    return {};
+}
+
+Result<HttpAnswer> Invocation::submit() { return doors_.ask("POST", own_target()); }
+
+std::optional<json::Value> Invocation::look(const Arguments& query) {
+    const auto answer = doors_.ask("GET", target(query));
+    answered_ = answer.has_value();
+    if (!answer) return std::nullopt;
+    if (answer->code != 200) {
+        doors_.pass_on(error_in(*answer));
+        return std::nullopt;
+    }
+    doors_.answered_well();
+    return json::parse_or_null(answer->body);
+}
+
+std::expected<int, Invocation::GaveUp> Invocation::follow(const Arguments& query, const Pace& pace,
+                                                          const Judge& judge) {
+    using Clock = std::chrono::steady_clock;
+    const auto deadline = Clock::now() + seconds(arguments.number("timeout").value_or(0));
+    for (auto heard = Clock::now();; std::this_thread::sleep_for(pace.pause)) {
+        const auto reply = look(query);
+        if (reply || (answered_ && pace.errors_break_silence)) heard = Clock::now();
+        if (reply)
+            if (const auto exit_code = judge(*reply)) return *exit_code;
+        if (Clock::now() - heard > pace.silence)
+            return std::unexpected(GaveUp{kUnreachable, "no node answers"});
+        if (!pace.endless && Clock::now() > deadline)
+            return std::unexpected(GaveUp{kFailed, "not done within --timeout"});
+    }
+}
+
+int Invocation::finish(const char* outcome, const json::Object& more) const {
+    if (caller.json)
+        print_json(json::Object().add("outcome", outcome).merge(more));
+    else
+        std::puts(outcome);
+    return kDone;
+}
+
+}  // namespace asterias::app

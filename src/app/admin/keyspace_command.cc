@@ -1,0 +1,258 @@
+// asterias keyspace: lists, creates, changes and drops keyspaces while the cluster serves.
+#include <algorithm>
+#include <cstdio>
+
+#include "app/admin/invocation.h"
+#include "app/config/settings.h"
+#include "core/catalogue/restore.h"
+#include "service/cluster/services.h"
+
+namespace asterias::app {
+namespace {
+
+using admin::KeyspaceList;
+
+// ------------------------------------------------------------------------------- on the node
+
+std::unexpected<Error> invalid(std::string why) {
+    return fail(Errc::InvalidArgument, std::move(why));
+}
+
+Result<std::vector<NodeId>> nodes_in(const std::string& numbers) {
+    std::vector<NodeId> nodes;
+    for (size_t at = 0; at < numbers.size();) {
+        const size_t comma = std::min(numbers.find(',', at), numbers.size());
+        const auto number = whole_number(numbers.substr(at, comma - at));
+        if (!number || !*number)
+            return invalid("on: '" + numbers + "' is not a list of node numbers, such as 1,2,3");
+        nodes.emplace_back(*number);
+        at = comma + 1;
+    }
+    return nodes;
+}
+
+bool sets_nothing(const Arguments& arguments) {
+    return arguments.op() == "set" && !arguments.has("bytes_max") && !arguments.has("evict") &&
+           !arguments.has("copies");
+}
+
+Result<node::KeyspaceChange> keyspace_change_of(const Arguments& arguments) {
+    using What = node::KeyspaceChange::What;
+    const std::map<std::string, What> ops{
+        {"create", What::Create}, {"drop", What::Drop}, {"set", What::Set}};
+    node::KeyspaceChange change;
+    change.what = ops.at(arguments.op());
+    change.move = arguments.flag("move");
+    change.force = arguments.flag("force");
+    change.restore = arguments.text("restore");
+    if (change.restore.size() > catalogue::kLabelBytesMax)
+        return invalid("restore: it is too long");
+    change.name = TRY(arguments.required("name"));
+    if (const std::string text = arguments.text("bytes_max"); !text.empty()) {
+        change.bytes_max = whole_number(text);
+        if (!change.bytes_max) return invalid("bytes_max: '" + text + "' is not a number of bytes");
+    }
+    if (const std::string text = arguments.text("evict"); !text.empty()) {
+        if (text != "0" && text != "1") return invalid("evict: must be 0 or 1, not '" + text + "'");
+        change.evict = text == "1";
+    }
+    if (sets_nothing(arguments))
+        return invalid("there is nothing to set: copies, bytes_max and evict are missing");
+    change.on = TRY(nodes_in(arguments.text("on")));
+    change.auto_copies = arguments.text("copies") == "auto";
+    if (const std::string text = arguments.text("copies"); !text.empty() && !change.auto_copies) {
+        const auto copies = whole_number(text);
+        if (!copies || *copies < 1 || *copies > catalogue::kCopiesMax)
+            return invalid("copies: '" + text + "' is not a number from 1 to " +
+                           std::to_string(catalogue::kCopiesMax));
+        change.copies = static_cast<uint32_t>(*copies);
+    }
+    return change;
+}
+
+AdminReply list_keyspaces(const AdminTarget& target, const Arguments& arguments) {
+    co_return json_or_error(co_await target.cluster.keyspaces().list(arguments.text("name")));
+}
+
+AdminReply change_keyspace(const AdminTarget& target, const Arguments& arguments) {
+    const auto change = keyspace_change_of(arguments);
+    if (!change) co_return std::unexpected(change.error());
+    co_return json_or_error(co_await target.cluster.keyspaces().apply(*change));
+}
+
+// ------------------------------------------------------------------------------- command line
+
+void print_keyspace(const KeyspaceList::Keyspace& k) {
+    std::string founders;
+    for (const uint64_t founder : k.founded_on)
+        founders += (founders.empty() ? "" : ",") + std::to_string(founder);
+    std::printf("%s: %s, %s %s wanted, founded on node%s %s\n", k.name.c_str(), k.state.c_str(),
+                std::to_string(k.copies).c_str(), k.copies == 1 ? "copy" : "copies",
+                k.founded_on.size() > 1 ? "s" : "", founders.c_str());
+    if (k.bytes_max)
+        std::printf(
+            "  At most %s. Beyond that, %s.\n", config::text_of_bytes(k.bytes_max).c_str(),
+            k.evict ? "the keys that were used longest ago are deleted" : "writes are refused");
+    if (!k.now) return;
+    const auto& group = *k.now;
+    if (!group) {
+        std::printf("  No promise at the moment: %s\n", group.error().c_str());
+        return;
+    }
+    if (group->bytes) std::printf("  It holds %s bytes.\n", std::to_string(*group->bytes).c_str());
+    for (const std::string& sentence : group->promise)
+        std::printf("  %s\n", sentence.c_str());
+}
+
+void print_keyspaces(const json::Value& reply, const Arguments&) {
+    const auto list = admin::from_json<KeyspaceList>(reply);
+    for (const auto& keyspace : list.keyspaces)
+        print_keyspace(keyspace);
+}
+
+class KeyspaceRun {
+public:
+    explicit KeyspaceRun(Invocation& call) : call_(call), op_(call.arguments.op()) {}
+
+    // Returns the exit code.
+    int run() {
+        const Caller& caller = call_.caller;
+        const std::string see = ". To see the progress, run asterias keyspace list";
+        if (sets_nothing(call_.arguments))
+            return caller.fail(kUsage, "give --copies, --bytes-max, --evict or --no-evict");
+        if (const auto learnt = call_.learn_nodes(); !learnt) return learnt.error();
+        const auto answer = call_.submit();
+        if (!answer)
+            return caller.fail(kFailed, "it is unknown whether the order was accepted" + see);
+        if (answer->code != 200) return failed(*answer, caller);
+        const auto progress = admin::from_text<admin::KeyspaceProgress>(answer->body);
+        id_ = progress.id;
+        if (progress.done) return done();
+        if (call_.arguments.flag("no_wait")) return finish("under way");
+        const auto ended = call_.follow({}, {}, std::bind_front(&KeyspaceRun::judge, this));
+        if (ended) return *ended;
+        const auto& [exit_code, why] = ended.error();
+        const char* fate = exit_code == kUnreachable
+                               ? ". The order was accepted, and continues by itself"
+                               : ". The change continues by itself";
+        return caller.fail(exit_code, why + fate + see);
+    }
+
+private:
+    std::optional<int> judge(const json::Value& reply) {
+        const auto list = admin::from_json<KeyspaceList>(reply);
+        const auto found = std::ranges::find(list.keyspaces, id_, &KeyspaceList::Keyspace::id);
+        const bool exists = found != list.keyspaces.end();
+        if (exists && !found->settled) {
+            if (std::exchange(told_, found->state) != found->state)
+                call_.caller.tell(found->name + ": " + found->state);
+            return std::nullopt;
+        }
+        if (exists == (op_ != "drop")) return done();
+        std::string why = "another order cancelled this one";
+        for (const auto& refusal : list.refusals)
+            if (refusal.id == id_) why = refusal.why;
+        return call_.caller.fail(kRefused, why);
+    }
+    int done() const {
+        if (op_ == "create")
+            call_.caller.tell("from now on, a command on keys of " + call_.arguments.text("name") +
+                              " and of other keyspaces is refused (CROSSKEYSPACE)");
+        if (op_ == "set" && call_.arguments.has("copies"))
+            call_.caller.tell(
+                "the balancer adds or removes copies as needed, and asterias node list "
+                "shows the progress");
+        return finish("done");
+    }
+    int finish(const char* outcome) const {
+        return call_.finish(outcome, json::Object().add("id", id_));
+    }
+
+    Invocation& call_;
+    const std::string op_;
+    uint64_t id_ = 0;
+    std::string told_;
+};
+
+int run_keyspace_change(Invocation& call) { return KeyspaceRun(call).run(); }
+
+// ------------------------------------------------------------------------------- the row
+
+Parameter keyspace_name_parameter() {
+    return {.name = "name",
+            .help = "Name of the keyspace, which is the prefix of its keys",
+            .position = "name",
+            .required = true};
+}
+
+Operation keyspace_change(const std::string& name, const char* help, const char* example,
+                          std::vector<Parameter> parameters) {
+    parameters.insert(parameters.begin(),
+                      {keyspace_name_parameter(), no_wait_parameter(), timeout_parameter()});
+    return {.name = name,
+            .help = help,
+            .footer = "Example: asterias keyspace " + name + " " + example,
+            .changes = true,
+            .parameters = std::move(parameters),
+            .handler = change_keyspace,
+            .run = run_keyspace_change};
+}
+
+}  // namespace
+
+AdminCommand keyspace_command() {
+    using Type = Parameter::Type;
+    std::vector<Parameter> create{
+        {.name = "copies",
+         .type = Type::Number,
+         .help = "Number of nodes that hold it; by default 3, or all nodes if there are fewer",
+         .most = catalogue::kCopiesMax},
+        {.name = "on",
+         .help = "Numbers of the nodes that hold it, such as 1,2,3; by default those with the "
+                 "fewest copies"},
+        {.name = "move",
+         .type = Type::Flag,
+         .help = "Move its keys that `default` holds; commands on them wait meanwhile"}};
+    std::vector<Parameter> drop{{.name = "force",
+                                 .type = Type::Flag,
+                                 .help = "Drop it even if it holds keys; this deletes them"}};
+    std::vector<Parameter> set{
+        {.name = "copies",
+         .help = "Number of nodes that hold it, or auto for 3 as soon as there are three nodes",
+         .choices = {"auto", "1", "2", "3", "4", "5", "6", "7"}},
+        {.name = "bytes_max",
+         .type = Type::Size,
+         .help = "Maximum size of its keys and values, such as 2GiB, or 0 for no limit; beyond "
+                 "it, writes are refused"},
+        {.name = "evict",
+         .type = Type::Switch,
+         .help = "Beyond the maximum, delete the keys that were used longest ago instead",
+         .off_help = "Beyond the maximum, refuse writes again"}};
+    return {
+        .name = "keyspace",
+        .help = "List, create and drop keyspaces while the cluster serves",
+        .rights = Rights::HttpOpen,
+        .operations = {
+            {.name = "list",
+             .help = "List the keyspaces, with the progress of those being created or dropped",
+             .footer = "Example: asterias keyspace list",
+             .handler = list_keyspaces,
+             .print = print_keyspaces},
+            {.name = "describe",
+             .help = "Describe in words what a keyspace promises",
+             .footer = "Example: asterias keyspace describe cart",
+             .parameters = {keyspace_name_parameter()},
+             .handler = list_keyspaces,
+             .print = print_keyspaces},
+            keyspace_change("create",
+                            "Create a keyspace for the keys that begin with its name and a colon",
+                            "cart --copies 3", std::move(create)),
+            keyspace_change(
+                "drop",
+                "Drop a keyspace and return its prefix to `default`; refused while it holds keys",
+                "cart", std::move(drop)),
+            keyspace_change("set", "Change the number of copies of a keyspace, or limit its size",
+                            "cart --bytes-max 2GiB --evict", std::move(set))}};
+}
+
+}  // namespace asterias::app

@@ -1,0 +1,3 @@
+module(COLD
+       DEPS base wire/json wire/admin port core/catalogue runtime/epoll service/node/identity
+            service/cluster client/console client app/config)

@@ -1,0 +1,247 @@
+// asterias node: lists the nodes, and drains, removes or moves one while the cluster serves.
+#include <algorithm>
+#include <chrono>
+#include <cstdio>
+
+#include "app/admin/invocation.h"
+#include "app/admin/printer.h"
+#include "client/console/text.h"
+#include "runtime/epoll/host.h"
+#include "service/cluster/services.h"
+
+namespace asterias::app {
+namespace {
+
+using admin::NodeList;
+using SteadyClock = std::chrono::steady_clock;
+
+constexpr Duration kTellEvery = seconds(2);
+
+// ------------------------------------------------------------------------------- on the node
+
+Result<node::NodeChange> node_change_of(const Arguments& arguments) {
+    using What = node::NodeChange::What;
+    const std::map<std::string, What> ops{{"drain", What::Drain},
+                                          {"remove", What::Remove},
+                                          {"cancel", What::Cancel},
+                                          {"move", What::Move}};
+    const auto number = whole_number(arguments.text("node"));
+    if (!number)
+        return fail(
+            Errc::InvalidArgument,
+            "'" + arguments.text("node") + "' is not the number of a node. Run asterias node list");
+    node::NodeChange change{
+        .what = ops.at(arguments.op()), .node = NodeId(*number), .force = arguments.flag("force")};
+    if (change.what != What::Move) return change;
+    change.to = TRY(node::peer_address_of(arguments.text("to"), 0));
+    const std::string& host = change.to.host;
+    if (!runtime::parse_host(host) || host == "0.0.0.0" || host == "::")
+        return fail(
+            Errc::InvalidArgument,
+            "'" + host + "' is not the address of a machine: give a numeric one, as for --host");
+    return change;
+}
+
+AdminReply list_nodes(const AdminTarget& target, const Arguments&) {
+    co_return to_json(co_await target.cluster.roster().list());
+}
+
+AdminReply change_node(const AdminTarget& target, const Arguments& arguments) {
+    const auto change = node_change_of(arguments);
+    if (!change) co_return std::unexpected(change.error());
+    co_return json_or_error(co_await target.cluster.roster().apply(*change));
+}
+
+// ------------------------------------------------------------------------------- command line
+
+std::string time_text(uint64_t s) {
+    if (s < 120) return std::to_string(s) + " s";
+    return s < 7200 ? std::to_string(s / 60) + " min" : std::to_string(s / 3600) + " h";
+}
+
+std::string draining_text(const NodeList::Node& n, uint64_t seconds_left) {
+    const std::string name = "node " + std::to_string(n.node);
+    if (n.stuck) return name + " waits, because " + *n.stuck;
+    return name + ": " + std::to_string(n.copies) +
+           (n.copies == 1 ? " copy and " : " copies and ") + size_text(n.bytes_left.value_or(0)) +
+           " left, about " + time_text(seconds_left);
+}
+
+std::string names_text(const std::vector<std::string>& names) {
+    std::string all;
+    for (const std::string& name : names)
+        all += (all.empty() ? "" : ", ") + name;
+    return all;
+}
+
+void print_nodes(const json::Value& reply, const Arguments&) {
+    const auto list = admin::from_json<NodeList>(reply);
+    std::vector<std::vector<std::string>> table{
+        {"node", "state", "up", "address", "zone", "copies", "leads", "data"}};
+    for (const NodeList::Node& n : list.nodes)
+        table.push_back({std::to_string(n.node), n.state,
+                         n.up ? "yes" : "no, for " + time_text(n.away_seconds.value_or(0)), n.peer,
+                         n.zone.empty() ? "-" : n.zone, std::to_string(n.copies),
+                         std::to_string(n.leads), size_text(n.bytes)});
+    std::fputs(table_text(table).c_str(), stdout);
+    for (const NodeList::Node& n : list.nodes)
+        if (n.stuck || (n.bytes_left && n.copies))
+            std::puts(draining_text(n, n.seconds_left.value_or(0)).c_str());
+    for (const NodeList::Move& move : list.moves)
+        std::printf("Under way: %s (%s of %s).\n", move.what.c_str(), size_text(move.sent).c_str(),
+                    size_text(move.bytes).c_str());
+    if (!list.next.empty()) std::printf("Next: %s.\n", list.next.c_str());
+    if (!list.unled.empty())
+        std::printf("Not counted, because no leader answered: %s. Run asterias why.\n",
+                    names_text(list.unled).c_str());
+    if (!list.pinned.empty())
+        std::printf(
+            "Placed by hand: %s. To let the balancer place one, run asterias keyspace set "
+            "NAME --copies auto.\n",
+            names_text(list.pinned).c_str());
+}
+
+class NodeRun {
+public:
+    explicit NodeRun(Invocation& call)
+        : call_(call), op_(call.arguments.op()), number_(call.arguments.text("node")) {}
+
+    // Returns the exit code.
+    int run() {
+        const Caller& caller = call_.caller;
+        if (const auto learnt = call_.learn_nodes(); !learnt) return learnt.error();
+        const auto answer = call_.submit();
+        if (!answer)
+            return caller.fail(kFailed,
+                               "it is unknown whether the order was accepted. Run it again");
+        if (answer->code != 200) return failed(*answer, caller);
+        if (admin::from_text<admin::Progress>(answer->body).done) return done();
+        caller.tell("the copies move by themselves. To stop that, run asterias node cancel " +
+                    number_);
+        if (call_.arguments.flag("no_wait")) return call_.finish("under way");
+        const Invocation::Pace pace{.pause = milliseconds(250),
+                                    .silence = seconds(30),
+                                    .endless = call_.arguments.number("timeout").value_or(0) == 0};
+        const auto ended = call_.follow({}, pace, std::bind_front(&NodeRun::judge, this));
+        if (ended) return *ended;
+        return caller.fail(
+            ended.error().exit_code,
+            ended.error().why + ". The order continues, and asterias node list shows the progress");
+    }
+
+private:
+    std::optional<int> judge(const json::Value& reply) {
+        const auto list = admin::from_json<NodeList>(reply);
+        // Another node may not know of the change yet.
+        if (list.generation < generation_) return std::nullopt;
+        generation_ = list.generation;
+        for (const NodeList::Node& n : list.nodes) {
+            if (std::to_string(n.node) != number_) continue;
+            if (n.state == "active" || (op_ == "remove" && n.state != "leaving"))
+                return call_.caller.fail(kRefused, "another order cancelled this one");
+            if (n.state == "drained") return done();
+            tell_progress(n);
+            return std::nullopt;
+        }
+        return done();
+    }
+    // The node reckons with balance-rate, which disks and network may not reach.
+    void tell_progress(const NodeList::Node& n) {
+        const uint64_t left = n.bytes_left.value_or(0);
+        const auto now = SteadyClock::now();
+        bytes_ = std::max(bytes_, left);
+        // A keyspace has no leader for a moment whenever its lead moves.
+        if (!n.stuck) moved_ = now;
+        if (now < next_told_ || (n.stuck && now < moved_ + kTellEvery)) return;
+        uint64_t time = n.seconds_left.value_or(0);
+        if (left < bytes_ - bytes_ / 20) {
+            const auto passed = static_cast<uint64_t>((now - began_) / seconds(1));
+            time = std::max(time, passed * left / (bytes_ - left));
+        }
+        const std::string text = draining_text(n, time);
+        if (std::exchange(told_, text) != text) call_.caller.tell(text);
+        next_told_ = now + kTellEvery;
+    }
+    int done() const {
+        const Caller& caller = call_.caller;
+        const std::string name = "node " + number_;
+        if (op_ == "drain")
+            caller.tell(name + " holds no copies. Next: asterias node remove " + number_ +
+                        ", or, to use it again, asterias node cancel " + number_);
+        if (op_ == "remove")
+            caller.tell(name + " is removed. Its process ends, and its directory can be deleted");
+        if (op_ == "move")
+            caller.tell("now start " + name + " with its directory at " +
+                        call_.arguments.text("to"));
+        return call_.finish("done");
+    }
+
+    Invocation& call_;
+    const std::string op_, number_;
+    const SteadyClock::time_point began_ = SteadyClock::now();
+    SteadyClock::time_point next_told_, moved_ = began_;
+    uint64_t generation_ = 1, bytes_ = 0;
+    std::string told_;
+};
+
+int run_node_change(Invocation& call) { return NodeRun(call).run(); }
+
+// ------------------------------------------------------------------------------- the row
+
+Operation node_change(const std::string& name, const char* help, const char* example,
+                      std::vector<Parameter> parameters) {
+    parameters.insert(parameters.begin(), {.name = "node",
+                                           .type = Parameter::Type::Node,
+                                           .help = "Number of the node",
+                                           .position = "number",
+                                           .required = true});
+    return {.name = name,
+            .help = help,
+            .footer = "Example: asterias node " + name + " " + example,
+            .changes = true,
+            .parameters = std::move(parameters),
+            .handler = change_node,
+            .run = run_node_change};
+}
+
+}  // namespace
+
+AdminCommand node_command() {
+    using Type = Parameter::Type;
+    const std::vector<Parameter> emptying{
+        {.name = "force",
+         .type = Type::Flag,
+         .help = "Do it even if keyspaces are left with fewer copies, or have to wait for a node"},
+        no_wait_parameter("Do not wait until the node is empty"),
+        timeout_parameter("0",
+                          "Seconds to wait, or 0 for no limit; the order continues after that")};
+    const std::vector<Parameter> moving{
+        {.name = "to",
+         .help = "HOST, or HOST:PEER_PORT if the port changes",
+         .position = "address",
+         .required = true},
+        {.name = "force",
+         .type = Type::Flag,
+         .help = "Do it although the node is still up at its old address"}};
+    return {
+        .name = "node",
+        .help = "List, drain, remove and move nodes while the cluster serves",
+        .footer = "To add a node, start it on an empty directory: asterias serve --join HOST",
+        .operations = {
+            {.name = "list",
+             .help = "List the nodes, what they hold, and what the balancer is moving",
+             .footer = "Example: asterias node list",
+             .handler = list_nodes,
+             .print = print_nodes},
+            node_change("drain", "Move all copies off a node; it stays in the cluster", "3",
+                        emptying),
+            node_change("remove", "Drain a node, up or dead, and remove it for good", "3",
+                        emptying),
+            node_change("cancel", "Stop draining or removing a node, so that it takes copies again",
+                        "3", {}),
+            node_change("move",
+                        "Give a stopped node a new address, at which it then starts with its data",
+                        "3 10.0.0.13", moving)}};
+}
+
+}  // namespace asterias::app

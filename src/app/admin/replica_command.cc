@@ -1,0 +1,260 @@
+// asterias replica: which nodes hold a keyspace, and changes of that, followed until they are done.
+#include <algorithm>
+#include <cstdio>
+
+#include "app/admin/invocation.h"
+#include "service/cluster/services.h"
+
+namespace asterias::app {
+namespace {
+
+using admin::GroupMembers;
+
+constexpr int kOutcomeUnknown = 504;
+constexpr int kLooksMost = 10;  // that find nothing under way, and not what was ordered
+
+// ------------------------------------------------------------------------------- on the node
+
+Result<node::ReplicaChange> replica_change_of(const Arguments& arguments) {
+    using What = node::ReplicaChange::What;
+    const std::map<std::string, What> ops{{"list", What::List},
+                                          {"add", What::Add},
+                                          {"remove", What::Remove},
+                                          {"replace", What::Replace},
+                                          {"transfer", What::Transfer}};
+    node::ReplicaChange change;
+    change.what = ops.at(arguments.op());
+    change.keyspace = arguments.text("keyspace");
+    change.node = NodeId(TRY(arguments.number("node")));
+    change.from = NodeId(TRY(arguments.number("from")));
+    change.witness = arguments.flag("witness");
+    change.force = arguments.flag("force");
+    return change;
+}
+
+AdminReply answer_replica(const AdminTarget& target, const Arguments& arguments) {
+    const auto change = replica_change_of(arguments);
+    if (!change) co_return std::unexpected(change.error());
+    node::ReplicaChanger& replicas = target.cluster.replicas();
+    if (change->what != node::ReplicaChange::What::List)
+        co_return json_or_error(co_await replicas.apply(*change));
+    if (change->keyspace.empty()) co_return to_json(co_await replicas.list());
+    co_return json_or_error(co_await replicas.members(change->keyspace));
+}
+
+// ------------------------------------------------------------------------------- command line
+
+void print_group_members(const GroupMembers& g) {
+    const auto silent = std::ranges::count_if(g.members, [](const GroupMembers::Member& m) {
+        return m.is_voter() && !m.witness && m.heard != true;
+    });
+    std::string text = g.keyspace + ": led by node " + std::to_string(g.leader) + ", " +
+                       std::to_string(g.copies) + " of " + std::to_string(g.wanted) + " copies";
+    if (silent) text += ", " + std::to_string(silent) + " not responding";
+    if (!g.settled) text += ", being changed";
+    std::puts(text.c_str());
+    for (const GroupMembers::Member& m : g.members) {
+        text = (m.match ? std::to_string(*m.match) : "?") + " of " + std::to_string(g.last);
+        if (m.heard != true) text += ", not responding";
+        if (m.needs_snapshot == true) text += ", needs a snapshot";
+        if (m.snapshot_bytes)
+            text += ", snapshot under way: " + std::to_string(*m.snapshot_bytes) + " bytes";
+        std::printf("  node %-4s %-8s %s\n", std::to_string(m.node).c_str(),
+                    m.witness ? "witness" : m.role.c_str(), text.c_str());
+    }
+}
+
+void print_replicas(const json::Value& reply, const Arguments& arguments) {
+    if (arguments.has("keyspace"))
+        return print_group_members(admin::from_json<GroupMembers>(reply));
+    const auto list = admin::from_json<admin::ReplicaList>(reply);
+    for (const GroupMembers& group : list.groups)
+        print_group_members(group);
+    for (const auto& [keyspace, error] : list.not_asked)
+        std::printf("%s: could not be asked: %s\n", keyspace.c_str(), error.c_str());
+}
+
+int replicas_exit_code(const json::Value& reply) {
+    const auto list = admin::from_json<admin::ReplicaList>(reply);
+    if (list.not_asked.empty()) return kDone;
+    return list.groups.empty() ? kFailed : kCheckFailed;
+}
+
+// One line, or nothing if no change is under way.
+std::string catching_up(const GroupMembers& g, uint64_t node) {
+    const GroupMembers::Member* copy = g.on(node);
+    if (!copy || !copy->is_learner())
+        return g.settled ? "" : "the old and the new members are confirming the change";
+    std::string text = "node " + std::to_string(node) + " catches up: ";
+    if (copy->needs_snapshot == true || copy->snapshot_bytes)
+        text += "a snapshot is being sent to it";
+    else
+        text += "it has entry " + std::to_string(copy->match.value_or(0)) + " of " +
+                std::to_string(g.last);
+    if (copy->snapshot_bytes)
+        text += ", " + std::to_string(*copy->snapshot_bytes) + " bytes so far";
+    if (copy->heard != true)
+        text +=
+            "; it does not respond. To cancel the order, run asterias replica remove --keyspace " +
+            g.keyspace + " --node " + std::to_string(node);
+    return text;
+}
+
+class ReplicaRun {
+public:
+    explicit ReplicaRun(Invocation& call)
+        : call_(call),
+          change_(replica_change_of(call.arguments).value()),
+          query_{{{"keyspace", change_.keyspace}}} {}
+
+    // Returns the exit code.
+    int run() {
+        if (const auto learnt = call_.learn_nodes(); !learnt) return learnt.error();
+        if (change_.what == What::Transfer && !change_.node)
+            if (const auto reply = call_.look(query_)) {
+                seen_ = admin::from_json<GroupMembers>(*reply);
+                leader_before_ = seen_->leader;
+            }
+        const auto answer = call_.submit();
+        if (!answer || answer->code == kOutcomeUnknown) {
+            if (answer)
+                call_.caller.tell(error_in(*answer) +
+                                  "; the change may continue, so the command waits for it");
+            return follow("It is unknown whether the order was accepted");
+        }
+        if (answer->code != 200) return failed(*answer, call_.caller);
+        progress_ = admin::from_text<admin::Progress>(answer->body);
+        if (progress_.warning) call_.caller.tell(*progress_.warning);
+        if (!progress_.done && call_.arguments.flag("no_wait")) return finish("under way");
+        return follow("The order was accepted, and continues by itself");
+    }
+
+private:
+    using What = node::ReplicaChange::What;
+
+    int follow(const std::string& fate) {
+        const auto ended = call_.follow(query_, {.errors_break_silence = true},
+                                        std::bind_front(&ReplicaRun::judge, this));
+        if (ended) return *ended;
+        return call_.caller.fail(
+            ended.error().exit_code,
+            ended.error().why + ". " + fate +
+                ". To see the progress, run asterias replica list --keyspace " + change_.keyspace +
+                " --node-address " + call_.address().describe());
+    }
+    std::optional<int> judge(const json::Value& reply) {
+        const GroupMembers& group = seen_.emplace(admin::from_json<GroupMembers>(reply));
+        if (group.settled && reached(group)) return finish("done");
+        const std::string line = catching_up(group, change_.node.value);
+        if (std::exchange(told_, line) != line && !line.empty()) call_.caller.tell(line);
+        idle_looks_ = group.settled && !progress_.done ? idle_looks_ + 1 : 0;
+        if (idle_looks_ <= kLooksMost) return std::nullopt;
+        return call_.caller.fail(
+            kFailed,
+            "the change was not made, because the leader changed, or the order was lost or "
+            "cancelled; ask again");
+    }
+    bool reached(const GroupMembers& group) const {
+        if (change_.what == What::Transfer)
+            return change_.node ? group.leader == change_.node.value
+                                : leader_before_ && group.leader != leader_before_;
+        const GroupMembers::Member* copy = group.on(change_.node.value);
+        if (change_.what == What::Remove) return !copy;
+        return copy && copy->is_voter() &&
+               (change_.what == What::Add || !group.on(change_.from.value));
+    }
+    int finish(const char* outcome) const {
+        const auto group = seen_ ? std::optional(to_json(*seen_)) : std::nullopt;
+        return call_.finish(
+            outcome,
+            json::Object().add("warning", progress_.warning.value_or("")).add("group", group));
+    }
+
+    Invocation& call_;
+    const node::ReplicaChange change_;
+    const Arguments query_;
+    admin::Progress progress_;
+    std::optional<GroupMembers> seen_;  // the last reply
+    uint64_t leader_before_ = 0;
+    std::string told_;
+    int idle_looks_ = 0;
+};
+
+int run_replica_change(Invocation& call) { return ReplicaRun(call).run(); }
+
+// ------------------------------------------------------------------------------- the row
+
+Parameter node_parameter(const char* name, const char* help, bool required = true) {
+    return {.name = name, .type = Parameter::Type::Node, .help = help, .required = required};
+}
+
+Operation replica_change(const std::string& name, const char* help, const char* example,
+                         std::vector<Parameter> parameters) {
+    parameters.insert(parameters.begin(), {no_wait_parameter(), timeout_parameter()});
+    if (name != "transfer")
+        parameters.insert(
+            parameters.begin(),
+            {.name = "force",
+             .type = Parameter::Type::Flag,
+             .help = "Allow a change that leaves fewer copies than the keyspace should have, or "
+                     "whose new node is not up"});
+    return {.name = name,
+            .help = help,
+            .footer = "Example: asterias replica " + name + " --keyspace orders " + example,
+            .changes = true,
+            .parameters = std::move(parameters),
+            .handler = answer_replica,
+            .run = run_replica_change};
+}
+
+constexpr const char* kReplicaFooter =
+    "A change is complete when it is committed. While a copy catches up, its progress is "
+    "shown.\n"
+    "Ctrl-C and --timeout end the waiting, not the change. To take back an add, use remove.\n"
+    "\n"
+    "These changes are refused with exit code 5, and the error says what to do instead:\n"
+    "- a change that would leave no full copy, or no live majority\n"
+    "- without --force: removing a live copy, if fewer remain than the keyspace began with\n"
+    "  (a copy whose node is down can be removed without --force)\n"
+    "- without --force: a new copy on a node that is not up\n"
+    "\n"
+    "Exit code 1: another change is under way.\n"
+    "Exit code 4: list could not ask about some keyspaces.";
+
+}  // namespace
+
+AdminCommand replica_command() {
+    return {
+        .name = "replica",
+        .help = "Show and change which nodes hold a keyspace, while it serves",
+        .footer = kReplicaFooter,
+        .rights = Rights::HttpOpen,
+        .parameters = {{.name = "keyspace",
+                        .help = "Name of the keyspace: `default`, `system`, or another one",
+                        .required = true}},
+        .operations = {
+            {.name = "list",
+             .help = "List the copies of each keyspace, and how far each has caught up",
+             .footer = "Example: asterias replica list --keyspace orders",
+             .handler = answer_replica,
+             .print = print_replicas,
+             .exit_code = replicas_exit_code},
+            replica_change("add", "Add a copy on another node; it votes when it has caught up",
+                           "--node 4",
+                           {node_parameter("node", "Number of the node"),
+                            {.name = "witness",
+                             .type = Parameter::Type::Flag,
+                             .help = "Add a witness, which votes and holds no data"}}),
+            replica_change("remove", "Remove the copy of a node", "--node 3",
+                           {node_parameter("node", "Number of the node")}),
+            replica_change("replace", "Move a copy from one node to another, in one step",
+                           "--from 3 --node 4",
+                           {node_parameter("node", "Number of the node that receives the copy"),
+                            node_parameter("from", "Number of the node that gives up its copy")}),
+            replica_change(
+                "transfer", "Transfer the leadership to another node", "--node 2",
+                {node_parameter("node", "Number of the new leader; by default, the best other node",
+                                false)})}};
+}
+
+}  // namespace asterias::app

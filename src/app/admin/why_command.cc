@@ -1,0 +1,56 @@
+// asterias why: the findings of all nodes.
+#include <cstdio>
+
+#include "app/admin/invocation.h"
+#include "service/cluster/services.h"
+
+namespace asterias::app {
+namespace {
+
+AdminReply answer_why(const AdminTarget& target, const Arguments& arguments) {
+    co_return json_or_error(
+        co_await target.cluster.diagnoser().diagnose(arguments.text("keyspace")));
+}
+
+void print_diagnosis(const json::Value& reply, const Arguments&) {
+    const auto diagnosis = admin::from_json<admin::Diagnosis>(reply);
+    if (diagnosis.well())
+        std::printf(
+            "All is well: %s %s, and every one of %s groups has a leader and all its copies.\n",
+            std::to_string(diagnosis.nodes).c_str(),
+            diagnosis.nodes == 1 ? "node answers" : "nodes answer",
+            std::to_string(diagnosis.groups).c_str());
+    for (const admin::Finding& f : diagnosis.findings)
+        std::printf("%s: node %s%s%s: %s\n    next: %s\n",
+                    std::string(to_string(f.severity)).c_str(), to_string(f.node).c_str(),
+                    f.keyspace.empty() ? "" : ", keyspace ", f.keyspace.c_str(), f.what.c_str(),
+                    f.next.c_str());
+    if (!diagnosis.placement) return;
+    for (const std::string& sentence : *diagnosis.placement)
+        std::puts(sentence.c_str());
+}
+
+int diagnosis_exit_code(const json::Value& reply) {
+    return admin::from_json<admin::Diagnosis>(reply).well() ? kDone : kCheckFailed;
+}
+
+}  // namespace
+
+AdminCommand why_command() {
+    return {
+        .name = "why",
+        .help = "Ask all nodes what is wrong, and show why and what to do next",
+        .footer =
+            "Exit code 0 if all is well, even if there is advice. Exit code 4 if something "
+            "is wrong.\n"
+            "Example: asterias why",
+        .rights = Rights::HttpOpen,
+        .patience = seconds(10),
+        .parameters =
+            {{.name = "keyspace",
+              .help = "Check only this keyspace and the nodes, and explain where it is placed"}},
+        .operations = {
+            {.handler = answer_why, .print = print_diagnosis, .exit_code = diagnosis_exit_code}}};
+}
+
+}  // namespace asterias::app

@@ -1,0 +1,402 @@
+#include "app/parser/command_line.h"
+
+#include <cstdio>
+
+#include <CLI/CLI.hpp>
+
+#include "app/config/nearest.h"
+#include "app/parser/tree.h"
+#include "client/login.h"
+
+namespace asterias::app {
+namespace {
+
+// CLI::Range takes nan for a number in it.
+CLI::Validator seconds_from(double least, double most) {
+    return {[=](std::string& text) -> std::string {
+                double value = 0;
+                if (CLI::detail::lexical_cast(text, value) && value >= least && value <= most)
+                    return "";
+                char range[64];
+                std::snprintf(range, sizeof range, "takes seconds from %g to %g, not '", least,
+                              most);
+                return range + text + "'";
+            },
+            "SECONDS"};
+}
+
+void declare_door(CLI::App& command, AccessOptions& access, bool nodes = true) {
+    const char* const group = "Connection";
+    if (nodes)
+        command
+            .add_option(
+                "--node,--node-address", access.nodes,
+                "HOST:PORT of a node (its Redis or HTTP port), or of several, separated by commas: "
+                "if one is lost, the next one is asked")
+            ->default_str("127.0.0.1:6379")
+            ->group(group);
+    command.add_option("--user", access.user, "Name of the user to log in as")
+        ->capture_default_str()
+        ->group(group);
+    command
+        .add_option(
+            "--password-file", access.password_file,
+            "File whose first line is the password; by default, ASTERIAS_PASSWORD is used, or "
+            "you are asked on the terminal")
+        ->group(group);
+    command.add_flag("--tls", access.tls, "Use TLS; every other --tls option implies this")
+        ->group(group);
+    command
+        .add_option(
+            "--tls-ca", access.tls_ca,
+            "Certificate authorities that the certificate of the node must come from (PEM file); "
+            "by default, those of the system")
+        ->group(group);
+    command
+        .add_option("--tls-name", access.tls_name,
+                    "Name that the certificate must contain, instead of the address")
+        ->group(group);
+    command
+        .add_flag(
+            "--tls-no-verify", access.tls_no_verify,
+            "Accept any certificate; an attacker in between can then read and change everything")
+        ->group(group);
+    command
+        .add_option("--tls-cert", access.tls_cert, "Certificate to present to the node (PEM file)")
+        ->group(group);
+    command.add_option("--tls-key", access.tls_key, "Key of this certificate (PEM file)")
+        ->group(group);
+    for (CLI::Option* option : command.get_options())
+        if (option->get_group() == group)
+            option->each([&access](const std::string&) { choose_login(access); });
+}
+
+}  // namespace
+
+void declare_http_door(CLI::App& command, std::string& address, bool numbers) {
+    command
+        .add_option(
+            numbers ? "--node-address" : "--node,--node-address", address,
+            "HOST:PORT of any node (its Redis or HTTP port), or of several, separated by commas: "
+            "the first that answers is asked")
+        ->default_str("127.0.0.1:8080 to 8086");
+}
+
+void declare_login(CLI::App& command, AccessOptions& access) {
+    if (command.get_option_no_throw("--node-address") && !command.get_option_no_throw("--user"))
+        declare_door(command, access, false);
+    for (CLI::App* below : command.get_subcommands({}))
+        declare_login(*below, access);
+}
+
+void UserCommands::declare(CLI::App& app) {
+    declare_kv(app);
+    declare_transfers(app);
+    declare_bench(app);
+    declare_top(app);
+    declare_lab(app);
+    declare_words(app);
+}
+
+void UserCommands::declare_kv(CLI::App& app) {
+    auto* command = app.add_subcommand("kv", "Read and write keys, through any node");
+    command->require_subcommand(1);
+    const auto add = [&](const char* name, const char* what) {
+        auto* op = command->add_subcommand(name, what);
+        op->add_flag("--json", kv_.json, "Print JSON, with base64 for bytes that are not UTF-8");
+        declare_door(*op, kv_.access);
+        op->callback([this, name] {
+            asked_ = "kv";
+            kv_.op = name;
+        });
+        return op;
+    };
+    auto* op = add("get", "Print the value of a key");
+    op->add_option("key", kv_.key, "Key to read")->required();
+    op->add_flag("--raw", kv_.raw, "Print only the bytes, without a newline at the end");
+    op->footer("Exit code 4 if the key does not exist.\nExample: asterias kv get cart:7");
+    op = add("put", "Set the value of a key");
+    op->add_option("key", kv_.key, "Key to set")->required();
+    auto* value = op->add_option("value", kv_.value, "New value");
+    op->add_option("--file", kv_.file, "File that contains the value, or - for standard input")
+        ->excludes(value);
+    op->add_option("--ttl", kv_.ttl_s, "Seconds until the key is deleted")
+        ->check(seconds_from(0.001, 1e10));
+    auto* absent =
+        op->add_flag("--if-absent", kv_.if_absent, "Set the key only if it does not exist");
+    op->add_flag("--if-present", kv_.if_present, "Set the key only if it exists")->excludes(absent);
+    op->footer(
+        "Exit code 4 if the condition was not met. Other users of this machine can see a value on "
+        "the\ncommand line with ps.\nExample: asterias kv put cart:7 apples --ttl 60");
+    // One only: CLI11 would take the key [a,b] for two, were it a list.
+    op = add("del", "Delete a key, and print 1 if it existed, or else 0");
+    op->add_option("key", kv_.key, "Key to delete")->required();
+    op->footer("Example: asterias kv del cart:7");
+    op = add("scan", "List the keys with a prefix, or all keys");
+    op->add_option("prefix", kv_.key, "Prefix of the keys");
+    op->add_flag("--values", kv_.values, "Print the values, too");
+    op->add_option("--limit", kv_.limit, "Maximum number of keys")
+        ->check(CLI::Range(1u, 1'000'000'000u));
+    op->footer(
+        "The list is no snapshot: a key that changes meanwhile is shown as before or after.\n"
+        "Example: asterias kv scan cart: --values");
+    op = add("watch", "Print the changes of a key, or of the keys with a prefix, until Ctrl-C");
+    op->add_option("key", kv_.key, "Key to watch")->required();
+    op->add_flag("--prefix", kv_.prefix,
+                 "Watch all keys that begin with this text, at most 10,000");
+    op->add_option("--interval", kv_.interval_ms, "Milliseconds between two polls")
+        ->capture_default_str()
+        ->check(CLI::Range(10u, 3'600'000u));
+    op->add_option("--count", kv_.count, "Number of changes after which the command ends")
+        ->check(CLI::Range(1u, 1'000'000'000u));
+    op->add_option("--seconds", kv_.seconds, "Seconds after which the command ends")
+        ->check(seconds_from(0.001, 1e10));
+    op->footer(
+        "The command polls the keys and compares them, because the cluster does not report "
+        "changes of\nkeys. It misses a value that changes and changes back between two polls. "
+        "--json prints one\nobject per line.\nExample: asterias kv watch cart: --prefix");
+}
+
+void declare_link(CLI::App& command, TransferOptions& options) {
+    command
+        .add_option("--timeout", options.timeout_s,
+                    "Seconds to keep trying while the cluster does not serve")
+        ->capture_default_str()
+        ->check(seconds_from(0, 1e6));
+    declare_door(command, options.access);
+}
+
+void UserCommands::declare_transfers(CLI::App& app) {
+    const auto add = [&](const char* name, const char* what) {
+        auto* command = app.add_subcommand(name, what);
+        command->add_option("file", transfer_.file, "RDB file")
+            ->required()
+            ->check([](const std::string& path) {
+                return path.empty() || path == "-"
+                           ? "takes the path of a file; a pipe cannot be used"
+                           : "";
+            });
+        command->add_flag(
+            "--resume", transfer_.resume,
+            "Continue an interrupted run, if there is one, instead of starting again");
+        command->add_flag("--json", transfer_.json, "Print JSON");
+        declare_link(*command, transfer_);
+        command->callback([this, name] { asked_ = name; });
+        return command;
+    };
+    auto* command =
+        add("import", "Write the keys of an RDB file of Redis or Valkey into the cluster");
+    command->add_flag("--replace", transfer_.replace,
+                      "Overwrite keys that exist; by default, they are kept");
+    command->add_flag("--strict", transfer_.strict,
+                      "Write nothing unless everything in the file can be imported");
+    command->footer(
+        "Exit code 2: the file is damaged or truncated, and nothing was written.\n"
+        "Exit code 4: the listed keys were not imported, and all others were.\n"
+        "Exit code 5: --strict has found such keys, or the cluster refuses to write.\n"
+        "Example: asterias import dump.rdb --node 10.0.0.1:6379,10.0.0.2:6379");
+    command = add("export", "Write all keys of the cluster into an RDB file, while it serves");
+    command->add_flag("--replace", transfer_.replace,
+                      "If the file exists, replace it when the new one is complete");
+    command
+        ->add_option("--field-deadlines", transfer_.field_deadlines,
+                     "If fields of hashes have deadlines: write them for Redis 7.4, or for "
+                     "Valkey 9, or drop the deadlines for older servers")
+        ->capture_default_str()
+        ->transform(CLI::IsMember({"redis", "valkey", "drop"}, CLI::ignore_case));
+    command->footer(
+        "The file is not a snapshot: each key is read at a moment of its own.\n"
+        "Exit code 4: the file is written, but the listed keys kept changing meanwhile.\n"
+        "Example: asterias export backup.rdb");
+}
+
+void UserCommands::declare_bench(CLI::App& app) {
+    auto* command = app.add_subcommand(
+        "bench", "Put load on the Redis ports, and measure its rate and latency");
+    command->add_option("mode", bench_.mode, "Operations to send")
+        ->capture_default_str()
+        ->check(CLI::IsMember({"set", "get", "mixed"}));
+    command
+        ->add_option("--connections", bench_.connections,
+                     "Number of connections, spread evenly over the nodes")
+        ->capture_default_str()
+        ->check(CLI::Range(1u, 10'000u));
+    command->add_option("--pipeline", bench_.pipeline, "Outstanding operations of each connection")
+        ->capture_default_str()
+        ->check(CLI::Range(1u, 10'000u));
+    command->add_option("--seconds", bench_.seconds, "Seconds to measure, after the warm-up")
+        ->capture_default_str()
+        ->check(seconds_from(0.1, 1e6));
+    command
+        ->add_option("--warmup", bench_.warmup_seconds, "Seconds of warm-up, which are not counted")
+        ->capture_default_str()
+        ->check(seconds_from(0.0, 1e6));
+    command->add_option("--value-bytes", bench_.value_bytes, "Size of a value in bytes")
+        ->capture_default_str()
+        ->check(CLI::Range(1u, 16u * 1024 * 1024));
+    command->add_option("--keys", bench_.keys, "Number of different keys, all equally likely")
+        ->capture_default_str()
+        ->check(CLI::Range(1u, 100'000'000u));
+    command
+        ->add_option("--prefix", bench_.prefix, "Prefix of the keys: PREFIX:000000000000 and so on")
+        ->capture_default_str();
+    command->add_option("--seed", bench_.seed, "Seed for the random choice of keys")
+        ->capture_default_str();
+    command->add_flag("--keep", bench_.keep,
+                      "Keep the keys; by default, they are deleted at the end");
+    command->add_flag("--json", bench_.json, "Print JSON");
+    declare_door(*command, bench_.access);
+    command->footer(
+        "The load is a closed loop: a connection sends its next operation when it has received a "
+        "reply.\nSo a standstill shows in the longest gap and the maximum, but hardly in the "
+        "percentiles. mixed is\nhalf set, half get; get and mixed write the keys first. If nodes "
+        "run on this machine, the load\ntakes processor time from them. Exit code 4 if operations "
+        "failed.\nExample: asterias bench mixed --connections 64 --node "
+        "127.0.0.1:6379,127.0.0.1:6380,127.0.0.1:6381");
+}
+
+void UserCommands::declare_top(CLI::App& app) {
+    auto* command = app.add_subcommand(
+        "top", "Show nodes, groups, leaders, rates, latency and gaps live; press q to quit");
+    declare_http_door(*command, top_.address);
+    command->add_option("--interval", top_.interval_ms, "Milliseconds between two updates")
+        ->capture_default_str()
+        ->check(CLI::Range(100u, 3'600'000u));
+    command->add_flag("--once", top_.once, "Print one update after the first interval, and exit");
+    command->add_flag("--json", top_.json, "Print JSON, one object per line");
+    declare_door(*command, top_.access, false);
+    command->footer(
+        "Rates and syncs come from the counters of the nodes, over the interval. The command "
+        "measures\nlatency and gap itself: through the Redis port of each node, it reads a key of "
+        "the keyspace\n`default` ten times a second (linearizable reads). Without a terminal, it "
+        "prints one update per\ninterval.\nExample: asterias top --node 127.0.0.1:8081");
+    command->callback([this] { asked_ = "top"; });
+    app.get_subcommand("bench")->callback([this] { asked_ = "bench"; });
+}
+
+void UserCommands::declare_lab(CLI::App& app) {
+    auto* command = app.add_subcommand(
+        "lab", "Run a protocol of the textbook in the simulator, and measure it");
+    auto* name = command->add_option("name", lab_.name,
+                                     "Name of the experiment; by default, all are listed");
+    command->add_option("file", lab_.file, "For calm: Redis commands, or - for standard input");
+    command->add_option("--members", lab_.members, "Number of members")
+        ->type_name("N")
+        ->needs(name);
+    command
+        ->add_option("--faults", lab_.faults,
+                     "crash, cut, churn, loss, duplicate, reorder, all or none, separated by "
+                     "commas; each can have a share, as in crash=30%")
+        ->allow_extra_args(false)
+        ->needs(name);
+    command->add_option("--quorum", lab_.quorum, "Copies, reads and writes of the ring (3,2,2)")
+        ->type_name("N,R,W")
+        ->needs(name);
+    command->add_option("--seed", lab_.seed, "The same seed gives the same run (1)")
+        ->type_name("N")
+        ->needs(name);
+    command->add_option("--view", lab_.view, "Write a page that replays the run")
+        ->type_name("FILE.html")
+        ->needs(name);
+    command->add_flag("--json", lab_.json, "Print JSON");
+    command->footer(
+        "Exit code 4 if a protocol breaks a rule that it promises under these faults.\n"
+        "Examples:\n  asterias lab compare\n  asterias lab 2pc --faults crash --view run.html\n"
+        "  asterias lab chord --members 10000 --faults crash=30%,loss");
+    command->callback([this] { asked_ = "lab"; });
+}
+
+void UserCommands::declare_words(CLI::App& app) {
+    auto* map = app.add_subcommand(
+        "map",
+        "List the concepts of distributed systems: what exists here, and how to see it live");
+    map->add_option("words", map_.words, "Number of a row, or words that it contains");
+    map->add_flag("--all", map_.all,
+                  "Include what does not exist yet, with what is expected of it");
+    map->add_flag("--json", map_.json, "Print all rows as JSON");
+    map->footer("Example: asterias map raft");
+    map->callback([this] { asked_ = "map"; });
+    auto* completion =
+        app.add_subcommand("completion", "Print the script that completes commands in a shell");
+    completion->add_option("shell", shell_, "Name of the shell")
+        ->required()
+        ->check(CLI::IsMember({"bash", "zsh", "fish"}));
+    completion->footer("Example: source <(asterias completion bash)");
+    completion->callback([this] { asked_ = "completion"; });
+    auto* help = app.add_subcommand("help", "Show help for a command, or print the manual page");
+    help->add_option("command", help_.words, "Name of the command; by default, all are listed");
+    auto* man = help->add_flag("--man", help_.man, "Print the manual page, for man(1)");
+    help->add_flag("--json", help_.json,
+                   "Print all commands, their options and the exit codes as JSON")
+        ->excludes(man);
+    help->footer("Example: asterias help --man | man -l -");
+    help->callback([this] { asked_ = "help"; });
+}
+
+int UserCommands::run_help(const CLI::App& app) const {
+    if (help_.man || help_.json) {
+        const CommandWord tree = tree_of(app);
+        std::fputs((help_.man ? manual_of(tree, version()) : json_of(tree)).c_str(), stdout);
+        return kDone;
+    }
+    const CLI::App* at = &app;
+    constexpr auto normal = CLI::AppFormatMode::Normal;
+    std::string before;
+    for (const auto& word : help_.words) {
+        const auto below =
+            at->get_subcommands([&](const CLI::App* each) { return each->get_name() == word; });
+        if (below.empty()) {
+            std::fprintf(stderr, "asterias help: there is no command '%s'\n%s", word.c_str(),
+                         explain(*at, word).c_str());
+            return kUsage;
+        }
+        before += (before.empty() ? "" : " ") + at->get_name();
+        at = below.front();
+    }
+    // The root delegates to the command that was parsed, which is this one.
+    const auto text =
+        at == &app ? app.get_formatter()->make_help(at, app.get_name(), normal) : at->help(before);
+    std::fputs(text.c_str(), stdout);
+    return kDone;
+}
+
+std::optional<int> UserCommands::run(const CLI::App& app) const {
+    if (asked_ == "kv") return run_kv(kv_);
+    if (asked_ == "import") return run_import(transfer_);
+    if (asked_ == "export") return run_export(transfer_);
+    if (asked_ == "bench") return run_bench(bench_);
+    if (asked_ == "top") return run_top(top_);
+    if (asked_ == "lab") return run_lab(lab_);
+    if (asked_ == "map") return run_map(map_);
+    if (asked_ == "help") return run_help(app);
+    if (asked_ != "completion") return std::nullopt;
+    std::fputs(completion_of(tree_of(app), shell_).c_str(), stdout);
+    return kDone;
+}
+
+std::string explain(const CLI::App& app, const std::string& word) {
+    std::vector<std::string> names;
+    const bool option = word.starts_with('-');
+    if (option)
+        for (const auto* each : app.get_options())
+            for (const auto& name : each->get_lnames())
+                names.push_back("--" + name);
+    else
+        for (const auto* each : app.get_subcommands(nullptr))
+            names.push_back(each->get_name());
+    const std::string_view meant =
+        config::nearest_of(word.substr(0, word.find('=')), {names.begin(), names.end()});
+    std::string text;
+    if (const auto instead = config::instead_of(word.substr(0, word.find('=')));
+        option && !instead.empty())
+        text = "There is no " + word + ": " + std::string(instead) + "\n";
+    else if (!meant.empty())
+        text = "Did you mean " + std::string(meant) + "?\n";
+    if (option || names.empty()) return text;
+    text += "The subcommands are:";
+    for (const auto& name : names)
+        text += " " + name;
+    return text + "\n";
+}
+
+}  // namespace asterias::app

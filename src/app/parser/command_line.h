@@ -1,0 +1,63 @@
+// app/parser/command_line.h: the commands of those who use a cluster, declared for the command
+// line: kv, import, export, bench, top, lab, map, completion, help. Those of its operators are rows
+// of app/admin.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "app/cli/commands.h"
+#include "app/cli/lab.h"
+#include "tool/bench/bench.h"
+#include "tool/transfer/transfer.h"
+
+namespace CLI {
+class App;
+}
+
+namespace asterias::app {
+
+class UserCommands {
+public:
+    // `app` keeps pointers into this: it must outlive it.
+    void declare(CLI::App& app);
+    // Once parsed: the exit code, if it was one of these.
+    std::optional<int> run(const CLI::App& app) const;
+
+private:
+    void declare_kv(CLI::App& app);
+    void declare_transfers(CLI::App& app);
+    void declare_bench(CLI::App& app);
+    void declare_top(CLI::App& app);
+    void declare_lab(CLI::App& app);
+    void declare_words(CLI::App& app);
+    int run_help(const CLI::App& app) const;
+
+    std::string asked_;
+    KvOptions kv_;
+    TransferOptions transfer_;
+    BenchOptions bench_;
+    TopOptions top_;
+    LabOptions lab_;
+    MapOptions map_;
+    std::string shell_;
+    struct Help {
+        std::vector<std::string> words;
+        bool man = false, json = false;
+    } help_;
+};
+
+// The option that names the nodes whose HTTP door is asked; `numbers`: --node is a node's number.
+void declare_http_door(CLI::App& command, std::string& address, bool numbers = false);
+// Adds --user, --tls and their like to every command below this one that asks a node.
+void declare_login(CLI::App& command, AccessOptions& access);
+
+// The options of a Link: --timeout, and those of the Redis port.
+void declare_link(CLI::App& command, TransferOptions& options);
+
+// What is wrong with a command line that CLI11 refuses: its own words, the nearest names to those
+// that there are not, and the commands that could have stood there.
+std::string explain(const CLI::App& app, const std::string& what);
+
+}  // namespace asterias::app

@@ -1,0 +1,219 @@
+#include "service/cluster/access.h"
+
+#include <algorithm>
+
+#include "service/node/identity/keyspaces.h"
+
+namespace asterias::node {
+namespace {
+
+constexpr Duration kAccessPause = milliseconds(50);
+
+kv::Command on_record(kv::Op op, int64_t number = 0) {
+    kv::Command c;
+    c.op = op;
+    c.number = number;
+    c.keys.push_back(Bytes::literal(catalogue::kRecordKey));
+    return c;
+}
+
+port::Task<> collect(port::Task<Result<Bytes>> call, Result<Bytes>* out, size_t* left,
+                     port::Signal* changed) {
+    *out = co_await std::move(call);
+    --*left;
+    changed->notify();
+}
+
+}  // namespace
+
+// Shared, because the task that waits may be gone before the answer comes.
+struct ClusterAccess::Waiter {
+    explicit Waiter(port::Shard& shard) : changed(shard) {}
+    std::optional<execute::Outcome> outcome;
+    bool late = false;
+    port::Signal changed;
+};
+
+Result<GroupId> ClusterAccess::group_named(const std::string& keyspace) const {
+    std::string names;
+    const CataloguePtr known = catalogue();
+    for (GroupId group : groups_of(*known)) {
+        const std::string name = keyspace_name(*known, group);
+        if (name == keyspace) return group;
+        names += (names.empty() ? "" : ", ") + name;
+    }
+    return fail(Errc::NotFound,
+                "there is no keyspace '" + keyspace + "'. The keyspaces are " + names);
+}
+
+void ClusterAccess::close() {
+    closing_ = true;
+    wake_all();
+}
+
+void ClusterAccess::wake_all() {
+    for (const auto& [number, waiter] : waiters_)
+        waiter->changed.notify();
+}
+
+port::Task<> ClusterAccess::pause(Duration most, uint64_t generation) {
+    if (most <= Duration::zero()) co_return;
+    const auto waiter = std::make_shared<Waiter>(shard_);
+    const auto entry = waiters_.emplace(next_waiter_++, waiter).first;
+    const auto timer = shard_.timers().after(most, [waiter] {
+        waiter->late = true;
+        waiter->changed.notify();
+    });
+    while (!waiter->late && !closing_ && catalogue()->generation <= generation)
+        co_await waiter->changed.wait();
+    shard_.timers().cancel(timer);
+    waiters_.erase(entry);
+}
+
+port::Task<std::vector<ShardStatus>> ClusterAccess::status() {
+    std::vector<ShardStatus> all{first().status()};
+    for (size_t i = 1; i < shards_.size(); ++i) {
+        port::OneShot<ShardStatus> answer(shard_);
+        shard_.submit(ShardId(i), [other = shards_[i].get(), &answer] {
+            other->shard().submit(
+                ShardId(0), [&answer, s = other->status()]() mutable { answer.set(std::move(s)); });
+        });
+        all.push_back(co_await answer);
+    }
+    co_return all;
+}
+
+port::Task<std::vector<catalogue::Member>> ClusterAccess::reachable() {
+    const auto connected = connected_nodes(co_await status(), identity_.node);
+    std::vector<catalogue::Member> members = catalogue()->nodes;
+    std::erase_if(members,
+                  [&](const auto& m) { return !std::ranges::binary_search(connected, m.node); });
+    co_return members;
+}
+
+// By its own replica. The router knows only where it sends commands.
+port::Task<bool> ClusterAccess::leads_system() {
+    const auto shards = co_await status();
+    const replica::Status* system = status_of(shards, kSystemGroup);
+    co_return !closing_ && system && system->raft.role == raft::Role::Leader;
+}
+
+port::Task<Result<Bytes>> ClusterAccess::call(catalogue::Member member, std::string_view name,
+                                              Bytes payload, Duration within) {
+    rpc::CallBody body{std::string(name), std::move(payload)};
+    if (member.node != identity_.node) {
+        auto said =
+            co_await rpc::call_once(shard_, address_of(member.peer), std::move(body), within);
+        if (said)
+            missed_.erase(member.node);
+        else
+            miss(member.node);
+        co_return said;
+    }
+    port::OneShot<Result<Bytes>> answer(shard_);
+    own_.on_call(std::move(body),
+                 [&answer](Result<Bytes> result) { answer.set(std::move(result)); });
+    co_return co_await answer;
+}
+
+port::Task<std::vector<Result<Bytes>>> ClusterAccess::call_all(
+    std::vector<catalogue::Member> members, std::string_view name, Bytes payload, Duration within) {
+    std::vector<Result<Bytes>> answers(members.size());
+    port::Signal changed(shard_);
+    size_t left = members.size();
+    for (size_t i = 0; i < members.size(); ++i)
+        scope_.spawn("node.call_all", collect(call(members[i], name, payload, within), &answers[i],
+                                              &left, &changed));
+    while (left > 0)
+        co_await changed.wait();
+    co_return answers;
+}
+
+port::Task<std::optional<execute::Outcome>> ClusterAccess::ask(GroupId group, kv::Command command,
+                                                               Duration within,
+                                                               execute::StreamId stream) {
+    command.keyspace = catalogue::keyspace_of(group);
+    const auto waiter = std::make_shared<Waiter>(shard_);
+    const auto entry = waiters_.emplace(next_waiter_++, waiter).first;
+    first().router().execute_in(group,
+                                {std::move(command), execute::Bound::Linearizable, within, stream},
+                                [waiter](execute::Outcome outcome) {
+                                    waiter->outcome = std::move(outcome);
+                                    waiter->changed.notify();
+                                });
+    while (!waiter->outcome && !closing_)
+        co_await waiter->changed.wait();
+    waiters_.erase(entry);
+    co_return std::move(waiter->outcome);
+}
+
+port::Task<Result<ClusterAccess::Recorded>> ClusterAccess::read_record() {
+    kv::Command both;
+    both.op = kv::Op::Batch;
+    both.batch = {on_record(kv::Op::Version), on_record(kv::Op::Get)};
+    const auto outcome = co_await ask(kSystemGroup, std::move(both));
+    if (!outcome) co_return fail(Errc::Closed, "this node is stopping");
+    const kv::Reply& reply = outcome->reply;
+    if (reply.kind != kv::Reply::Kind::Array || reply.items.size() != 2)
+        co_return fail(Errc::Unavailable,
+                       "the catalogue of keyspaces cannot be read: " + reply.text.str());
+    Recorded recorded;
+    recorded.version = reply.items[0].items.at(0).integer;
+    if (reply.items[1].kind == kv::Reply::Kind::Nil) {
+        recorded.catalogue = catalogue_at_birth(identity_.founding);
+    } else {
+        auto read = read_catalogue(identity_.founding, reply.items[1].text);
+        if (!read) co_return std::unexpected(read.error());
+        recorded.catalogue = std::move(*read);
+    }
+    co_return recorded;
+}
+
+port::Task<Result<bool>> ClusterAccess::store_record(int64_t version, catalogue::Catalogue next) {
+    kv::Command set = on_record(kv::Op::Set);
+    set.values.push_back(catalogue::encode(next));
+    kv::Command both;
+    both.op = kv::Op::Batch;
+    both.batch = {on_record(kv::Op::IfVersion, version), std::move(set)};
+    const auto outcome = co_await ask(kSystemGroup, std::move(both));
+    if (!outcome) co_return fail(Errc::Closed, "this node is stopping");
+    if (outcome->reply.kind == kv::Reply::Kind::Array) co_return true;
+    if (outcome->reply.kind == kv::Reply::Kind::Nil) co_return false;
+    co_return fail(Errc::Unavailable,
+                   "the catalogue cannot be changed: " + outcome->reply.text.str());
+}
+
+port::Task<Result<catalogue::Catalogue>> ClusterAccess::change_catalogue(Change change,
+                                                                         Duration within) {
+    const Instant deadline = now() + within;
+    std::string told;
+    while (!closing_ && now() < deadline) {
+        const auto recorded = co_await read_record();
+        if (!recorded) {
+            told = recorded.error().context;
+            co_await pause(kAccessPause);
+            continue;
+        }
+        const auto next = change(recorded->catalogue);
+        if (!next || next->generation == recorded->catalogue.generation) co_return next;
+        const auto stored = co_await store_record(recorded->version, *next);
+        if (!stored)
+            co_return fail(Errc::Unavailable,
+                           "it is unknown whether the order was accepted. The list of keyspaces, "
+                           "nodes or settings shows it. Last error: " +
+                               stored.error().context);
+        if (!*stored) continue;
+        // The next request to this node sees the change.
+        if (!closing_)
+            first().catalogue().offer(read_catalogue(identity_.founding, encode(*next)).value());
+        co_await pause(kAsk, next->generation - 1);
+        co_return next;
+    }
+    if (closing_) co_return fail(Errc::Closed, "this node is stopping");
+    co_return fail(Errc::Unavailable,
+                   "no leader of keyspace system could be reached, so nothing was done. "
+                   "Last error: " +
+                       told);
+}
+
+}  // namespace asterias::node

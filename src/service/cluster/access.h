@@ -1,0 +1,97 @@
+// service/cluster/access.h: how the parts of a node reach the cluster: its shards, other nodes, the
+// leaders of groups, and the record of the catalogue. Threading: shard 0, once the shards are open.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "service/node/shard/node_shard.h"
+
+namespace asterias::node {
+
+class ClusterAccess {
+public:
+    static constexpr Duration kAsk = seconds(2);  // a group, or a node about one
+
+    // The referenced objects outlive this. `scope` is closed before this is destroyed.
+    ClusterAccess(port::Shard& shard, port::Scope& scope, const Identity& identity,
+                  const NodeShards& shards, NodeEvents& own_calls)
+        : shard_(shard), scope_(scope), identity_(identity), shards_(shards), own_(own_calls) {}
+
+    port::Shard& shard() const { return shard_; }
+    port::Scope& scope() const { return scope_; }
+    NodeShard& first() const { return *shards_[0]; }
+    const NodeShards& shards() const { return shards_; }
+    const Identity& identity() const { return identity_; }
+    NodeId self() const { return identity_.node; }
+    NodeEvents& events() const { return own_; }
+    const Options& options() const { return first().context().options; }
+    port::Engine& engine() const { return first().context().engine; }
+    Instant now() const { return shard_.clock().now(); }
+    // As this node knows it. Keep the pointer across a suspension, not a reference into it.
+    CataloguePtr catalogue() const { return first().known_catalogue(); }
+
+    // Errors: NotFound, with the names of all keyspaces.
+    Result<GroupId> group_named(const std::string& keyspace) const;
+
+    // From now on, questions and pauses end at once.
+    void close();
+    bool closing() const { return closing_; }
+    void on_catalogue() { wake_all(); }
+    // Ends early when this node knows a catalogue that is newer than `generation`, or closes.
+    port::Task<> pause(Duration most, uint64_t generation = UINT64_MAX);
+
+    port::Task<std::vector<ShardStatus>> status();
+    // This node and those that it is connected to.
+    port::Task<std::vector<catalogue::Member>> reachable();
+    port::Task<bool> leads_system();
+
+    // As rpc::call_once(); `member` may be this node. `name` is one of calls.h.
+    port::Task<Result<Bytes>> call(catalogue::Member member, std::string_view name, Bytes payload,
+                                   Duration within);
+    // All at once, so that several silent nodes cost the time of one. Answers in the same order.
+    port::Task<std::vector<Result<Bytes>>> call_all(std::vector<catalogue::Member> members,
+                                                    std::string_view name, Bytes payload,
+                                                    Duration within);
+    // Notes that a node does not answer, and returns for how long it has not. An answer to call()
+    // ends that. A connection proves less: it outlives a machine while nothing is sent.
+    Duration miss(NodeId node) { return now() - missed_.try_emplace(node, now()).first->second; }
+    // Runs a command at the leader of a group. nullopt: this node stops.
+    port::Task<std::optional<execute::Outcome>> ask(GroupId group, kv::Command command,
+                                                    Duration within = kAsk,
+                                                    execute::StreamId stream = {});
+
+    struct Recorded {
+        int64_t version = 0;
+        catalogue::Catalogue catalogue;
+    };
+    // The newest catalogue, from the leader of the system group.
+    port::Task<Result<Recorded>> read_record();
+    // False: another change was faster, and nothing was stored. Error: the outcome is unknown.
+    port::Task<Result<bool>> store_record(int64_t version, catalogue::Catalogue next);
+    // Stores what `change` makes of the newest catalogue, unless the generation stays the same.
+    // `change` may be called several times. Errors: its own; Unavailable (nothing was done, or the
+    // text says that this is unknown), Closed.
+    using Change = std::function<Result<catalogue::Catalogue>(const catalogue::Catalogue&)>;
+    port::Task<Result<catalogue::Catalogue>> change_catalogue(Change change,
+                                                              Duration within = seconds(12));
+
+private:
+    struct Waiter;
+    void wake_all();
+
+    port::Shard& shard_;
+    port::Scope& scope_;
+    const Identity& identity_;
+    const NodeShards& shards_;
+    NodeEvents& own_;
+    std::map<uint64_t, std::shared_ptr<Waiter>> waiters_;
+    std::map<NodeId, Instant> missed_;
+    uint64_t next_waiter_ = 0;
+    bool closing_ = false;
+};
+
+}  // namespace asterias::node

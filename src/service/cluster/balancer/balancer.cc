@@ -1,0 +1,241 @@
+#include "service/cluster/balancer/balancer.h"
+
+#include <algorithm>
+
+#include "service/cluster/calls.h"
+#include "service/cluster/membership/leader_change.h"
+#include "service/cluster/membership/replica_change.h"
+
+namespace asterias::node {
+namespace {
+
+using placement::Move;
+using placement::Reason;
+
+constexpr Duration kAtRest = seconds(2), kAtWork = milliseconds(200),
+                   kNotLeading = milliseconds(500);
+constexpr Duration kOrderTime = seconds(6);
+constexpr Duration kElections = seconds(5);  // time for several
+constexpr Duration kAfterRefusal = seconds(1);
+// An operator who moves a lead wants to work on that machine.
+constexpr Duration kAfterTransfer = seconds(15 * 60);
+// A node may hand a lead back for reasons of its own. So a group rests for several balance-after.
+constexpr int kRests = 10;
+
+ReplicaChange order_of(const Move& move) {
+    ReplicaChange order;
+    order.node = move.to;
+    switch (move.kind) {
+        case Move::Kind::Add:
+            order.what = ReplicaChange::What::Add;
+            break;
+        case Move::Kind::Remove:
+            order.what = ReplicaChange::What::Remove;
+            order.node = move.from;
+            order.force = true;  // an operator may have forced a drain that leaves fewer copies
+            break;
+        case Move::Kind::Replace:
+            order.what = ReplicaChange::What::Replace;
+            order.from = move.from;
+            break;
+        case Move::Kind::Transfer:
+            order.what = ReplicaChange::What::Transfer;
+            break;
+    }
+    return order;
+}
+
+// The number of a copy that was made together with its keyspace does not tell its life.
+bool is_of_lost_directory(const catalogue::Catalogue& known, GroupId group, raft::Member copy) {
+    uint64_t life = raft::life_of(copy.replica);
+    if (const catalogue::Keyspace* keyspace = known.of(group))
+        for (const catalogue::Birth& birth : keyspace->members)
+            if (birth.node == copy.node) life = std::max<uint64_t>(life, birth.life);
+    const catalogue::Member* member = known.find(copy.node);
+    return member && life < member->life;
+}
+
+// A keyspace or a copy that is made while an empty directory takes a place may still name the lost
+// one. That copy never answers, though its node is up, so each leader removes it.
+port::Task<> remove_lost_copies(ClusterAccess& access, CataloguePtr known) {
+    if (std::ranges::none_of(known->nodes, &catalogue::Member::life)) co_return;
+    const auto shards = co_await access.status();
+    for (const ShardStatus& shard : shards)
+        for (const replica::Status& g : shard.groups) {
+            if (g.raft.role != raft::Role::Leader) continue;
+            for (const auto& peer : g.raft.peers)
+                if (!access.closing() && g.raft.membership.find(peer.member.replica) &&
+                    is_of_lost_directory(*known, g.group, peer.member))
+                    (void)co_await change_members(access.first(), g.group,
+                                                  raft::RemoveReplica{peer.member.node}, true,
+                                                  g.raft.membership_index);
+        }
+}
+
+// False unless the catalogue of the view was still the newest.
+port::Task<bool> store_on_top(ClusterAccess& access, const ClusterView& seen,
+                              catalogue::Catalogue next) {
+    const auto now = co_await access.read_record();
+    if (!now || now->catalogue.generation != seen.catalogue->generation) co_return false;
+    co_return (co_await access.store_record(now->version, std::move(next))).value_or(false);
+}
+
+// A keyspace is closed before it is dropped, and that needs its leader. The step is left out if an
+// operator has given up both the keys (drop --force) and every node that is down (node remove).
+port::Task<> give_up_lost_keyspace(ClusterAccess& access, const ClusterView& seen, Log log) {
+    const auto is_given_up = [&seen](const auto& away) {
+        return seen.catalogue->find(away.first)->state == catalogue::NodeState::Leaving;
+    };
+    if (seen.away.empty() || !std::ranges::all_of(seen.away, is_given_up)) co_return;
+    for (const placement::Group& g : seen.view.groups) {
+        const catalogue::Keyspace* k = seen.catalogue->of(g.id);
+        if (g.leader || !k || k->state != catalogue::State::Closing || !k->force) continue;
+        // If it is only holding an election, it is closed meanwhile.
+        co_await access.pause(kElections, seen.catalogue->generation);
+        if (co_await store_on_top(access, seen, advanced(*seen.catalogue, k->id)))
+            log.warn("keyspace " + g.name + " is given up, because its nodes are gone");
+        co_return;
+    }
+}
+
+}  // namespace
+
+port::Task<Result<void>> carry_out(ClusterAccess& access, const ClusterView& seen, Move move) {
+    const auto& group = *std::ranges::find(seen.view.groups, move.group, &placement::Group::id);
+    const auto leader = member_named(*seen.catalogue, group.leader);
+    if (!leader) co_return std::unexpected(leader.error());
+    ReplicaChange order = order_of(move);
+    order.keyspace = group.name;
+    order.planned_for = seen.memberships.at(group.id);
+    const auto answer = co_await access.call(*leader, kReplica, encode(order), kOrderTime);
+    if (!answer) co_return std::unexpected(answer.error());
+    co_return Result<void>{};
+}
+
+Balancer::Balancer(ClusterAccess& access, Surveyor& surveyor, const BalanceOptions& options,
+                   Registry& registry, Log log)
+    : access_(access),
+      surveyor_(surveyor),
+      options_(options),
+      log_(log.named("balancer")),
+      moves_(
+          registry.counter("asterias_balancer_moves_total",
+                           "Moves of copies and leaders that the balancer on this node began.")) {}
+
+port::Task<> Balancer::run() {
+    while (!access_.closing()) {
+        const CataloguePtr known = access_.catalogue();
+        Duration pause = kNotLeading;
+        if (options_.repairs()) co_await remove_lost_copies(access_, known);
+        if (options_.repairs() && check_changeable(*known) && co_await access_.leads_system()) {
+            pause = co_await round() ? kAtWork : kAtRest;
+        } else {
+            nodes_ = 0;
+            findings_.clear();
+        }
+        // The creation of a keyspace is several changes in a row.
+        co_await access_.pause(kAtWork);
+        co_await access_.pause(pause - kAtWork, known->generation);
+    }
+}
+
+// True: there is more to do soon.
+port::Task<bool> Balancer::round() {
+    ClusterView seen = co_await surveyor_.survey();
+    if (access_.closing() || seen.catalogue != access_.catalogue()) co_return true;
+    add_pace(seen);
+    note_findings(seen);
+    const auto move = next_move(seen.view);
+    if (!move) {
+        co_await remove_empty(seen);
+        co_await give_up_lost_keyspace(access_, seen, log_);
+        co_return !seen.agreed || !refused_until_.empty() ||
+            std::ranges::any_of(seen.view.groups,
+                                [](const auto& g) { return g.changing || !g.leader; });
+    }
+    const std::string words = describe(seen.view, *move);
+    if (const auto begun = co_await carry_out(access_, seen, *move); !begun) {
+        refused_until_[move->group] = access_.now() + kAfterRefusal;
+        log_.info("not " + words + ": " + begun.error().context);
+        co_return true;
+    }
+    log_.info(words);
+    moves_.add();
+    if (move->reason == Reason::Leaders)
+        resting_until_[move->group] = access_.now() + options_.after * kRests;
+    co_return true;
+}
+
+// Moves that can wait do so while nodes are being started, restarted or drained.
+void Balancer::add_pace(ClusterView& seen) {
+    const Instant now = access_.now();
+    placement::View& view = seen.view;
+    const auto is_steady = [](const placement::Node& n) {
+        return n.up() || !n.active || n.presence == placement::Presence::Lost;
+    };
+    const auto up = static_cast<size_t>(std::ranges::count_if(
+        view.nodes, [](const placement::Node& n) { return n.up() && n.active; }));
+    if (std::exchange(nodes_, up) != up || !std::ranges::all_of(view.nodes, is_steady))
+        all_up_since_ = now;
+    if (seen.transferred) leads_held_until_ = now + kAfterTransfer;
+    view.spread_copies = options_.spreads() && now - all_up_since_ > options_.after;
+    view.spread_leaders = view.spread_copies && now >= leads_held_until_;
+    for (auto* until : {&refused_until_, &resting_until_})
+        std::erase_if(*until, [now](const auto& entry) { return entry.second <= now; });
+    for (placement::Group& group : view.groups) {
+        group.refused |= refused_until_.contains(group.id);
+        group.resting = resting_until_.contains(group.id);
+    }
+}
+
+void Balancer::note_findings(const ClusterView& seen) {
+    const std::string follow = "Nothing to do: asterias node list shows the progress.";
+    findings_.clear();
+    for (const placement::Group& g : seen.view.groups)
+        if (const auto move = under_way(seen.view, g); move && move->reason != Reason::Hand)
+            findings_.push_back({g.leader, g.id, g.name,
+                                 "the balancer is " + describe(seen.view, *move), follow,
+                                 Severity::Note});
+    // If all of its copies are down, no other node would report it.
+    const auto down =
+        std::ranges::find_if(seen.away, [](const auto& away) { return away.second > kElections; });
+    for (const placement::Group& g : seen.view.groups)
+        if (!g.leader && down != seen.away.end())
+            findings_.push_back(
+                {down->first, g.id, g.name,
+                 "nothing is served, because no node that is up leads this keyspace",
+                 "Start the nodes that are down. If they are lost, see docs/operate/recover.md, A "
+                 "majority is lost for good.",
+                 Severity::Critical,
+                 admin::Absence{{down->first}, "no leader, so nothing is served"}});
+    for (const placement::Node& node : seen.view.nodes) {
+        if (node.active && node.presence != placement::Presence::Lost) continue;
+        const std::string n = to_string(node.id);
+        const auto say = [&](Severity severity, std::string what, std::string next) {
+            findings_.push_back({node.id, {}, "", std::move(what), std::move(next), severity});
+        };
+        if (is_empty(seen.view, node.id))
+            say(Severity::Advice, "the node holds no copies any more",
+                "To remove it for good, run asterias node remove " + n + ". To use it again, " +
+                    (node.active ? "start it." : "run asterias node cancel " + n + "."));
+        else if (const std::string stuck = obstacle(seen.view, node.id); !stuck.empty())
+            say(Severity::Warning, "its copies cannot move to other nodes",
+                "Reason: " + stuck + ".");
+        else
+            say(Severity::Note, "its copies are moving to other nodes", follow);
+    }
+}
+
+// A leader that knows that the node is leaving gives it no copy, so an empty node stays empty.
+port::Task<> Balancer::remove_empty(const ClusterView& seen) {
+    if (!seen.agreed) co_return;
+    for (const catalogue::Member& member : seen.catalogue->nodes) {
+        if (member.state != catalogue::NodeState::Leaving || !is_empty(seen.view, member.node))
+            continue;
+        if (co_await store_on_top(access_, seen, removed(*seen.catalogue, member.node).value()))
+            log_.info("node " + to_string(member.node) + " was removed from the cluster");
+        co_return;
+    }
+}
+
+}  // namespace asterias::node

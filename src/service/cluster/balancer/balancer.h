@@ -1,0 +1,44 @@
+// service/cluster/balancer/balancer.h: orders the moves that core/placement decides, one at a time,
+// and removes a leaving node once it is empty. Every node has one, and that of the leader of the
+// system group works. Two may work for a moment: an order names the membership that it was planned
+// for, and a leader refuses it if the members have changed since. Threading: shard 0.
+#pragma once
+
+#include "service/cluster/balancer/surveyor.h"
+#include "service/cluster/health/findings.h"
+
+namespace asterias::node {
+
+// Sends a move to the leader that `seen` names. Errors: those of ReplicaChanger::apply().
+port::Task<Result<void>> carry_out(ClusterAccess& access, const ClusterView& seen,
+                                   placement::Move move);
+
+class Balancer {
+public:
+    // The referenced objects outlive this.
+    Balancer(ClusterAccess& access, Surveyor& surveyor, const BalanceOptions& options,
+             Registry& registry, Log log);
+
+    // Until the node closes.
+    port::Task<> run();
+    // The moves and obstacles of the last round. Empty unless this balancer works.
+    const std::vector<Finding>& findings() const { return findings_; }
+
+private:
+    port::Task<bool> round();
+    void add_pace(ClusterView& seen);
+    void note_findings(const ClusterView& seen);
+    port::Task<> remove_empty(const ClusterView& seen);
+
+    ClusterAccess& access_;
+    Surveyor& surveyor_;
+    const BalanceOptions& options_;
+    Log log_;
+    Counter& moves_;
+    Instant all_up_since_, leads_held_until_;
+    size_t nodes_ = 0;
+    std::map<GroupId, Instant> refused_until_, resting_until_;
+    std::vector<Finding> findings_;
+};
+
+}  // namespace asterias::node

@@ -1,0 +1,183 @@
+#include "service/cluster/balancer/surveyor.h"
+
+#include <algorithm>
+
+#include "service/cluster/calls.h"
+#include "service/cluster/health/findings.h"
+#include "service/node/identity/keyspaces.h"
+#include "service/replica/cleanup/sample.h"
+
+namespace asterias::node {
+namespace {
+
+constexpr Duration kSurveyorInterval = seconds(1);
+constexpr Duration kSurveyorAnswerTime = seconds(1);
+constexpr Duration kWeighEvery = seconds(5);  // a group that has changed
+constexpr int kWeighingPart = 200;            // of the time is spent on weighing
+constexpr Duration kRestMax = seconds(30);
+constexpr double kLoadSeconds = 30;  // over which the load is averaged
+constexpr Duration kGiveUpAfter = seconds(30);
+constexpr Duration kTransferTold = seconds(10);  // longer than the balancer pauses
+
+}  // namespace
+
+port::Task<> Surveyor::run() {
+    for (Instant before = access_.now(); !access_.closing();) {
+        co_await access_.pause(kSurveyorInterval);
+        if (access_.closing()) break;
+        auto shards = co_await access_.status();
+        const Instant now = access_.now();
+        count_commands(shards, now - std::exchange(before, now));
+        // Every node keeps these times, so that they outlast a change of leader.
+        for (const auto& [node, contact] : shards[0].contacts)
+            if (!contact.connected) access_.miss(node);
+        co_await weigh(std::move(shards));
+    }
+}
+
+void Surveyor::count_commands(const std::vector<ShardStatus>& shards, Duration passed) {
+    const double time = std::chrono::duration<double>(std::max(passed, kSurveyorInterval)).count();
+    std::map<GroupId, Measured> measured;
+    for (const ShardStatus& shard : shards)
+        for (const replica::Status& g : shard.groups) {
+            const auto it = measured_.find(g.group);
+            Measured m = it == measured_.end() ? Measured{} : it->second;
+            if (it != measured_.end() && g.commands >= m.commands) {
+                const double rate = static_cast<double>(g.commands - m.commands) / time;
+                // A new leader begins with the present rate, or the load would seem to vanish
+                // whenever it is moved.
+                m.load += (rate - m.load) * (m.load == 0 ? 1 : std::min(1.0, time / kLoadSeconds));
+            }
+            if (g.raft.role != raft::Role::Leader) m.load = 0;
+            m.commands = g.commands;
+            measured[g.group] = m;
+        }
+    measured_ = std::move(measured);
+}
+
+// Followers do it, too, so that a new leader knows the size at once. The longest wait goes first.
+port::Task<> Surveyor::weigh(std::vector<ShardStatus> shards) {
+    // A new or quickly growing copy does not wait: its size would be far off.
+    const auto is_urgent = [this](const replica::Status& g) {
+        return g.in_engine.value > 2 * measured_[g.group].weighed_at.value;
+    };
+    std::multimap<Instant, const replica::Status*> due;
+    for (const ShardStatus& shard : shards)
+        for (const replica::Status& g : shard.groups)
+            if (const Measured& m = measured_[g.group];
+                !g.stopped && g.in_engine != m.weighed_at &&
+                (m.next_weighing <= access_.now() || is_urgent(g)))
+                due.emplace(m.next_weighing, &g);
+    for (const auto& [since, g] : due) {
+        const Instant began = access_.now();
+        if (access_.closing()) break;
+        if (began + kSurveyorInterval < next_weighing_ && !is_urgent(*g)) continue;
+        const auto bytes = std::make_shared<Result<uint64_t>>(g->bytes.value_or(0));
+        if (!g->bytes)
+            co_await access_.engine().visit(access_.shard(), access_.engine().snapshot(),
+                                            [bytes, group = g->group](port::EngineSnapshot& view) {
+                                                *bytes = replica::estimate_bytes(
+                                                    view, group, catalogue::keyspace_of(group));
+                                            });
+        const Duration rest = (access_.now() - began) * kWeighingPart;
+        next_weighing_ =
+            std::min<Instant>(std::max(next_weighing_, began) + rest, began + kRestMax);
+        Measured& m = measured_[g->group];
+        m.next_weighing = began + kWeighEvery;
+        m.weighed_at = g->in_engine;
+        if (*bytes) m.bytes = **bytes;
+    }
+}
+
+LedGroup Surveyor::led_group(const replica::Status& g) {
+    const raft::Membership& m = g.raft.membership;
+    placement::Report report{.leader = access_.identity().node};
+    for (const raft::Member& voter : m.voters) {
+        const auto peer = std::ranges::find(g.raft.peers, voter, &raft::Status::Peer::member);
+        const bool heard = peer == g.raft.peers.end() || peer->recently_heard;
+        report.voters.push_back({voter.node, heard, voter.witness});
+    }
+    std::ranges::sort(report.voters, {}, &placement::Voter::node);
+    report.changing = !g.raft.membership_committed || m.joint() || m.promote;
+    if (const raft::Member* learner = m.find(m.promote)) report.learner = learner->node;
+    if (const raft::Member* retiring = m.find(m.retire)) report.retiring = retiring->node;
+    for (const auto& snapshot : g.snapshots)
+        if (!snapshot.incoming && snapshot.peer == report.learner) report.sent = snapshot.bytes;
+    if (const auto it = measured_.find(g.group); it != measured_.end()) {
+        report.bytes = it->second.bytes;
+        report.load = static_cast<uint64_t>(it->second.load);
+    }
+    return {g.group, g.raft.term, g.raft.membership_index, std::move(report)};
+}
+
+port::Task<NodeReport> Surveyor::report() {
+    const Identity& identity = access_.identity();
+    NodeReport report{identity.founding.cluster, identity.node, access_.catalogue()->generation};
+    if (const auto space = co_await access_.shard().disk().space(access_.options().directory))
+        report.room =
+            space->available - std::min(space->available, port::default_reserve(space->total));
+    report.may_lead = !clocks_.wrong();
+    report.transferred = transferred_ && access_.now() - *transferred_ < kTransferTold;
+    const auto shards = co_await access_.status();
+    for (const ShardStatus& shard : shards) {
+        if (shard.journal.no_space) report.room = 0;
+        if (shard.journal.last_sync >= kSlowSync) report.may_lead = false;
+        for (const replica::Status& g : shard.groups) {
+            if (!g.damage.empty()) report.room = 0;
+            if (g.raft.role == raft::Role::Leader) report.groups.push_back(led_group(g));
+        }
+    }
+    if (report.room == 0) report.may_lead = false;
+    co_return report;
+}
+
+placement::Node Surveyor::node_of(const catalogue::Member& member, const NodeReport* report,
+                                  ClusterView& into) {
+    using placement::Presence;
+    if (report) {
+        return {member.node,  member.zone,      member.active(),
+                Presence::Up, report->may_lead, report->room};
+    }
+    const Duration away = into.away[member.node] = access_.miss(member.node);
+    const bool lost = options_.replace_after > Duration() && away >= options_.replace_after;
+    const Presence presence = lost                   ? Presence::Lost
+                              : away >= kGiveUpAfter ? Presence::Away
+                                                     : Presence::Silent;
+    return {member.node, member.zone, member.active(), presence, false, 0};
+}
+
+port::Task<ClusterView> Surveyor::survey() {
+    ClusterView out;
+    out.catalogue = access_.catalogue();
+    const auto asked = co_await access_.reachable();
+    const auto answers = co_await access_.call_all(asked, kReport, {}, kSurveyorAnswerTime);
+    std::map<NodeId, NodeReport> reports;
+    std::map<GroupId, LedGroup> led;
+    for (size_t i = 0; i < asked.size(); ++i) {
+        if (!answers[i]) continue;
+        auto report = decode_report(*answers[i]);
+        if (!report || report->node != asked[i].node ||
+            report->cluster != access_.identity().founding.cluster)
+            continue;
+        out.transferred |= report->transferred;
+        out.agreed &= report->groups.empty() || report->generation == out.catalogue->generation;
+        for (LedGroup& g : report->groups)
+            if (LedGroup& newest = led[g.group]; g.term > newest.term) newest = std::move(g);
+        reports[asked[i].node] = std::move(*report);
+    }
+    for (const catalogue::Member& member : out.catalogue->nodes) {
+        const auto it = reports.find(member.node);
+        out.view.nodes.push_back(node_of(member, it == reports.end() ? nullptr : &it->second, out));
+    }
+    for (const GroupId group : groups_of(*out.catalogue)) {
+        const catalogue::Keyspace* keyspace = out.catalogue->of(group);
+        const bool serves = !keyspace || keyspace->state == catalogue::State::Serving;
+        out.memberships[group] = led[group].membership;
+        out.view.groups.push_back({led[group].report, group, keyspace ? keyspace->name : "system",
+                                   wanted_copies(*out.catalogue, group),
+                                   is_pinned(*out.catalogue, group), !serves});
+    }
+    co_return out;
+}
+
+}  // namespace asterias::node

@@ -1,0 +1,56 @@
+// service/cluster/balancer/surveyor.h: measures the size and the load of the copies on this node,
+// and puts the reports of all nodes together into one view of the cluster. Any node can do that at
+// any time. Threading: shard 0.
+#pragma once
+
+#include "service/cluster/access.h"
+#include "service/cluster/balancer/report.h"
+#include "service/cluster/health/clocks.h"
+
+namespace asterias::node {
+
+struct ClusterView {
+    CataloguePtr catalogue;
+    placement::View view;
+    std::map<GroupId, LogIndex> memberships;  // as LedGroup::membership
+    std::map<NodeId, Duration> away;          // of the nodes that did not answer
+    bool agreed = true;                       // every leader knows this catalogue, and no newer one
+    bool transferred = false;                 // as NodeReport::transferred, of any node
+};
+
+class Surveyor {
+public:
+    // The referenced objects outlive this.
+    Surveyor(ClusterAccess& access, const BalanceOptions& options, const Clocks& clocks)
+        : access_(access), options_(options), clocks_(clocks) {}
+
+    // Until the node closes.
+    port::Task<> run();
+    void note_transfer() { transferred_ = access_.now(); }
+    port::Task<NodeReport> report();
+    // Takes a second or two if a node is connected and silent.
+    port::Task<ClusterView> survey();
+
+private:
+    struct Measured {
+        uint64_t bytes = 0;
+        LogIndex weighed_at;
+        Instant next_weighing;
+        uint64_t commands = 0;
+        double load = 0;
+    };
+    void count_commands(const std::vector<ShardStatus>& shards, Duration passed);
+    port::Task<> weigh(std::vector<ShardStatus> shards);
+    LedGroup led_group(const replica::Status& status);
+    placement::Node node_of(const catalogue::Member& member, const NodeReport* report,
+                            ClusterView& into);
+
+    ClusterAccess& access_;
+    const BalanceOptions& options_;
+    const Clocks& clocks_;
+    std::map<GroupId, Measured> measured_;
+    Instant next_weighing_;
+    std::optional<Instant> transferred_;
+};
+
+}  // namespace asterias::node

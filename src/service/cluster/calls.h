@@ -1,0 +1,52 @@
+// service/cluster/calls.h: the calls between nodes (docs/internals/formats/rpc.md). Released nodes
+// send them, so a call keeps its name and its payloads. Threading: shard 0.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <string_view>
+
+#include "port/scope.h"
+#include "service/rpc/call.h"
+
+namespace asterias::node {
+
+inline constexpr std::string_view kJoin = "join";
+inline constexpr std::string_view kSeen = "seen";
+inline constexpr std::string_view kPlace = "place";
+inline constexpr std::string_view kWhy = "why";
+inline constexpr std::string_view kSample = "sample";
+inline constexpr std::string_view kReplica = "replica";
+inline constexpr std::string_view kCursor = "cursor";
+inline constexpr std::string_view kHttp = "http";
+inline constexpr std::string_view kSlice = "slice";
+inline constexpr std::string_view kCatalogue = "catalogue";
+inline constexpr std::string_view kClock = "clock";
+inline constexpr std::string_view kLevel = "level";
+inline constexpr std::string_view kReport = "report";
+
+class CallTable {
+public:
+    using Handler = std::function<port::Task<Result<Bytes>>(Bytes payload)>;
+    using Answer = std::function<void(Result<Bytes>)>;
+
+    // `scope` is closed before the table is destroyed.
+    explicit CallTable(port::Scope& scope) : scope_(scope) {}
+
+    // Requires: `name` is new, and lives for ever.
+    void add(std::string_view name, Handler handler);
+    // Calls `answer` once. Errors: Unsupported (no such call), Unavailable (too many are running).
+    void dispatch(rpc::CallBody call, Answer answer);
+
+private:
+    port::Task<> run(rpc::CallBody call, Answer answer);
+
+    port::Scope& scope_;
+    std::map<std::string_view, Handler> handlers_;
+    size_t running_ = 0;
+};
+
+// For a handler that does not wait.
+port::Task<Result<Bytes>> answer_at_once(Result<Bytes> answer);
+
+}  // namespace asterias::node

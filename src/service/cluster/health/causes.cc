@@ -1,0 +1,83 @@
+#include "service/cluster/health/causes.h"
+
+#include <algorithm>
+#include <map>
+
+namespace asterias::node {
+namespace {
+
+using admin::Finding;
+using Effects = std::map<GroupId, const Finding*>;
+
+constexpr size_t kKeyspacesNamed = 8;  // in the text; the field `affects` has all
+
+// Returns the index of the finding about `node` that explains `effect`, and adds one if necessary.
+size_t cause_of(const Finding& effect, NodeId node, std::vector<Finding>& findings,
+                std::map<NodeId, size_t>& whole_nodes) {
+    for (size_t i = 0; i < findings.size(); ++i)
+        if (findings[i].node == node && findings[i].group == effect.group &&
+            findings[i].severity >= admin::Severity::Warning)
+            return i;
+    const auto [entry, is_new] = whole_nodes.try_emplace(node, findings.size());
+    if (is_new)
+        findings.push_back(
+            {.node = node,
+             .what = "the node answers, but other nodes do not reach some of its copies",
+             .next = "Run asterias why again in a second. If this stays, read the log of node " +
+                     to_string(node) + ", and check the network between it and the other nodes."});
+    return entry->second;
+}
+
+std::string keyspaces_text(const std::vector<std::string>& names) {
+    std::string text = names.size() == 1 ? "keyspace " : "keyspaces ";
+    for (size_t i = 0; i < std::min(names.size(), kKeyspacesNamed); ++i)
+        text += (i ? ", " : "") + names[i];
+    if (names.size() > kKeyspacesNamed)
+        text += " and " + std::to_string(names.size() - kKeyspacesNamed) + " more";
+    return text;
+}
+
+void add_effects(Finding& cause, const Effects& effects) {
+    // The worst effect comes first.
+    std::map<std::pair<admin::Severity, std::string>, std::vector<std::string>, std::greater<>>
+        alike;
+    auto& affects = cause.affects.emplace();
+    for (const auto& [group, finding] : effects) {
+        alike[{finding->severity, finding->absence->effect}].push_back(finding->keyspace);
+        affects.push_back(finding->keyspace);
+        cause.severity = std::max(cause.severity, finding->severity);
+    }
+    for (const auto& [effect, names] : alike)
+        cause.what += ". Effect on " + keyspaces_text(names) + ": " + effect.second;
+}
+
+}  // namespace
+
+std::vector<Finding> merge_by_cause(std::vector<Finding> silent,
+                                    const std::vector<Finding>& reported) {
+    std::map<NodeId, size_t> whole_nodes;
+    std::vector<Finding> findings = std::move(silent);
+    const size_t silent_count = findings.size();
+    for (size_t i = 0; i < silent_count; ++i)
+        whole_nodes[findings[i].node] = i;
+    for (const Finding& finding : reported)
+        if (!finding.absence) findings.push_back(finding);
+    std::map<size_t, Effects> effects;
+    for (const Finding& finding : reported) {
+        if (!finding.absence) continue;
+        for (const NodeId node : finding.absence->nodes) {
+            const auto known = whole_nodes.find(node);
+            const bool is_silent = known != whole_nodes.end() && known->second < silent_count;
+            const size_t cause =
+                is_silent ? known->second : cause_of(finding, node, findings, whole_nodes);
+            // Several nodes may report the same keyspace.
+            const Finding*& worst = effects[cause][finding.group];
+            if (!worst || finding.severity > worst->severity) worst = &finding;
+        }
+    }
+    for (const auto& [cause, its_effects] : effects)
+        add_effects(findings[cause], its_effects);
+    return findings;
+}
+
+}  // namespace asterias::node

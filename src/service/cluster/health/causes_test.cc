@@ -1,0 +1,68 @@
+#include "service/cluster/health/causes.h"
+
+#include <gtest/gtest.h>
+
+namespace asterias::node::causes_test {
+namespace {
+
+using admin::Finding;
+using admin::Severity;
+
+Finding down(uint64_t node) { return {.node = NodeId(node), .what = "down", .next = "start"}; }
+
+Finding effect(uint64_t reporter, uint64_t group, std::vector<NodeId> absent,
+               Severity severity = Severity::Warning) {
+    const char* text = severity == Severity::Warning ? "weak" : "stopped";
+    return {NodeId(reporter),
+            GroupId(group),
+            "k" + std::to_string(group),
+            "",
+            "",
+            severity,
+            admin::Absence{std::move(absent), text}};
+}
+
+TEST(Causes, ASilentNodeIsOneFindingWithTheWorstEffectFirst) {
+    const auto found =
+        merge_by_cause({down(1)}, {effect(2, 3, {NodeId(1)}), effect(3, 2, {NodeId(1)}),
+                                   effect(3, 4, {NodeId(1)}, Severity::Critical)});
+    ASSERT_EQ(found.size(), 1u);
+    EXPECT_EQ(to_json(found[0]).text(),
+              R"({"node":1,"group":0,"keyspace":"","severity":"critical","what":"down. )"
+              R"(Effect on keyspace k4: stopped. Effect on keyspaces k2, k3: weak",)"
+              R"("next":"start","affects":["k2","k3","k4"]})");
+}
+
+TEST(Causes, EachOfTwoSilentNodesNamesAKeyspaceOnce) {
+    const std::vector both{NodeId(1), NodeId(2)};
+    const auto found = merge_by_cause(
+        {down(1), down(2)},
+        {effect(3, 2, both), effect(4, 2, both, Severity::Critical), effect(5, 2, both)});
+    ASSERT_EQ(found.size(), 2u);
+    for (const Finding& each : found)
+        EXPECT_EQ(each.what, "down. Effect on keyspace k2: stopped");
+}
+
+TEST(Causes, ANodeThatAnswersHeadsTheFindingsAboutItsCopies) {
+    const Finding damaged{NodeId(1), GroupId(2), "k2", "damaged", "replace"};
+    const auto found = merge_by_cause({}, {effect(2, 3, {NodeId(1)}), effect(2, 2, {NodeId(1)}),
+                                           effect(3, 4, {NodeId(1)}), damaged});
+    ASSERT_EQ(found.size(), 2u);
+    EXPECT_EQ(found[0].what, "damaged. Effect on keyspace k2: weak");
+    EXPECT_EQ(found[1].node, NodeId(1));
+    EXPECT_TRUE(found[1].what.ends_with("its copies. Effect on keyspaces k3, k4: weak"));
+}
+
+TEST(Causes, ManyKeyspacesAreCountedAndFindingsOfEarlierVersionsStay) {
+    std::vector<Finding> reported{{NodeId(2), GroupId(1), "system", "as it was", ""}};
+    for (uint64_t group = 2; group < 22; ++group)
+        reported.push_back(effect(2, group, {NodeId(1)}));
+    const auto found = merge_by_cause({down(1)}, reported);
+    ASSERT_EQ(found.size(), 2u);
+    EXPECT_TRUE(found[0].what.ends_with("k8, k9 and 12 more: weak")) << found[0].what;
+    EXPECT_EQ(found[0].affects.value().size(), 20u);
+    EXPECT_EQ(found[1].what, "as it was");
+}
+
+}  // namespace
+}  // namespace asterias::node::causes_test

@@ -1,0 +1,71 @@
+#include "service/cluster/health/clock_watch.h"
+
+#include "service/cluster/calls.h"
+#include "service/cluster/health/findings.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
+
+namespace asterias::node {
+namespace {
+
+constexpr Duration kAskEvery = seconds(10);
+constexpr Duration kAskSoon = milliseconds(500);  // until everybody who is connected answered
+constexpr Duration kClocksAnswerTime = seconds(1);
+// What took longer tells the time too roughly.
+constexpr Duration kRoundMost = milliseconds(400);
+
+}  // namespace
+
+port::Task<std::optional<Duration>> ClockWatch::ask(catalogue::Member member) {
+    const auto& clock = access_.shard().clock();
+    const Instant asked = clock.now();
+    const WallTime before = clock.wall();
+    const auto answer = co_await access_.call(member, kClock, {}, kClocksAnswerTime);
+    const Duration took = clock.now() - asked;
+    if (!answer || took > kRoundMost) co_return std::nullopt;
+    wire::Reader in(*answer);
+    const auto micros = static_cast<int64_t>(in.u64());
+    if (!in.ok()) co_return std::nullopt;
+    co_return microseconds(micros - before.micros) - took / 2;
+}
+
+port::Task<> ClockWatch::run() {
+    Instant next = access_.now();
+    while (!access_.closing()) {
+        co_await access_.pause(kAskSoon);
+        if (access_.closing() || access_.now() < next) continue;
+        const auto members = co_await access_.reachable();
+        std::map<NodeId, Duration> ahead;
+        bool all = true;
+        for (const catalogue::Member& member : members) {
+            if (access_.closing()) co_return;
+            if (member.node == access_.self()) continue;
+            if (const auto found = co_await ask(member))
+                ahead[member.node] = *found;
+            else
+                all = false;
+        }
+        if (access_.closing()) co_return;
+        if (all && !ahead.empty()) next = access_.now() + kAskEvery;
+        take(judge_clocks(ahead));
+    }
+}
+
+void ClockWatch::take(Clocks clocks) {
+    if (clocks.off() != clocks_.off())
+        log_.warn(clocks.off() ? "the clock of this node is " + describe_ahead(clocks.ahead)
+                               : std::string("the clock of this node agrees with the others"));
+    clocks_ = std::move(clocks);
+    const std::vector<NodeId> better = clocks_.wrong() ? clocks_.right : std::vector<NodeId>();
+    for (const auto& member : access_.shards())
+        access_.shard().submit(member->shard().id(),
+                               [m = member.get(), better] { m->prefer_leaders(better); });
+}
+
+Bytes ClockWatch::answer() const {
+    wire::Writer out(8);
+    out.u64(static_cast<uint64_t>(access_.shard().clock().wall().micros));
+    return out.take();
+}
+
+}  // namespace asterias::node

@@ -1,0 +1,30 @@
+// service/cluster/health/clock_watch.h: compares the clock of this node with those of the others
+// (clocks.h). Threading: shard 0.
+#pragma once
+
+#include "service/cluster/access.h"
+#include "service/cluster/health/clocks.h"
+
+namespace asterias::node {
+
+class ClockWatch {
+public:
+    ClockWatch(ClusterAccess& access, Log log) : access_(access), log_(log) {}
+
+    // Until the node closes.
+    port::Task<> run();
+    const Clocks& clocks() const { return clocks_; }
+    // The call `clock`.
+    Bytes answer() const;
+
+private:
+    // How far the clock of that node is ahead of this one.
+    port::Task<std::optional<Duration>> ask(catalogue::Member member);
+    void take(Clocks clocks);
+
+    ClusterAccess& access_;
+    Log log_;
+    Clocks clocks_;
+};
+
+}  // namespace asterias::node

@@ -1,0 +1,32 @@
+// service/cluster/health/clocks.h: whether this node's clock is right. Keys expire by the clock of
+// the leader, so a leader whose clock is an hour off deletes them an hour early or late. The nodes
+// ask each other for the time every ten seconds. A node whose clock is more than a second from the
+// median hands its leadership over, and leads only where no replica with a right clock can. Pure.
+#pragma once
+
+#include <map>
+#include <vector>
+
+#include "base/ids.h"
+#include "base/time.h"
+
+namespace asterias::node {
+
+inline constexpr Duration kClockOff = seconds(1);
+
+struct Clocks {
+    // Of this node, against the median; with two nodes, against the other.
+    Duration ahead{};
+    // More than half agree on what is right: so there are three, at least.
+    bool known = false;
+    std::vector<NodeId> right;  // other nodes; ascending
+
+    bool off() const { return ahead > kClockOff || ahead < -kClockOff; }
+    // This node should not lead.
+    bool wrong() const { return known && off(); }
+};
+
+// `ahead`: how far the clock of each other node that answered is ahead of this one's.
+Clocks judge_clocks(const std::map<NodeId, Duration>& ahead);
+
+}  // namespace asterias::node

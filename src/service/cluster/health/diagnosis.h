@@ -1,0 +1,38 @@
+// service/cluster/health/diagnosis.h: answers `asterias why` with the findings of this node, and of
+// every node that answers. Threading: shard 0.
+#pragma once
+
+#include "service/cluster/balancer/balancer.h"
+
+namespace asterias::node {
+
+class Diagnoser {
+public:
+    // The referenced objects outlive this one.
+    Diagnoser(ClusterAccess& access, Surveyor& surveyor, const Balancer& balancer,
+              const BalanceOptions& options, const Clocks& clocks)
+        : access_(access),
+          surveyor_(surveyor),
+          balancer_(balancer),
+          options_(options),
+          clocks_(clocks) {}
+
+    // The certificate that the Redis port presents from now on.
+    void set_certificate(Certificate certificate) { certificate_ = std::move(certificate); }
+    // If `keyspace` is not empty, the findings of other keyspaces are left out. Errors: NotFound.
+    port::Task<Result<admin::Diagnosis>> diagnose(std::string keyspace);
+    // The call `why`.
+    port::Task<Result<Bytes>> answer(Bytes keyspace);
+
+private:
+    port::Task<std::vector<Finding>> own_findings(std::string keyspace);
+
+    ClusterAccess& access_;
+    Surveyor& surveyor_;
+    const Balancer& balancer_;
+    const BalanceOptions& options_;
+    const Clocks& clocks_;
+    Certificate certificate_;
+};
+
+}  // namespace asterias::node

@@ -1,0 +1,89 @@
+#include "service/cluster/health/probes.h"
+
+namespace asterias::node {
+namespace {
+
+// Both, one after the other, within the second that Kubernetes gives a probe.
+constexpr Duration kTurnTime = milliseconds(400);
+constexpr Duration kLeaderTime = milliseconds(500);
+// Of no connection, so that no write of it overtakes a question.
+constexpr execute::StreamId kChecksStream{~uint64_t{0}};
+
+// Which loops have turned since they were asked; those that hang may do so later.
+struct Turns {
+    Turns(port::Shard& asker, size_t shards) : turned(shards), left(shards), changed(asker) {}
+    std::vector<bool> turned;
+    size_t left;
+    bool late = false;
+    port::Signal changed;
+};
+
+port::Task<> ask_leader(ClusterAccess& access, Question* asked, size_t* left,
+                        port::Signal* changed) {
+    kv::Command question;
+    question.op = kv::Op::Exists;
+    question.keys.push_back(Bytes());
+    const auto outcome =
+        co_await access.ask(asked->group, std::move(question), kLeaderTime, kChecksStream);
+    if (outcome && outcome->evidence.leader)
+        asked->answered = Answered::Leader;  // a majority agreed to that
+    else if (outcome && outcome->reply.text.view().starts_with("TRYAGAIN"))
+        asked->answered = Answered::NoRoom;
+    --*left;
+    changed->notify();
+}
+
+}  // namespace
+
+port::Task<std::vector<Check>> check_live(ClusterAccess& access) {
+    const auto turns = std::make_shared<Turns>(access.shard(), access.shards().size());
+    for (size_t i = 0; i < access.shards().size(); ++i)
+        access.shard().submit(ShardId(i), [other = &access.shards()[i]->shard(), i, turns] {
+            other->submit(ShardId(0), [i, turns] {
+                turns->turned[i] = true;
+                --turns->left;
+                turns->changed.notify();
+            });
+        });
+    const auto timer = access.shard().timers().after(kTurnTime, [turns] {
+        turns->late = true;
+        turns->changed.notify();
+    });
+    while (turns->left > 0 && !turns->late)
+        co_await turns->changed.wait();
+    if (!turns->late) access.shard().timers().cancel(timer);
+    std::vector<size_t> silent;
+    for (size_t i = 0; i < access.shards().size(); ++i)
+        if (!turns->turned[i]) silent.push_back(i);
+    co_return std::vector<Check>{loops_check(silent, kTurnTime)};
+}
+
+port::Task<std::vector<Check>> check_ready(ClusterAccess& access) {
+    std::vector<Check> checks = co_await check_live(access);
+    // One that does not turn answers nothing else either.
+    if (!checks[0].trouble.empty()) co_return checks;
+    std::vector<Question> groups;
+    for (const auto& k : routes_of(*access.catalogue()).keyspaces)
+        if (k.group) groups.push_back({k.group});  // else its keys wait for a moment
+    port::Signal changed(access.shard());
+    size_t left = groups.size();
+    for (auto& asked : groups)
+        access.scope().spawn("node.check", ask_leader(access, &asked, &left, &changed));
+    while (left > 0)
+        co_await changed.wait();
+    const auto shards = co_await access.status();
+    const catalogue::Member* own = access.catalogue()->find(access.self());
+    checks.push_back({"running", access.closing() ? "this node is being stopped"
+                                 : own && own->active()
+                                     ? ""
+                                     : "this node is drained, or being drained"});
+    if (access.closing()) co_return checks;  // a node that stops asks no leader
+    checks.push_back(disk_check(shards));
+    checks.push_back(copies_check(shards, *access.catalogue()));
+    checks.push_back(keyspaces_check({access.identity(), shards, *access.catalogue(), port::Space{},
+                                      access.shard().clock().wall()},
+                                     groups, kLeaderTime));
+    co_return checks;
+}
+
+}  // namespace asterias::node

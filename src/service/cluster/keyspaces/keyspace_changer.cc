@@ -1,0 +1,176 @@
+#include "service/cluster/keyspaces/keyspace_changer.h"
+
+#include <algorithm>
+
+#include "core/catalogue/restore.h"
+
+namespace asterias::node {
+namespace {
+
+using catalogue::Catalogue;
+using catalogue::State;
+
+// After this time the answer is that the change continues.
+constexpr Duration kKeyspaceAnswerTime = seconds(3);
+
+admin::KeyspaceList keyspace_list(const Catalogue& known, const std::string& name) {
+    admin::KeyspaceList list;
+    list.generation = known.generation;
+    for (const auto& k : known.keyspaces) {
+        if (!name.empty() && k.name != name) continue;
+        std::vector<uint64_t> founders;
+        founders.reserve(k.members.size());
+        for (const auto& member : k.members)
+            founders.push_back(member.node.value);
+        list.keyspaces.push_back({.name = k.name,
+                                  .id = k.id.value,
+                                  .group = k.group().value,
+                                  .state = std::string(word_of(k.state)),
+                                  .settled = k.state == State::Serving,
+                                  .copies = k.copies,
+                                  .founded_on = std::move(founders),
+                                  .bytes_max = k.settings.bytes_max,
+                                  .evict = k.settings.evict,
+                                  .copies_chosen = k.copies_chosen,
+                                  .pinned = k.pinned});
+    }
+    for (const auto& refusal : known.refusals)
+        if (name.empty() || refusal.name == name)
+            list.refusals.push_back({refusal.id.value, refusal.name, refusal.why});
+    return list;
+}
+
+// With what the change says of the settings; the others stay.
+Result<Catalogue> settings_of(const KeyspaceChange& change, const Catalogue& now) {
+    const auto* there = now.find(change.name);
+    if (!there) return fail(Errc::NotFound, "there is no keyspace " + change.name);
+    catalogue::Settings settings = there->settings;
+    if (change.bytes_max) settings.bytes_max = *change.bytes_max;
+    if (!settings.bytes_max) settings.evict = false;
+    if (change.evict) settings.evict = *change.evict;
+    if (settings.evict && !settings.bytes_max)
+        return fail(Errc::InvalidArgument,
+                    "without a limit no keys are evicted. Set one with --bytes-max, for example "
+                    "--bytes-max 2GiB");
+    const Catalogue next = TRY(catalogue::with(now, change.name, settings));
+    if (!change.copies && !change.auto_copies) return next;
+    return with_copies(next, change.name, change.copies);
+}
+
+}  // namespace
+
+// The catalogue that the change asks for.
+Result<Catalogue> KeyspaceChanger::wished(const KeyspaceChange& change, const Catalogue& now,
+                                          const std::vector<NodeId>& reached) const {
+    if (change.what == KeyspaceChange::What::Drop)
+        return catalogue::without(now, change.name, change.force);
+    if (change.what == KeyspaceChange::What::Set) return settings_of(change, now);
+    std::vector<catalogue::Birth> nodes;
+    for (const auto& member : now.nodes) {
+        const NodeId node = member.node;
+        const bool named = std::ranges::find(change.on, node) != change.on.end();
+        if (named && !member.active())
+            return fail(Errc::Conflict,
+                        "node " + to_string(node) + " is being drained. Choose another one");
+        if (!member.active() || (!change.on.empty() && !named)) continue;
+        if (!std::ranges::binary_search(reached, node)) {
+            if (!named) continue;
+            return fail(Errc::Conflict, "node " + to_string(node) +
+                                            " is not connected. Start it, or choose another one");
+        }
+        const auto seen = access_.identity().seen.find(node);
+        const Incarnation start = node == access_.self() ? access_.identity().incarnation
+                                  : seen == access_.identity().seen.end() ? Incarnation()
+                                                                          : seen->second;
+        nodes.push_back({node, static_cast<uint32_t>(life_of(start))});
+    }
+    if (!change.on.empty() && nodes.size() != change.on.size())
+        return fail(Errc::InvalidArgument,
+                    "--on takes nodes of this cluster, each only once. Their numbers are " +
+                        numbers_of(now));
+    const uint32_t all = active_nodes(now);
+    catalogue::Wish wish;
+    wish.name = change.name;
+    wish.move = change.move;
+    wish.restore = change.restore;
+    wish.copies = change.copies        ? change.copies
+                  : !change.on.empty() ? static_cast<uint32_t>(change.on.size())
+                                       : std::min(catalogue::kUsualCopies, all);
+    wish.pinned = !change.on.empty();
+    wish.copies_chosen = change.copies || wish.pinned;
+    if (!change.on.empty() && wish.copies != change.on.size())
+        return fail(Errc::InvalidArgument, "--on lists " + std::to_string(change.on.size()) +
+                                               " nodes, but --copies asks for " +
+                                               std::to_string(wish.copies) +
+                                               ". List one node for each copy");
+    if (nodes.size() < wish.copies && wish.copies <= all)
+        return fail(Errc::Unavailable,
+                    std::to_string(wish.copies) + " copies need as many nodes, but only " +
+                        std::to_string(nodes.size()) + " of " + std::to_string(all) +
+                        " are connected. Start the others, or ask for fewer copies with --copies");
+    wish.members = catalogue::choose(now, std::move(nodes), wish.copies);
+    return catalogue::with(now, wish);
+}
+
+port::Task<Result<admin::KeyspaceProgress>> KeyspaceChanger::apply(KeyspaceChange change) {
+    if (access_.closing()) co_return fail(Errc::Unavailable, "the node is starting or stopping");
+    const auto next = co_await access_.change_catalogue([&](const Catalogue& now) {
+        return wished(change, now, connected_nodes({access_.first().status()}, access_.self()));
+    });
+    if (!next) co_return std::unexpected(next.error());
+    const auto* made = next->find(change.name);
+    CHECK(made, "an order leaves its keyspace in the catalogue");
+    log_.info("keyspace " + change.name + ": accepted an order, now " +
+              std::string(word_of(made->state)));
+    co_return co_await await_end(change, made->id, next->generation);
+}
+
+port::Task<Result<admin::KeyspaceProgress>> KeyspaceChanger::await_end(KeyspaceChange change,
+                                                                       KeyspaceId id,
+                                                                       uint64_t generation) {
+    const Instant deadline = access_.now() + kKeyspaceAnswerTime;
+    const bool drop = change.what == KeyspaceChange::What::Drop;
+    for (uint64_t seen = generation - 1; !access_.closing() && access_.now() < deadline;) {
+        co_await access_.pause(deadline - access_.now(), seen);
+        const Catalogue& now = *access_.catalogue();
+        if (now.generation < generation) continue;
+        seen = now.generation;
+        const auto* k = now.find(id);
+        const bool settled = !k || k->state == State::Serving;
+        if (!settled) continue;
+        if (drop != (k == nullptr)) {
+            std::string why = "another order cancelled this one";
+            for (const auto& refusal : now.refusals)
+                if (refusal.id == id) why = refusal.why;
+            co_return fail(Errc::Conflict, why);
+        }
+        co_return admin::KeyspaceProgress{id.value, true};
+    }
+    co_return admin::KeyspaceProgress{id.value, false};
+}
+
+port::Task<Result<admin::KeyspaceList>> KeyspaceChanger::list(std::string name) {
+    if (access_.closing()) co_return fail(Errc::Unavailable, "the node is starting or stopping");
+    const auto recorded = co_await access_.read_record();
+    if (!recorded) co_return std::unexpected(recorded.error());
+    if (!name.empty() && !recorded->catalogue.find(name)) {
+        std::string names;
+        for (const auto& k : recorded->catalogue.keyspaces)
+            names += (names.empty() ? "" : ", ") + k.name;
+        for (const auto& refusal : recorded->catalogue.refusals)
+            if (refusal.name == name) names += ". A recent order was refused: " + refusal.why;
+        co_return fail(Errc::NotFound,
+                       "there is no keyspace '" + name + "'. The keyspaces are " + names);
+    }
+    admin::KeyspaceList list = keyspace_list(recorded->catalogue, name);
+    if (name.empty()) co_return list;
+    // Only the leader knows which nodes hold the keyspace, and so what the keyspace promises.
+    const auto members = co_await replicas_.members(name);
+    if (members)
+        list.keyspaces.front().now = *members;
+    else
+        list.keyspaces.front().now.emplace(std::unexpect, members.error().context);
+    co_return list;
+}
+
+}  // namespace asterias::node

@@ -1,0 +1,55 @@
+// service/cluster/keyspaces/keyspace_changer.h: lists, creates, changes and drops keyspaces for an
+// operator. Any node takes a request. It only records the wish, and the mover does the rest.
+// Threading: shard 0.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "service/cluster/membership/replica_changer.h"
+#include "wire/admin/keyspaces.h"
+
+namespace asterias::node {
+
+struct KeyspaceChange {
+    enum class What : uint8_t { Create, Drop, Set };
+    What what = What::Create;
+    std::string name;
+    uint32_t copies = 0;     // Create and Set, or 0 if none is chosen
+    std::vector<NodeId> on;  // Create: these nodes; empty: those with the fewest replicas
+    bool move = false;       // Create: with the keys that `default` holds of it
+    bool force = false;      // Drop: although it holds keys
+    // Set; those that are absent stay as they are.
+    std::optional<uint64_t> bytes_max{};
+    std::optional<bool> evict{};
+    bool auto_copies = false;  // their number follows the number of nodes again
+    std::string restore{};     // Create: the label of a restore that it waits for
+    bool operator==(const KeyspaceChange&) const = default;
+};
+
+class KeyspaceChanger {
+public:
+    // The referenced objects outlive this one.
+    KeyspaceChanger(ClusterAccess& access, ReplicaChanger& replicas, Log log)
+        : access_(access), replicas_(replicas), log_(log) {}
+
+    // Errors: InvalidArgument, NotFound, Conflict (refused, with the way out), Limit, Unavailable
+    // (the change may have been accepted, which list() shows), Closed.
+    port::Task<Result<admin::KeyspaceProgress>> apply(KeyspaceChange change);
+    // All keyspaces if `name` is empty. Errors: NotFound, Unavailable, Closed.
+    port::Task<Result<admin::KeyspaceList>> list(std::string name);
+
+private:
+    Result<catalogue::Catalogue> wished(const KeyspaceChange& change,
+                                        const catalogue::Catalogue& now,
+                                        const std::vector<NodeId>& reached) const;
+    port::Task<Result<admin::KeyspaceProgress>> await_end(KeyspaceChange change, KeyspaceId id,
+                                                          uint64_t generation);
+
+    ClusterAccess& access_;
+    ReplicaChanger& replicas_;
+    Log log_;
+};
+
+}  // namespace asterias::node

@@ -1,0 +1,154 @@
+#include "service/cluster/membership/copies.h"
+
+#include <algorithm>
+
+namespace asterias::node {
+namespace {
+
+std::string node_name(NodeId node) { return "node " + to_string(node); }
+
+// Who goes as a voter with nobody in its place; 0: nobody.
+NodeId goes(const Intent& i) {
+    const auto* remove = std::get_if<raft::RemoveReplica>(&i.change);
+    if (!remove) return {};
+    const auto& voters = i.status.membership.voters;
+    const bool votes = std::any_of(voters.begin(), voters.end(),
+                                   [&](const raft::Member& m) { return m.node == remove->node; });
+    return votes ? remove->node : NodeId();
+}
+
+raft::Membership without(raft::Membership m, NodeId node) {
+    std::erase_if(m.voters, [&](const raft::Member& v) { return v.node == node; });
+    return m;
+}
+
+bool is_silent(const raft::Status& status, NodeId node) {
+    return std::any_of(status.peers.begin(), status.peers.end(), [&](const auto& peer) {
+        return peer.member.node == node && !peer.recently_heard;
+    });
+}
+
+}  // namespace
+
+NodeId comes(const raft::Change& change) {
+    if (const auto* add = std::get_if<raft::AddReplica>(&change)) return add->node;
+    if (const auto* replace = std::get_if<raft::ReplaceReplica>(&change)) return replace->to;
+    return {};
+}
+
+Copies copies_of(const raft::Membership& membership, size_t wanted) {
+    const auto data = std::count_if(membership.voters.begin(), membership.voters.end(),
+                                    [](const raft::Member& m) { return !m.witness; });
+    return {wanted, static_cast<size_t>(data), membership.voters.size()};
+}
+
+size_t copies_heard(const raft::Status& status, const std::vector<NodeId>& reached) {
+    const auto& voters = status.membership.voters;
+    return static_cast<size_t>(std::ranges::count_if(voters, [&](const raft::Member& m) {
+        return !m.witness && std::ranges::binary_search(reached, m.node) &&
+               !is_silent(status, m.node);
+    }));
+}
+
+std::string describe(const Copies& c) {
+    std::string text = std::to_string(c.data) + " of " + std::to_string(c.wanted) + " copies: ";
+    if (c.voters == 1) return text + "if it is lost, the data is lost";
+    if (c.data == 1)
+        return text + "if it is lost, the data is lost, because witnesses cannot replace it";
+    if (c.voters == 2) return text + "both are needed, so the keyspace stops if one fails";
+    return text + "the keyspace stops if " + std::to_string((c.voters + 1) / 2) + " of its " +
+           std::to_string(c.voters) + " members fail";
+}
+
+std::vector<std::string> promise(const Copies& c) {
+    const size_t quorum = c.voters / 2 + 1;
+    std::vector<std::string> words;
+    words.push_back("A write is acknowledged when it is on the disks of " + std::to_string(quorum) +
+                    " of " + std::to_string(c.voters) + (c.voters == 1 ? " copy" : " copies") +
+                    (c.voters == c.data
+                         ? "."
+                         : ". This includes witnesses, which store only the end of the log."));
+    if (c.data <= 1)
+        words.emplace_back(
+            "Only one node has the data. While it is down, the keyspace serves nothing. If its "
+            "disk is lost, the data is lost.");
+    else if (c.voters == 2)
+        words.emplace_back(
+            "While one of its nodes is down, the keyspace serves nothing. If one disk is lost, no "
+            "data is lost.");
+    else
+        words.push_back("The keyspace serves while at least " + std::to_string(quorum) +
+                        " of its " + std::to_string(c.voters) +
+                        " nodes are up, and loses no acknowledged write while " +
+                        std::to_string(quorum) + " keep their disks.");
+    if (c.below())
+        words.push_back("The keyspace has " + std::to_string(c.data) + " of the " +
+                        std::to_string(c.wanted) +
+                        " copies that it should have. Run asterias why to see how to add more.");
+    words.emplace_back(
+        "Reads are linearizable: on every node, a read sees all writes that were acknowledged "
+        "before it began.");
+    words.emplace_back(
+        "A key expires for all clients at the same place in the log. The clock of the leader "
+        "decides when.");
+    return words;
+}
+
+std::string way_to_more(const std::string& keyspace, const std::vector<NodeId>& could) {
+    if (!could.empty())
+        return "asterias replica add --keyspace " + keyspace + " --node " +
+               to_string(could.front());
+    return "Start a node that has no copy, a new one (asterias serve --join), or an empty "
+           "directory in the place of a lost one (asterias serve --replace). If the balancer then "
+           "adds no copy, run asterias replica add --keyspace " +
+           keyspace + " --node N";
+}
+
+std::vector<NodeId> could_hold_one(const raft::Membership& membership,
+                                   const catalogue::Catalogue& catalogue,
+                                   const std::vector<NodeId>& reached) {
+    std::vector<NodeId> nodes;
+    for (const auto& member : catalogue.nodes)
+        if (std::binary_search(reached.begin(), reached.end(), member.node) && member.active() &&
+            !membership.on(member.node))
+            nodes.push_back(member.node);
+    return nodes;
+}
+
+Result<void> unforced(const Intent& i) {
+    const raft::Membership& m = i.status.membership;
+    // The core says what is under way.
+    if (!i.status.membership_committed || m.joint() || m.promote) return {};
+    const NodeId comer = comes(i.change);
+    if (comer && !std::binary_search(i.reached.begin(), i.reached.end(), comer) && !m.on(comer))
+        return fail(Errc::Conflict,
+                    node_name(comer) +
+                        " is not connected to the leader. A copy there could not catch up, and "
+                        "would block other changes until it is removed again. Start the node, "
+                        "choose another one, or use --force.");
+    const NodeId goer = goes(i);
+    const bool within_reach = std::binary_search(i.reached.begin(), i.reached.end(), goer);
+    if (!goer || !within_reach || is_silent(i.status, goer)) return {};
+    const Copies after = copies_of(without(m, goer), i.wanted);
+    if (!after.below() || after.voters == 0) return {};
+    const auto could = could_hold_one(m, i.catalogue, i.reached);
+    std::string out = could.empty()
+                          ? "Every other node that is up already has a copy, so this needs --force."
+                          : "First add a copy: " + way_to_more(i.keyspace, could) +
+                                "; or move this one: asterias replica replace --keyspace " +
+                                i.keyspace + " --from " + to_string(goer) + " --node " +
+                                to_string(could.front()) + "; or use --force.";
+    return fail(Errc::Conflict, "this would leave " + describe(after) + ". " + out);
+}
+
+std::string left_behind(const Intent& i) {
+    const NodeId goer = goes(i);
+    if (!goer) return {};
+    const Copies after = copies_of(without(i.status.membership, goer), i.wanted);
+    if (!after.below()) return {};
+    auto could = could_hold_one(i.status.membership, i.catalogue, i.reached);
+    return "keyspace " + i.keyspace + " is left with " + describe(after) +
+           ". Next: " + way_to_more(i.keyspace, could);
+}
+
+}  // namespace asterias::node

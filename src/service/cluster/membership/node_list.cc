@@ -1,0 +1,78 @@
+#include "service/cluster/membership/node_list.h"
+
+#include <algorithm>
+
+namespace asterias::node {
+namespace {
+
+constexpr double kSecondsOfAMove = 0.5;  // beside the time for its bytes
+
+struct Held {
+    uint64_t copies = 0, leads = 0, bytes = 0, sent = 0;
+};
+
+Held held_by(const placement::View& view, NodeId node) {
+    Held held;
+    for (const placement::Group& g : view.groups) {
+        const auto voter = std::ranges::find(g.voters, node, &placement::Voter::node);
+        if (voter == g.voters.end()) continue;
+        ++held.copies;
+        held.leads += g.leader == node;
+        if (voter->witness) continue;
+        held.bytes += g.bytes;
+        if (g.retiring == node) held.sent += std::min(g.sent, g.bytes);
+    }
+    return held;
+}
+
+admin::NodeList::Node node_row(const ClusterView& seen, const catalogue::Member& m, uint64_t rate) {
+    const placement::Node& node = *seen.view.find(m.node);
+    const Held held = held_by(seen.view, m.node);
+    const bool drained =
+        m.state == catalogue::NodeState::Draining && seen.agreed && is_empty(seen.view, m.node);
+    admin::NodeList::Node row{.node = m.node.value,
+                              .state = std::string(drained ? "drained" : word_of(m.state)),
+                              .up = node.up(),
+                              .peer = m.peer.describe(),
+                              .door = m.door.describe(),
+                              .zone = m.zone,
+                              .copies = held.copies,
+                              .leads = held.leads,
+                              .bytes = held.bytes};
+    if (!node.up()) row.away_seconds = static_cast<uint64_t>(seen.away.at(m.node) / seconds(1));
+    if (m.active() && node.presence != placement::Presence::Lost) return row;
+    const uint64_t left = held.bytes - held.sent;
+    const auto moves = static_cast<double>(held.copies + held.leads);
+    row.bytes_left = left;
+    row.seconds_left =
+        (rate ? left / rate : 0) + static_cast<uint64_t>(moves * kSecondsOfAMove + 0.5);
+    if (std::string stuck = obstacle(seen.view, m.node); !stuck.empty())
+        row.stuck = std::move(stuck);
+    return row;
+}
+
+}  // namespace
+
+admin::NodeList node_list(const ClusterView& seen, const BalanceOptions& options) {
+    admin::NodeList list;
+    list.generation = seen.catalogue->generation;
+    for (const catalogue::Member& member : seen.catalogue->nodes)
+        list.nodes.push_back(node_row(seen, member, options.rate));
+    for (const placement::Group& g : seen.view.groups) {
+        if (!g.leader) list.unled.push_back(g.name);
+        if (g.pinned && g.id != kSystemGroup) list.pinned.push_back(g.name);
+        if (const auto move = under_way(seen.view, g))
+            list.moves.push_back(
+                {g.name, describe(seen.view, *move), std::max(g.bytes, g.sent), g.sent});
+    }
+    placement::View view = seen.view;
+    view.spread_copies = view.spread_leaders = options.spreads();
+    const bool works = options.repairs() && check_changeable(*seen.catalogue);
+    const auto next = works ? next_move(view) : std::nullopt;
+    list.settled = !next && std::ranges::all_of(
+                                view.groups, [](const auto& g) { return g.leader && !g.changing; });
+    if (next) list.next = describe(view, *next);
+    return list;
+}
+
+}  // namespace asterias::node

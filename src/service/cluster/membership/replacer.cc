@@ -1,0 +1,162 @@
+#include "service/cluster/membership/replacer.h"
+
+#include <algorithm>
+
+#include "port/sync.h"
+#include "service/cluster/calls.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
+
+namespace asterias::node {
+namespace {
+
+constexpr Duration kPlaceAnswerTime = seconds(1);
+
+// Majorities of two different address books need not meet, so the catalogue decides as well.
+Result<catalogue::Catalogue> with_new_life(const catalogue::Catalogue& now,
+                                           const JoinRequest& request, uint64_t life) {
+    catalogue::Member member = TRY(member_named(now, request.replace));
+    if (!check_changeable(now) || (member.life == life && member.nonce == request.nonce))
+        return now;
+    if (member.life >= life)
+        return fail(Errc::Conflict, "the place was given to another directory at the same time");
+    member.life = life;
+    member.nonce = request.nonce;
+    return with(now, member);
+}
+
+}  // namespace
+
+// A machine that lost its power seems to be there for some seconds: whoever asks waits.
+port::Task<Result<void>> Replacer::expect_gone(NodeId node) {
+    const Contact contact = contact_with(co_await access_.status(), node);
+    if (!contact.connected && !contact.through) co_return Result<void>{};
+    for (const auto& member : access_.shards())
+        access_.shard().submit(member->shard().id(),
+                               [m = member.get(), node] { m->peers().probe(node); });
+    co_return fail(Errc::Conflict, "the place of node " + to_string(node) +
+                                       " is not free: that node is up, and node " +
+                                       to_string(access_.self()) + " is connected to it");
+}
+
+port::Task<Result<Bytes>> Replacer::answer_seen(Bytes payload) {
+    wire::Reader in(payload);
+    const NodeId node(in.u64());
+    if (!in.ok() || !in.at_end())
+        co_return fail(Errc::Corrupt, "the request for the last start of a node is invalid");
+    if (auto gone = co_await expect_gone(node); !gone) co_return std::unexpected(gone.error());
+    wire::Writer out(8);
+    out.u64(store_.last_start(node).value);
+    co_return out.take();
+}
+
+// The highest start of it that any node saw; a majority has to say, and nobody that it is there.
+port::Task<Result<Incarnation>> Replacer::last_start_of(NodeId node) {
+    const auto members = access_.catalogue()->nodes;
+    Incarnation last;
+    size_t answers = 1;
+    for (const auto& member : members) {
+        if (member.node == node || member.node == access_.self()) continue;
+        wire::Writer question(8);
+        question.u64(node.value);
+        const auto said = co_await access_.call(member, kSeen, question.take(), kPlaceAnswerTime);
+        if (!said && said.error().code == Errc::Conflict)
+            co_return fail(Errc::Unavailable, said.error().context);
+        if (!said || said->size() != 8) continue;
+        wire::Reader in(*said);
+        last = std::max(last, Incarnation(in.u64()));
+        ++answers;
+    }
+    if (answers < members.size() / 2 + 1)
+        co_return fail(Errc::Unavailable, "a majority of the nodes must be up to replace one");
+    co_return last;
+}
+
+// Each life for one directory: of two that give the same one only the first has its note here.
+port::Task<Result<void>> Replacer::note_place(NodeId node, Offer offer) {
+    if (access_.closing()) co_return fail(Errc::Unavailable, "this node is stopping");
+    const bool again = offers_[node] == offer && store_.last_start(node) == offer.before;
+    if (!again && offer.before <= store_.last_start(node))
+        co_return fail(Errc::Conflict, "the place of node " + to_string(node) +
+                                           " was given to another directory at the same time");
+    offers_[node] = offer;
+    access_.events().on_peer_start(node, offer.before);
+    port::OneShot<Result<void>> noted(access_.shard());
+    store_.save([&noted](Result<void> stored) { noted.set(std::move(stored)); });
+    co_return co_await noted;
+}
+
+port::Task<Result<Bytes>> Replacer::answer_place(Bytes payload) {
+    wire::Reader in(payload);
+    const NodeId node(in.u64());
+    const Offer offer{Incarnation(in.u64()), in.u64()};
+    const bool known = access_.catalogue()->find(node);
+    if (!in.ok() || !in.at_end() || !known || node == access_.self() ||
+        offer.before != before_life(life_of(offer.before)))
+        co_return fail(Errc::Corrupt, "the note about the place of a node is invalid");
+    if (auto gone = co_await expect_gone(node); !gone) co_return std::unexpected(gone.error());
+    if (auto noted = co_await note_place(node, offer); !noted)
+        co_return std::unexpected(noted.error());
+    co_return Bytes();
+}
+
+// Two majorities meet: so no life is given twice, whoever is down by then. And each node that has
+// the note refuses the lost directory for good.
+port::Task<Result<void>> Replacer::note_at_majority(NodeId node, Offer offer) {
+    if (auto noted = co_await note_place(node, offer); !noted) co_return noted;
+    const auto members = access_.catalogue()->nodes;
+    size_t noted = 1;
+    for (const auto& member : members) {
+        if (member.node == node || member.node == access_.self()) continue;
+        wire::Writer note(24);
+        note.u64(node.value).u64(offer.before.value).u64(offer.nonce);
+        const auto said = co_await access_.call(member, kPlace, note.take(), kPlaceAnswerTime);
+        if (said) ++noted;
+    }
+    if (noted < members.size() / 2 + 1)
+        co_return fail(Errc::Unavailable,
+                       "too few nodes have stored which directory gets the place of node " +
+                           to_string(node) + ", so no directory gets it yet");
+    co_return Result<void>{};
+}
+
+port::Task<Result<Joined>> Replacer::give_place(JoinRequest request) {
+    const NodeId node = request.replace;
+    const std::string name = "node " + to_string(node);
+    const auto place = member_named(*access_.catalogue(), node);
+    if (!place) co_return fail(Errc::Conflict, place.error().context);
+    if (node == access_.self())
+        co_return fail(Errc::Conflict,
+                       "the place of " + name + " is not free: that node itself answers");
+    if (auto gone = co_await expect_gone(node); !gone)
+        co_return fail(Errc::Unavailable, gone.error().context);
+    if (address_of(place->peer) != request.peer_address)
+        co_return fail(Errc::Conflict,
+                       "the address of " + name + " in its cluster is " + place->peer.describe() +
+                           ", not " + request.peer_address.describe() + ". Start it at " +
+                           place->peer.describe() +
+                           " (--host, --peer-port), or without --replace as a new node.");
+    const auto said = co_await last_start_of(node);
+    if (!said) co_return std::unexpected(said.error());
+    // Then no group counts on what the lost directory promised, and its old votes decide nothing.
+    if (auto free = co_await roster_.vacate(node); !free) co_return std::unexpected(free.error());
+    const Incarnation last = std::max({*said, store_.last_start(node), before_life(place->life)});
+    // A directory that asks again, because too few took note, gets what it was offered before.
+    const bool again = offers_[node] == Offer{last, request.nonce};
+    if (!again && life_of(last) == kLivesMax)
+        co_return fail(Errc::Conflict, "the place of " + name +
+                                           " has been taken too often, and cannot be taken again");
+    const Incarnation before = again ? last : before_life(life_of(last) + 1);
+    if (auto noted = co_await note_at_majority(node, {before, request.nonce}); !noted)
+        co_return fail(Errc::Unavailable, noted.error().context);
+    const auto stored = co_await access_.change_catalogue([&](const catalogue::Catalogue& now) {
+        return with_new_life(now, request, life_of(before));
+    });
+    if (!stored) co_return fail(Errc::Unavailable, stored.error().context);
+    log_.warn("an empty directory takes the place of " + name + ", life " +
+              std::to_string(life_of(before)));
+    co_return Joined{node, before, access_.identity().founding,
+                     check_changeable(*stored) ? encode(*stored) : Bytes()};
+}
+
+}  // namespace asterias::node

@@ -1,0 +1,221 @@
+#include "service/cluster/membership/replica_changer.h"
+
+#include "service/cluster/calls.h"
+#include "service/cluster/membership/leader_change.h"
+
+namespace asterias::node {
+namespace {
+
+// How long a leader is looked for, and how long an order may take to be done before its answer is
+// that it goes on. A transfer is done or given up within a few election timeouts.
+constexpr Duration kSearch = seconds(12);
+constexpr Duration kSearchToLook = seconds(4);
+constexpr Duration kPause = milliseconds(100);
+constexpr Duration kAnswerSoon = milliseconds(500);
+constexpr Duration kTransferTime = seconds(4);
+constexpr Duration kCallTime = seconds(6);
+// A machine that lost its power may pass for connected for as long as nothing is sent to it: there
+// has to be time to ask the others.
+constexpr Duration kCallTimeToLook = seconds(1);
+
+// Nothing came of it there; asking elsewhere is right.
+bool ask_elsewhere(const Error& error) {
+    return error.code == Errc::Unavailable || error.code == Errc::NotFound;
+}
+
+}  // namespace
+
+// One change under way on the leader's node; whoever ordered it may not wait for its end.
+struct ReplicaChanger::Work {
+    explicit Work(port::Shard& shard) : changed(shard) {}
+    std::optional<Result<void>> result;
+    bool late = false;
+    port::Signal changed;
+};
+
+port::Task<> ReplicaChanger::work_on(std::shared_ptr<Work> work, GroupId group,
+                                     ReplicaChange change) {
+    NodeShard& shard = access_.first();
+    Result<void> result;
+    if (change.what == ReplicaChange::What::Transfer)
+        result = co_await transfer_lead(shard, group, change.node);
+    else
+        result = co_await change_members(shard, group, change_of(change), change.force,
+                                         change.planned_for);
+    if (work->late && !result && !change.planned_for)
+        log_.warn("keyspace " + change.keyspace + ": the order to " + describe(change) +
+                  " failed: " + result.error().describe());
+    work->result = std::move(result);
+    work->changed.notify();
+}
+
+port::Task<Result<std::string>> ReplicaChanger::run_here(ReplicaChange change) {
+    const auto group = access_.group_named(change.keyspace);
+    if (!group) co_return std::unexpected(group.error());
+    const auto shards = co_await access_.status();
+    const replica::Status* here = status_of(shards, *group);
+    if (!here || here->stopped || here->raft.role != raft::Role::Leader)
+        co_return fail(Errc::Unavailable, "node " + to_string(access_.self()) +
+                                              " does not lead keyspace " + change.keyspace);
+    if (change.what == ReplicaChange::What::List)
+        co_return to_json(group_members(*here, change.keyspace, access_.self(),
+                                        copies_of(here->raft.membership,
+                                                  wanted_copies(*access_.catalogue(), *group))))
+            .text();
+    if (change.what == ReplicaChange::What::Transfer && !change.planned_for)
+        surveyor_.note_transfer();
+    if (change.what == ReplicaChange::What::Transfer && change.node == access_.self())
+        co_return to_json(admin::Progress{.done = true}).text();
+
+    log_.info("keyspace " + change.keyspace + ": received the order to " + describe(change));
+    std::optional<std::string> warning;
+    if (change.what == ReplicaChange::What::Remove) {
+        const raft::Change removal = change_of(change);
+        std::string left = left_behind({removal, here->raft, *access_.catalogue(),
+                                        wanted_copies(*access_.catalogue(), *group),
+                                        change.keyspace, connected_nodes(shards, access_.self())});
+        if (!left.empty()) warning = std::move(left);
+    }
+    const auto work = std::make_shared<Work>(access_.shard());
+    access_.scope().spawn("node.work_on", work_on(work, *group, change));
+    const auto timer = access_.shard().timers().after(
+        change.what == ReplicaChange::What::Transfer ? kTransferTime : kAnswerSoon, [work] {
+            work->late = true;
+            work->changed.notify();
+        });
+    while (!work->result && !work->late)
+        co_await work->changed.wait();
+    access_.shard().timers().cancel(timer);
+    if (!work->result || *work->result)
+        co_return to_json(admin::Progress{work->result.has_value(), warning}).text();
+    // The core's word is for good; that it led no more is not.
+    const Error& why = work->result->error();
+    if (why.code == Errc::InvalidArgument) co_return fail(Errc::Conflict, why.context);
+    if (why.code == Errc::Conflict) co_return fail(Errc::Unavailable, why.context);
+    co_return std::unexpected(why);
+}
+
+port::Task<Result<std::string>> ReplicaChanger::carry(ReplicaChange change) {
+    const auto group = access_.group_named(change.keyspace);
+    if (!group) co_return std::unexpected(group.error());
+    const bool look = change.what == ReplicaChange::What::List;
+    const Instant deadline = access_.now() + (look ? kSearchToLook : kSearch);
+    std::string told = "no node answered", way;
+    for (size_t turn = 0;; ++turn) {
+        // Who is thought to lead, then everybody in turn.
+        const NodeId leader = access_.first().router().leader_of(*group);
+        const NodeId to = turn == 0 ? leader : NodeId();
+        const auto members = access_.catalogue()->nodes;
+        const catalogue::Member* member = &members[turn % members.size()];
+        for (const auto& m : members)
+            if (m.node == to) member = &m;
+        const Contact contact = contact_with(co_await access_.status(), member->node);
+        Result<std::string> answer;
+        if (member->node == access_.self()) {
+            answer = co_await run_here(change);
+        } else if (!contact.connected) {
+            if (contact.through && member->node == leader)
+                way = ". Node " + to_string(leader) + " leads it, but node " +
+                      to_string(access_.self()) + " cannot reach it. Ask node " +
+                      to_string(contact.through) + ", which can";
+            // A machine that is gone would take the time of all others.
+            answer =
+                fail(Errc::Unavailable, "node " + to_string(member->node) + " is not connected");
+        } else {
+            auto reply = co_await access_.call(*member, kReplica, encode(change),
+                                               look ? kCallTimeToLook : kCallTime);
+            if (reply)
+                answer = reply->str();
+            else
+                answer = std::unexpected(reply.error());
+        }
+        if (answer || (!look && !ask_elsewhere(answer.error()))) co_return answer;
+        told = answer.error().context;
+        if (access_.closing() || access_.now() >= deadline)
+            co_return fail(Errc::Unavailable,
+                           "no leader of keyspace " + change.keyspace + " was found" +
+                               (look ? "" : ", so nothing was done") +
+                               ". Run asterias why to see the reason. Last error: " + told + way);
+        if (turn % members.size() == 0) co_await port::sleep(access_.shard(), kPause);
+    }
+}
+
+// The keyspace is pinned first, so that the balancer does not undo the change. If the system group
+// has no leader, no balancer works either, and the order goes ahead.
+port::Task<Result<std::string>> ReplicaChanger::pin_and_carry(ReplicaChange change) {
+    const auto group = access_.group_named(change.keyspace);
+    if (!group) co_return std::unexpected(group.error());
+    const auto pin = [&](bool pinned) {
+        return access_.change_catalogue(
+            [&change, pinned](const catalogue::Catalogue& now) {
+                return with_pin(now, change.keyspace, pinned);
+            },
+            ClusterAccess::kAsk);
+    };
+    bool pinned = false;
+    if (check_changeable(*access_.catalogue()) && !is_pinned(*access_.catalogue(), *group))
+        pinned = (co_await pin(true)).has_value();
+    const auto answer = co_await carry(change);
+    const bool may_go_on =
+        answer || answer.error().code == Errc::Timeout || answer.error().code == Errc::Closed;
+    if (pinned && !may_go_on) (void)co_await pin(false);
+    co_return answer;
+}
+
+port::Task<Result<admin::Progress>> ReplicaChanger::apply(ReplicaChange change) {
+    CHECK(change.what != ReplicaChange::What::List, "members() answers a List");
+    if (auto fine = check(change, *access_.catalogue()); !fine)
+        co_return std::unexpected(fine.error());
+    auto carried =
+        change.what == ReplicaChange::What::Transfer ? carry(change) : pin_and_carry(change);
+    const auto answer = co_await std::move(carried);
+    if (!answer) co_return std::unexpected(answer.error());
+    co_return admin::from_text<admin::Progress>(*answer);
+}
+
+port::Task<Result<admin::GroupMembers>> ReplicaChanger::members(std::string keyspace) {
+    ReplicaChange list;
+    list.keyspace = std::move(keyspace);
+    const auto answer = co_await carry(std::move(list));
+    if (!answer) co_return std::unexpected(answer.error());
+    co_return admin::from_text<admin::GroupMembers>(*answer);
+}
+
+port::Task<> ReplicaChanger::list_one(std::string keyspace, Result<admin::GroupMembers>* out,
+                                      size_t* left, port::Signal* changed) {
+    *out = co_await members(std::move(keyspace));
+    --*left;
+    changed->notify();
+}
+
+// All groups are asked at once, so that those without a leader cost the time of one.
+port::Task<admin::ReplicaList> ReplicaChanger::list() {
+    const CataloguePtr known = access_.catalogue();
+    const auto groups = groups_of(*known);
+    std::vector<Result<admin::GroupMembers>> answers(groups.size());
+    port::Signal changed(access_.shard());
+    size_t left = groups.size();
+    for (size_t i = 0; i < groups.size(); ++i)
+        access_.scope().spawn(
+            "node.list", list_one(keyspace_name(*known, groups[i]), &answers[i], &left, &changed));
+    while (left > 0)
+        co_await changed.wait();
+    admin::ReplicaList all;
+    for (size_t i = 0; i < groups.size(); ++i) {
+        if (answers[i])
+            all.groups.push_back(std::move(*answers[i]));
+        else
+            all.not_asked.push_back({keyspace_name(*known, groups[i]), answers[i].error().context});
+    }
+    co_return all;
+}
+
+port::Task<Result<Bytes>> ReplicaChanger::answer(Bytes payload) {
+    const auto change = decode_replica_change(payload);
+    if (!change) co_return std::unexpected(change.error());
+    const auto done = co_await run_here(*change);
+    if (!done) co_return std::unexpected(done.error());
+    co_return Bytes::copy(*done);
+}
+
+}  // namespace asterias::node

@@ -1,0 +1,210 @@
+#include "service/cluster/membership/roster.h"
+
+#include <algorithm>
+
+#include "service/cluster/balancer/balancer.h"
+#include "service/cluster/membership/node_list.h"
+#include "service/node/identity/keyspaces.h"
+
+namespace asterias::node {
+namespace {
+
+using catalogue::Catalogue;
+using catalogue::NodeState;
+using placement::Move;
+
+constexpr Duration kRetry = seconds(1);
+constexpr Duration kElection = seconds(3), kLookAgain = milliseconds(200);
+
+bool all_led(const ClusterView& seen) {
+    return std::ranges::all_of(seen.view.groups, [](const auto& g) { return bool(g.leader); });
+}
+
+// A group that is holding an election is no reason to refuse an order.
+port::Task<ClusterView> survey_with_leaders(ClusterAccess& access, Surveyor& surveyor) {
+    const Instant deadline = access.now() + kElection;
+    while (true) {
+        ClusterView seen = co_await surveyor.survey();
+        if (all_led(seen) || access.closing() || access.now() >= deadline) co_return seen;
+        co_await access.pause(kLookAgain);
+    }
+}
+
+}  // namespace
+
+port::Task<Result<void>> Roster::store(ClusterAccess::Change change) {
+    const auto stored = co_await access_.change_catalogue(std::move(change));
+    if (!stored) co_return std::unexpected(stored.error());
+    co_return Result<void>{};
+}
+
+port::Task<admin::NodeList> Roster::list() {
+    co_return node_list(co_await surveyor_.survey(), options_);
+}
+
+port::Task<Result<admin::Progress>> Roster::apply(NodeChange order) {
+    using What = NodeChange::What;
+    const ClusterView seen = co_await survey_with_leaders(access_, surveyor_);
+    const bool again = order.what == What::Remove && seen.catalogue->has_removed(order.node);
+    if (again) co_return admin::Progress{.done = true};
+    if (const auto known = member_named(*seen.catalogue, order.node); !known)
+        co_return std::unexpected(known.error());
+    const bool drains = order.what == What::Drain || order.what == What::Remove;
+    Result<void> done;
+    if (drains)
+        done = co_await drain(order, seen);
+    else if (order.what == What::Cancel)
+        done = co_await cancel(order.node);
+    else
+        done = co_await move(order, seen);
+    if (!done) co_return std::unexpected(done.error());
+    co_return admin::Progress{.done = !drains};
+}
+
+port::Task<Result<void>> Roster::drain(NodeChange order, const ClusterView& seen) {
+    if (!options_.repairs())
+        co_return fail(Errc::Conflict,
+                       "no copy would move, because the setting balance is off. First run asterias "
+                       "config set balance repair");
+    const auto state =
+        order.what == NodeChange::What::Drain ? NodeState::Draining : NodeState::Leaving;
+    const auto change = [&](const Catalogue& now) {
+        return with(now, order.node, state, order.force);
+    };
+    const auto next = change(*seen.catalogue);
+    if (!next) co_return std::unexpected(next.error());
+    placement::View then = seen.view;
+    std::ranges::find(then.nodes, order.node, &placement::Node::id)->active = false;
+    for (placement::Group& group : then.groups) {
+        group.wanted = wanted_copies(*next, group.id);
+        group.pinned = is_pinned(*next, group.id);
+    }
+    if (const std::string stuck = obstacle(then, order.node); !stuck.empty() && !order.force)
+        co_return fail(Errc::Conflict, stuck + ". With --force, the order waits for that");
+    const auto stored = co_await store(change);
+    if (stored) log_.info("node " + to_string(order.node) + " is " + std::string(word_of(state)));
+    co_return stored;
+}
+
+// A copy that is half made is given up. If that fails, it is finished, which does no harm.
+port::Task<Result<void>> Roster::cancel(NodeId node) {
+    const auto stored = co_await store(
+        [node](const Catalogue& now) { return with(now, node, NodeState::Active, false); });
+    if (!stored) co_return stored;
+    const ClusterView seen = co_await surveyor_.survey();
+    for (const placement::Group& g : seen.view.groups)
+        if (g.retiring == node)
+            (void)co_await carry_out(access_, seen, {Move::Kind::Remove, g.id, g.learner, {}});
+    co_return stored;
+}
+
+port::Task<Result<void>> Roster::move(NodeChange order, const ClusterView& seen) {
+    if (seen.catalogue->nodes.size() == 1)
+        co_return fail(Errc::Conflict,
+                       "the only node of a cluster needs no order to move. Start it at the new "
+                       "address (--host, --peer-port)");
+    if (seen.view.find(order.node)->up() && !order.force)
+        co_return fail(Errc::Conflict,
+                       "node " + to_string(order.node) +
+                           " is up at its old address, where the others would no longer look for "
+                           "it. Stop it first. If the others have no majority without it, use "
+                           "--force, and then restart it at the new address");
+    co_return co_await store([&order](const Catalogue& now) -> Result<Catalogue> {
+        catalogue::Member member = TRY(member_named(now, order.node));
+        member.peer = {order.to.host, order.to.port ? order.to.port : member.peer.port};
+        return with(now, member);
+    });
+}
+
+port::Task<Result<Joined>> Roster::admit(JoinRequest request) {
+    const catalogue::Member member{{},
+                                   request.nonce,
+                                   address_of(request.peer_address),
+                                   address_of(request.door_address),
+                                   request.zone};
+    const auto entry = [&member](const Catalogue& c) {
+        return std::ranges::find(c.nodes, member.nonce, &catalogue::Member::nonce);
+    };
+    const auto stored =
+        co_await access_.change_catalogue([&](const Catalogue& now) -> Result<Catalogue> {
+            if (entry(now) != now.nodes.end() && entry(now)->life == 0) return now;
+            if (entry(now) != now.nodes.end())
+                return fail(Errc::Conflict,
+                            "this directory was given a lost place. Start it with --replace " +
+                                to_string(entry(now)->node));
+            return joined(TRY(with_own_entry(now)), member);
+        });
+    if (!stored) co_return std::unexpected(stored.error());
+    const NodeId node = entry(*stored)->node;
+    log_.info("node " + to_string(node) + " at " + member.peer.describe() + " joined the cluster");
+    co_return Joined{node, {}, access_.identity().founding, encode(*stored)};
+}
+
+port::Task<Result<void>> Roster::vacate(NodeId node) {
+    const ClusterView seen = co_await survey_with_leaders(access_, surveyor_);
+    if (!all_led(seen)) co_return fail(Errc::Unavailable, obstacle(seen.view, node));
+    std::string held;
+    for (const placement::Group& g : seen.view.groups) {
+        if (g.holds(node)) held += (held.empty() ? "" : ", ") + g.name;
+        for (const placement::Voter& voter : g.voters)
+            if (voter.node == node && voter.heard)
+                co_return fail(Errc::Unavailable,
+                               "the leader of " + g.name + " still hears node " + to_string(node));
+    }
+    if (is_empty(seen.view, node)) co_return Result<void>{};
+    // Without the balancer, no copies would be made in their place.
+    if (!held.empty() && (!options_.repairs() || !check_changeable(*seen.catalogue)))
+        co_return fail(Errc::Conflict,
+                       "node " + to_string(node) + " still holds a copy of " + held +
+                           ". First remove each of these copies: asterias replica remove "
+                           "--keyspace NAME --node " +
+                           to_string(node));
+    for (const placement::Group& g : seen.view.groups)
+        if (g.holds(node) && !access_.closing())
+            if (auto gone = co_await carry_out(access_, seen, {Move::Kind::Remove, g.id, node, {}});
+                !gone)
+                co_return fail(Errc::Unavailable,
+                               "the lost copy of " + g.name +
+                                   " cannot be removed yet: " + gone.error().context);
+    co_return fail(Errc::Unavailable, "the copies of the lost directory are being removed");
+}
+
+// No other node knows the only node of a cluster, so that one may also change its own address.
+Result<Catalogue> Roster::with_own_entry(const Catalogue& now) const {
+    const catalogue::Member* entry = now.find(own_.node);
+    if (!entry || !check_changeable(now) || entry->life > own_.life) return now;
+    catalogue::Member member = *entry;
+    if (now.nodes.size() == 1) member.peer = own_.peer;
+    member.door = own_.door;
+    member.zone = own_.zone;
+    member.life = own_.life;
+    if (member == *entry) return now;
+    return with(now, member);
+}
+
+port::Task<> Roster::keep_own_entry(catalogue::Member own) {
+    own_ = std::move(own);
+    if (const auto* e = access_.catalogue()->find(own_.node);
+        e && !e->zone.empty() && e->zone != own_.zone)
+        log_.warn("this node was in zone " + e->zone + ", and was now started " +
+                  (own_.zone.empty() ? "without --zone" : "in zone " + own_.zone));
+    for (bool was_there = false; !access_.closing();) {
+        const CataloguePtr known = access_.catalogue();
+        const auto wanted = with_own_entry(*known);
+        if (const catalogue::Member* entry = known->find(own_.node)) {
+            const bool there = entry->peer == own_.peer;
+            if (std::exchange(was_there, there) && !there)
+                log_.error("this node was moved to " + entry->peer.describe() +
+                           ", and the others do not reach it at " + own_.peer.describe() +
+                           ". Restart it at the new address (--host, --peer-port)");
+        }
+        if (wanted && wanted->generation != known->generation) {
+            (void)co_await store([this](const Catalogue& now) { return with_own_entry(now); });
+            co_await access_.pause(kRetry);
+        } else {
+            co_await access_.pause(seconds(60), known->generation);
+        }
+    }
+}
+
+}  // namespace asterias::node

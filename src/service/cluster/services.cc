@@ -1,0 +1,93 @@
+#include "service/cluster/services.h"
+
+#include "wire/writer.h"
+
+namespace asterias::node {
+namespace {
+
+Bytes known_level(const Options& options) {
+    wire::Writer out(1);
+    out.u8(std::to_underlying(options.knows));
+    return out.take();
+}
+
+Bytes http_address(const Options& options) {
+    return Bytes::copy(options.http_address.host.empty() ? "" : options.http_address.describe());
+}
+
+}  // namespace
+
+ClusterServices::ClusterServices(ClusterAccess& access, IdentityStore& identity,
+                                 BalanceOptions balance, CallTable& calls, Registry& registry,
+                                 Log log)
+    : access_(access),
+      log_(log),
+      balance_(std::move(balance)),
+      mover_(access, log),
+      gossip_(access),
+      clocks_(access, log),
+      surveyor_(access, balance_, clocks_.clocks()),
+      balancer_(access, surveyor_, balance_, registry, log),
+      roster_(access, surveyor_, balance_, log),
+      replacer_(access, identity, roster_, log),
+      replicas_(access, surveyor_, log),
+      keyspaces_(access, replicas_, log),
+      diagnoser_(access, surveyor_, balancer_, balance_, clocks_.clocks()) {
+    add_calls(calls);
+}
+
+void ClusterServices::add_calls(CallTable& calls) {
+    calls.add(kJoin, std::bind_front(&ClusterServices::answer_join, this));
+    calls.add(kSeen, std::bind_front(&Replacer::answer_seen, &replacer_));
+    calls.add(kPlace, std::bind_front(&Replacer::answer_place, &replacer_));
+    calls.add(kWhy, std::bind_front(&Diagnoser::answer, &diagnoser_));
+    calls.add(kReplica, std::bind_front(&ReplicaChanger::answer, &replicas_));
+    calls.add(kSlice, std::bind_front(&KeyspaceMover::answer_slice, &mover_));
+    calls.add(kReport, [this](const Bytes&) { return answer_report(); });
+    calls.add(kCatalogue,
+              [this](const Bytes& payload) { return answer_at_once(gossip_.answer(payload)); });
+    calls.add(kClock, [this](const Bytes&) { return answer_at_once(clocks_.answer()); });
+    calls.add(kLevel,
+              [this](const Bytes&) { return answer_at_once(known_level(access_.options())); });
+    calls.add(kHttp,
+              [this](const Bytes&) { return answer_at_once(http_address(access_.options())); });
+}
+
+void ClusterServices::start() {
+    const Options& options = access_.options();
+    port::Scope& scope = access_.scope();
+    scope.spawn("node.mover", mover_.run());
+    scope.spawn("node.gossip", gossip_.run());
+    scope.spawn("node.surveyor", surveyor_.run());
+    scope.spawn("node.balancer", balancer_.run());
+    scope.spawn("node.clock_watch", clocks_.run());
+    scope.spawn("node.own_entry",
+                roster_.keep_own_entry({.node = access_.self(),
+                                        .peer = address_of(options.peer_address),
+                                        .door = address_of(options.door_address),
+                                        .zone = options.zone,
+                                        .life = life_of(access_.identity().incarnation)}));
+}
+
+void ClusterServices::tune(BalanceOptions balance) {
+    balance_ = std::move(balance);
+    for (const auto& member : access_.shards())
+        access_.shard().submit(member->shard().id(), [m = member.get(), rate = balance_.rate] {
+            m->set_copy_rate(rate);
+        });
+}
+
+port::Task<Result<Bytes>> ClusterServices::answer_join(Bytes payload) {
+    const auto request = decode_join(payload);
+    if (!request) co_return std::unexpected(request.error());
+    auto asked = request->replace ? replacer_.give_place(*request) : roster_.admit(*request);
+    const auto joined = co_await std::move(asked);
+    if (!joined) co_return std::unexpected(joined.error());
+    co_return encode(*joined);
+}
+
+port::Task<Result<Bytes>> ClusterServices::answer_report() {
+    co_return encode(co_await surveyor_.report());
+}
+
+}  // namespace asterias::node

@@ -1,0 +1,53 @@
+// service/cluster/services.h: the parts with which a node takes its share in running the cluster.
+// Threading: shard 0. Use the parts only after start().
+#pragma once
+
+#include "service/cluster/balancer/balancer.h"
+#include "service/cluster/calls.h"
+#include "service/cluster/health/clock_watch.h"
+#include "service/cluster/health/diagnosis.h"
+#include "service/cluster/keyspaces/gossip.h"
+#include "service/cluster/keyspaces/keyspace_changer.h"
+#include "service/cluster/keyspaces/mover.h"
+#include "service/cluster/membership/replacer.h"
+
+namespace asterias::node {
+
+class ClusterServices {
+public:
+    // Adds its handlers to `calls`. The referenced objects outlive this one.
+    ClusterServices(ClusterAccess& access, IdentityStore& identity, BalanceOptions balance,
+                    CallTable& calls, Registry& registry, Log log);
+
+    // Spawns the background tasks, which run until the node closes. Requires: the shards are open.
+    void start();
+    void tune(BalanceOptions balance);
+
+    ClusterAccess& access() { return access_; }
+    Roster& roster() { return roster_; }
+    ReplicaChanger& replicas() { return replicas_; }
+    KeyspaceChanger& keyspaces() { return keyspaces_; }
+    Diagnoser& diagnoser() { return diagnoser_; }
+    Log log() const { return log_; }
+
+private:
+    void add_calls(CallTable& calls);
+    port::Task<Result<Bytes>> answer_join(Bytes payload);
+    port::Task<Result<Bytes>> answer_report();
+
+    ClusterAccess& access_;
+    Log log_;
+    BalanceOptions balance_;  // as tune() left them; other shards read Options::balance
+    KeyspaceMover mover_;
+    CatalogueGossip gossip_;
+    ClockWatch clocks_;
+    Surveyor surveyor_;
+    Balancer balancer_;
+    Roster roster_;
+    Replacer replacer_;
+    ReplicaChanger replicas_;
+    KeyspaceChanger keyspaces_;
+    Diagnoser diagnoser_;
+};
+
+}  // namespace asterias::node

@@ -1,0 +1,319 @@
+#include "service/node/bootstrap.h"
+
+#include <algorithm>
+
+#include "service/cluster/calls.h"
+#include "service/cluster/keyspaces/gossip.h"
+#include "service/node/identity/join.h"
+
+namespace asterias::node {
+namespace {
+
+constexpr Duration kJoinInterval = milliseconds(100);
+constexpr Duration kJoinTimeout = seconds(2);
+constexpr Duration kJoinTimeoutMax = seconds(15);  // a leader is looked for, or all are asked
+
+// What a node keeps beside its identity must not be taken over by one that is born there.
+port::Task<Result<void>> expect_empty(port::Disk& disk, std::string directory) {
+    auto names = co_await disk.list(directory);
+    if (!names) co_return std::unexpected(names.error());
+    for (const auto& name : *names)
+        if (name == "engine" || name.starts_with("journal-"))
+            co_return fail(Errc::Corrupt,
+                           directory + " holds " + name +
+                               " of a node, but the identity file is lost. It is unknown which "
+                               "node this was, so the directory must not take part again.");
+    co_return Result<void>{};
+}
+
+bool is_loopback(const port::Address& a) { return address_of(a).is_loopback(); }
+
+bool has_place(const Identity& identity, NodeId replace) {
+    if (!identity.founding.complete() || !identity.founding.cluster) return false;
+    const auto known = catalogue_in(identity);
+    const catalogue::Member* member = known ? known->find(identity.node) : nullptr;
+    return member && (replace ? member->node == replace : member->nonce == identity.nonce);
+}
+
+// A node that got a place and then failed to read the answer would stay in the address book.
+Result<void> check_joiner(uint64_t knows, kv::Level level) {
+    if (knows >= std::to_underlying(level)) return {};
+    return fail(Errc::Conflict,
+                "this node runs an earlier version of asterias, which cannot read what the "
+                "cluster stores. Start it with the version that the cluster runs.");
+}
+
+// Could the other members reach one more of them there?
+Result<void> reachable_at(const port::Address& address, const Founding& founding) {
+    for (const auto& m : founding.members)
+        if (m.peer_address == address)
+            return fail(Errc::Conflict,
+                        "node " + to_string(m.node) + " of this cluster is already at " +
+                            address.describe() +
+                            ". Start this node with another --host or --peer-port.");
+    const auto& founder = founding.members.front().peer_address;
+    if (is_loopback(address) && !is_loopback(founder))
+        return fail(Errc::Conflict,
+                    "this node gives its address as " + address.describe() +
+                        ", where the first node, at " + founder.describe() +
+                        ", cannot reach it. Start it with --host and its own address.");
+    return {};
+}
+
+}  // namespace
+
+// While a founder waits for its members it answers Calls and nothing else.
+class Bootstrap::FoundingReceiver : public rpc::Receiver {
+public:
+    explicit FoundingReceiver(Bootstrap& founder) : founder_(founder) {}
+    void on_frame(const rpc::Peer& from, rpc::Frame frame) override {
+        if (frame.header.type != rpc::FrameType::Call || !endpoint) return;
+        auto call = rpc::read_call(frame.body);
+        Result<Bytes> answer = fail(Errc::Unavailable, "this cluster is still being founded");
+        const auto readable = check_joiner(from.level, founder_.identity_.founding.level);
+        if (!call)
+            answer = std::unexpected(call.error());
+        else if (call->name == kJoin && !readable)
+            answer = std::unexpected(readable.error());
+        else if (call->name == kJoin)
+            answer = founder_.admit_founder(call->payload);
+        const auto header = endpoint->header(rpc::FrameType::CallReply, frame.header.request);
+        endpoint->reply(from.link, rpc::FrameType::CallReply, rpc::reply_frame(header, answer));
+    }
+    // Who has a number got it with the founding record, and that is not there yet.
+    Result<void> admit(const rpc::Peer& peer) override {
+        return fail(Errc::Conflict, "node " + to_string(peer.node) +
+                                        " has no place in a cluster that is still being founded");
+    }
+    void on_peer_up(const rpc::Peer&, bool) override {}
+    void on_peer_down(const rpc::Peer&, bool) override {}
+    std::unique_ptr<rpc::Endpoint> endpoint;
+
+private:
+    Bootstrap& founder_;
+};
+
+port::Task<Result<void>> init(port::Shard& shard, std::string directory, uint32_t expected_nodes,
+                              std::vector<std::string> keyspaces, uint32_t shards) {
+    if (expected_nodes == 0 || expected_nodes > 7)
+        co_return fail(Errc::InvalidArgument, "--nodes takes 1 to 7");
+    for (const auto& k : keyspaces) {
+        // Orders name a group by its keyspace: no name may mean two.
+        if (auto fine = catalogue::check_name(k); !fine) co_return fine;
+        if (std::count(keyspaces.begin(), keyspaces.end(), k) != 1)
+            co_return fail(Errc::InvalidArgument, "keyspace '" + k + "' is given more than once");
+    }
+    if (auto made = co_await shard.disk().create_directories(directory); !made) co_return made;
+    auto present = co_await load_identity(shard.disk(), directory);
+    if (present || present.error().code != Errc::NotFound)
+        co_return fail(Errc::AlreadyExists, directory +
+                                                " already holds a node. Start it with: asterias "
+                                                "serve --data " +
+                                                directory);
+    if (auto empty = co_await expect_empty(shard.disk(), directory); !empty) co_return empty;
+    Identity id;
+    id.node = NodeId(1);
+    id.nonce = draw_nonzero(shard);
+    id.shards = shards;
+    id.founding.cluster = ClusterId(draw_nonzero(shard));
+    id.founding.expected = expected_nodes;
+    id.founding.keyspaces = std::move(keyspaces);
+    co_return co_await store_identity(shard.disk(), directory, std::move(id));
+}
+
+std::string nobody_lives_in(const std::string& directory) {
+    return "there is no node in " + directory +
+           ". To create a new cluster:  asterias init --data " + directory +
+           "   To join a cluster:  asterias serve --data " + directory + " --join HOST:PORT";
+}
+
+uint64_t draw_nonzero(port::Shard& shard) {
+    uint64_t v = 0;
+    while (v == 0)
+        v = shard.entropy().next();
+    return v;
+}
+
+port::Task<Result<void>> Bootstrap::run() {
+    auto identity = co_await load_identity(shard_.disk(), options_.directory);
+    if (identity) {
+        identity_ = std::move(*identity);
+        if (!identity_.node) co_return co_await join();
+        if (auto fits = check_join(); !fits) co_return fits;
+        if (!identity_.founding.complete()) co_return co_await found();
+        founding_stored_ = true;
+        co_return Result<void>{};
+    }
+    if (identity.error().code != Errc::NotFound) co_return std::unexpected(identity.error());
+    if (auto empty = co_await expect_empty(shard_.disk(), options_.directory); !empty)
+        co_return empty;
+    if (options_.join.host.empty())
+        co_return fail(Errc::NotFound, nobody_lives_in(options_.directory));
+    identity_.nonce = draw_nonzero(shard_);
+    identity_.shards = shards_;
+    // The nonce is kept before it is used: a joiner that crashes asks again as the same one.
+    if (auto stored = co_await store_.write(); !stored) co_return stored;
+    co_return co_await join();
+}
+
+// Whoever was told to join and serves a cluster of its own would have two where one was wanted.
+// Of a whole cluster of several the address may be another name of a node of it.
+Result<void> Bootstrap::check_join() {
+    catalogue::Catalogue known;
+    if (identity_.founding.complete()) known = TRY(catalogue_in(identity_));
+    const port::Address& to = options_.join;
+    const auto is_there = [&to](const port::Address& a) {
+        return a == to || (a.port == to.port && is_loopback(a) && is_loopback(to));
+    };
+    if (to.host.empty() || is_there(options_.peer_address) ||
+        std::ranges::any_of(known.nodes,
+                            [&](const auto& m) { return is_there(address_of(m.peer)); }))
+        return {};
+    if (known.next_node <= NodeId(2))
+        return fail(Errc::Conflict,
+                    options_.directory +
+                        " holds the first node of a cluster of its own, "
+                        "so it cannot join the one at " +
+                        to.describe() +
+                        ". Use asterias init only for the first node of a cluster. To join, start "
+                        "with another directory, which need not exist. To continue with this one, "
+                        "start without --join (the address of this node is " +
+                        options_.peer_address.describe() + ").");
+    log_.warn("--join " + to.describe() + " has no effect: " + options_.directory +
+              " already holds node " + to_string(identity_.node) +
+              " of a cluster, and no node of that cluster has this address");
+    return {};
+}
+
+port::Task<Result<void>> Bootstrap::found() {
+    identity_.founding.members = {
+        {identity_.node, identity_.nonce, options_.peer_address, options_.door_address}};
+    FoundingReceiver receiver(*this);
+    if (!identity_.founding.complete()) {
+        receiver.endpoint = std::make_unique<rpc::Endpoint>(
+            shard_, rpc::Identity{identity_.founding.cluster, Incarnation(1), identity_.node, {}},
+            options_.rpc, receiver, registry_, log_);
+        if (auto listening = receiver.endpoint->listen(options_.peer_address); !listening)
+            co_return listening;
+        log_.info("founding: waiting for " + std::to_string(identity_.founding.expected - 1) +
+                  " more at " + options_.peer_address.describe());
+        while (!identity_.founding.complete())
+            co_await founding_changed_.wait();
+        // None of them has heard a number yet.
+        number_members(identity_.founding.members);
+    }
+    auto stored = co_await store_.write();
+    founding_stored_ = stored.has_value();
+    if (receiver.endpoint) co_await receiver.endpoint->close();
+    co_return stored;
+}
+
+port::Task<Result<void>> Bootstrap::join() {
+    if (options_.join.host.empty())
+        co_return fail(Errc::InvalidArgument,
+                       "the node in " + options_.directory +
+                           " has not joined its cluster yet. Start it with --join HOST:PORT");
+    log_.info("joining the cluster of " + options_.join.describe());
+    const Bytes request =
+        encode(JoinRequest{identity_.nonce, options_.peer_address, options_.door_address,
+                           options_.replace, options_.zone});
+    Duration timeout = options_.replace ? kJoinTimeoutMax : kJoinTimeout;
+    for (std::string told;;) {
+        const rpc::CallBody call{std::string(kJoin), request, std::to_underlying(options_.knows)};
+        auto answer = co_await rpc::call_once(shard_, options_.join, call, timeout);
+        if (answer) {
+            auto joined = decode_joined(*answer);
+            if (!joined) co_return std::unexpected(joined.error());
+            identity_.node = joined->node;
+            identity_.incarnation = joined->before;
+            identity_.founding = std::move(joined->founding);
+            identity_.catalogue = std::move(joined->catalogue);
+            if (!has_place(identity_, options_.replace))
+                co_return fail(Errc::Corrupt,
+                               "the answer of " + options_.join.describe() +
+                                   " to the join request describes an incomplete cluster, or one "
+                                   "without this node");
+            founding_stored_ = true;
+            co_return co_await store_.write();
+        }
+        if (answer.error().code == Errc::Conflict) co_return std::unexpected(answer.error());
+        std::string why = answer.error().describe();
+        const Errc code = answer.error().code;
+        if (code == Errc::Corrupt || code == Errc::Unsupported || code == Errc::Timeout ||
+            code == Errc::Closed)
+            why += "; check that " + options_.join.describe() + " is the --peer-port of a node";
+        if (code == Errc::Timeout) timeout = std::min(2 * timeout, kJoinTimeoutMax);
+        // Once, not at every attempt.
+        if (std::exchange(told, why) != why) log_.warn("not joined yet, still trying: " + why);
+        co_await port::sleep(shard_, kJoinInterval);
+    }
+}
+
+// Returns the catalogue that the node starts with.
+port::Task<Result<CataloguePtr>> Bootstrap::check_address() {
+    if (auto& all = identity_.founding.members; all.size() == 1 && identity_.catalogue.empty()) {
+        all[0].peer_address = options_.peer_address;
+        all[0].door_address = options_.door_address;
+    }
+    const auto own = std::make_shared<catalogue::Catalogue>(catalogue_in(identity_).value());
+    if (own->has_removed(identity_.node)) identity_.fenced = was_removed(identity_.node);
+    if (!identity_.fenced.empty()) co_return fail(Errc::Conflict, store_.fenced_text());
+    const auto is_here = [this](const catalogue::Catalogue& c) {
+        const catalogue::Member* member = c.find(identity_.node);
+        return member && address_of(member->peer) == options_.peer_address;
+    };
+    // No other node knows the only one, so that one may move.
+    if (own->nodes.size() == 1 || is_here(*own)) co_return own;
+    // The order to move it came while it was down. Gossip brings that catalogue again.
+    for (const catalogue::Member& other : own->nodes) {
+        if (other.node == identity_.node) continue;
+        const auto newer =
+            co_await exchange_catalogue(shard_, identity_.founding, own, address_of(other.peer));
+        if (newer && is_here(*newer)) co_return own;
+    }
+    const auto entry = member_named(*own, identity_.node);
+    if (!entry) co_return std::unexpected(entry.error());
+    const std::string there = entry->peer.describe(), here = options_.peer_address.describe();
+    co_return fail(
+        Errc::Conflict,
+        "the address of this node in its cluster is " + there + ", not " + here +
+            ". The other nodes would not find it there. Start it at " + there +
+            " (--host, --peer-port), or, while the others are up, first run asterias node move " +
+            to_string(identity_.node) + " " + here);
+}
+
+std::optional<Result<Bytes>> Bootstrap::screen_join(const rpc::CallBody& call, kv::Level level) {
+    if (const auto readable = check_joiner(call.level, level); !readable)
+        return std::unexpected(readable.error());
+    const auto request = decode_join(call.payload);
+    if (request &&
+        (request->replace ||
+         !std::ranges::count(identity_.founding.members, request->nonce, &FoundingMember::nonce)))
+        return std::nullopt;
+    return admit_founder(call.payload);
+}
+
+Result<Bytes> Bootstrap::admit_founder(const Bytes& payload) {
+    auto request = decode_join(payload);
+    if (!request) return std::unexpected(request.error());
+    Founding& founding = identity_.founding;
+    if (request->replace)
+        return fail(Errc::Conflict,
+                    "this cluster is still being founded, so there is no node to replace. Start "
+                    "without --replace.");
+    for (const auto& m : founding.members) {
+        if (m.nonce != request->nonce) continue;
+        if (founding.complete() && founding_stored_) return encode(Joined{m.node, {}, founding});
+        return fail(Errc::Unavailable, "waiting for the other founding members");
+    }
+    if (founding.complete()) return fail(Errc::Unavailable, "this cluster is still being founded");
+    // What is written into the founding record stays.
+    if (auto fine = reachable_at(request->peer_address, founding); !fine)
+        return std::unexpected(fine.error());
+    founding.members.push_back({NodeId(founding.members.size() + 1), request->nonce,
+                                request->peer_address, request->door_address});
+    founding_changed_.notify();
+    return fail(Errc::Unavailable, "waiting for the other founding members");
+}
+
+}  // namespace asterias::node

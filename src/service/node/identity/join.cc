@@ -1,0 +1,63 @@
+#include "service/node/identity/join.h"
+
+#include <algorithm>
+
+#include "core/catalogue/nodes.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
+
+namespace asterias::node {
+
+Result<port::Address> peer_address_of(std::string_view text, uint16_t usual_port) {
+    if (text.contains('/'))
+        return fail(Errc::InvalidArgument, "'" + std::string(text) + "' is not HOST or HOST:PORT");
+    const bool has_port = std::ranges::count(text, ':') == 1 || text.contains("]:");
+    if (has_port || text.empty()) return port::Address::parse(text);
+    return port::Address::parse(std::string(text) + ":" + std::to_string(usual_port));
+}
+
+Bytes encode(const JoinRequest& r) {
+    wire::Writer out;
+    out.u64(r.nonce).bytes(r.peer_address.host).u16(r.peer_address.port);
+    out.bytes(r.door_address.host).u16(r.door_address.port).u64(r.replace.value).bytes(r.zone);
+    return out.take();
+}
+
+Result<JoinRequest> decode_join(const Bytes& bytes) {
+    wire::Reader in(bytes);
+    JoinRequest r;
+    r.nonce = in.u64();
+    r.peer_address = {in.bytes().str(), in.u16()};
+    r.door_address = {in.bytes().str(), in.u16()};
+    r.replace = NodeId(in.u64());
+    r.zone = in.bytes().str();
+    constexpr size_t kHostMax = 255;
+    if (!in.ok() || !in.at_end() || r.nonce == 0 || !catalogue::check_zone(r.zone) ||
+        std::max(r.peer_address.host.size(), r.door_address.host.size()) > kHostMax)
+        return fail(Errc::Corrupt,
+                    "the join request is invalid, or comes from another version of asterias");
+    return r;
+}
+
+Bytes encode(const Joined& joined) {
+    wire::Writer out;
+    out.u64(joined.node.value).u64(joined.before.value).bytes(joined.catalogue);
+    out.raw(encode(joined.founding).view());
+    return out.take();
+}
+
+Result<Joined> decode_joined(const Bytes& bytes) {
+    wire::Reader in(bytes);
+    Joined joined;
+    joined.node = NodeId(in.u64());
+    joined.before = Incarnation(in.u64());
+    joined.catalogue = in.bytes();
+    if (!in.ok() || !joined.node)
+        return fail(Errc::Corrupt, "the answer to the join request is invalid");
+    auto founding = decode_founding(in.raw(in.remaining()));
+    if (!founding) return std::unexpected(founding.error());
+    joined.founding = std::move(*founding);
+    return joined;
+}
+
+}  // namespace asterias::node

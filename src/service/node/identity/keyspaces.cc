@@ -1,0 +1,108 @@
+#include "service/node/identity/keyspaces.h"
+
+#include <algorithm>
+
+namespace asterias::node {
+
+using catalogue::State;
+
+namespace {
+
+// `earlier`: a version that did not record what an operator chose has run the cluster. A keyspace
+// that is not on all nodes may then have been placed by hand, and stays where it is.
+void add_founders(catalogue::Catalogue& c, const Founding& founding, bool earlier) {
+    for (const FoundingMember& m : founding.members)
+        c.nodes.push_back(
+            {m.node, m.nonce, address_of(m.peer_address), address_of(m.door_address)});
+    const auto founders = static_cast<uint32_t>(c.nodes.size());
+    c.next_node = NodeId(founders + 1);
+    c.system_copies = std::min(founders, catalogue::kSystemCopiesMax);
+    for (catalogue::Keyspace& k : c.keyspaces) {
+        k.copies_chosen = k.copies != std::min(founders, catalogue::kUsualCopies);
+        k.pinned = earlier && k.copies < founders;
+    }
+}
+
+}  // namespace
+
+Result<catalogue::Catalogue> read_catalogue(const Founding& founding, const Bytes& bytes) {
+    catalogue::Catalogue c = TRY(catalogue::decode_catalogue(bytes));
+    if (c.nodes.empty()) add_founders(c, founding, true);
+    return c;
+}
+
+Result<catalogue::Catalogue> catalogue_in(const Identity& identity) {
+    if (identity.catalogue.empty()) return catalogue_at_birth(identity.founding);
+    return read_catalogue(identity.founding, identity.catalogue);
+}
+
+catalogue::Catalogue catalogue_at_birth(const Founding& founding) {
+    catalogue::Catalogue c;
+    c.level = founding.level;
+    for (const auto& k : catalogue_of(founding).keyspaces) {
+        catalogue::Keyspace made;
+        made.id = k.id;
+        made.name = k.name;
+        for (const NodeId node : members_of(founding, k.group))
+            made.members.push_back({node, 0});
+        made.copies = static_cast<uint32_t>(made.members.size());
+        c.keyspaces.push_back(std::move(made));
+        c.next = KeyspaceId(k.id.value + 1);
+    }
+    add_founders(c, founding, founding.level == kv::Level::Strings);
+    return c;
+}
+
+router::Catalogue routes_of(const catalogue::Catalogue& catalogue) {
+    router::Catalogue routes;
+    routes.generation = catalogue.generation;
+    routes.moving = catalogue.moving();
+    for (const auto& k : catalogue.keyspaces) {
+        // Until the fence stands `default` serves it.
+        if (k.state == State::Founding || k.state == State::Fencing) continue;
+        const bool serves =
+            k.state == State::Serving || k.state == State::Clearing || k.state == State::Closing;
+        routes.keyspaces.push_back({k.id, k.name, serves ? k.group() : GroupId()});
+    }
+    return routes;
+}
+
+std::vector<GroupId> groups_of(const catalogue::Catalogue& catalogue) {
+    std::vector<GroupId> groups{kSystemGroup};
+    for (const auto& k : catalogue.keyspaces)
+        groups.push_back(k.group());
+    return groups;
+}
+
+std::string keyspace_name(const catalogue::Catalogue& catalogue, GroupId group) {
+    if (group == kSystemGroup) return "system";
+    const auto* k = catalogue.of(group);
+    return k ? k->name : "";
+}
+
+bool is_founding_group(const Founding& founding, GroupId group) {
+    for (const GroupId born : groups_of(founding))
+        if (born == group) return true;
+    return false;
+}
+
+std::vector<catalogue::Birth> births_of(const Founding& founding,
+                                        const catalogue::Catalogue& catalogue, GroupId group) {
+    if (const auto* k = catalogue.of(group)) return k->members;
+    std::vector<catalogue::Birth> births;
+    if (group == kSystemGroup)
+        for (const NodeId node : members_of(founding, group))
+            births.push_back({node, 0});
+    return births;
+}
+
+std::map<GroupId, std::vector<NodeId>> members_of(const Founding& founding,
+                                                  const catalogue::Catalogue& catalogue) {
+    std::map<GroupId, std::vector<NodeId>> all;
+    for (const GroupId group : groups_of(catalogue))
+        for (const auto& birth : births_of(founding, catalogue, group))
+            all[group].push_back(birth.node);
+    return all;
+}
+
+}  // namespace asterias::node

@@ -1,0 +1,1 @@
+module(COLD DEPS base wire port core/store core/catalogue service/router)

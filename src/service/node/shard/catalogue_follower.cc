@@ -1,0 +1,130 @@
+#include "service/node/shard/catalogue_follower.h"
+
+#include "base/mutant.h"
+#include "service/node/shard/node_shard.h"
+
+namespace asterias::node {
+namespace {
+
+constexpr Duration kFlushInterval = milliseconds(200);
+
+// This node's own record, while the first release may be started again. Later it is in the identity
+// file, which is quicker to write, and can be read before the engine is open.
+Bytes own_record_key() { return kv::meta_key(GroupId(0), "catalogue"); }
+
+// That of the system group.
+Result<catalogue::Catalogue> read_record(const Founding& founding, const Bytes& record) {
+    const auto stored = TRY(kv::decode_record(record));
+    return read_catalogue(founding, stored.value);
+}
+
+}  // namespace
+
+port::Task<Result<void>> CatalogueFollower::load() {
+    const auto own = co_await context_.engine.get(shard_, own_record_key());
+    if (!own) co_return std::unexpected(own.error());
+    if (*own) {
+        auto catalogue = read_catalogue(context_.identity.founding, **own);
+        if (!catalogue) co_return std::unexpected(catalogue.error());
+        take(std::make_shared<catalogue::Catalogue>(std::move(*catalogue)), true);
+    }
+    // What the replica of the system group applied before the crash it does not apply again.
+    const auto applied = co_await context_.engine.get(shard_, catalogue::record_key());
+    if (!applied) co_return std::unexpected(applied.error());
+    if (!*applied) co_return Result<void>{};
+    auto catalogue = read_record(context_.identity.founding, **applied);
+    if (!catalogue) co_return std::unexpected(catalogue.error());
+    const auto newer = std::make_shared<catalogue::Catalogue>(std::move(*catalogue));
+    if (context_.is_home_of(kSystemGroup) && newer->generation > durable_->generation)
+        pending_ = newer;
+    take(newer, false);
+    co_return Result<void>{};
+}
+
+void CatalogueFollower::on_record(const Bytes& record) {
+    if (record.empty()) return;
+    auto catalogue = read_record(context_.identity.founding, record);
+    if (!catalogue)
+        return context_.log.error("the catalogue of keyspaces cannot be read: " +
+                                  catalogue.error().describe());
+    learn(std::move(*catalogue));
+}
+
+void CatalogueFollower::offer(catalogue::Catalogue catalogue) {
+    shard_.submit(context_.home_of(kSystemGroup),
+                  [s = &context_.sibling(context_.home_of(kSystemGroup)),
+                   c = std::move(catalogue)]() mutable { s->catalogue().learn(std::move(c)); });
+}
+
+// On the system group's shard.
+void CatalogueFollower::learn(catalogue::Catalogue catalogue) {
+    const auto newest = pending_ ? pending_ : known_;
+    const bool older = catalogue.generation <= newest->generation;
+    if (context_.closing || (older && !MUTANT(node_older_catalogue_heard))) return;
+    pending_ = std::make_shared<catalogue::Catalogue>(std::move(catalogue));
+    pending_write_ = {};
+    spread(pending_, false);
+}
+
+void CatalogueFollower::spread(const CataloguePtr& catalogue, bool durable) {
+    for (const auto& member : context_.shards) {
+        if (&member->catalogue() == this) {
+            // Not while a replica applies.
+            shard_.post([this, catalogue, durable] { take(catalogue, durable); });
+            continue;
+        }
+        shard_.submit(member->shard().id(), [s = member.get(), catalogue, durable] {
+            s->catalogue().take(catalogue, durable);
+        });
+    }
+}
+
+void CatalogueFollower::take(const CataloguePtr& catalogue, bool durable) {
+    if (context_.closing) return;
+    if (durable && catalogue->generation > durable_->generation) durable_ = catalogue;
+    const bool newer =
+        catalogue->generation > known_->generation || MUTANT(node_older_catalogue_heard);
+    if (newer) known_ = catalogue;
+    taken_(newer);
+}
+
+void CatalogueFollower::persist() {
+    if (!pending_ || writing_) return;
+    if (pending_->level == kv::Level::Strings) return persist_in_engine();
+    if (shard_.clock().now() < next_flush_) return;
+    writing_ = true;
+    const auto kept = [this, catalogue = pending_](bool stored) {
+        writing_ = false;
+        if (context_.closing) return;
+        if (!stored) next_flush_ = shard_.clock().now() + seconds(1);
+        if (stored && pending_ == catalogue) pending_ = nullptr;
+        if (stored) spread(catalogue, true);
+    };
+    shard_.submit(ShardId(0), [this, kept, bytes = catalogue::encode(*pending_)] {
+        context_.node.keep_catalogue(bytes, [this, kept](const Result<void>& stored) {
+            context_.sibling(ShardId(0)).shard().submit(shard_.id(), [kept, ok = bool(stored)] {
+                kept(ok);
+            });
+        });
+    });
+}
+
+void CatalogueFollower::persist_in_engine() {
+    if (!pending_write_) {
+        port::EngineBatch batch;
+        batch.put(own_record_key(), catalogue::encode(*pending_));
+        const auto written = context_.engine.write(batch);
+        if (!written) return;  // full, or so broken that others say so
+        pending_write_ = *written;
+    }
+    if (context_.engine.durable() >= *pending_write_) {
+        spread(std::exchange(pending_, nullptr), true);
+        return;
+    }
+    const Instant now = shard_.clock().now();
+    if (now < next_flush_) return;
+    next_flush_ = now + kFlushInterval;
+    context_.engine.request_flush();
+}
+
+}  // namespace asterias::node

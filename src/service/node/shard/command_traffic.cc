@@ -1,0 +1,207 @@
+#include "service/node/shard/command_traffic.h"
+
+#include "service/node/shard/node_shard.h"
+
+namespace asterias::node {
+
+CommandTraffic::CommandTraffic(ShardContext& context, const CatalogueFollower& catalogue,
+                               ReplicaSet& replicas, const Peers& peers)
+    : context_(context),
+      shard_(context.shard),
+      catalogue_(catalogue),
+      replicas_(replicas),
+      peers_(peers),
+      relayed_commands_(context.registry.counter(
+          "asterias_router_relayed_total", "Commands sent to a leader through another node.")) {}
+
+// ------------------------------------------------------------------------------- commands
+
+// A frame holds the largest command behind all that may come before it.
+static_assert(router::kCommandBytesMax + 2 * rpc::kBodyBytesGoal < rpc::kFrameBytesMax);
+
+bool CommandTraffic::forward(NodeId to, const replica::ForwardHead& head,
+                             const std::vector<router::Departure>& commands) {
+    const auto stream_of = [told = catalogue_.known()->level >=
+                                   kv::Level::Overtaking](const router::Departure& c) {
+        return told ? c.stream.value % UINT64_MAX + 1 : 0;
+    };
+    if (to != context_.identity.node) {
+        const auto header = context_.endpoint.header(rpc::FrameType::Forward);
+        std::vector<Bytes> frames;
+        for (size_t i = 0; i < commands.size();) {
+            rpc::FrameBuilder b((commands.size() - i) * 64);
+            replica::write_head(b.body(), head);
+            for (; i < commands.size() && b.body_bytes() < rpc::kBodyBytesGoal; ++i) {
+                const auto& c = commands[i];
+                replica::write_forwarded(b.body(), c.ticket, c.sequence, c.remaining_ms, *c.command,
+                                         stream_of(c));
+            }
+            frames.push_back(b.finish(header));
+        }
+        // One way at a time (endpoint.h): when it ends, the router begins a new epoch.
+        const bool around = peers_.is_relayed(to);
+        const auto lane = around ? rpc::Lane::Relay : rpc::Lane::Normal;
+        if (context_.endpoint.send(to, lane, rpc::FrameType::Forward, std::move(frames))) {
+            if (around) relayed_commands_.add(commands.size());
+            return true;
+        }
+        context_.endpoint.relay(to);
+        return false;
+    }
+    const Instant now = shard_.clock().now();
+    std::vector<replica::Incoming> requests;
+    requests.reserve(commands.size());
+    const ShardId here = shard_.id();
+    const Identity& self = context_.identity;
+    for (const auto& c : commands) {
+        requests.push_back({{here, 0, c.ticket, head.epoch},
+                            {self.node, self.incarnation, head.session_shard},
+                            head.low_water,
+                            c.sequence,
+                            now + milliseconds(c.remaining_ms),
+                            *c.command});
+        requests.back().given_up = head.given_up;
+        requests.back().stream = stream_of(c);
+    }
+    deliver(head.group, std::move(requests));
+    return true;
+}
+
+void CommandTraffic::receive_commands(const rpc::Peer& from, const Bytes& body) {
+    wire::Reader in(body);
+    const auto head = replica::read_head(in);
+    const Instant now = shard_.clock().now();
+    std::vector<replica::Incoming> requests;
+    while (in.ok() && !in.at_end()) {
+        auto f = replica::read_forwarded(in);
+        if (!in.ok()) break;
+        requests.push_back({{shard_.id(), from.link.value, f.ticket, head.epoch},
+                            {from.node, from.incarnation, head.session_shard},
+                            head.low_water,
+                            f.sequence,
+                            now + milliseconds(f.remaining_ms),
+                            std::move(f.command)});
+        requests.back().given_up = head.given_up;
+        requests.back().stream = f.stream;
+    }
+    // A frame that decodes in part was made by a broken peer: nothing of it is done.
+    if (!in.ok()) return context_.bad_bodies.add();
+    // Nothing is evaluated whose answer would find no room: a replica of another shard cannot ask.
+    if (!context_.is_home_of(head.group) && !context_.endpoint.has_room(from.link))
+        for (auto& request : requests)
+            request.turn_away();
+    deliver(head.group, std::move(requests));
+}
+
+void CommandTraffic::deliver(GroupId group, std::vector<replica::Incoming> requests) {
+    const ShardId home = context_.home_of(group);
+    if (home == shard_.id()) return submit_here(group, std::move(requests));
+    shard_.submit(home, [s = &context_.sibling(home), group, r = std::move(requests)]() mutable {
+        s->commands().submit_here(group, std::move(r));
+    });
+}
+
+void CommandTraffic::submit_here(GroupId group, std::vector<replica::Incoming> requests) {
+    replica::Replica* const replica = replicas_.find(group);
+    for (auto& request : requests) {
+        if (replica)
+            replica->submit(std::move(request));
+        else
+            answer(group, request.origin, {replica::Answer::Kind::NotLeader, {}, {}, {}, {}});
+    }
+}
+
+// ------------------------------------------------------------------------------- answers
+
+void CommandTraffic::answer(GroupId group, const replica::Origin& origin,
+                            replica::Answer&& answer) {
+    if (origin.shard == shard_.id()) return answer_here(group, origin, std::move(answer));
+    shard_.submit(origin.shard, [s = &context_.sibling(origin.shard), group, origin,
+                                 a = std::move(answer)]() mutable {
+        s->commands().answer_here(group, origin, std::move(a));
+    });
+}
+
+void CommandTraffic::answer_here(GroupId group, const replica::Origin& origin,
+                                 replica::Answer&& answer) {
+    answers_out_[{origin.link, group}].push_back({origin.ticket, origin.epoch, std::move(answer)});
+}
+
+void CommandTraffic::flush() {
+    // Answers may make clients of this node send more, which may make more answers.
+    while (!answers_out_.empty()) {
+        auto out = std::move(answers_out_);
+        answers_out_.clear();
+        for (auto& [key, answers] : out) {
+            const auto& [link, group] = key;
+            if (link == 0) {
+                router::Router& router = context_.router;
+                const NodeId self = context_.identity.node;
+                for (auto& a : answers)
+                    router.on_answer(group, self, std::move(a));
+                continue;
+            }
+            for (size_t i = 0; i < answers.size();) {
+                rpc::FrameBuilder b((answers.size() - i) * 24);
+                b.body().varint(group.value);
+                for (; i < answers.size() && b.body_bytes() < rpc::kBodyBytesGoal; ++i)
+                    replica::write_answered(b.body(), answers[i]);
+                context_.endpoint.reply(
+                    rpc::LinkId(link), rpc::FrameType::ForwardReply,
+                    b.finish(context_.endpoint.header(rpc::FrameType::ForwardReply)));
+            }
+        }
+    }
+}
+
+void CommandTraffic::receive_answers(NodeId from, const Bytes& body) {
+    wire::Reader in(body);
+    const GroupId group(in.varint());
+    if (in.ok() && in.at_end()) return tell_routers(group, from);
+    router::Router& router = context_.router;
+    while (in.ok() && !in.at_end()) {
+        auto answered = replica::read_answered(in);
+        if (in.ok()) router.on_answer(group, from, std::move(answered));
+    }
+    if (!in.ok()) context_.bad_bodies.add();
+}
+
+// ------------------------------------------------------------------------------- leaders
+
+void CommandTraffic::on_leader(GroupId group, NodeId leader) {
+    if (const auto* replica = replicas_.find(group); replica && leader == context_.identity.node)
+        announce_lead(*replica, {});
+    tell_routers(group, leader);
+}
+
+void CommandTraffic::announce_leads(NodeId node) {
+    for (const auto& [group, replica] : replicas_.all())
+        announce_lead(*replica, node);
+}
+
+// A frame without answers tells the nodes without a copy that this one leads. They would otherwise
+// ask all nodes in turn. `only` is one node, or 0 for all.
+void CommandTraffic::announce_lead(const replica::Replica& replica, NodeId only) {
+    const raft::Status status = replica.status().raft;
+    if (status.role != raft::Role::Leader) return;
+    for (const auto& [node, contact] : peers_.contacts()) {
+        if (!contact.connected || status.membership.on(node) || (only && node != only)) continue;
+        rpc::FrameBuilder b;
+        b.body().varint(replica.group().value);
+        context_.endpoint.send(node, rpc::Lane::Normal, rpc::FrameType::ForwardReply,
+                               b.finish(context_.endpoint.header(rpc::FrameType::ForwardReply)));
+    }
+}
+
+void CommandTraffic::tell_routers(GroupId group, NodeId leader) {
+    for (const auto& member : context_.shards) {
+        if (&member->commands() == this)
+            context_.router.on_leader(group, leader);
+        else
+            shard_.submit(member->shard().id(), [s = member.get(), group, leader] {
+                s->router().on_leader(group, leader);
+            });
+    }
+}
+
+}  // namespace asterias::node

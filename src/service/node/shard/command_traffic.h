@@ -1,0 +1,62 @@
+// service/node/shard/command_traffic.h: carries the commands of clients from the router to the
+// leader of their group, on this node or another one, and the answers back. Threading: its shard.
+#pragma once
+
+#include <map>
+#include <vector>
+
+#include "service/node/shard/peers.h"
+#include "service/node/shard/replica_set.h"
+
+namespace asterias::node {
+
+class CommandTraffic final : public router::Outlet {
+public:
+    // The arguments outlive this object.
+    CommandTraffic(ShardContext& context, const CatalogueFollower& catalogue, ReplicaSet& replicas,
+                   const Peers& peers);
+
+    // The side of the gateway.
+    bool forward(NodeId to, const replica::ForwardHead& head,
+                 const std::vector<router::Departure>& commands) override;
+    void wake_router() override { router_awake_ = true; }
+    bool router_awake() const { return router_awake_; }
+    void run_router() {
+        if (std::exchange(router_awake_, false)) context_.router.run();
+    }
+    void receive_answers(NodeId from, const Bytes& body);
+
+    // The side of the leader.
+    void receive_commands(const rpc::Peer& from, const Bytes& body);
+    // The answer waits for flush().
+    void answer(GroupId group, const replica::Origin& origin, replica::Answer&& answer);
+    bool has_room(const replica::Origin& origin) const {
+        return origin.link == 0 || origin.shard != shard_.id() ||
+               context_.endpoint.has_room(rpc::LinkId(origin.link));
+    }
+    void flush();
+
+    // Tells the routers where the commands of a group go.
+    void on_leader(GroupId group, NodeId leader);
+    // Tells a node that has just connected which groups this shard leads.
+    void announce_leads(NodeId node);
+
+private:
+    void deliver(GroupId group, std::vector<replica::Incoming> requests);
+    void submit_here(GroupId group, std::vector<replica::Incoming> requests);
+    void answer_here(GroupId group, const replica::Origin& origin, replica::Answer&& answer);
+    void announce_lead(const replica::Replica& replica, NodeId only);
+    void tell_routers(GroupId group, NodeId leader);
+
+    ShardContext& context_;
+    port::Shard& shard_;
+    const CatalogueFollower& catalogue_;
+    ReplicaSet& replicas_;
+    const Peers& peers_;
+    // The answers of this turn, by connection and group.
+    std::map<std::pair<uint64_t, GroupId>, std::vector<replica::Answered>> answers_out_;
+    Counter& relayed_commands_;
+    bool router_awake_ = false;
+};
+
+}  // namespace asterias::node

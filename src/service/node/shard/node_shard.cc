@@ -1,0 +1,231 @@
+#include "service/node/shard/node_shard.h"
+
+namespace asterias::node {
+namespace {
+
+rpc::Identity peer_identity(const Identity& identity, const Options& options) {
+    return {identity.founding.cluster,
+            identity.founding.cluster_incarnation,
+            identity.node,
+            identity.incarnation,
+            identity.earlier,
+            {.level = std::to_underlying(options.knows)}};
+}
+
+pubsub::Options pubsub_options(const Identity& identity) {
+    pubsub::Options options;
+    options.self = identity.node;
+    options.incarnation = identity.incarnation;
+    return options;
+}
+
+}  // namespace
+
+NodeShard::NodeShard(port::Shard& shard, const Identity& identity, CataloguePtr catalogue,
+                     const Options& options, port::Engine& engine, const NodeShards& shards,
+                     NodeEvents& node, Registry& registry, Log log)
+    : shard_(shard),
+      context_{shard,
+               identity,
+               options,
+               engine,
+               shards,
+               node,
+               registry,
+               log.named("node"),
+               router_,
+               endpoint_,
+               scope_,
+               registry.counter("asterias_rpc_bad_bodies_total",
+                                "Frames dropped because their content could not be decoded.")},
+      catalogue_(context_, std::move(catalogue), [this](bool newer) { on_catalogue(newer); }),
+      peers_(context_, catalogue_),
+      raft_(context_, catalogue_, replicas_),
+      commands_(context_, catalogue_, replicas_, peers_),
+      host_(context_, catalogue_, replicas_, raft_, commands_),
+      replicas_(context_, catalogue_, host_),
+      router_(shard, identity.node, routes_of(*catalogue_.known()),
+              members_of(identity.founding, *catalogue_.known()), commands_, options.router,
+              registry, log),
+      endpoint_(shard, peer_identity(identity, options), options.rpc, *this, registry, log),
+      messages_(shard, pubsub_options(identity), *this, registry),
+      scope_(shard) {}
+
+NodeShard::~NodeShard() {
+    if (hooked_) shard_.remove_turn_hook(*this);
+}
+
+port::Task<Result<void>> NodeShard::open() {
+    auto recovered = co_await replicas_.open_journal();
+    if (!recovered) co_return std::unexpected(recovered.error());
+    // The hook is added before the first replica can ask for a turn end.
+    shard_.add_turn_hook(port::TurnPhase::Work, *this);
+    hooked_ = true;
+    if (auto read = co_await catalogue_.load(); !read) co_return read;
+    co_return co_await replicas_.open_replicas(std::move(*recovered));
+}
+
+Result<void> NodeShard::start() {
+    if (auto listening = endpoint_.listen(context_.options.peer_address); !listening)
+        return listening;
+    started_ = true;
+    peers_.follow_catalogue();
+    tick();
+    return {};
+}
+
+port::Task<> NodeShard::close() {
+    context_.closing = true;
+    shard_.timers().cancel(ticker_);
+    co_await endpoint_.close();
+    co_await scope_.close();
+    co_await replicas_.close();
+}
+
+ShardStatus NodeShard::status() const {
+    ShardStatus status;
+    replicas_.report(status);
+    peers_.report(status);
+    status.in_flight = router_.in_flight();
+    for (const GroupId group : groups_of(*catalogue_.known()))
+        status.leaders[group] = router_.leader_of(group);
+    status.loop = shard_.loop_load();
+    return status;
+}
+
+// ------------------------------------------------------------------------------- turns and ticks
+
+void NodeShard::on_turn_end() {
+    if (context_.closing) return;
+    // The router first: what it hands to a local replica is evaluated in this very turn end.
+    commands_.run_router();
+    if (replicas_.any_woken()) replicas_.run_woken();
+    raft_.flush();
+    commands_.flush();
+    messages_.flush();
+    // Answers may have woken the router, too.
+    if (replicas_.any_woken() || commands_.router_awake()) shard_.post([] {});
+}
+
+void NodeShard::tick() {
+    replicas_.tick();
+    router_.tick();
+    messages_.tick();
+    peers_.relay_around_silent();
+    if (!better_leaders_.empty()) replicas_.hand_over(better_leaders_);
+    replicas_.pace_flushes();
+    replicas_.follow_catalogue();
+    catalogue_.persist();
+    ticker_ = shard_.timers().after(context_.options.tick, [this] { tick(); });
+}
+
+void NodeShard::on_catalogue(bool newer) {
+    if (newer) {
+        const catalogue::Catalogue& known = *catalogue_.known();
+        router_.set_catalogue(routes_of(known), members_of(context_.identity.founding, known));
+        for (const auto& [group, replica] : replicas_.all())
+            if (const NodeId leader = replica->status().raft.leader)
+                router_.on_leader(group, leader);
+        if (started_) peers_.follow_catalogue();
+        if (started_ && shard_.id() == ShardId(0)) context_.node.on_catalogue();
+    }
+    if (!started_) return;
+    replicas_.follow_catalogue();
+    catalogue_.persist();
+}
+
+// ------------------------------------------------------------------------------- other nodes
+
+void NodeShard::on_frame(const rpc::Peer& from, rpc::Frame frame) {
+    switch (frame.header.type) {
+        case rpc::FrameType::Raft:
+            return raft_.receive(from.node, std::move(frame.body));
+        case rpc::FrameType::Forward:
+            return commands_.receive_commands(from, frame.body);
+        case rpc::FrameType::ForwardReply:
+            return commands_.receive_answers(from.node, frame.body);
+        case rpc::FrameType::Call:
+            return receive_call(from, frame);
+        case rpc::FrameType::Snapshot:
+            return raft_.receive_snapshot(from.node, frame.body);
+        case rpc::FrameType::SnapshotReply:
+            return raft_.receive_snapshot_reply(frame.body);
+        case rpc::FrameType::Pubsub:
+            if (!messages_.receive(from, frame.body)) context_.bad_bodies.add();
+            return;
+        case rpc::FrameType::Hello:
+        case rpc::FrameType::CallReply:
+        case rpc::FrameType::Alive:
+            return context_.bad_bodies.add();
+    }
+}
+
+void NodeShard::on_peer_up(const rpc::Peer& peer, bool outgoing) {
+    if (outgoing && peer.lane == rpc::Lane::Relay) return peers_.on_relay_up(peer.node);
+    if (!outgoing || peer.lane != rpc::Lane::Normal) return;
+    peers_.on_connected(peer.node);
+    messages_.node_up(peer.node);
+    commands_.announce_leads(peer.node);
+    context_.log.info("node " + to_string(peer.node) + " is connected");
+}
+
+void NodeShard::on_peer_down(const rpc::Peer& peer, bool outgoing) {
+    if (context_.closing) return;
+    // The end of a relay says nothing about the direct connection.
+    if (peer.lane == rpc::Lane::Relay) {
+        if (outgoing) peers_.on_relay_down(peer.node);
+        return;
+    }
+    if (outgoing && peer.lane == rpc::Lane::Normal) {
+        peers_.on_disconnected(peer.node);
+        messages_.node_down(peer.node);
+        router_.on_peer_down(peer.node);
+    }
+    if (!outgoing && peer.lane == rpc::Lane::Normal) messages_.source_down(peer);
+    for (const auto& member : context_.shards) {
+        const auto tell_replicas = [s = member.get(), node = peer.node] {
+            for (const auto& [group, replica] : s->replicas_.all())
+                replica->on_peer_down(node);
+        };
+        if (member.get() == this)
+            tell_replicas();
+        else
+            shard_.submit(member->shard_.id(), tell_replicas);
+    }
+}
+
+void NodeShard::on_disowned(NodeId by, std::string why) {
+    shard_.submit(ShardId(0), [&calls = context_.node, by, why = std::move(why)]() mutable {
+        calls.on_disowned(by, std::move(why));
+    });
+}
+
+void NodeShard::receive_call(const rpc::Peer& from, const rpc::Frame& frame) {
+    const auto header = endpoint_.header(rpc::FrameType::CallReply, frame.header.request);
+    const auto answer = [this, link = from.link, header](Result<Bytes> a) {
+        endpoint_.reply(link, rpc::FrameType::CallReply, rpc::reply_frame(header, a));
+    };
+    auto call = rpc::read_call(frame.body);
+    if (!call) return answer(std::unexpected(call.error()));
+    call->level = from.level;
+    if (shard_.id() == ShardId(0)) return context_.node.on_call(std::move(*call), answer);
+    shard_.submit(ShardId(0), [this, c = std::move(*call), answer]() mutable {
+        context_.node.on_call(std::move(c), [this, answer](Result<Bytes> a) {
+            context_.sibling(ShardId(0))
+                .shard_.submit(shard_.id(),
+                               [answer, r = std::move(a)]() mutable { answer(std::move(r)); });
+        });
+    });
+}
+
+bool NodeShard::send_pubsub(NodeId to, rpc::FrameBuilder frame) {
+    return endpoint_.send(to, rpc::Lane::Normal, rpc::FrameType::Pubsub,
+                          frame.finish(endpoint_.header(rpc::FrameType::Pubsub)));
+}
+
+void NodeShard::reply_pubsub(rpc::LinkId link, rpc::FrameBuilder frame) {
+    endpoint_.reply(link, rpc::FrameType::Pubsub,
+                    frame.finish(endpoint_.header(rpc::FrameType::Pubsub)));
+}
+
+}  // namespace asterias::node

@@ -1,0 +1,57 @@
+// service/node/shard/options.h: the settings of a node.
+#pragma once
+
+#include <string>
+
+#include "core/store/level.h"
+#include "port/net.h"
+#include "service/replica/snapshot/snapshot_send.h"
+#include "service/router/router.h"
+#include "service/rpc/endpoint.h"
+
+namespace asterias::node {
+
+// These may change while the node runs (Node::tune).
+struct BalanceOptions {
+    std::string mode = "on";                    // or "repair" for necessary moves only, or "off"
+    Duration after = seconds(30);               // all nodes are up for so long before others begin
+    Duration replace_after = seconds(15 * 60);  // or 0 for never
+    uint64_t rate = 32 * 1024 * 1024;  // bytes per second into a new copy, or 0 for no limit
+    bool repairs() const { return mode != "off"; }
+    bool spreads() const { return mode == "on"; }
+};
+
+struct Options {
+    std::string directory;
+    port::Address peer_address;  // where other nodes reach this one
+    port::Address door_address;  // where clients do
+    port::Address http_address;  // where its operator does; empty host: nowhere
+    port::Address join;          // a node of the cluster to join; empty host: none
+    NodeId replace;  // joining: in the place of this one, whose directory is lost; 0: no
+    std::string zone;
+    kv::Level knows = kv::kNewestLevel;  // tests lower it to play an earlier version
+    BalanceOptions balance;
+    Duration tick = milliseconds(20);
+    Duration election_timeout_min = milliseconds(600);
+    Duration election_timeout_max = milliseconds(900);
+    Duration heartbeat_interval = milliseconds(100);
+    uint64_t journal_segment_bytes = 64 * 1024 * 1024;
+    uint64_t journal_slice_bytes = 1024 * 1024;        // at most half a segment
+    uint64_t journal_flush_bytes = 256 * 1024 * 1024;  // beyond it the engine is asked to flush
+    uint64_t compact_entries = 1000;                   // of a group's log, at least, at a time
+    size_t replica_queue_max = 100'000;  // commands that wait for evaluation, of each group
+    size_t replica_queue_bytes_max = 64 * 1024 * 1024;
+    size_t replica_held_replies_max = 16 * 1024 * 1024;     // bytes evaluated and not yet answered
+    size_t replica_unwritten_bytes_max = 64 * 1024 * 1024;  // applied, while the engine stalls
+    uint64_t log_retained_bytes_max = 64 * 1024 * 1024;     // of each group, for who is behind
+    // Of all shards: memory in which leaders keep records that the engine has, too.
+    uint64_t leader_cache_bytes = 16 * 1024 * 1024;
+    size_t snapshots_sending_max = 2;  // of a shard, at a time
+    size_t snapshots_receiving_max = 2;
+    replica::SnapshotPace snapshot_pace;
+    Duration change_timeout = seconds(60);  // of membership changes; they go on behind it
+    router::Options router;
+    rpc::Options rpc;
+};
+
+}  // namespace asterias::node

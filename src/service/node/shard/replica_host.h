@@ -1,0 +1,65 @@
+// service/node/shard/replica_host.h: what the replicas of a shard ask of that shard. Threading: its
+// shard.
+#pragma once
+
+#include "service/node/shard/command_traffic.h"
+#include "service/node/shard/raft_traffic.h"
+
+namespace asterias::node {
+
+class ReplicaHost final : public replica::Surroundings {
+public:
+    // The arguments outlive this object.
+    ReplicaHost(const ShardContext& context, CatalogueFollower& catalogue, ReplicaSet& replicas,
+                RaftTraffic& raft, CommandTraffic& commands)
+        : self_(context.identity.node),
+          catalogue_(catalogue),
+          replicas_(replicas),
+          raft_(raft),
+          commands_(commands),
+          copy_rate_(context.options.balance.rate) {}
+
+    void set_copy_rate(uint64_t rate) { copy_rate_ = rate; }
+
+private:
+    void send(NodeId to, GroupId group, const raft::Message& message) override {
+        raft_.send(to, group, message);
+    }
+    bool send_snapshot(NodeId to, const replica::SnapshotMessage& message) override {
+        return raft_.send_snapshot(to, message);
+    }
+    void send_snapshot_reply(NodeId to, const replica::SnapshotReply& reply) override {
+        raft_.send_snapshot_reply(to, reply);
+    }
+    void answer(GroupId group, const replica::Origin& origin, replica::Answer answer) override {
+        commands_.answer(group, origin, std::move(answer));
+    }
+    bool has_room(const replica::Origin& origin) const override {
+        return commands_.has_room(origin);
+    }
+    void on_leader(GroupId group, NodeId leader, Term) override {
+        commands_.on_leader(group, leader);
+    }
+    void wake(GroupId group) override { replicas_.wake(group); }
+    void on_removed(GroupId group) override { replicas_.remove(group); }
+    void on_watched(GroupId, const Bytes& record, LogIndex) override {
+        catalogue_.on_record(record);
+    }
+    NodeId self() const override { return self_; }
+    uint64_t copy_rate() const override { return copy_rate_; }
+    kv::Level level() const override { return catalogue_.known()->level; }
+    CataloguePtr known_catalogue() const override { return catalogue_.known(); }
+    catalogue::Settings settings(GroupId group) const override {
+        return group == kSystemGroup ? catalogue::Settings{}
+                                     : catalogue_.settings_of(catalogue::keyspace_of(group));
+    }
+
+    const NodeId self_;
+    CatalogueFollower& catalogue_;
+    ReplicaSet& replicas_;
+    RaftTraffic& raft_;
+    CommandTraffic& commands_;
+    uint64_t copy_rate_;
+};
+
+}  // namespace asterias::node

@@ -1,0 +1,431 @@
+#include "service/node/shard/replica_set.h"
+
+#include <algorithm>
+
+#include "base/mutant.h"
+#include "service/node/shard/node_shard.h"
+#include "service/node/shard/reshard.h"
+
+namespace asterias::node {
+namespace {
+
+constexpr Duration kSoon = milliseconds(2);
+constexpr int kFirstElections = 20;  // with pauses that grow by kSoon
+
+// The low bits of a high replica number are a life, so high node numbers stand above them.
+ReplicaId first_replica(NodeId node) {
+    return ReplicaId(node.value >> raft::kLifeBits ? node.value << raft::kLifeBits : node.value);
+}
+
+}  // namespace
+
+ReplicaSet::ReplicaSet(ShardContext& context, const CatalogueFollower& catalogue,
+                       replica::Surroundings& host)
+    : context_(context),
+      shard_(context.shard),
+      catalogue_(catalogue),
+      host_(host),
+      sending_(context.options.snapshots_sending_max),
+      receiving_(context.options.snapshots_receiving_max),
+      leader_cache_(context.options.leader_cache_bytes / shard_.shard_count(), context.registry),
+      held_(context.identity.held),
+      persisted_changed_(shard_),
+      flush_pace_(context.options.journal_flush_bytes, context.options.compact_entries) {}
+
+// ------------------------------------------------------------------------------- start and stop
+
+port::Task<Result<journal::Recovered>> ReplicaSet::open_journal() {
+    const journal::Options options =
+        journal_options(context_.options, context_.identity, shard_.id().value);
+    if (auto made = co_await shard_.disk().create_directories(options.directory); !made)
+        co_return std::unexpected(made.error());
+    auto opened = co_await journal::open(shard_, options, context_.registry, context_.log);
+    if (!opened) co_return std::unexpected(opened.error());
+    journal_ = std::move(opened->journal);
+    journal_->set_observer(*this);
+    co_return std::move(opened->recovered);
+}
+
+port::Task<Result<void>> ReplicaSet::open_replicas(journal::Recovered recovered) {
+    std::map<GroupId, ReplicaId> found;
+    for (const auto& [group, log] : recovered.groups)
+        found[group] = log.vote.self;
+    if (auto whole = co_await write_first_votes(std::move(found)); !whole) co_return whole;
+    for (GroupId group : groups_of(catalogue_.durable())) {
+        if (!context_.is_home_of(group)) continue;
+        auto done = co_await open_group(group, std::move(recovered.groups[group]));
+        if (!done) co_return done;
+        recovered.groups.erase(group);
+    }
+    co_return co_await erase_dropped(recovered);
+}
+
+port::Task<Result<void>> ReplicaSet::write_first_votes(std::map<GroupId, ReplicaId> found) {
+    const journal::BatchId batch = journal_->current_batch();
+    bool written = false;
+    for (GroupId group : groups_of(catalogue_.durable())) {
+        if (!context_.is_home_of(group)) continue;
+        const auto in_journal = found.find(group);
+        const auto held = held_.find(group);
+        const bool known = in_journal != found.end();
+        const bool behind = held != held_.end() && (!known || in_journal->second < held->second);
+        if (!behind && (known || !founding_replica(group))) continue;
+        // Its birth was not finished; until it is, it says nothing.
+        if (!behind && !is_founding_group(context_.identity.founding, group)) continue;
+        // Who forgot its votes and entries could elect a leader that lacks what it acknowledged.
+        if (context_.identity.born || behind)
+            co_return fail(
+                Errc::Corrupt,
+                journal_options(context_.options, context_.identity, shard_.id().value).directory +
+                    ": the votes and log entries of group " + to_string(group) +
+                    " are missing, because the journal was emptied or lost files. The node must "
+                    "not take part without them. Put the files back, or replace the directory "
+                    "(docs/operate/recover.md, A directory is damaged)");
+        journal_->set_vote(group, {{}, {}, founding_replica(group)});
+        written = true;
+    }
+    while (written && persisted_ < batch)
+        co_await persisted_changed_.wait();
+    co_return Result<void>{};
+}
+
+// At birth a replica is numbered like its node; later ones get fresh numbers. 0: none here. Who
+// took the place of another has none of its replicas: it is in a later life.
+ReplicaId ReplicaSet::founding_replica(GroupId group) const {
+    const uint64_t life = life_of(context_.identity.incarnation);
+    for (const auto& birth : births_of(context_.identity.founding, catalogue_.durable(), group))
+        if (birth.node == context_.identity.node && birth.life == life)
+            return first_replica(context_.identity.node);
+    return {};
+}
+
+raft::Config ReplicaSet::config_of(GroupId group, ReplicaId self) const {
+    raft::Config config;
+    config.group = group;
+    config.self = self;
+    config.election_timeout_min = context_.options.election_timeout_min;
+    config.election_timeout_max = context_.options.election_timeout_max;
+    config.heartbeat_interval = context_.options.heartbeat_interval;
+    // Who came later hears of the membership with the log or a snapshot.
+    if (self != founding_replica(group)) return config;
+    for (const auto& birth : births_of(context_.identity.founding, catalogue_.durable(), group))
+        config.membership.voters.push_back({first_replica(birth.node), birth.node});
+    config.membership.last_replica = config.membership.voters.back().replica;
+    return config;
+}
+
+replica::Parts ReplicaSet::parts(GroupId group) {
+    replica::Parts parts{shard_,       context_.engine, *journal_, host_, context_.registry,
+                         context_.log, leader_cache_};
+    parts.compact_entries = context_.options.compact_entries;
+    parts.queue_max = context_.options.replica_queue_max;
+    parts.queue_bytes_max = context_.options.replica_queue_bytes_max;
+    parts.held_replies_max = context_.options.replica_held_replies_max;
+    parts.unwritten_bytes_max = context_.options.replica_unwritten_bytes_max;
+    parts.log_retained_bytes_max = context_.options.log_retained_bytes_max;
+    parts.snapshot_pace = context_.options.snapshot_pace;
+    parts.sending = &sending_;
+    parts.receiving = &receiving_;
+    parts.directory = context_.options.directory;
+    if (group == kSystemGroup) parts.watched = catalogue::record_key();
+    return parts;
+}
+
+port::Task<Result<void>> ReplicaSet::open_group(GroupId group, journal::RecoveredGroup recovered) {
+    const ReplicaId self = recovered.vote.self ? recovered.vote.self : founding_replica(group);
+    if (!self) co_return Result<void>{};
+    const auto removed = co_await replica::load_removed(context_.engine, shard_, group);
+    if (!removed && removed.error().code != Errc::Corrupt)
+        co_return std::unexpected(removed.error());
+    // The catalogue names it, and its birth was not finished: it is begun again (follow_catalogue).
+    const bool unborn =
+        !recovered.vote.self && !is_founding_group(context_.identity.founding, group);
+    if (unborn && removed && *removed < self) co_return Result<void>{};
+    highest_[group] = self;
+    // A crash may have come between its birth in the journal and this.
+    if (auto noted = co_await note_held(group, self); !noted) co_return noted;
+    if (!removed) {
+        unopened_[group] = "its state on this node is damaged: " + removed.error().describe();
+        context_.log.error("group " + to_string(group) +
+                           " is stopped on this node: " + unopened_[group]);
+        co_return Result<void>{};
+    }
+    if (*removed >= self && !MUTANT(replica_old_life_revived)) {
+        // A crash may have come before the journal heard of it.
+        if (!recovered.entries.empty()) journal_->remove(group);
+        co_return Result<void>{};
+    }
+    co_return co_await open_replica(group, config_of(group, self), std::move(recovered));
+}
+
+port::Task<Result<void>> ReplicaSet::open_replica(GroupId group, raft::Config config,
+                                                  journal::RecoveredGroup recovered) {
+    auto replica =
+        co_await replica::Replica::open(parts(config.group), catalogue::keyspace_of(group),
+                                        std::move(config), std::move(recovered));
+    if (!replica) co_return std::unexpected(replica.error());
+    woken_.push_back(replica->get());
+    replicas_[group] = std::move(*replica);
+    co_return Result<void>{};
+}
+
+// What the journal has of keyspaces that are gone: a crash came before all of it was deleted.
+port::Task<Result<void>> ReplicaSet::erase_dropped(journal::Recovered& left) {
+    for (auto& [group, recovered] : left.groups) {
+        const ReplicaId self = recovered.vote.self;
+        if (!context_.is_home_of(group) || !self) continue;
+        if (catalogue::keyspace_of(group) >= catalogue_.durable().next)
+            co_return fail(Errc::Corrupt,
+                           context_.options.directory + ": the journal contains group " +
+                               to_string(group) +
+                               ", but the node has no record of it. The engine or the identity "
+                               "file is older than the journal, or belongs to another directory.");
+        highest_[group] = self;
+        const auto removed = co_await replica::load_removed(context_.engine, shard_, group);
+        if (removed && *removed >= self) {
+            // A crash may have come before the journal heard of it: it would keep its log for good.
+            if (!recovered.entries.empty()) journal_->remove(group);
+            continue;
+        }
+        if (auto erased = co_await erase(group, self); !erased) co_return erased;
+    }
+    co_return Result<void>{};
+}
+
+port::Task<> ReplicaSet::close() {
+    for (auto& [group, replica] : replicas_)
+        co_await replica->close();
+    if (journal_) co_await journal_->close();
+}
+
+// ------------------------------------------------------------------------------- running
+
+void ReplicaSet::run_woken() {
+    // A replica may wake itself or another while it runs; that is another round, on a fresh list.
+    // What asks for a third round waits for the next turn, so that one hot group cannot hold up the
+    // rest.
+    for (int round = 0; round < 2 && !woken_.empty(); ++round) {
+        std::vector<replica::Replica*> woken;
+        woken.swap(woken_);
+        for (auto* replica : woken)
+            replica->run();
+    }
+}
+
+void ReplicaSet::tick() {
+    for (auto& [group, replica] : replicas_)
+        replica->tick();
+    leader_cache_.tick();
+}
+
+void ReplicaSet::pace_flushes() {
+    const uint64_t bytes = journal_->usage().bytes;
+    if (!flush_pace_.over(bytes)) return;
+    std::vector<replica::Status> groups;
+    for (const auto& [group, replica] : replicas_)
+        groups.push_back(replica->status());
+    if (flush_pace_.due(bytes, groups)) context_.engine.request_flush();
+}
+
+void ReplicaSet::on_persisted(journal::BatchId through) {
+    persisted_ = through;
+    persisted_changed_.notify();
+    for (auto& [group, replica] : replicas_)
+        replica->on_persisted(through);
+    // This comes behind the turn's Work phase: what it woke must not wait for the next event.
+    if (!woken_.empty()) shard_.post([] {});
+}
+
+// The best one is up, and has the most of the log.
+void ReplicaSet::hand_over(const std::vector<NodeId>& nodes) {
+    for (auto& [group, replica] : replicas_) {
+        const auto status = replica->status();
+        const raft::Status& s = status.raft;
+        if (s.role != raft::Role::Leader || s.transferring_to || status.stopped) continue;
+        const raft::Status::Peer* best = nullptr;
+        for (const auto& peer : s.peers) {
+            const bool fit = peer.recently_heard && !peer.member.witness && !peer.needs_snapshot &&
+                             s.membership.votes(peer.member.replica) &&
+                             std::ranges::binary_search(nodes, peer.member.node);
+            if (fit && (!best || peer.match > best->match)) best = &peer;
+        }
+        if (best) replica->transfer(best->member.node);
+    }
+}
+
+void ReplicaSet::report(ShardStatus& status) const {
+    for (const auto& [group, replica] : replicas_)
+        status.groups.push_back(replica->status());
+    for (const auto& [group, why] : unopened_) {
+        auto& unopened = status.groups.emplace_back();
+        unopened.group = group;
+        unopened.stopped = true;
+        unopened.stopped_why = why;
+    }
+    if (journal_) status.journal = journal_->usage();
+}
+
+// ------------------------------------------------------------------------------- creating
+
+void ReplicaSet::follow_catalogue() {
+    if (context_.closing || catalogue_.durable().generation == 1) return;
+    for (const auto& k : catalogue_.durable().keyspaces) {
+        const GroupId group = k.group();
+        if (!context_.is_home_of(group) || highest_.contains(group) || changing_.contains(group))
+            continue;
+        const ReplicaId self = founding_replica(group);
+        if (self && !is_founding_group(context_.identity.founding, group))
+            context_.scope.spawn("node.create", create(group, self));
+    }
+    for (const auto& [group, replica] : replicas_)
+        if (group != kSystemGroup && !catalogue_.durable().of(group) && !changing_.contains(group))
+            remove(group);
+    for (const auto& [group, why] : unopened_) {
+        if (group == kSystemGroup || catalogue_.durable().of(group) ||
+            !changing_.insert(group).second)
+            continue;
+        context_.scope.spawn("node.destroy_unopened", destroy_unopened(group));
+        break;  // it may be done; the next tick looks at the rest
+    }
+}
+
+void ReplicaSet::create_if_new(GroupId group, ReplicaId replica) {
+    if (may_create(group, replica)) context_.scope.spawn("node.create", create(group, replica));
+}
+
+// A number that was here once never comes back (rule 47), and one that was given to another life of
+// this node may have been there (ADR 0015).
+bool ReplicaSet::may_create(GroupId group, ReplicaId replica) const {
+    if (context_.closing || changing_.contains(group)) return false;
+    const auto groups = groups_of(catalogue_.durable());
+    if (std::find(groups.begin(), groups.end(), group) == groups.end()) return false;
+    if (!context_.is_home_of(group)) return false;
+    if (raft::life_of(replica) != life_of(context_.identity.incarnation)) return false;
+    const auto it = highest_.find(group);
+    return it == highest_.end() || replica > it->second || MUTANT(replica_old_life_revived);
+}
+
+// Birth in the journal, then in the identity, and only then is a word of it heard: so whatever a
+// crash takes, nobody has heard of a replica that this node does not know of, nor is one missed
+// that never spoke.
+port::Task<Result<void>> ReplicaSet::record_and_open(GroupId group, ReplicaId self) {
+    // A leader gives this node another one only once no member is on it: what could not be opened
+    // was removed, and is in nobody's way.
+    if (unopened_.contains(group)) {
+        if (auto erased = co_await erase(group, highest_[group]); !erased) co_return erased;
+        unopened_.erase(group);
+    }
+    // Who was erased may have left them, if the node ended in between.
+    if (auto done =
+            co_await replica::Replica::forget(shard_.disk(), context_.options.directory, group);
+        !done) {
+        co_await port::sleep(shard_,
+                             context_.options.election_timeout_max);  // the leader asks again
+        co_return done;
+    }
+    auto recovered = replica::Replica::born(*journal_, group, self);
+    const journal::BatchId batch = journal_->current_batch();
+    for (Duration pause = kSoon; persisted_ < batch;
+         pause = std::min(2 * pause, context_.options.tick)) {
+        if (context_.closing) co_return fail(Errc::Closed, "the node is stopping");
+        co_await port::sleep(shard_, pause);
+    }
+    if (auto noted = co_await note_held(group, self); !noted) {
+        co_await port::sleep(shard_,
+                             context_.options.election_timeout_max);  // the leader asks again
+        co_return noted;
+    }
+    highest_[group] = self;
+    context_.log.info("group " + to_string(group) + ": created replica " + to_string(self) +
+                      " on this node");
+    auto opened = co_await open_replica(group, config_of(group, self), std::move(recovered));
+    if (!opened) unopened_[group] = opened.error().describe();
+    co_return opened;
+}
+
+port::Task<> ReplicaSet::create(GroupId group, ReplicaId self) {
+    changing_.insert(group);
+    const auto done = co_await record_and_open(group, self);
+    if (!done && !context_.closing)
+        context_.log.error("group " + to_string(group) + ": " + done.error().describe());
+    if (!woken_.empty()) shard_.post([] {});
+    changing_.erase(group);
+    if (done && self == founding_replica(group)) co_await open_first_election(group);
+}
+
+// One founder does not wait for its election timeout. It asks until the others are there.
+port::Task<> ReplicaSet::open_first_election(GroupId group) {
+    const auto births = births_of(context_.identity.founding, catalogue_.durable(), group);
+    if (births[group.value % births.size()].node != context_.identity.node) co_return;
+    for (int attempt = 1; attempt <= kFirstElections && !context_.closing; ++attempt) {
+        const auto it = replicas_.find(group);
+        if (it == replicas_.end() || changing_.contains(group) || it->second->status().raft.term)
+            co_return;
+        it->second->open_first_election();
+        co_await port::sleep(shard_, kSoon * attempt);
+    }
+}
+
+port::Task<Result<void>> ReplicaSet::note_held(GroupId group, ReplicaId self) {
+    // What was born with the cluster is known without.
+    const bool known =
+        self == founding_replica(group) && is_founding_group(context_.identity.founding, group);
+    if (known) co_return Result<void>{};
+    if (const auto it = held_.find(group); it != held_.end() && it->second >= self)
+        co_return Result<void>{};
+    port::OneShot<Result<void>> done(shard_);
+    shard_.submit(ShardId(0), [this, group, self, out = &done] {
+        context_.node.on_held(group, self, [this, out](Result<void> result) {
+            context_.sibling(ShardId(0))
+                .shard()
+                .submit(shard_.id(),
+                        [out, r = std::move(result)]() mutable { out->set(std::move(r)); });
+        });
+    });
+    auto noted = co_await done;
+    if (noted) held_[group] = self;
+    co_return noted;
+}
+
+// ------------------------------------------------------------------------------- destroying
+
+void ReplicaSet::remove(GroupId group) {
+    // Not while the replica runs.
+    shard_.post([this, group] {
+        if (context_.closing || !changing_.insert(group).second) return;
+        context_.scope.spawn("node.destroy", destroy(group));
+    });
+}
+
+port::Task<> ReplicaSet::destroy(GroupId group) {
+    co_await replicas_.at(group)->close();
+    auto replica = std::move(replicas_.extract(group).mapped());
+    std::erase(woken_, replica.get());
+    const ReplicaId self = replica->self();
+    replica.reset();
+    context_.router.on_leader(group, {});
+    // Closed: the next start finds it removed in its log, or in the engine, and goes on.
+    if (auto erased = co_await erase(group, self); !erased) co_return;
+    context_.log.info("group " + to_string(group) + ": replica " + to_string(self) +
+                      " was removed, and its data on this node was deleted");
+    changing_.erase(group);
+}
+
+// What could not be opened here goes with its keyspace like the rest.
+port::Task<> ReplicaSet::destroy_unopened(GroupId group) {
+    if (auto erased = co_await erase(group, highest_[group]); !erased) co_return;
+    unopened_.erase(group);
+    changing_.erase(group);
+}
+
+port::Task<Result<void>> ReplicaSet::erase(GroupId group, ReplicaId self) {
+    auto erased = co_await replica::Replica::erase(
+        parts(group), group, catalogue::keyspace_of(group), self, context_.scope);
+    if (!erased && erased.error().code != Errc::Closed) {
+        context_.log.error("engine: " + erased.error().describe());
+        shard_.fatal("the engine failed to delete the state of a removed replica");
+    }
+    co_return erased;
+}
+
+}  // namespace asterias::node

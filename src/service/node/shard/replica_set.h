@@ -1,0 +1,104 @@
+// service/node/shard/replica_set.h: the replicas that live on one shard, and their journal.
+// 1. A replica is created when the catalogue founds its group here, or with the first message to a
+//    number that was never here.
+// 2. A replica is destroyed when its removal is committed, or its keyspace is dropped (rules 19,
+//    47).
+// Threading: its shard.
+#pragma once
+
+#include <map>
+#include <set>
+#include <vector>
+
+#include "journal/journal.h"
+#include "port/sync.h"
+#include "service/node/shard/catalogue_follower.h"
+#include "service/node/shard/flush_pace.h"
+#include "service/node/shard/status.h"
+#include "service/replica/cache/overlay.h"
+
+namespace asterias::node {
+
+class ReplicaSet final : journal::Observer {
+public:
+    using Replicas = std::map<GroupId, std::unique_ptr<replica::Replica>>;
+
+    // The arguments outlive the set.
+    ReplicaSet(ShardContext& context, const CatalogueFollower& catalogue,
+               replica::Surroundings& host);
+
+    // Returns what the journal holds, for open_replicas().
+    port::Task<Result<journal::Recovered>> open_journal();
+    port::Task<Result<void>> open_replicas(journal::Recovered recovered);
+    port::Task<> close();
+
+    const Replicas& all() const { return replicas_; }
+    // The result is valid until the next suspension.
+    replica::Replica* find(GroupId group) const {
+        const auto it = replicas_.find(group);
+        return it == replicas_.end() ? nullptr : it->second.get();
+    }
+    // Whether the replica of that group is being created or destroyed.
+    bool changing(GroupId group) const { return changing_.contains(group); }
+    void report(ShardStatus& status) const;
+
+    // The replica runs at the end of the turn.
+    void wake(GroupId group) {
+        if (replica::Replica* replica = find(group)) woken_.push_back(replica);
+    }
+    bool any_woken() const { return !woken_.empty(); }
+    void run_woken();
+    void tick();
+    // Asks the engine for a flush if that would shorten a long journal.
+    void pace_flushes();
+    // Transfers each leadership to the best of `nodes`, which are ascending.
+    void hand_over(const std::vector<NodeId>& nodes);
+
+    // A message names a replica that is not here.
+    void create_if_new(GroupId group, ReplicaId replica);
+    void remove(GroupId group);
+    // Creates the replicas of new keyspaces, and removes those of dropped ones.
+    void follow_catalogue();
+
+private:
+    void on_persisted(journal::BatchId through) override;
+
+    // Writes the first vote of every founding group, or refuses: see Identity::born.
+    port::Task<Result<void>> write_first_votes(std::map<GroupId, ReplicaId> found);
+    port::Task<Result<void>> open_group(GroupId group, journal::RecoveredGroup recovered);
+    port::Task<Result<void>> open_replica(GroupId group, raft::Config config,
+                                          journal::RecoveredGroup recovered);
+    // The caller awaits the task, so `left` outlives it.
+    port::Task<Result<void>> erase_dropped(journal::Recovered& left);
+    ReplicaId founding_replica(GroupId group) const;
+    raft::Config config_of(GroupId group, ReplicaId self) const;
+    replica::Parts parts(GroupId group);
+
+    bool may_create(GroupId group, ReplicaId replica) const;
+    port::Task<> create(GroupId group, ReplicaId self);
+    port::Task<Result<void>> record_and_open(GroupId group, ReplicaId self);
+    port::Task<> open_first_election(GroupId group);
+    port::Task<Result<void>> note_held(GroupId group, ReplicaId self);
+    port::Task<> destroy(GroupId group);
+    port::Task<> destroy_unopened(GroupId group);
+    port::Task<Result<void>> erase(GroupId group, ReplicaId self);
+
+    ShardContext& context_;
+    port::Shard& shard_;
+    const CatalogueFollower& catalogue_;
+    replica::Surroundings& host_;
+    std::unique_ptr<journal::Journal> journal_;
+    replica::SnapshotSlots sending_, receiving_;
+    replica::OverlayMemory leader_cache_;
+    Replicas replicas_;
+    std::map<GroupId, ReplicaId> held_;        // as the identity file has it durably
+    std::map<GroupId, ReplicaId> highest_;     // replica that was ever here
+    std::map<GroupId, std::string> unopened_;  // with the reason
+    std::set<GroupId> changing_;
+    std::vector<replica::Replica*> woken_;
+    journal::BatchId persisted_;
+    port::Signal persisted_changed_;
+    FlushPace flush_pace_;
+};
+
+}  // namespace asterias::node

@@ -1,0 +1,38 @@
+// service/node/shard/status.h: what a shard reports about itself. Threading: values.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "journal/journal.h"
+#include "service/replica/driver/replica.h"
+
+namespace asterias::node {
+
+// What a shard knows of the connection to another node.
+struct Contact {
+    bool connected = false;
+    bool ever = false;  // since this node started
+    WallTime since;     // of the present state
+    NodeId through{};   // commands go there through this one; 0: not so
+};
+
+struct ShardStatus {
+    std::vector<replica::Status> groups;
+    journal::Journal::Usage journal;
+    size_t in_flight = 0;
+    std::map<GroupId, NodeId> leaders;
+    std::map<NodeId, Contact> contacts;
+    std::map<NodeId, std::string> refused;  // old copies that came lately, and why
+    port::LoopLoad loop{};
+};
+
+// The replica of that group on this node, or nullptr.
+const replica::Status* status_of(const std::vector<ShardStatus>& shards, GroupId group);
+// What the shards know of it together: connected if it is with one of them.
+Contact contact_with(const std::vector<ShardStatus>& shards, NodeId node);
+// Those that are, and `self`; ascending.
+std::vector<NodeId> connected_nodes(const std::vector<ShardStatus>& shards, NodeId self);
+
+}  // namespace asterias::node

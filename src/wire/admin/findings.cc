@@ -1,0 +1,40 @@
+#include "wire/admin/findings.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+namespace asterias::admin {
+namespace {
+
+constexpr std::array<std::string_view, 4> kSeverities{"advice", "note", "warning", "critical"};
+
+}  // namespace
+
+std::string_view to_string(Severity severity) {
+    return kSeverities.at(std::to_underlying(severity));
+}
+
+void from_string(std::string_view word, Severity& severity) {
+    for (size_t i = 0; i < kSeverities.size(); ++i)
+        if (kSeverities[i] == word) severity = static_cast<Severity>(i);
+}
+
+bool Diagnosis::well() const {
+    return std::ranges::all_of(findings,
+                               [](const Finding& f) { return f.severity == Severity::Advice; });
+}
+
+std::string encode_findings(const std::vector<Finding>& findings) {
+    const std::string array = detail::write(findings).text();
+    return array.substr(1, array.size() - 2);
+}
+
+Result<std::vector<Finding>> decode_findings(std::string_view text) {
+    const json::Value array = TRY(json::parse(Bytes::copy('[' + std::string(text) + ']')));
+    std::vector<Finding> findings;
+    detail::read(array, findings);
+    return findings;
+}
+
+}  // namespace asterias::admin

@@ -1,0 +1,53 @@
+// wire/admin/findings.h: what is wrong in a cluster, and what to do next (GET /v1/why).
+#pragma once
+
+#include "base/ids.h"
+#include "wire/admin/fields.h"
+
+namespace asterias::admin {
+
+enum class Severity : uint8_t {
+    Advice,    // all is well, and could be better
+    Note,      // it passes by itself
+    Warning,   // everything is served; one more loss may change that
+    Critical,  // something is not served, or one more loss loses data
+};
+std::string_view to_string(Severity severity);
+// An unknown word leaves `severity` as it is.
+void from_string(std::string_view word, Severity& severity);
+
+// The cause of a finding about a keyspace: the node that reports it does not reach other nodes.
+struct Absence {
+    std::vector<NodeId> nodes;
+    std::string effect;  // on the keyspace, in words that do not refer to the reporting node
+    JSON_FIELDS(nodes, effect)
+};
+
+struct Finding {
+    NodeId node;    // that the finding is about
+    GroupId group;  // or 0 for the node as a whole
+    std::string keyspace;
+    std::string what, next;
+    Severity severity = Severity::Warning;
+    std::optional<Absence> absence{};  // only between nodes
+    // The keyspaces that suffer from the absence of `node`.
+    std::optional<std::vector<std::string>> affects{};
+    JSON_FIELDS(node, group, keyspace, severity, what, next, absence, affects)
+};
+
+struct Diagnosis {
+    uint64_t node = 0;  // that was asked
+    uint64_t nodes = 0, groups = 0;
+    std::vector<Finding> findings{};
+    std::optional<std::vector<std::string>> placement{};  // if one keyspace was asked for
+    JSON_FIELDS(node, nodes, groups, findings, placement)
+
+    // Advice is no fault.
+    bool well() const;
+};
+
+// The answer to the call `why`: objects with commas between them, without the brackets of an array.
+std::string encode_findings(const std::vector<Finding>& findings);
+Result<std::vector<Finding>> decode_findings(std::string_view text);
+
+}  // namespace asterias::admin

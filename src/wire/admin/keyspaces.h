@@ -1,0 +1,43 @@
+// wire/admin/keyspaces.h: the keyspaces of a cluster, and the progress of a change (/v1/keyspace).
+#pragma once
+
+#include "wire/admin/replicas.h"
+
+namespace asterias::admin {
+
+struct KeyspaceList {
+    struct Keyspace {
+        std::string name;
+        uint64_t id = 0, group = 0;
+        std::string state;
+        bool settled = false;
+        uint64_t copies = 0;
+        std::vector<uint64_t> founded_on;
+        uint64_t bytes_max = 0;
+        bool evict = false, copies_chosen = false, pinned = false;
+        // Only if one keyspace was asked for: the report of its leader, or why there is none.
+        std::optional<std::expected<GroupMembers, std::string>> now{};
+        JSON_FIELDS(name, id, group, state, settled, copies, founded_on, bytes_max, evict,
+                    copies_chosen, pinned, now)
+    };
+    // A recent change that was accepted, and refused later.
+    struct Refusal {
+        uint64_t id = 0;
+        std::string name, why;
+        JSON_FIELDS(id, name, why)
+    };
+
+    uint64_t generation = 0;
+    std::vector<Keyspace> keyspaces;
+    std::vector<Refusal> refusals;
+    JSON_FIELDS(generation, keyspaces, refusals)
+};
+
+// A change that is not done continues by itself.
+struct KeyspaceProgress {
+    uint64_t id = 0;
+    bool done = false;
+    JSON_FIELDS(id, done)
+};
+
+}  // namespace asterias::admin
