@@ -1,1 +1,1 @@
-module(DEPS base wire port facet/all service/execute service/rpc edge/resp sim/world)
+module(DEPS base wire port facet/all service/execute service/rpc edge/shared edge/resp sim/world)

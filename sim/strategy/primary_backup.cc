@@ -2,6 +2,7 @@
 
 #include "base/crc32c.h"
 #include "edge/resp/door.h"
+#include "edge/shared/gateway.h"
 #include "facet/all/evaluate.h"
 #include "wire/reader.h"
 
@@ -206,7 +207,8 @@ public:
         : log_(birth.world.log(birth.machine.index), "sim"),
           strategy_(*birth.shards[0], number_of(birth), Incarnation(birth.machine.boots),
                     addresses_of(birth), registry_, log_),
-          door_(*birth.shards[0], strategy_, {}, door_options(birth), registry_, log_) {
+          gateway_(*birth.shards[0], strategy_, {}, gateway_options(birth), registry_, log_),
+          door_(gateway_, {birth.machine.door}) {
         ready_ = strategy_.start() && door_.listen();
     }
     bool ready() const override { return ready_; }
@@ -234,9 +236,8 @@ private:
             all.push_back(machine->peer);
         return all;
     }
-    static edge_resp::Options door_options(const Birth& birth) {
-        edge_resp::Options options;
-        options.address = birth.machine.door;
+    static edge::Options gateway_options(const Birth& birth) {
+        edge::Options options;
         options.command_timeout = birth.sizes.command_timeout;
         return options;
     }
@@ -244,6 +245,7 @@ private:
     Log log_;
     Registry registry_;
     PrimaryBackup strategy_;
+    edge::Gateway gateway_;
     edge_resp::Door door_;
     bool ready_ = false;
 };

@@ -41,6 +41,7 @@ RaftProcess::RaftProcess(Birth birth)
         return opened;
     };
     node_ = std::make_unique<node::Node>(birth_.shards, options(), engine, registry_, log_);
+    gateways_.resize(birth_.shards.size());
     doors_.resize(birth_.shards.size());
     scope_ = std::make_unique<port::Scope>(*birth_.shards[0]);
     scope_->spawn("sim.start", start_task());
@@ -119,19 +120,23 @@ port::Task<> RaftProcess::start_task() {
 void RaftProcess::open_door(size_t i) {
     auto& member = node_->member(ShardId(i));
     member.endpoint().add_interceptor(frame_faults_);
-    edge_resp::Options options;
-    options.address = birth_.machine.door;
+    edge::Options options;
     options.command_timeout = birth_.sizes.command_timeout;
     // One node of the cluster gives up on nearly every command, and says so.
     if (MUTANT(sim_door_impatient) && !birth_.machine.founder)
         options.command_timeout = milliseconds(1);
-    edge_resp::About about;
+    edge::About about;
     about.version = "sim";
     about.node = node_->identity().node.value;
     about.messages = &member.messages();
-    doors_[i] = std::make_unique<edge_resp::Door>(member.shard(), node_->strategy(ShardId(i)),
-                                                  std::move(about), options, registry_, log_);
-    if (auto listening = doors_[i]->listen(); !listening) return give_up(listening.error());
+    gateways_[i] = std::make_unique<edge::Gateway>(member.shard(), node_->strategy(ShardId(i)),
+                                                   std::move(about), options, registry_, log_);
+    // The workloads use only the Redis door; the others take any free port.
+    const auto address = [&redis = birth_.machine.door](std::string_view name) {
+        return name == "resp" ? redis : port::Address{redis.host, 0};
+    };
+    doors_[i] = std::make_unique<edge::Doors>(*gateways_[i], edge::DoorHost{address});
+    if (auto listening = doors_[i]->listen(); !listening) return give_up(listening.error().error);
     if (++open_doors_ == doors_.size()) birth_.machine.ready_boot = birth_.machine.boots;
 }
 

@@ -1,9 +1,10 @@
 // sim/world/raft_process.h: one node as `asterias serve` runs it (src/app/server/serve.cc):
-// node::Node and a RESP door on each shard, over the simulated ports and engine/mem.
+// node::Node and the doors of each shard, over the simulated ports and engine/mem.
 #pragma once
 
 #include "base/metrics.h"
-#include "edge/resp/door.h"
+#include "edge/all/doors.h"
+#include "edge/shared/gateway.h"
 #include "port/scope.h"
 #include "service/cluster/services.h"
 #include "service/node/node.h"
@@ -51,7 +52,8 @@ private:
     FrameFaults frame_faults_;
     port::Engine* engine_ = nullptr;  // the node's
     std::unique_ptr<node::Node> node_;
-    std::vector<std::unique_ptr<edge_resp::Door>> doors_;
+    std::vector<std::unique_ptr<edge::Gateway>> gateways_;
+    std::vector<std::unique_ptr<edge::Doors>> doors_;
     size_t open_doors_ = 0;
     std::unique_ptr<port::Scope> scope_;
 };

@@ -116,7 +116,7 @@ TEST(Config, TimesAndWordsAreTakenAsPeopleTypeThem) {
     for (const char* time : {"90s", "90 sec", "90 Seconds", "1.5min", "1.5m", "90000 MS"}) {
         const Loaded l = of_file("command-timeout = \"" + std::string(time) + "\"\n");
         EXPECT_EQ(problems(l), "") << time;
-        EXPECT_EQ(l.settings.resp.command_timeout, seconds(90)) << time;
+        EXPECT_EQ(l.settings.gateway.command_timeout, seconds(90)) << time;
     }
     const Loaded l = of_file("log-level = \"INFO\"\ninsecure = \"True\"\n");
     EXPECT_EQ(problems(l), "");
@@ -257,12 +257,12 @@ TEST(Config, AReloadTakesWhatIsLiveAndNamesWhatWaitsForARestart) {
 TEST(Config, WhatMayBeBelowZeroIsReadAndPrintedSo) {
     const Loaded l = of_file("slowlog-log-slower-than = -1\n");
     EXPECT_EQ(problems(l), "");
-    EXPECT_EQ(l.settings.resp.slowlog_slower_than, -1);
+    EXPECT_EQ(l.settings.gateway.slowlog_slower_than, -1);
     EXPECT_NE(print(l).find("slowlog-log-slower-than = -1  # n.toml:1\n"), std::string::npos);
     EXPECT_EQ(problems(of_file("slowlog-log-slower-than = -2\n")),
               "n.toml:1: slowlog-log-slower-than takes -1 to 2147483647, not '-2'\n");
-    EXPECT_EQ(again(l, "timeout = 9\n").loaded.settings.resp.slowlog_slower_than, 10'000);
-    EXPECT_EQ(again(l, "timeout = 9\n").loaded.settings.resp.idle_timeout, 9u);
+    EXPECT_EQ(again(l, "timeout = 9\n").loaded.settings.gateway.slowlog_slower_than, 10'000);
+    EXPECT_EQ(again(l, "timeout = 9\n").loaded.settings.gateway.idle_timeout, 9u);
 }
 
 TEST(Config, AReloadIsJudgedByWhatRunsAndOpensNoDoor) {
@@ -322,9 +322,9 @@ TEST(Config, SizesAndTimesHaveUnits) {
         "unsent-bytes-max = \"2MiB\"\ninflight-bytes-max = 33554432\n"
         "command-timeout = \"1500ms\"\nhttp-idle-timeout = \"3min\"\n");
     EXPECT_EQ(problems(l), "");
-    EXPECT_EQ(l.settings.resp.unsent_bytes_max, 2u << 20);
-    EXPECT_EQ(l.settings.resp.inflight_bytes_max, 32u << 20);
-    EXPECT_EQ(l.settings.resp.command_timeout, milliseconds(1500));
+    EXPECT_EQ(l.settings.gateway.unsent_bytes_max, 2u << 20);
+    EXPECT_EQ(l.settings.gateway.inflight_bytes_max, 32u << 20);
+    EXPECT_EQ(l.settings.gateway.command_timeout, milliseconds(1500));
     EXPECT_EQ(l.settings.http.idle_timeout, seconds(180));
     EXPECT_EQ(get(*find_row("command-timeout"), l.settings), "1500ms");
     EXPECT_EQ(get(*find_row("inflight-bytes-max"), l.settings), "32MiB");

@@ -163,12 +163,12 @@ private:
             find({"cache"}, with_value("cache") +
                                 " is too small. Set at least 32MiB, or 0 for a quarter of the "
                                 "memory that the process may use.");
-        holds("inflight-bytes-max", s.resp.inflight_bytes_max, "value-bytes-max",
-              s.resp.value_bytes_max);
-        holds("replies-bytes-max", s.resp.replies_bytes_max, "value-bytes-max",
-              s.resp.value_bytes_max);
+        holds("inflight-bytes-max", s.gateway.inflight_bytes_max, "value-bytes-max",
+              s.gateway.value_bytes_max);
+        holds("replies-bytes-max", s.gateway.replies_bytes_max, "value-bytes-max",
+              s.gateway.value_bytes_max);
         holds("replica-queue-bytes-max", s.node.replica_queue_bytes_max, "value-bytes-max",
-              s.resp.value_bytes_max);
+              s.gateway.value_bytes_max);
         if (s.node.rpc.silence_max < 2 * s.node.rpc.alive_interval)
             find({"rpc-silence-max", "rpc-alive-interval"},
                  with_value("rpc-silence-max") + " is less than twice " +

@@ -70,7 +70,7 @@ std::string wrong_value(const Row& row, std::string_view text, const Error& erro
 }
 
 // What is wrong with the names; empty: nothing.
-std::string name_trouble(const std::vector<edge_resp::Parameters::Value>& wanted) {
+std::string name_trouble(const std::vector<edge::Parameters::Value>& wanted) {
     std::string trouble;
     std::set<std::string> seen;
     for (const auto& [name, value] : wanted) {
@@ -91,7 +91,7 @@ std::string name_trouble(const std::vector<edge_resp::Parameters::Value>& wanted
 
 }  // namespace
 
-std::vector<edge_resp::Parameters::Value> Parameters::all() const {
+std::vector<edge::Parameters::Value> Parameters::all() const {
     std::vector<Value> found;
     for (const Row& row : rows())
         found.push_back({row.name, shown(row, settings_)});
@@ -103,7 +103,7 @@ std::vector<edge_resp::Parameters::Value> Parameters::all() const {
     return found;
 }
 
-std::variant<edge_resp::Live, edge_resp::Parameters::Refused> Parameters::set(
+std::variant<edge::Live, edge::Parameters::Refused> Parameters::set(
     const std::vector<Value>& wanted) {
     if (auto trouble = name_trouble(wanted); !trouble.empty()) return Refused{std::move(trouble)};
     Settings next = settings_;
@@ -112,7 +112,7 @@ std::variant<edge_resp::Live, edge_resp::Parameters::Refused> Parameters::set(
             return Refused{failed(name, wrong_value(*row_of(name), value, done.error()))};
     settings_ = std::move(next);
     changed_();
-    return edge_resp::Live(settings_.resp);
+    return edge::Live(settings_.gateway);
 }
 
 void Parameters::replace(const Settings& settings) {
@@ -120,6 +120,6 @@ void Parameters::replace(const Settings& settings) {
     changed_();
 }
 
-edge_resp::Live Parameters::live() const { return settings_.resp; }
+edge::Live Parameters::live() const { return settings_.gateway; }
 
 }  // namespace asterias::config

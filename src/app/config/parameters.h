@@ -9,7 +9,7 @@
 
 namespace asterias::config {
 
-class Parameters final : public edge_resp::Parameters {
+class Parameters final : public edge::Parameters {
 public:
     // `changed` is called, inside, whenever live() is another: it tells the doors.
     Parameters(const Settings& settings, std::function<void()> changed)
@@ -17,10 +17,10 @@ public:
 
     std::vector<Value> all() const override;
     // Errors, as of Redis 7.0: a name twice, unknown, not to be changed, a value that is none.
-    std::variant<edge_resp::Live, Refused> set(const std::vector<Value>& wanted) override;
+    std::variant<edge::Live, Refused> set(const std::vector<Value>& wanted) override;
     // What is said at SIGHUP.
     void replace(const Settings& settings);
-    edge_resp::Live live() const;
+    edge::Live live() const;
 
 private:
     Settings settings_;

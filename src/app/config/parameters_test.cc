@@ -16,9 +16,9 @@ struct Running : testing::Test {
             if (one.name == name) return one.value;
         return "absent";
     }
-    std::string set(std::vector<edge_resp::Parameters::Value> wanted) {
+    std::string set(std::vector<edge::Parameters::Value> wanted) {
         auto done = parameters.set(wanted);
-        const auto* refused = std::get_if<edge_resp::Parameters::Refused>(&done);
+        const auto* refused = std::get_if<edge::Parameters::Refused>(&done);
         return refused ? refused->text : "OK";
     }
     static std::string failed(const std::string& name, const std::string& why) {

@@ -13,8 +13,8 @@
 #include <variant>
 
 #include "base/result.h"
-#include "edge/http/options.h"
-#include "edge/resp/door.h"
+#include "edge/all/settings.h"
+#include "edge/shared/options.h"
 #include "runtime/epoll/password.h"
 #include "runtime/epoll/runtime.h"
 #include "service/node/shard/options.h"
@@ -25,7 +25,7 @@ inline constexpr uint16_t kUsualPeerPort = 7400;
 inline constexpr uint64_t kCacheBytesLeast = 32 * 1024 * 1024;
 
 // One node, as it will be. Addresses are made of `host` and the ports.
-struct Settings {
+struct Settings : edge::DoorSettings {
     std::string data = "asterias-data";
     std::string host = "127.0.0.1";
     uint16_t resp_port = 6379;
@@ -49,8 +49,7 @@ struct Settings {
     std::string read_only_users;                         // names, with commas
     std::string enable_debug_command = "no";
     std::string cut_links_file;
-    edge_resp::Options resp;
-    edge_http::Options http;
+    edge::Options gateway;
     node::Options node;
 };
 

@@ -1,3 +1,3 @@
 module(DEPS base wire/json port proto/http runtime/epoll engine/rocks service/node/identity
-            service/node/shard service/cluster service/node edge/shared edge/resp edge/http
+            service/node/shard service/cluster service/node edge/shared edge/all edge/http
             edge/dashboard client/console client app/config app/admin)

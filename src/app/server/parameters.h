@@ -1,4 +1,4 @@
-// app/server/parameters.h: the settings of a process (app/config/parameters.h) as its Redis doors,
+// app/server/parameters.h: the settings of a process (app/config/parameters.h) as its gateways,
 // on several shards, ask for them and change them.
 #pragma once
 
@@ -9,7 +9,7 @@
 
 namespace asterias::app {
 
-class Parameters final : public edge_resp::Parameters {
+class Parameters final : public edge::Parameters {
 public:
     Parameters(const config::Settings& settings, std::function<void()> changed)
         : parameters_(settings, std::move(changed)) {}
@@ -18,7 +18,7 @@ public:
         const std::lock_guard lock(mutex_);
         return parameters_.all();
     }
-    std::variant<edge_resp::Live, Refused> set(const std::vector<Value>& wanted) override {
+    std::variant<edge::Live, Refused> set(const std::vector<Value>& wanted) override {
         const std::lock_guard lock(mutex_);
         return parameters_.set(wanted);
     }
@@ -26,7 +26,7 @@ public:
         const std::lock_guard lock(mutex_);
         parameters_.replace(settings);
     }
-    edge_resp::Live live() const {
+    edge::Live live() const {
         const std::lock_guard lock(mutex_);
         return parameters_.live();
     }

@@ -15,8 +15,8 @@ double seconds_of(const timeval& t) {
 
 }  // namespace
 
-edge_resp::Process describe_process() {
-    edge_resp::Process process;
+edge::Process describe_process() {
+    edge::Process process;
     process.id = ::getpid();
     utsname name{};
     if (::uname(&name) == 0)

@@ -1,23 +1,23 @@
-// app/server/records.h: the records of a process (edge/resp/records.h), which its Redis doors
+// app/server/records.h: the records of a process (edge/shared/records/records.h), which its gateways
 // share.
 #pragma once
 
 #include <mutex>
 
-#include "edge/resp/records.h"
+#include "edge/shared/records/records.h"
 
 namespace asterias::app {
 
-class SharedRecords final : public edge_resp::SharedRecords {
+class SharedRecords final : public edge::SharedRecords {
 public:
-    void with(const std::function<void(edge_resp::Records&)>& use) override {
+    void with(const std::function<void(edge::Records&)>& use) override {
         const std::lock_guard lock(mutex_);
         use(records_);
     }
 
 private:
     std::mutex mutex_;
-    edge_resp::Records records_;
+    edge::Records records_;
 };
 
 }  // namespace asterias::app

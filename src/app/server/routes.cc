@@ -47,8 +47,7 @@ port::Task<edge_http::Response> respond(const AdminCommand& command, AdminTarget
     const int code = status_of(reply.error().code);
     const auto error = json::Object().add("error", reply.error().context);
     if (rule == Rule::Order) co_return edge_http::json_response(error.text(), code);
-    co_return edge_http::problem(code, reply.error().context,
-                                 "," + error.text().substr(1, error.text().size() - 2));
+    co_return edge_http::problem(code, reply.error().context, error);
 }
 
 port::Task<std::string> status_text(AdminTarget target) {

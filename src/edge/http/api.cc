@@ -3,6 +3,7 @@
 #include "edge/http/calls.h"
 #include "edge/http/openapi.h"
 #include "wire/json/json.h"
+#include "wire/json/writer.h"
 
 namespace asterias::edge_http {
 namespace {
@@ -82,30 +83,35 @@ port::Task<Response> list_or_serve_key(Calls& calls, Request& request) {
 
 port::Task<Response> show_user(const Request& request) {
     const edge::User& user = request.user;
-    return at_once(
-        json_response("{\"user\":" + (user.name.empty() ? "null" : json::quoted(user.name)) +
-                      ",\"rights\":" + json::quoted(user.reads_only ? "read" : "all") + "}"));
+    const auto name = user.name.empty() ? std::nullopt : std::optional(user.name);
+    return at_once(json_response(
+        json::Object().add("user", name).add("rights", user.reads_only ? "read" : "all").text()));
 }
 
 }  // namespace
 
-void add_api(Door& door, Store store, const Log& log) {
-    const auto calls = std::make_shared<Calls>(door.shard(), std::move(store), log.named("http"));
+std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, Options options) {
+    options.guard = gateway.options.guard;
+    auto paths = std::move(options.openapi_paths);
+    auto door = std::make_unique<Door>(gateway.shard, std::move(options), gateway.log);
+    const auto calls = std::make_shared<Calls>(gateway);
     const auto add = [&](const char* path, std::string_view methods, auto* serve) {
-        door.add({path, methods, Rule::Data,
-                  [calls, serve](Request& request) { return serve(*calls, request); }});
+        door->add({path, methods, Rule::Data,
+                   [calls, serve](Request& request) { return serve(*calls, request); }});
     };
     add("/v1/command", "POST", run_commands);
     add("/v1/transaction", "POST", run_commands);
     add("/v1/kv", "GET, PUT, DELETE", list_or_serve_key);
     add("/v1/kv/", "GET, PUT, DELETE", list_or_serve_key);
     add("/v1/kv/*", "GET, PUT, DELETE", serve_key);
-    door.add({"/v1/whoami", "GET", Rule::Data, show_user});
-    door.add({"/v1/openapi.json", "GET", Rule::File,
-              [page = json_response(openapi_document(calls->store().version,
-                                                     calls->store().openapi_paths))](Request&) {
-                  return at_once(page);
-              }});
+    door->add({"/v1/whoami", "GET", Rule::Data, show_user});
+    door->add({"/v1/openapi.json", "GET", Rule::File,
+               [&gateway, paths = std::move(paths), page = Response()](Request&) mutable {
+                   if (page.body.empty())
+                       page = json_response(openapi_document(gateway.about.version, paths));
+                   return at_once(page);
+               }});
+    return door;
 }
 
 }  // namespace asterias::edge_http

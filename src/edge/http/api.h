@@ -3,17 +3,14 @@
 #pragma once
 
 #include "edge/http/door.h"
-#include "edge/shared/call.h"
+
+namespace asterias::edge {
+class Gateway;
+}
 
 namespace asterias::edge_http {
 
-struct Store {
-    edge::RunCall run;
-    std::string cluster;  // a part of each ETag, because another cluster counts the same versions
-    std::string version;  // of the program
-    std::map<std::string, std::string> openapi_paths{};  // of other routes, see openapi.h
-};
-
-void add_api(Door& door, Store store, const Log& log);
+// A door with these routes, and with the users of the gateway, which outlives it.
+std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, Options options);
 
 }  // namespace asterias::edge_http

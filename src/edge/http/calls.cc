@@ -10,11 +10,12 @@
 #include "port/sync.h"
 #include "service/execute/fingerprint.h"
 #include "wire/json/json.h"
+#include "wire/json/writer.h"
 
 namespace asterias::edge_http {
 namespace {
 
-using Kind = resp::ValueKind;
+using Kind = kv::Reply::Kind;
 
 constexpr size_t kIdempotencyKeyMax = 256;  // idempotency-key-bytes-max
 
@@ -90,57 +91,86 @@ std::string complete(edge::Call& call, const Request& request) {
     return "";
 }
 
-// An object cannot have every key, and must not look like {"base64":...}. Such a map is an array
-// of pairs.
-void append_map(std::string& out, const std::vector<resp::Value>& items) {
-    bool object = items.size() != 2 || items[0].text.view() != "base64";
-    for (size_t i = 0; i < items.size() && object; i += 2)
-        object = (items[i].kind == Kind::Bulk || items[i].kind == Kind::Simple) &&
-                 json::is_utf8(items[i].text.view());
-    out += object ? '{' : '[';
-    for (size_t i = 0; i < items.size(); i += 2) {
-        if (i > 0) out += ',';
-        if (!object) out += '[';
-        append_value(out, items[i]);
-        out += object ? ':' : ',';
-        append_value(out, items[i + 1]);
-        if (!object) out += ']';
-    }
-    out += object ? '}' : ']';
+// A reply as a value of json::Object and json::Array.
+struct AsJson {
+    const kv::Reply& reply;
+};
+void append(std::string& out, AsJson value);
+
+// An object cannot have every key, and must not look like {"base64":...}.
+bool fits_object(const std::vector<kv::Reply>& items) {
+    if (items.size() == 2 && items[0].text.view() == "base64") return false;
+    for (size_t i = 0; i < items.size(); i += 2)
+        if ((items[i].kind != Kind::Bulk && items[i].kind != Kind::Status) ||
+            !json::is_utf8(items[i].text.view()))
+            return false;
+    return true;
 }
 
-void append_array(std::string& out, const std::vector<resp::Value>& items,
-                  void (*append)(std::string&, const resp::Value&)) {
-    out += '[';
-    for (const resp::Value& item : items) {
-        if (&item != items.data()) out += ',';
-        append(out, item);
-    }
-    out += ']';
+json::Object object_of(const std::vector<kv::Reply>& items) {
+    json::Object object;
+    for (size_t i = 0; i + 1 < items.size(); i += 2)
+        object.add(items[i].text.view(), AsJson{items[i + 1]});
+    return object;
 }
 
-void append_outcome(std::string& out, const resp::Value& value) {
-    if (value.is_error()) return append_value(out, value);
-    out += "{\"result\":";
-    append_value(out, value);
-    out += '}';
+json::Array pairs_of(const std::vector<kv::Reply>& items) {
+    json::Array pairs;
+    for (size_t i = 0; i + 1 < items.size(); i += 2)
+        pairs.add(json::Array().add(AsJson{items[i]}).add(AsJson{items[i + 1]}));
+    return pairs;
 }
 
-std::string text_of(double number) {
+json::Object outcome_of(const kv::Reply& reply) {
+    if (reply.kind == Kind::Error) return json::Object().add("error", reply.text.view());
+    return json::Object().add("result", AsJson{reply});
+}
+
+void append_score(std::string& out, std::string_view text) {
+    double number = 0;
+    std::from_chars(text.begin(), text.end(), number);
     std::array<char, 32> digits{};
-    const std::string text(digits.data(), std::to_chars(digits.begin(), digits.end(), number).ptr);
-    return std::isfinite(number) ? text : json::quoted(text);
+    text = {digits.data(), std::to_chars(digits.begin(), digits.end(), number).ptr};
+    std::isfinite(number) ? json::append(out, json::Raw{text}) : json::append(out, text);
+}
+
+void append(std::string& out, AsJson value) {
+    const auto& [kind, integer, text, items] = value.reply;
+    switch (kind) {
+        case Kind::Ok:
+            return json::append(out, "OK");
+        case Kind::Status:
+        case Kind::Bulk:
+            return json::append(out, json::Data{text.view()});
+        case Kind::Integer:
+            return json::append(out, json::Exact{integer});
+        case Kind::Double:
+            return append_score(out, text.view());
+        case Kind::Nil:
+        case Kind::NilArray:
+            return json::append(out, nullptr);
+        case Kind::Error:
+            return json::append(out, outcome_of(value.reply));
+        case Kind::Map:
+            if (fits_object(items)) return json::append(out, object_of(items));
+            [[fallthrough]];
+        case Kind::Pairs:
+            return json::append(out, pairs_of(items));
+        case Kind::Array:
+        case Kind::Set:
+            return json::append(out, json::Array::of(items, [](auto& i) { return AsJson{i}; }));
+    }
 }
 
 }  // namespace
 
 port::Task<edge::Answer> Calls::run(Request& request, edge::Call call) {
     if (const std::string wrong = complete(call, request); !wrong.empty())
-        co_return edge::Answer::error(wrong);
+        co_return edge::Answer{.reply = edge::error_of(wrong)};
     const auto span = tracer_.begin(request, call);
     if (span) call.trace = Bytes::copy(span->id);
-    port::OneShot<edge::Answer> answered(shard_);
-    request.give_up = store_.run(
+    port::OneShot<edge::Answer> answered(gateway_.shard);
+    request.give_up = gateway_.run(
         std::move(call), [&answered](edge::Answer answer) { answered.set(std::move(answer)); });
     edge::Answer answer = co_await answered;
     if (span) tracer_.end(*span, answer);
@@ -161,50 +191,22 @@ std::optional<Response> check_query(const Request& request,
     return std::nullopt;
 }
 
-void append_value(std::string& out, const resp::Value& value) {
-    switch (value.kind) {
-        case Kind::Simple:
-        case Kind::Bulk:
-        case Kind::BigNumber:
-        case Kind::Verbatim:
-            return json::append_bytes(out, value.text.view());
-        case Kind::Integer:
-            return json::append_integer(out, value.integer);
-        case Kind::Map:
-            return append_map(out, value.items);
-        case Kind::Array:
-        case Kind::Set:
-        case Kind::Push:
-            return append_array(out, value.items, append_value);
-        case Kind::Error:
-            out += "{\"error\":" + json::quoted(value.text.view()) + "}";
-            return;
-        case Kind::Double:
-            out += text_of(value.real);
-            return;
-        case Kind::Boolean:
-            out += value.integer ? "true" : "false";
-            return;
-        case Kind::Null:
-            out += "null";
-            return;
-    }
-}
-
 Response response_of(const edge::Answer& answer, bool transaction) {
-    const resp::Value& reply = answer.reply;
-    if (reply.is_error())
-        return problem(status_of(reply.text.view()), reply.text.view(),
-                       answer.refused_at ? ",\"index\":" + std::to_string(*answer.refused_at) : "");
-    std::string out = transaction ? "{\"results\":" : "{\"result\":";
-    transaction ? append_array(out, reply.items, append_outcome) : append_value(out, reply);
-    if (const execute::Evidence& evidence = answer.evidence; evidence.leader) {
-        out.append(",\"leader\":").append(std::to_string(evidence.leader.value));
-        out.append(",\"term\":").append(std::to_string(evidence.term.value));
-        out.append(",\"revision\":").append(std::to_string(evidence.index.value));
+    const kv::Reply& reply = answer.reply;
+    json::Object body;
+    if (answer.failed()) {
+        if (answer.refused_at) body.add("index", *answer.refused_at);
+        return problem(status_of(reply.text.view()), reply.text.view(), body);
     }
-    out += '}';
-    return json_response(std::move(out));
+    if (transaction)
+        body.add("results", json::Array::of(reply.items, outcome_of));
+    else
+        body.add("result", AsJson{reply});
+    if (const execute::Evidence& evidence = answer.evidence; evidence.leader)
+        body.add("leader", evidence.leader.value)
+            .add("term", evidence.term.value)
+            .add("revision", evidence.index.value);
+    return json_response(std::move(body).text());
 }
 
 }  // namespace asterias::edge_http

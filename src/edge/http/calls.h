@@ -4,23 +4,26 @@
 
 #include <initializer_list>
 
-#include "edge/http/api.h"
 #include "edge/http/tracer.h"
+#include "edge/shared/gateway.h"
 
 namespace asterias::edge_http {
 
 class Calls {
 public:
-    Calls(port::Shard& shard, Store store, const Log& log)
-        : shard_(shard), store_(std::move(store)), tracer_(shard, log) {}
+    explicit Calls(edge::Gateway& gateway)
+        : gateway_(gateway),
+          cluster_(gateway.about.cluster + "." + gateway.about.incarnation),
+          tracer_(gateway.shard, gateway.log.named("http")) {}
 
     // Adds the user, `db` and Idempotency-Key of the request, which outlives the task.
     port::Task<edge::Answer> run(Request& request, edge::Call call);
-    const Store& store() const { return store_; }
+    // A part of each ETag, because another cluster counts the same versions.
+    const std::string& cluster() const { return cluster_; }
 
 private:
-    port::Shard& shard_;
-    const Store store_;
+    edge::Gateway& gateway_;
+    const std::string cluster_;
     Tracer tracer_;
 };
 
@@ -29,7 +32,6 @@ std::optional<Response> check_query(const Request& request,
                                     std::initializer_list<std::string_view> known);
 bool writes(const edge::Call& call);
 
-void append_value(std::string& out, const resp::Value& value);
 // The result with leader, term and revision, or the problem.
 Response response_of(const edge::Answer& answer, bool transaction = false);
 

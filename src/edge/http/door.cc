@@ -36,14 +36,12 @@ void Door::add(Route route) { parts_->routes.push_back(std::move(route)); }
 Events& Door::events() { return parts_->events; }
 port::Shard& Door::shard() { return parts_->shard; }
 port::Address Door::address() const { return listener_->address(); }
+size_t Door::connections() const { return parts_->sessions.size(); }
 
 Result<void> Door::listen() {
-    const Options& options = parts_->options;
-    Options::Accept handlers{std::bind_front(&Door::accept, this, false),
-                             std::bind_front(&Door::accept, this, true)};
     listener_ =
-        TRY(options.listen ? options.listen(shard(), std::move(handlers))
-                           : shard().net().listen(options.address, std::move(handlers.plain)));
+        TRY(parts_->options.listener(shard(), {std::bind_front(&Door::accept, this, false),
+                                               std::bind_front(&Door::accept, this, true)}));
     return {};
 }
 
@@ -69,8 +67,7 @@ void Door::shed() {
 }
 
 void Door::accept(bool encrypted, std::unique_ptr<port::Connection> connection) {
-    if (parts_->sessions.size() >= room() && !close_idle())
-        return turn_away(*connection, shard().clock().wall());
+    if (parts_->sessions.size() >= room() && !close_idle()) return parts_->turn_away(*connection);
     const uint64_t id = next_session_++;
     parts_->sessions.try_emplace(id, *parts_, id, std::move(connection), encrypted);
 }

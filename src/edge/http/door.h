@@ -15,21 +15,21 @@ namespace asterias::edge_http {
 
 struct DoorParts;
 
-class Door {
+class Door final : public edge::Door {
 public:
     Door(port::Shard& shard, Options options, const Log& log);
-    ~Door();
+    ~Door() override;
 
     void add(Route route);
     Events& events();
     port::Shard& shard();
 
-    Result<void> listen();
-    port::Address address() const;
-    // Ends a connection if there are more than Options::descriptors allows.
-    void shed();
-    // Takes no more requests, and waits for the handlers that run.
-    port::Task<> close();
+    Result<void> listen() override;
+    port::Address address() const override;
+    size_t connections() const override;
+    void shed() override;
+    // Waits for the handlers that run.
+    port::Task<> close() override;
 
 private:
     size_t room() const;

@@ -4,9 +4,11 @@
 // the revision of the last write. A group never repeats a revision, and a key that moves takes a
 // new one of its new group, so no earlier tag of a key matches again.
 #include <algorithm>
+#include <array>
+#include <charconv>
 
 #include "edge/http/calls.h"
-#include "wire/json/json.h"
+#include "wire/json/writer.h"
 
 namespace asterias::edge_http {
 namespace {
@@ -17,26 +19,34 @@ constexpr uint64_t kPageKeysMax = 10'000;  // http-page-keys-max
 constexpr size_t kPageBytesGoal = 1024 * 1024;
 constexpr int kScansOfPage = 32;
 
-edge::Call call_of(std::initializer_list<std::string_view> words) {
+edge::Call call_of(std::string_view literal, std::initializer_list<std::string_view> words) {
     edge::Call call;
-    call.commands.emplace_back();
+    call.commands.emplace_back().push_back(Bytes::literal(literal));
     for (const std::string_view word : words)
         call.commands[0].push_back(Bytes::copy(word));
     return call;
 }
 
-std::string tag_of(const Store& store, int64_t version) {
-    return '"' + store.cluster + '-' + std::to_string(version) + '"';
+// Returns the tag, which lies in `headers`.
+std::string_view add_tag(std::string& headers, const std::string& cluster, int64_t version) {
+    constexpr std::string_view kName = "ETag: ", kEnd = "\r\n";
+    const size_t from = headers.size() + kName.size();
+    std::array<char, 20> digits{};
+    headers.reserve(from + cluster.size() + 2 * digits.size());
+    headers.append(kName).append(1, '"').append(cluster).append(1, '-');
+    headers.append(digits.data(), std::to_chars(digits.begin(), digits.end(), version).ptr);
+    headers.append(1, '"').append(kEnd);
+    return std::string_view(headers).substr(from, headers.size() - from - kEnd.size());
 }
 
 // Returns nullopt for a tag that this cluster has not made. A shell often removes the quotes.
 // A proxy that compresses marks a tag as weak, but the tag still names one exact value.
-std::optional<int64_t> version_of(const Store& store, std::string_view tag) {
+std::optional<int64_t> version_of(const std::string& cluster, std::string_view tag) {
     if (tag.starts_with("W/")) tag.remove_prefix(2);
     if (tag.size() > 2 && tag.starts_with('"') && tag.ends_with('"'))
         tag = tag.substr(1, tag.size() - 2);
-    if (!tag.starts_with(store.cluster + '-')) return std::nullopt;
-    const uint64_t version = http::number_of(tag.substr(store.cluster.size() + 1)).value_or(0);
+    if (!tag.starts_with(cluster + '-')) return std::nullopt;
+    const uint64_t version = http::number_of(tag.substr(cluster.size() + 1)).value_or(0);
     if (version == 0 || version > INT64_MAX) return std::nullopt;
     return static_cast<int64_t>(version);
 }
@@ -48,7 +58,7 @@ Response changed() {
 }
 
 // Returns the refusal, if there is one.
-std::optional<Response> add_conditions(const Store& store, const Request& request,
+std::optional<Response> add_conditions(const std::string& cluster, const Request& request,
                                        edge::Call& call) {
     const auto same = request.header("if-match"), other = request.header("if-none-match");
     const bool put = request.method == "PUT";
@@ -60,13 +70,14 @@ std::optional<Response> add_conditions(const Store& store, const Request& reques
     if (same == "*" && put) call.commands[0].push_back(Bytes::literal("XX"));
     if (!same || same == "*") return std::nullopt;
     if (same->contains(',')) return problem(400, "ERR If-Match takes one ETag, or *");
-    call.if_version = version_of(store, *same);
+    call.if_version = version_of(cluster, *same);
     return call.if_version ? std::nullopt : std::optional(changed());
 }
 
 // A browser neither shows nor runs these bytes, and gives them to no page of another origin.
 Response value_of(const edge::Answer& answer) {
-    if (answer.reply.is_null()) return problem(404, "NOTFOUND there is no such key");
+    if (answer.reply.kind == kv::Reply::Kind::Nil)
+        return problem(404, "NOTFOUND there is no such key");
     const execute::Evidence& evidence = answer.evidence;
     return {200, "application/octet-stream", answer.reply.text,
             "Content-Security-Policy: sandbox\r\nCross-Origin-Resource-Policy: same-origin\r\n"
@@ -107,7 +118,7 @@ port::Task<Response> serve_key(Calls& calls, Request& request) {
     if (refusal) co_return std::move(*refusal);
     if (put && request.header("content-range"))
         co_return problem(400, "ERR PUT replaces the whole value; to change a part, use SETRANGE");
-    edge::Call call = call_of({put ? "SET" : deletes ? "DEL" : "GET", *key});
+    edge::Call call = call_of(put ? "SET" : deletes ? "DEL" : "GET", {*key});
     call.wants_version = true;
     if (put) call.commands[0].push_back(std::exchange(request.body, {}));
     if (const auto ttl = request.query.find("ttl"); ttl != request.query.end()) {
@@ -116,17 +127,17 @@ port::Task<Response> serve_key(Calls& calls, Request& request) {
         call.commands[0].push_back(Bytes::literal("EX"));
         call.commands[0].push_back(Bytes::copy(ttl->second));
     }
-    refusal = add_conditions(calls.store(), request, call);
+    refusal = add_conditions(calls.cluster(), request, call);
     if (refusal) co_return std::move(*refusal);
 
     const edge::Answer answer = co_await calls.run(request, std::move(call));
-    if (answer.reply.is_error()) co_return response_of(answer);
-    const bool missed = answer.reply.is_null() || (deletes && answer.reply.integer == 0);
+    if (answer.failed()) co_return response_of(answer);
+    const bool missed =
+        answer.reply.kind == kv::Reply::Kind::Nil || (deletes && answer.reply.integer == 0);
     if (missed && (put || request.header("if-match"))) co_return changed();
     Response response = request.changes() ? response_of(answer) : value_of(answer);
     if (answer.version > 0) {
-        const std::string tag = tag_of(calls.store(), answer.version);
-        response.headers.append("ETag: ").append(tag).append("\r\n");
+        const std::string_view tag = add_tag(response.headers, calls.cluster(), answer.version);
         if (!put && names_tag(request.header("if-none-match").value_or(""), tag))
             response.code = 304;
     }
@@ -147,27 +158,26 @@ port::Task<Response> list_keys(Calls& calls, Request& request) {
         co_return problem(400, "ERR type takes string, hash, list, set or zset");
     const std::string pattern = pattern_of(query["prefix"], query["match"]);
     std::string cursor = query["cursor"].empty() ? "0" : query["cursor"];
-    std::string out = "{\"keys\":[";
+    json::Array keys;
     uint64_t found = 0;
-    for (int i = 0; i < kScansOfPage && found < limit && out.size() < kPageBytesGoal; ++i) {
+    for (int i = 0; i < kScansOfPage && found < limit && keys.text().size() < kPageBytesGoal; ++i) {
         edge::Call call =
-            call_of({"SCAN", cursor, "MATCH", pattern, "COUNT", std::to_string(limit - found)});
+            call_of("SCAN", {cursor, "MATCH", pattern, "COUNT", std::to_string(limit - found)});
         call.keeps_cursor = i == 0;  // so that the client can ask for this page again
         if (!query["type"].empty()) {
             call.commands[0].push_back(Bytes::literal("TYPE"));
             call.commands[0].push_back(Bytes::copy(query["type"]));
         }
         const edge::Answer answer = co_await calls.run(request, std::move(call));
-        if (answer.reply.is_error()) co_return response_of(answer);
-        for (const resp::Value& key : answer.reply.items[1].items) {
-            if (found++ > 0) out += ',';
-            append_value(out, key);
-        }
+        if (answer.failed()) co_return response_of(answer);
+        for (const kv::Reply& key : answer.reply.items[1].items)
+            keys.add(json::Data{key.text.view()});
+        found += answer.reply.items[1].items.size();
         cursor = answer.reply.items[0].text.str();
         if (cursor == "0") break;
     }
-    co_return json_response(
-        out + "],\"cursor\":" + (cursor == "0" ? "null" : json::quoted(cursor)) + "}");
+    const auto next = cursor == "0" ? std::nullopt : std::optional(cursor);
+    co_return json_response(json::Object().add("keys", keys).add("cursor", next).text());
 }
 
 }  // namespace asterias::edge_http

@@ -1,30 +1,33 @@
 #include "edge/http/openapi.h"
 
 #include <cstdlib>
+#include <ranges>
 
 #include "edge/shared/rows.h"
 #include "proto/resp/command_info.h"
 #include "proto/resp/command_syntax.h"
 #include "wire/json/json.h"
+#include "wire/json/writer.h"
 
 namespace asterias::edge_http {
 namespace {
 
 std::string schema_of(const resp::CommandSpec& spec) {
-    std::string title, words;
-    for (const char c : spec.name) {
-        const char capital = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-        title += c == '|' ? ' ' : capital;
-        c == '|' ? words += R"("},{"const":")" : words += capital;
-    }
-    std::string out = "{\"title\":" + json::quoted(title);
-    out += ",\"description\":" + json::quoted(spec.summary);
-    out += ",\"x-arguments\":" + json::quoted(resp::syntax_text(spec.id));
-    out += ",\"x-family\":" + json::quoted(resp::group_name(spec.group));
-    out += ",\"x-rights\":" + json::quoted(edge::needs_all_rights(spec) ? "all" : "read");
-    out += ",\"minItems\":" + std::to_string(std::abs(spec.arity));
-    if (spec.arity > 0) out += ",\"maxItems\":" + std::to_string(spec.arity);
-    return out + R"(,"prefixItems":[{"const":")" + words + "\"}]}";
+    std::string title(spec.name);
+    for (char& c : title)
+        c = c == '|' ? ' ' : c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
+    json::Array words;
+    for (const auto word : std::views::split(title, ' '))
+        words.add(json::Object().add("const", std::string_view(word)));
+    json::Object schema;
+    schema.add("title", title)
+        .add("description", spec.summary)
+        .add("x-arguments", resp::syntax_text(spec.id))
+        .add("x-family", resp::group_name(spec.group))
+        .add("x-rights", edge::needs_all_rights(spec) ? "all" : "read")
+        .add("minItems", std::abs(spec.arity));
+    if (spec.arity > 0) schema.add("maxItems", spec.arity);
+    return schema.add("prefixItems", words).text();
 }
 
 }  // namespace

@@ -2,9 +2,10 @@
 #pragma once
 
 #include <functional>
-#include <memory>
+#include <map>
 #include <string>
 
+#include "edge/shared/door.h"
 #include "edge/shared/guard.h"
 
 namespace asterias::edge_http {
@@ -12,19 +13,12 @@ namespace asterias::edge_http {
 // Which clients may use a protected route without TLS.
 enum class Plain : uint8_t { All, Loopback, None };
 
-struct Options {
-    port::Address address;
-    struct Accept {
-        port::AcceptHandler plain, encrypted;
-    };
-    // If this is empty, the door listens as the network of its shard does.
-    std::function<Result<std::unique_ptr<port::Listener>>(port::Shard&, Accept)> listen;
+struct Options : edge::DoorOptions {
     edge::Guard* guard = nullptr;  // outlives the door; null if there are never users
     std::function<Plain()> plain = [] { return Plain::All; };
-    // For how many connections the process has descriptors now. Door::shed() enforces it.
-    std::function<size_t()> descriptors = [] { return SIZE_MAX; };
     std::string names;            // http-names
     std::string open = "orders";  // http-open: orders, status, probes or none
+    std::map<std::string, std::string> openapi_paths{};  // of routes added later, see openapi.h
     size_t connections_max = 16384;
     size_t head_bytes_max = 16 * 1024;
     size_t body_bytes_max = 32 * 1024 * 1024;

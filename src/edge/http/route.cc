@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/hash.h"
-#include "wire/json/json.h"
 
 namespace asterias::edge_http {
 
@@ -12,15 +11,13 @@ Response json_response(std::string json, int code) {
     return {code, kJson, Bytes::copy(json)};
 }
 
-Response problem(int code, std::string_view detail, std::string_view members) {
+Response problem(int code, std::string_view detail, const json::Object& members) {
     const std::string_view word = detail.substr(0, detail.find(' '));
     const bool coded =
         word.size() > 2 && std::ranges::all_of(word, [](char c) { return c >= 'A' && c <= 'Z'; });
-    Response response =
-        json_response("{\"title\":" + json::quoted(http::reason_of(code)) + ",\"status\":" +
-                          std::to_string(code) + ",\"code\":" + json::quoted(coded ? word : "ERR") +
-                          ",\"detail\":" + json::quoted(detail) + std::string(members) + "}",
-                      code);
+    json::Object body;
+    body.add("title", http::reason_of(code)).add("status", code).add("code", coded ? word : "ERR");
+    Response response = json_response(body.add("detail", detail).merge(members).text(), code);
     response.type = kProblem;
     if (code == 503) response.headers = "Retry-After: 1\r\n";
     return response;

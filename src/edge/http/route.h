@@ -8,6 +8,7 @@
 #include "edge/shared/guard.h"
 #include "port/task.h"
 #include "proto/http/request.h"
+#include "wire/json/writer.h"
 
 namespace asterias::edge_http {
 
@@ -36,8 +37,8 @@ struct Response {
 
 Response json_response(std::string json, int code = 200);
 // RFC 9457. A first word of `detail` in capitals is also the member `code`. `members` are further
-// ones, each with a comma before it.
-Response problem(int code, std::string_view detail, std::string_view members = "");
+// ones.
+Response problem(int code, std::string_view detail, const json::Object& members = {});
 // For a handler that does not wait.
 port::Task<Response> at_once(Response response);
 

@@ -4,8 +4,6 @@
 #include <array>
 #include <charconv>
 
-#include "wire/json/json.h"
-
 namespace asterias::edge_http {
 namespace {
 
@@ -26,28 +24,38 @@ void charge(size_t& total, size_t& share, size_t bytes) {
 }
 
 bool allows(const Route& route, std::string_view method) {
-    return std::ranges::count(http::items_of(route.methods), method == "HEAD" ? "GET" : method) > 0;
-}
-
-void write(Chain& out, const Response& response, const http::Head& asked, bool closes,
-           WallTime now) {
-    const auto put = [&out](const auto&... texts) { (out.append(std::string_view(texts)), ...); };
-    put("HTTP/1.1 ", std::to_string(response.code), " ", http::reason_of(response.code), "\r\n");
-    put("Date: ", http::date_of(now.millis() / 1000), "\r\n");
-    if (!response.stream) put("Content-Length: ", std::to_string(response.body.size()), "\r\n");
-    if (response.stream && !asked.old_version) put("Transfer-Encoding: chunked\r\n");
-    if (!response.type.empty()) put("Content-Type: ", response.type, "\r\n");
-    put(response.headers, "Cache-Control: no-cache\r\nX-Content-Type-Options: nosniff\r\n",
-        closes ? "Connection: close\r\n\r\n" : "Connection: keep-alive\r\n\r\n");
-    if (asked.method != "HEAD" && response.code != 304) out.append(response.body);
+    const std::string_view wanted = method == "HEAD" ? "GET" : method;
+    for (std::string_view rest = route.methods; !rest.empty();) {
+        const size_t end = std::min(rest.find(','), rest.size());
+        if (rest.substr(0, end) == wanted) return true;
+        rest.remove_prefix(std::min(end + 2, rest.size()));
+    }
+    return false;
 }
 
 }  // namespace
 
-void turn_away(port::Connection& connection, WallTime now) {
+void DoorParts::write(Chain& out, const Response& response, const http::Head& asked, bool closes) {
+    if (const int64_t now = shard.clock().wall().millis() / 1000; now != date_second) {
+        date_second = now;
+        date = "\r\nDate: " + http::date_of(now) + "\r\n";
+    }
+    const auto put = [this](const auto&... texts) { (head.append(std::string_view(texts)), ...); };
+    head.clear();
+    put("HTTP/1.1 ", std::to_string(response.code), " ", http::reason_of(response.code), date);
+    if (!response.stream) put("Content-Length: ", std::to_string(response.body.size()), "\r\n");
+    if (response.stream && !asked.old_version) put("Transfer-Encoding: chunked\r\n");
+    if (!response.type.empty()) put("Content-Type: ", response.type, "\r\n");
+    put(response.headers, "Cache-Control: no-cache\r\nX-Content-Type-Options: nosniff\r\n");
+    closes ? put("Connection: close\r\n\r\n") : put("Connection: keep-alive\r\n\r\n");
+    out.append(head);
+    if (std::string_view(asked.method) != "HEAD" && response.code != 304) out.append(response.body);
+}
+
+void DoorParts::turn_away(port::Connection& connection) {
     write(connection.out(),
           problem(503, "TRYAGAIN all connections of this node are in use (http-connections-max)"),
-          {}, true, now);
+          {}, true);
     connection.close_after_flush();
 }
 
@@ -113,7 +121,7 @@ std::optional<Response> Session::route() {
     if (!route_) {
         const std::string why = "there is no page " + request_.path;
         return problem(404, why + "; see /v1/openapi.json, /status, /metrics, /livez and /readyz",
-                       ",\"error\":" + json::quoted(why));
+                       json::Object().add("error", why));
     }
     if (!allows(*route_, request_.method)) {
         const std::string methods(route_->methods);
@@ -183,7 +191,7 @@ void Session::answer(const Response& response) {
     if (lost_) return end();
     const bool streams = response.stream && request_.method == "GET" && !closing_;
     closing_ = closing_ || !request_.keep_alive || response.stream;
-    write(connection_->out(), response, request_, closing_, door_.shard.clock().wall());
+    door_.write(connection_->out(), response, request_, closing_);
     charge(door_.body_bytes, body_bytes_, 0);
     request_.body = {};
     if (streams) {

@@ -78,13 +78,15 @@ struct DoorParts {
     Events events{shard};
     std::deque<Route> routes{};
     size_t body_bytes = 0, unread_bytes = 0;
+    int64_t date_second = -1;
+    std::string date{}, head{};  // the line for that second; the buffer of write()
     std::map<uint64_t, Session> sessions{};
     port::Scope scope{shard};
 
     const Route* find(std::string_view path) const;
+    void write(Chain& out, const Response& response, const http::Head& asked, bool closes);
+    // Answers a connection for which the door has no room.
+    void turn_away(port::Connection& connection);
 };
-
-// Answers a connection for which the door has no room.
-void turn_away(port::Connection& connection, WallTime now);
 
 }  // namespace asterias::edge_http

@@ -57,7 +57,7 @@ void Tracer::end(const Span& span, const edge::Answer& answer) {
     if (answer.evidence.leader)
         line += "; leader " + to_string(answer.evidence.leader) + ", revision " +
                 to_string(answer.evidence.index);
-    if (const std::string_view text = answer.reply.text.view(); answer.reply.is_error())
+    if (const std::string_view text = answer.reply.text.view(); answer.failed())
         line.append("; failed with ").append(text.substr(0, text.find(' ')));
     log_.info(std::move(line));
 }

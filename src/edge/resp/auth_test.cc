@@ -1,7 +1,7 @@
 // AUTH and HELLO AUTH at the door, with a guard that the test plays.
 #include <gtest/gtest.h>
 
-#include "edge/resp/door.h"
+#include "edge/resp/door_test_bench.h"
 #include "runtime/sim/test_support.h"
 
 namespace asterias::edge_resp::auth_test {
@@ -24,7 +24,7 @@ struct Played : execute::Strategy {
 };
 
 // Knows `default` with "secret" and `bob` with "b"; answers when the test says so.
-struct Keeper : Guard {
+struct Keeper : edge::Guard {
     bool closed = true, answers = true, bob_gone = false;
     std::vector<std::pair<Done, Verdict>> waiting;
     std::string asked_of;  // host, last
@@ -66,11 +66,9 @@ struct Bench {
         guest = sim::boot_host(world, client);
         strategy = &host->own<Played>();
         Options options;
-        options.address = {"s", 6379};
         options.guard = &keeper;
-        door = &host->own<std::unique_ptr<Door>>(std::make_unique<Door>(
-            host->shard(), *strategy, About{}, options, host->own<Registry>(), Log(sink, "t")));
-        EXPECT_TRUE((*door)->listen());
+        door = &host->own<std::unique_ptr<Opened>>(std::make_unique<Opened>(
+            *host, *strategy, About{}, options, host->own<Registry>(), Log(sink, "t")));
     }
     sim::Collector& connect() {
         auto& c = guest->own<sim::Collector>();
@@ -94,7 +92,7 @@ struct Bench {
     sim::NodeIndex server, client;
     sim::Host *host, *guest;
     Played* strategy;
-    std::unique_ptr<Door>* door;
+    std::unique_ptr<Opened>* door;
 };
 
 const std::string kWrong = "-WRONGPASS invalid username-password pair or user is disabled.\r\n";

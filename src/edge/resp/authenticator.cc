@@ -27,7 +27,7 @@ void greet(const Client& client, resp::ReplyWriter& out) {
     out.map(7);
     // Clients choose by these two what they may ask for.
     out.bulk("server"), out.bulk("redis");
-    out.bulk("version"), out.bulk(kRedisVersion);
+    out.bulk("version"), out.bulk(edge::kRedisVersion);
     out.bulk("proto"), out.integer(static_cast<int64_t>(client.version));
     out.bulk("id"), out.integer(static_cast<int64_t>(client.id));
     out.bulk("mode"), out.bulk("standalone");
@@ -38,25 +38,27 @@ void greet(const Client& client, resp::ReplyWriter& out) {
 }  // namespace
 
 Authenticator::Authenticator(Client& client, resp::Parser& parser)
-    : door_(client.door), client_(client), parser_(parser), timeout_(door_.shard) {
+    : door_(client.door),
+      gateway_(client.gateway),
+      client_(client),
+      parser_(parser),
+      timeout_(gateway_.shard) {
     reset();
 }
 
 void Authenticator::reset() {
-    Guard* guard = door_.options.guard;
+    Guard* guard = gateway_.options.guard;
     authenticated_ = !guard || !guard->required();
-    user_ = kDefaultUser;
-    reads_only_ = false;
+    client_.user = {edge::kDefaultUser};
     was_user_ = was_user_ || authenticated_;
     parser_.set_authenticated(authenticated_);
     if (!authenticated_ && !timeout_.running())
-        timeout_.start(door_.options.auth_timeout, [this] { timed_out(); });
+        timeout_.start(gateway_.options.auth_timeout, [this] { timed_out(); });
 }
 
-void Authenticator::admit(const edge::User& user) {
+void Authenticator::admit(edge::User user) {
     authenticated_ = was_user_ = true;
-    if (!user.name.empty()) user_ = user.name;
-    reads_only_ = user.reads_only;
+    client_.user = std::move(user);
     failures_ = 0;
     parser_.set_authenticated(true);
     timeout_.cancel();
@@ -101,9 +103,9 @@ std::variant<Authenticator::Credentials, std::string_view> Authenticator::creden
     }
     if (request.size() > 3) return resp::kSyntaxError;
     if (request.size() == 3) return Credentials{request[1].str(), request[2].str(), {}};
-    if (!door_.options.guard || !door_.options.guard->required())
+    if (!gateway_.options.guard || !gateway_.options.guard->required())
         return resp::kNoPasswordConfigured;
-    return Credentials{std::string(kDefaultUser), request[1].str(), {}};
+    return Credentials{std::string(edge::kDefaultUser), request[1].str(), {}};
 }
 
 void Authenticator::auth(const resp::CommandSpec& spec, const resp::Request& request) {
@@ -115,7 +117,7 @@ void Authenticator::auth(const resp::CommandSpec& spec, const resp::Request& req
     check(credentials, [this, number, user = credentials.user,
                         options = credentials.hello](Guard::Verdict verdict) {
         Chain reply;
-        resp::ReplyWriter out(reply, client_.version, &door_.recorder);
+        resp::ReplyWriter out(reply, client_.version, &gateway_.recorder);
         take_verdict(verdict, user, options, out);
         Slot& slot = client_.replies.at(number);
         slot.raw = reply.flatten();
@@ -148,13 +150,13 @@ void Authenticator::hello(const resp::Request& request, resp::ReplyWriter& out) 
 void Authenticator::check(const Credentials& credentials, Guard::Done done) {
     done_ = std::move(done);
     client_.intake.hold(Hold::Password);
-    Guard* guard = door_.options.guard;
+    Guard* guard = gateway_.options.guard;
     // If no users are configured, there is only the default user, and any password is right.
     if (!guard || !guard->required())
-        return on_verdict(credentials.user == kDefaultUser ? Guard::Verdict::Right
-                                                           : Guard::Verdict::Wrong);
+        return on_verdict(credentials.user == edge::kDefaultUser ? Guard::Verdict::Right
+                                                                 : Guard::Verdict::Wrong);
     auto give_up =
-        guard->check(door_.shard, edge::host_of(client_.connection->peer()), credentials.user,
+        guard->check(gateway_.shard, edge::host_of(client_.connection->peer()), credentials.user,
                      credentials.password,
                      client_.while_alive([this](Guard::Verdict verdict) { on_verdict(verdict); }));
     if (done_) give_up_ = std::move(give_up);
@@ -165,7 +167,7 @@ void Authenticator::on_verdict(Guard::Verdict verdict) {
     door_.metrics.wrong_passwords.add();
     // The log does not show the user name, because people type their password there by mistake.
     if (failures_ == 0)
-        door_.wrong_password_log.add(client_.connection->peer().address, door_.now());
+        door_.wrong_password_log.add(client_.connection->peer().address, gateway_.now());
     ++failures_;
     client_.after(edge::wait_after_wrong_password(failures_),
                   [this] { answer(Guard::Verdict::Wrong); });
@@ -183,7 +185,7 @@ void Authenticator::take_verdict(Guard::Verdict verdict, const std::string& user
                                  const std::optional<resp::HelloOptions>& hello,
                                  resp::ReplyWriter& out) {
     if (verdict == Guard::Verdict::Right) {
-        admit({user, door_.options.guard && door_.options.guard->reads_only(user)});
+        admit({user, gateway_.options.guard && gateway_.options.guard->reads_only(user)});
         if (hello) adopt(client_, *hello);
     }
     out.speak(client_.version);

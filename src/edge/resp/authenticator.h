@@ -7,8 +7,8 @@
 #include <string>
 #include <variant>
 
-#include "edge/resp/context.h"
-#include "edge/resp/request.h"
+#include "edge/resp/parts.h"
+#include "proto/resp/parser.h"
 
 namespace asterias::edge_resp {
 
@@ -22,11 +22,6 @@ public:
     Authenticator(Client& client, resp::Parser& parser);
 
     bool authenticated() const { return authenticated_; }
-    // kDefaultUser before AUTH, as in Redis.
-    const std::string& user() const { return user_; }
-    bool reads_only() const { return reads_only_; }
-    // The password of this user was checked, here or by another door.
-    void admit(const edge::User& user);
     // Returns false, and closes the connection, if it has never authenticated, and has sent too
     // many commands or does not read its replies.
     bool may_still_ask() { return was_user_ || guest_may_ask(); }
@@ -49,6 +44,7 @@ public:
 
 private:
     static bool has_credentials(const resp::Request& hello);
+    void admit(edge::User user);
     bool guest_may_ask();
     void timed_out();
     void on_verdict(Guard::Verdict verdict);
@@ -57,10 +53,10 @@ private:
                       const std::optional<resp::HelloOptions>& hello, resp::ReplyWriter& out);
 
     DoorParts& door_;
+    Gateway& gateway_;
     Client& client_;
     resp::Parser& parser_;
-    std::string user_;
-    bool authenticated_ = true, was_user_ = false, reads_only_ = false;
+    bool authenticated_ = true, was_user_ = false;
     uint32_t failures_ = 0;  // in a row
     uint32_t guest_commands_ = 0;
     Guard::Done done_;  // set while a password is checked

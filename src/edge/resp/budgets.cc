@@ -8,7 +8,6 @@ namespace asterias::edge_resp {
 
 namespace {
 
-constexpr Duration kLookForRoom = milliseconds(100);
 constexpr Duration kTurnOfFavourite = seconds(2);
 constexpr std::string_view kOverdue =
     "ERR the request did not arrive within 2 s while incomplete requests held too much memory "
@@ -19,55 +18,6 @@ constexpr Duration kReadsNothing = milliseconds(100);
 constexpr Duration kGivenUp = seconds(5);
 
 }  // namespace
-
-void ReplyBudget::call_when_room(const Client& client) {
-    waiting_.push_back(client.anchor.weak());
-    watch_room();
-}
-
-// A leader that stops responding makes room, because its replies no longer count. No event reports
-// that, so a timer checks it.
-void ReplyBudget::watch_room() {
-    if (timer_.running() || waiting_.empty()) return;
-    timer_.start(kLookForRoom, [this] {
-        call_waiting();
-        watch_room();
-    });
-}
-
-void ReplyBudget::call_waiting() {
-    if (waiting_.empty() || full()) return;
-    // Calls as many clients as may send one command each. One that finds no room waits again.
-    const size_t most = door_.options.replies_bytes_max / std::max<size_t>(reply_bytes_, 1);
-    const size_t expected = awaited();
-    size_t room = most > expected ? most - expected : 1;
-    // If no reply is expected, none would call the other clients later, so all are called now.
-    if (expected == 0) room = waiting_.size();
-    for (size_t n = waiting_.size(); n > 0 && room > 0; --n) {
-        Client* client = waiting_.front().get();
-        waiting_.pop_front();
-        if (!client) continue;
-        client->intake.on_room();
-        --room;
-    }
-}
-
-void TurnBudget::call_next_turn(const Client& client) {
-    cut_short_.push_back(client.anchor.weak());
-}
-
-// Connections that were interrupted in the last turn continue first, in at most half of this turn.
-// The other half is for connections that have received new data.
-void TurnBudget::begin_turn() {
-    left_ = kWorkOfTurn;
-    for (size_t n = cut_short_.size(); n > 0 && left_ > kWorkOfTurn / 2; --n) {
-        Client* client = cut_short_.front().get();
-        cut_short_.pop_front();
-        if (!client) continue;
-        left_ -= kShareOfTurn;
-        client->intake.on_turn();
-    }
-}
 
 bool RequestBudget::fits(const Claim& claim) const {
     return bytes_ - claim.held + claim.wanted <= door_.options.requests_bytes_max;
@@ -82,7 +32,7 @@ bool RequestBudget::may_grow(const Client& client, const Claim& claim) {
 
 void RequestBudget::call_when_room(const Client& client) {
     door_.metrics.crowds.add();
-    waiting_.push_back(client.anchor.weak());
+    waiting_.push_back(client.as_connection.weak());
 }
 
 void RequestBudget::let_in() {
@@ -101,7 +51,7 @@ void RequestBudget::let_in() {
 void RequestBudget::favour(const Client& client) {
     favourite_ = client.id;
     timer_.start(kTurnOfFavourite,
-                 [this, late = client.anchor.weak()] { next_favourite(late.get()); });
+                 [this, late = client.as_connection.weak()] { next_favourite(late.get()); });
 }
 
 void RequestBudget::next_favourite(Client* late) {
@@ -115,8 +65,8 @@ void RequestBudget::next_favourite(Client* late) {
 }
 
 void UnreadBudget::watch(const Client& client, size_t unsent) {
-    const Instant now = door_.now();
-    watched_.try_emplace(client.id, Unread{client.anchor.weak(), unsent, now, now});
+    const Instant now = door_.gateway.now();
+    watched_.try_emplace(client.id, Unread{client.as_connection.weak(), unsent, now, now});
     look_later();
 }
 
@@ -129,7 +79,7 @@ void UnreadBudget::look_later() {
 }
 
 void UnreadBudget::look() {
-    const Instant now = door_.now();
+    const Instant now = door_.gateway.now();
     const size_t more = std::max(door_.options.unsent_bytes_max, port::kHighOutputMark);
     Client* largest = nullptr;
     bool full = false;

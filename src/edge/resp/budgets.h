@@ -1,6 +1,5 @@
-// edge/resp/budgets.h: the limits that all connections of a door share. Each budget counts one
-// resource, and resumes the connections that wait for it through their Intake. Threading: one
-// shard.
+// edge/resp/budgets.h: the limits on the buffers of all connections of a door together. Each budget
+// resumes the connections that wait for it through their Intake. Threading: one shard.
 #pragma once
 
 #include <algorithm>
@@ -10,88 +9,6 @@
 #include "edge/resp/context.h"
 
 namespace asterias::edge_resp {
-
-// The memory of commands that are unanswered, queued or waiting (inflight-bytes-max).
-class CommandBudget {
-public:
-    explicit CommandBudget(const Context& door) : door_(door) {}
-
-    size_t bytes() const { return bytes_; }
-    void charge(size_t bytes) { bytes_ += bytes; }
-    void release(size_t bytes) { bytes_ -= bytes; }
-    bool full() const { return bytes_ > door_.options.inflight_bytes_max; }
-    // As full(), and counts the refusal.
-    bool refuses() {
-        if (!full()) return false;
-        door_.metrics.busy.add();
-        return true;
-    }
-
-private:
-    const Context& door_;
-    size_t bytes_ = 0;
-};
-
-// The memory of replies under way (replies-bytes-max). Their size is not known yet, so each counts
-// as the largest of the latest ones. A door begins by expecting much.
-class ReplyBudget {
-public:
-    explicit ReplyBudget(const Context& door) : door_(door), timer_(door.shard) {}
-
-    void asked() { ++owed_; }
-    void answered(size_t bytes) {
-        --owed_;
-        reply_bytes_ = std::max(bytes, reply_bytes_ - reply_bytes_ / 64);
-        if (!waiting_.empty()) call_waiting();
-    }
-    // Stranded commands are counted only if the result can change.
-    bool full() const { return exceeded_by(owed_) && exceeded_by(awaited()); }
-    size_t bytes() const { return awaited() * reply_bytes_; }
-    void call_when_room(const Client& client);
-
-private:
-    bool exceeded_by(size_t replies) const {
-        return replies > 0 && (replies + 1) * reply_bytes_ > door_.options.replies_bytes_max;
-    }
-    // Without those that wait for a leader: they must not keep out commands for other groups.
-    size_t awaited() const { return owed_ - std::min(owed_, door_.strategy.stranded()); }
-    void watch_room();
-    void call_waiting();
-
-    const Context& door_;
-    size_t owed_ = 0;
-    size_t reply_bytes_ = 4 * 1024 * 1024;  // fades with each smaller one
-    std::deque<Weak<Client>> waiting_;
-    Timer timer_;
-};
-
-// The work of one turn of the event loop, in commands and their bytes. The loop has other work, and
-// a leader that is late is replaced. Longer pipelines continue in later turns, one after the other.
-class TurnBudget {
-public:
-    bool empty() const { return left_ == 0; }
-    // What one connection may spend. `kept`: begin_turn() has set a share aside for it.
-    size_t share(bool kept) {
-        if (kept) left_ += kShareOfTurn;
-        return std::min(kShareOfTurn, left_);
-    }
-    // Returns how much of `share` a command of so many bytes takes.
-    size_t spend(size_t share, size_t bytes) {
-        const size_t cost = std::min({share, left_, 1 + bytes / kBytesOfWork});
-        left_ -= cost;
-        return cost;
-    }
-    void call_next_turn(const Client& client);
-    void begin_turn();
-
-private:
-    static constexpr size_t kWorkOfTurn = 4096;
-    static constexpr size_t kShareOfTurn = 256;
-    static constexpr size_t kBytesOfWork = 1024;
-
-    size_t left_ = kWorkOfTurn;
-    std::deque<Weak<Client>> cut_short_;
-};
 
 // Limits the memory of incomplete requests. All connections of a door together may hold
 // requests-bytes-max. Above that, connections with larger requests wait, in the order in which they
@@ -107,9 +24,8 @@ public:
         size_t wanted = 0;  // what it needs to continue
     };
 
-    explicit RequestBudget(const Context& door) : door_(door), timer_(door.shard) {}
+    explicit RequestBudget(const Context& door) : door_(door), timer_(door.gateway.shard) {}
 
-    size_t bytes() const { return bytes_; }
     bool may_hold(const Client& client, const Claim& claim) {
         return claim.wanted <= std::max(kSmallRequest, claim.held) || may_grow(client, claim);
     }
@@ -148,7 +64,7 @@ private:
 // unread replies is closed if its client has read nothing for five seconds.
 class UnreadBudget {
 public:
-    explicit UnreadBudget(const Context& door) : door_(door), timer_(door.shard) {}
+    explicit UnreadBudget(const Context& door) : door_(door), timer_(door.gateway.shard) {}
 
     void watch(const Client& client, size_t unsent);
     void release(size_t bytes) { bytes_ -= bytes; }

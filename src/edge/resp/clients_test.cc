@@ -75,7 +75,7 @@ TEST(RespClients, CanBeAskedForWhileTheDoorDrains) {
     auto& c = b.connect();
     b.say(c, "MULTI\r\nSET k v\r\nCLIENT INFO\r\nCLIENT KILL LADDR x:1\r\nINFO server\r\nEXEC\r\n");
     bool drained = false;
-    b.host->shard().post([&] { (*b.door)->drain(seconds(5), [&drained] { drained = true; }); });
+    b.close_door(drained);
     b.world.run_for(milliseconds(50));
     kv::Reply all;
     all.kind = kv::Reply::Kind::Array;

@@ -13,21 +13,24 @@ constexpr size_t kReadWhileWaiting = 16 * 1024;
 
 }  // namespace
 
+Intake::Intake(DoorParts& door, Client& client)
+    : door_(door), gateway_(door.gateway), client_(client) {}
+
 bool Intake::full() {
     if (holds_) return true;
     // Below the high mark, the connection does not report that its output has drained.
     const size_t most =
-        std::max(door_.options.unsent_bytes_max, port::kHighOutputMark) + unread_allowed_;
+        std::max(gateway_.options.unsent_bytes_max, port::kHighOutputMark) + unread_allowed_;
     const size_t unsent = client_.connection->unsent();
     if (unsent + client_.replies.expected_bytes() > most) {
         if (unsent > 0) door_.unread_budget.watch(client_, unsent);
         return true;
     }
-    if (client_.replies.size() >= door_.options.pipeline_max) return true;
+    if (client_.replies.size() >= gateway_.options.pipeline_max) return true;
     // Its own replies call regulate() again.
-    if (client_.replies.size() >= kManyUnderWay && door_.strategy.crowded()) return true;
-    if (!door_.reply_budget.full()) return false;
-    if (!std::exchange(waits_for_room_, true)) door_.reply_budget.call_when_room(client_);
+    if (client_.replies.size() >= kManyUnderWay && gateway_.strategy.crowded()) return true;
+    if (!gateway_.reply_budget.full()) return false;
+    if (!std::exchange(waits_for_room_, true)) gateway_.reply_budget.call_when_room(client_);
     return true;
 }
 
@@ -52,18 +55,16 @@ void Intake::read_again() {
 }
 
 void Intake::begin_reading() {
-    share_ = door_.turn_budget.share(std::exchange(share_kept_, false));
+    client_.share = gateway_.turn_budget.share(std::exchange(share_kept_, false));
 }
 
-void Intake::begin_command() { share_ = door_.turn_budget.share(false); }
-
-void Intake::spend(size_t bytes) { share_ -= door_.turn_budget.spend(share_, bytes); }
+void Intake::begin_command() { client_.share = gateway_.turn_budget.share(false); }
 
 void Intake::wait_for_turn() {
     if (holds(Hold::Turn)) return;
     hold(Hold::Turn);
-    door_.metrics.cut_turns.add();
-    door_.turn_budget.call_next_turn(client_);
+    gateway_.metrics.cut_turns.add();
+    gateway_.turn_budget.call_next_turn(client_);
 }
 
 size_t Intake::keep(Incomplete request) {

@@ -21,7 +21,7 @@ enum class Hold : uint8_t {
 
 class Intake {
 public:
-    Intake(DoorParts& door, Client& client) : door_(door), client_(client) {}
+    Intake(DoorParts& door, Client& client);
 
     // Reading follows at the next regulate().
     void hold(Hold reason) { holds_ |= std::to_underlying(reason); }
@@ -39,8 +39,6 @@ public:
     // A share of this turn: for bytes that have arrived, or for a command that was held back.
     void begin_reading();
     void begin_command();
-    void spend(size_t bytes);
-    bool has_share() const { return share_ > 0; }
     void wait_for_turn();
 
     struct Incomplete {
@@ -68,13 +66,13 @@ private:
     bool listens_for_end() const;
 
     DoorParts& door_;
+    Gateway& gateway_;
     Client& client_;
     unsigned holds_ = 0;
     bool paused_ = false;
     bool waits_for_room_ = false;  // in the queue of ReplyBudget
     bool share_kept_ = false;      // by TurnBudget, in this turn
-    size_t share_ = 0;
-    size_t unread_allowed_ = 0;  // beyond unsent-bytes-max
+    size_t unread_allowed_ = 0;    // beyond unsent-bytes-max
     RequestBudget::Claim claim_;
 };
 

@@ -1,3 +1,2 @@
-module(DEPS base port core/store facet/all proto/resp service/execute service/pubsub
-            edge/shared
+module(DEPS base port core/store facet/all proto/resp service/execute service/pubsub edge/shared
        TEST_DEPS wire/rdb runtime/sim)

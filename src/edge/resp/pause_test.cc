@@ -83,7 +83,7 @@ TEST(RespPause, WhoLeavesWhilePausedLeavesNothing) {
     b.say(admin, "CLIENT UNPAUSE\r\nMEMORY STATS\r\n");
     EXPECT_TRUE(b.strategy->asked.empty()) << "nothing was done of it";
     bool drained = false;
-    b.host->shard().post([&] { (*b.door)->drain(seconds(5), [&drained] { drained = true; }); });
+    b.close_door(drained);
     b.world.run_for(milliseconds(50));
     for (size_t i = 0; i < b.strategy->asked.size(); ++i)
         b.answer(i, kv::Reply::ok());

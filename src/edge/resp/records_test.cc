@@ -2,6 +2,9 @@
 #include "edge/resp/door_test_bench.h"
 
 namespace asterias::edge_resp::records_test {
+
+using namespace edge;
+
 namespace {
 
 resp::Request request_of(std::initializer_list<std::string_view> words) {

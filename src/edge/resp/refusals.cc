@@ -73,7 +73,7 @@ bool Refusals::settle_first() {
     for (size_t i = 1; i < end; ++i)
         refuse_waiting(replies.at(replies.first() + i), why);
     if (ended) return true;
-    refusing_ = Refusing{why, client_.door.now(), false};
+    refusing_ = Refusing{why, client_.gateway.now(), false};
     client_.after(kSilence, [this] { end_refusing(); });
     return false;
 }
@@ -81,22 +81,22 @@ bool Refusals::settle_first() {
 void Refusals::on_input() {
     if (!client_.replies.empty() && pipeline_end_ == kNoSlot && is_silent())
         pipeline_end_ = client_.replies.next();
-    heard_ = client_.door.now();
+    heard_ = client_.gateway.now();
     unread_ = false;
 }
 
-bool Refusals::is_silent() const { return !unread_ && client_.door.now() - heard_ >= kSilence; }
+bool Refusals::is_silent() const { return !unread_ && client_.gateway.now() - heard_ >= kSilence; }
 
 void Refusals::end_refusing() {
     if (!refusing_) return;
-    const Instant now = client_.door.now();
+    const Instant now = client_.gateway.now();
     if (is_silent() || now - refusing_->began >= kPipelineMost) {
         refusing_.reset();
         return client_.replies.write_ready();
     }
     // The rest of a long one is read when there is room for its answers.
     const bool long_one = now - refusing_->began >= kAnswersHeld ||
-                          client_.replies.size() >= client_.door.options.pipeline_max;
+                          client_.replies.size() >= client_.gateway.options.pipeline_max;
     if (long_one && !std::exchange(refusing_->answers, true)) client_.replies.write_ready();
     client_.after(kSilence, [this] { end_refusing(); });
 }

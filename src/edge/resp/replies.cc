@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "edge/resp/call_connection.h"
+#include "base/mutant.h"
 #include "edge/resp/client.h"
 
 namespace asterias::edge_resp {
@@ -11,12 +11,46 @@ namespace {
 
 // The commands that a connection may have in flight before the size of any reply is known.
 constexpr size_t kFirstInFlight = 64;
-constexpr Duration kInfoPatience = seconds(1);
+
+// Nothing is read behind such a command until it is answered.
+class InSteps final : public Pending {
+public:
+    InSteps(Client& client, uint64_t slot, std::unique_ptr<edge::Steps> steps)
+        : client_(client), slot_(slot), steps_(std::move(steps)) {
+        steps_->tag = static_cast<uint32_t>(slot);
+        client_.intake.hold(Hold::Answer);
+    }
+
+    void on_front() override {
+        if (!std::exchange(begun_, true)) steps_->begin();
+    }
+    Next take(kv::Reply& reply, const execute::Listing* listing) override {
+        if (!steps_->take(reply, listing)) return Next::Wait;
+        if (steps_->restarted) client_.replies.at(slot_).noted.began = *steps_->restarted;
+        cancel();
+        return Next::Reply;
+    }
+    bool waits_for_turn() const override { return !begun_; }
+    bool cancel() override {
+        client_.intake.release(Hold::Answer);
+        if (blocks()) client_.intake.read_again();
+        return true;
+    }
+    bool blocks() const override { return steps_->blocks(); }
+
+private:
+    Client& client_;
+    const uint64_t slot_;
+    const std::unique_ptr<edge::Steps> steps_;
+    bool begun_ = false;
+};
 
 }  // namespace
 
-Replies::Replies(DoorParts& door, Client& client)
-    : door_(door), client_(client), reply_bytes_(door.options.unsent_bytes_max / kFirstInFlight) {}
+Replies::Replies(Gateway& gateway, Client& client)
+    : gateway_(gateway),
+      client_(client),
+      reply_bytes_(gateway.options.unsent_bytes_max / kFirstInFlight) {}
 
 bool Replies::keeps_now() const {
     return !client_.mode.silent() && (!empty() || client_.refusals.holds_answers());
@@ -24,7 +58,7 @@ bool Replies::keeps_now() const {
 
 resp::ReplyWriter Replies::writer_now(Chain& aside) {
     Chain& out = client_.mode.silent() || keeps_now() ? aside : client_.connection->out();
-    return {out, client_.version, &door_.recorder};
+    return {out, client_.version, &gateway_.recorder};
 }
 
 void Replies::add_raw(Bytes reply) {
@@ -65,32 +99,20 @@ void Replies::send(kv::Command&& command, Show show, size_t held,
     Slot& slot = add();
     slot.show = show;
     slot.pending = std::move(pending);
-    ask(next_ - 1, std::move(command), held + slot.noted.note_bytes);
+    client_.execute(static_cast<uint32_t>(next_ - 1), std::move(command),
+                    held + slot.noted.note_bytes);
 }
 
-void Replies::ask(uint64_t slot, kv::Command&& command, size_t held) {
-    if (client_.call) client_.call->prepare(command);
-    const size_t bytes = execute::bytes_of(command) + held;
-    // Charged to the door until the answer is there, whether or not the client still is.
-    door_.command_budget.charge(bytes);
-    door_.reply_budget.asked();
-    const bool info = command.op == kv::Op::Count && command.number == 1;
-    const Duration most = door_.options.command_timeout;
-    door_.strategy.execute(
-        {std::move(command), execute::Bound::Linearizable,
-         info ? std::min(most, kInfoPatience) : most, execute::StreamId(client_.id)},
-        [door = door_.anchor.weak(), client = client_.anchor.weak(), slot,
-         bytes](execute::Outcome outcome) {
-            if (!door.get()) return;
-            door.get()->command_budget.release(bytes);
-            door.get()->reply_budget.answered(outcome.reply.content_bytes());
-            if (!client.get()) return;
-            if (client.get()->call) client.get()->call->conclude(outcome);
-            client.get()->replies.complete(slot, std::move(outcome.reply), outcome.listing.get());
-        });
+void Replies::begin(std::unique_ptr<edge::Steps> steps, Show show) {
+    const bool early = !steps->blocks() && MUTANT(resp_span_out_of_turn);
+    Slot& slot = add();
+    slot.show = show;
+    slot.pending = std::make_unique<InSteps>(client_, next_ - 1, std::move(steps));
+    if (size() == 1 || early) slot.pending->on_front();
 }
 
-void Replies::complete(uint64_t slot, kv::Reply&& reply, const execute::Listing* listing) {
+void Replies::complete(uint32_t tag, kv::Reply&& reply, const execute::Listing* listing) {
+    const uint64_t slot = first_ + (tag - static_cast<uint32_t>(first_));
     Slot& s = at(slot);
     reply_bytes_ = std::max(reply.content_bytes(), reply_bytes_ - reply_bytes_ / 8);
     if (s.pending) {
@@ -104,6 +126,15 @@ void Replies::complete(uint64_t slot, kv::Reply&& reply, const execute::Listing*
                                                           : client_.intake.regulate();
 }
 
+void Replies::on_listeners(kv::Reply reply) {
+    Slot& slot = slots_.front();
+    if (slot.pending)
+        slot.pending->asking()->answer = std::move(reply);
+    else
+        slot.reply = std::move(reply);
+    wake(first_);
+}
+
 void Replies::wake(uint64_t slot) {
     at(slot).ready = true;
     slot == first_ ? write_ready() : client_.intake.regulate();
@@ -115,7 +146,7 @@ Chain& Replies::out_for(const Slot& slot) {
 }
 
 resp::ReplyWriter Replies::writer(const Slot& slot) {
-    return {out_for(slot), slot.version, &door_.recorder};
+    return {out_for(slot), slot.version, &gateway_.recorder};
 }
 
 void Replies::write_ready() {
@@ -157,7 +188,8 @@ void Pushes::release() {
 Chain& Pushes::out() { return holding_ ? held_ : client_.connection->out(); }
 
 void Pushes::enforce_limit() {
-    if (client_.connection->unsent() + held_.size() <= client_.door.options.pubsub_unsent_bytes_max)
+    if (client_.connection->unsent() + held_.size() <=
+        client_.gateway.options.pubsub_unsent_bytes_max)
         return;
     client_.door.metrics.slow_listeners.add();
     client_.end();

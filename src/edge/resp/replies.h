@@ -7,8 +7,8 @@
 #include <deque>
 #include <memory>
 
-#include "edge/resp/recorder.h"
-#include "edge/resp/request.h"
+#include "edge/resp/context.h"
+#include "edge/resp/write.h"
 
 namespace asterias::edge_resp {
 
@@ -68,7 +68,7 @@ private:
 
 class Replies {
 public:
-    Replies(DoorParts& door, Client& client);
+    Replies(Gateway& gateway, Client& client);
 
     // Answers the present command: at once if no reply is owed before it, else through a slot.
     template <typename Write>
@@ -88,11 +88,12 @@ public:
     // Gives it a slot, and asks the store. `held` bytes are charged besides, until the answer.
     void send(kv::Command&& command, Show show, size_t held = 0,
               std::unique_ptr<Pending> pending = nullptr);
+    // Gives it a slot, in which it begins when all earlier replies are written.
+    void begin(std::unique_ptr<edge::Steps> steps, Show show);
 
-    // Asks the store for a slot that exists; complete() receives the answer.
-    void ask(uint64_t slot, kv::Command&& command, size_t held);
-    // These make a slot ready, and write what is then in turn.
-    void complete(uint64_t slot, kv::Reply&& reply, const execute::Listing* listing = nullptr);
+    // These make a slot ready, and write what is then in turn. A tag is the low half of its number.
+    void complete(uint32_t tag, kv::Reply&& reply, const execute::Listing* listing);
+    void on_listeners(kv::Reply reply);
     void wake(uint64_t slot);
     // Also ends a client that is ending and has all its replies.
     void write_ready();
@@ -118,7 +119,7 @@ private:
     void add_raw(Bytes reply);
     Chain& out_for(const Slot& slot);
 
-    DoorParts& door_;
+    Gateway& gateway_;
     Client& client_;
     std::deque<Slot> slots_;
     uint64_t first_ = 0, next_ = 0;

@@ -1,9 +1,12 @@
 // Commands on all keys at the door: which keyspaces are asked, and what the client hears.
 #include "core/store/record.h"
-#include "edge/resp/cursors.h"
 #include "edge/resp/door_test_bench.h"
+#include "edge/shared/commands/cursors.h"
 
 namespace asterias::edge_resp::span_test {
+
+using edge::Cursors;
+
 namespace {
 
 kv::Reply list(std::vector<kv::Reply> items) {
@@ -172,12 +175,9 @@ TEST_F(Spans, ACursorOfAnotherNodeIsAskedForThere) {
         wanted = cursor;
         found = std::move(to);
     };
-    Options options;
-    options.address = {"s", 6380};
     Registry registry;
-    auto& door = b.host->own<std::unique_ptr<Door>>(std::make_unique<Door>(
-        b.host->shard(), *b.strategy, about, options, registry, Log(b.world.log(b.server), "t")));
-    ASSERT_TRUE(door->listen());
+    auto& door = b.host->own<std::unique_ptr<Opened>>(std::make_unique<Opened>(
+        *b.host, *b.strategy, about, Options(), registry, Log(b.world.log(b.server), "t"), 6380));
     auto& mine = b.guest->own<sim::Collector>();
     auto& dialled = b.guest->own<sim::DialResult>();
     b.guest->scope().spawn(

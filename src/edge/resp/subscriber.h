@@ -1,5 +1,5 @@
-// edge/resp/subscriber.h: the subscriptions of one connection, and its commands about messages:
-// SUBSCRIBE and its like, PUBLISH, PUBSUB.
+// edge/resp/subscriber.h: the subscriptions of one connection (SUBSCRIBE and its like), and the
+// place of PUBLISH and PUBSUB among its other commands.
 #pragma once
 
 #include <array>
@@ -12,12 +12,9 @@ namespace asterias::edge_resp {
 
 class Subscriber final : private pubsub::Listener {
 public:
-    explicit Subscriber(Client& client) : door_(client.door), client_(client) {}
+    explicit Subscriber(Client& client) : gateway_(client.gateway), client_(client) {}
     ~Subscriber() override { leave_all(); }
 
-    // Returns the error, or nothing if the names are right.
-    static std::string_view check_names(const resp::CommandSpec& spec,
-                                        const resp::Request& request);
     static bool may_while_listening(const resp::CommandSpec& spec);
     static bool gives_notice(const resp::CommandSpec& spec);
 
@@ -48,14 +45,9 @@ private:
     std::set<std::string>& names_of(pubsub::Kind kind);
     int64_t count_of(pubsub::Kind kind);
 
-    DoorParts& door_;
+    Gateway& gateway_;
     Client& client_;
     std::array<std::set<std::string>, pubsub::kLastKind> subscriptions_;  // by kind
 };
-
-// For the command whose reply is the next to be written. Returns true if it has its answer, or
-// needs none; else its slot is woken later. `admitted`: it is a part of an EXEC whose other parts
-// are done.
-bool ask_listeners(Client& client, Queued& command, bool admitted = false);
 
 }  // namespace asterias::edge_resp

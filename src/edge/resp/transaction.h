@@ -1,30 +1,25 @@
 // edge/resp/transaction.h: MULTI to EXEC of one connection: what is queued, what is watched, and
-// what EXEC sends to the store and answers
-// (docs/internals/adr/0016-where-a-redis-command-is-decided.md).
+// how the reply to EXEC is written.
 #pragma once
 
 #include <optional>
 #include <vector>
 
+#include "edge/resp/authenticator.h"
 #include "edge/resp/client.h"
+#include "edge/shared/commands/batch.h"
 
 namespace asterias::edge_resp {
-
-struct Watched {
-    Bytes key;
-    uint16_t database;
-    int64_t version;  // as kv::Op::Version answers
-};
 
 class Transaction {
 public:
     Transaction(Client& client, Authenticator& authenticator)
-        : door_(client.door), client_(client), authenticator_(authenticator) {}
+        : gateway_(client.gateway), client_(client), authenticator_(authenticator) {}
     ~Transaction() { discard(); }
 
     bool open() const { return state_.open; }
-    const std::vector<Queued>& queued() const { return state_.queued; }
-    size_t queued_bytes() const { return state_.bytes; }
+    const std::vector<Queued>& queued() const { return state_.queue.commands; }
+    size_t queued_bytes() const { return state_.queue.bytes; }
     // Whether the command is queued instead of run.
     bool queues(const resp::CommandSpec& spec) const {
         using enum resp::CommandId;
@@ -46,16 +41,12 @@ private:
     struct State {
         bool open = false;
         bool failed = false;  // something was refused: EXEC will refuse all
-        std::vector<Queued> queued;
-        size_t local_commands = 0;  // of `queued`, those about the node
-        size_t content_bytes = 0;   // of `queued`: what its arguments say
-        size_t bytes = 0;           // of `queued`: what they hold, charged to the door
-        std::vector<Watched> watched;
-        size_t watched_bytes = 0;  // of `watched`, charged to the door, too
+        edge::Queue queue;
+        std::vector<edge::Watched> watched;
+        size_t watched_bytes = 0;  // of `watched`, charged like the queue
         bool watch_lost = false;   // a key's version is not known: EXEC takes it as changed
     };
 
-    size_t bytes_max() const { return 2 * door_.options.value_bytes_max; }
     void watch(const resp::Request& request);
     void watched(const std::vector<Bytes>& keys, uint16_t database, kv::Reply& reply);
     void forget_watched();
@@ -63,7 +54,7 @@ private:
     bool checks_passwords(const resp::Request& exec);
     void exec_again();
 
-    DoorParts& door_;
+    Gateway& gateway_;
     Client& client_;
     Authenticator& authenticator_;
     State state_;

@@ -1,6 +1,5 @@
-// edge/shared/call.h: how a door without sessions of its own runs commands. A call takes the path
-// of the commands of a Redis connection, so it has the same rows, budgets, order, pauses, slow log
-// and MONITOR. Threading: one shard.
+// edge/shared/call.h: what a door gives to Gateway::run(), and what it receives. A call is one
+// command or one transaction, and leaves no state behind.
 #pragma once
 
 #include <functional>
@@ -10,7 +9,7 @@
 
 #include "edge/shared/guard.h"
 #include "port/net.h"
-#include "proto/resp/reply_parser.h"
+#include "proto/resp/request.h"
 #include "service/execute/execute.h"
 
 namespace asterias::edge {
@@ -35,21 +34,19 @@ struct Call {
 };
 
 struct Answer {
-    resp::Value reply;           // in the shapes of RESP3
+    kv::Reply reply;             // of a transaction: an array of those of its commands
     execute::Evidence evidence;  // without a leader, unless one keyspace has answered
     int64_t version = 0;         // of the key after the command; above 0 if the key exists
     // The position of the command for which a transaction was refused as a whole.
     std::optional<size_t> refused_at;
 
-    static Answer error(std::string_view text) {
-        return {.reply = {.kind = resp::ValueKind::Error, .text = Bytes::copy(text)}};
-    }
+    bool failed() const { return reply.kind == kv::Reply::Kind::Error; }
 };
 
-// Called exactly once, perhaps before the call that takes it returns.
+// Called exactly once, perhaps before the call that takes it returns, unless the gateway is
+// destroyed first.
 using Answered = std::move_only_function<void(Answer)>;
 // Reports that the client has gone, which ends the wait of BLPOP. May be called at any time.
 using GiveUp = std::move_only_function<void()>;
-using RunCall = std::function<GiveUp(Call, Answered)>;
 
 }  // namespace asterias::edge

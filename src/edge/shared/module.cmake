@@ -1,1 +1,2 @@
-module(DEPS base port proto/resp service/execute)
+module(DEPS base port core/store facet/all proto/resp service/execute service/pubsub
+       TEST_DEPS runtime/sim)

@@ -39,7 +39,7 @@ void split_target(Head& head) {
     if (head.path.empty()) head.path = "/";
 }
 
-Parsed<Head> with_framing(Head head) {
+Parsed<Head> with_framing(Head&& head) {
     size_t hosts = 0, lengths = 0;
     for (const auto& [field, value] : head.fields) {
         const std::string_view name = field;
@@ -64,7 +64,7 @@ Parsed<Head> with_framing(Head head) {
         return refuse(400, "the request has two lengths; send one Content-Length or chunks");
     if (hosts > 1 || (hosts == 0 && !head.old_version))
         return refuse(400, "a request needs exactly one Host header");
-    return head;
+    return std::move(head);
 }
 
 // The lines of a list are one field (RFC 9110, section 5.3).
@@ -122,6 +122,15 @@ bool HeadReader::fits_first_line(uint8_t c) {
     return scanned_ > 0;
 }
 
+// Most bytes can neither end a part of the head nor be wrong. Requires: the method has been read.
+void HeadReader::skip_ordinary(std::string_view text) {
+    const uint8_t special = in_first_line_ ? ' ' : '\r';
+    size_t at = scanned_;
+    while (at < text.size() && static_cast<uint8_t>(text[at]) > special && text[at] != 0x7F)
+        ++at;
+    scanned_ = at;
+}
+
 // Bytes of another protocol are refused at once, because their sender waits for an answer.
 Parsed<Head> HeadReader::next(const Bytes& input, size_t& at, size_t bytes_max) {
     constexpr std::string_view kEnd = "\r\n\r\n";
@@ -130,6 +139,8 @@ Parsed<Head> HeadReader::next(const Bytes& input, size_t& at, size_t bytes_max) 
     const std::string_view text = input.view().substr(at);
     if (text == "\r") return std::nullopt;
     for (; scanned_ < text.size(); ++scanned_) {
+        if (spaces_ > 0 && text[scanned_ - 1] != '\r')
+            skip_ordinary(text.substr(0, std::min(text.size() - 1, bytes_max)));
         if (scanned_ >= bytes_max + kEnd.size())
             return refuse(431, "the head of the request is longer than http-head-bytes-max");
         const auto c = static_cast<uint8_t>(text[scanned_]);

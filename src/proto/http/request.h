@@ -48,6 +48,7 @@ public:
 
 private:
     bool fits_first_line(uint8_t c);
+    void skip_ordinary(std::string_view text);
 
     size_t scanned_ = 0, spaces_ = 0;
     bool in_first_line_ = true;

@@ -1,0 +1,39 @@
+#include "app/server/descriptors.h"
+
+#include <algorithm>
+#include <sys/resource.h>
+
+namespace asterias::app {
+
+ConnectionLimits connection_limits(const config::Settings& settings) {
+    const size_t shards = settings.shards;
+    const rlim_t wanted = 32768 * std::max<size_t>(shards, 2);
+    constexpr size_t kFilesMost = 2048;
+    rlimit files{};
+    ::getrlimit(RLIMIT_NOFILE, &files);
+    if (files.rlim_cur < wanted) {
+        files.rlim_cur = std::min(files.rlim_max, wanted);
+        ::setrlimit(RLIMIT_NOFILE, &files);
+        ::getrlimit(RLIMIT_NOFILE, &files);
+    }
+    const auto all = static_cast<size_t>(std::min(files.rlim_cur, wanted));
+    const size_t each = (all - std::min(all / 2, kFilesMost)) / shards;
+    const size_t handshakes =
+        std::min(settings.tls_handshakes_max, settings.tls_cert.empty() ? 1 : each / 8 + 1);
+    const size_t resp = std::clamp<size_t>(settings.gateway.connections_max, 1,
+                                           std::max(each * 3 / 4, handshakes + 1) - handshakes);
+    // HTTP has what the Redis port leaves. The last eighth is for other nodes.
+    const size_t left = std::max(each * 7 / 8, resp + handshakes + 2) - resp - handshakes;
+    const size_t closing = std::min<size_t>(left / 2, 1024);
+    return {each, resp, handshakes, left - closing, closing};
+}
+
+// Else the first to hear of it would be the clients that are turned away.
+void tell_fewer_clients(const config::Settings& settings, const ConnectionLimits& limits, Log log) {
+    if (limits.resp == settings.gateway.connections_max) return;
+    log.warn("maxclients is " + std::to_string(limits.resp) + " per shard, not " +
+             std::to_string(settings.gateway.connections_max) +
+             ", because the process may not open more files. Raise its limit (ulimit -Hn).");
+}
+
+}  // namespace asterias::app

@@ -1,0 +1,184 @@
+#include "app/server/gateways.h"
+
+#include "app/admin/openapi.h"
+#include "app/server/process.h"
+#include "client/console/version.h"
+
+namespace asterias::app {
+namespace {
+
+using edge::Cursors;
+
+constexpr size_t kCursorsSoughtMax = 64;  // cursors-sought-max: each takes a connection
+
+edge::DebugFor parse_debug(const std::string& text) {
+    if (text == "yes") return edge::DebugFor::Everybody;
+    return text == "local" ? edge::DebugFor::Loopback : edge::DebugFor::Nobody;
+}
+
+}  // namespace
+
+Gateways::Gateways(Parts parts) : parts_(std::move(parts)), opened_(parts_.runtime.shard_count()) {
+    parts_.node.on_cursor(std::bind_front(&Gateways::place_of, this));
+}
+
+edge::Doors& Gateways::open(ShardId shard) {
+    edge::Options options = parts_.settings.gateway;
+    static_cast<edge::Live&>(options) = parts_.parameters.live();
+    options.connections_max = parts_.limits.resp;
+    options.guard = &parts_.guard;
+    options.parameters = &parts_.parameters;
+    options.records = &records_;
+    options.debug = parse_debug(parts_.settings.enable_debug_command);
+    auto& [gateway, doors] = opened_[shard.value];
+    gateway = std::make_unique<edge::Gateway>(parts_.node.member(shard).shard(),
+                                              parts_.node.strategy(shard), about(shard), options,
+                                              parts_.registry, parts_.log);
+    doors = std::make_unique<edge::Doors>(*gateway, host(shard));
+    return *doors;
+}
+
+edge::About Gateways::about(ShardId shard) {
+    node::Node& node = parts_.node;
+    auto& member = node.member(shard);
+    edge::About about;
+    about.version = version();
+    about.node = node.identity().node.value;
+    about.cluster = to_string(node.identity().founding.cluster);
+    about.incarnation = to_string(node.identity().founding.cluster_incarnation);
+    about.messages = &member.messages();
+    // A node of the first release cannot read a command with a trace.
+    about.carries_traces = [&member] {
+        return member.known_catalogue()->level >= kv::Level::Collections;
+    };
+    about.process = [&node, &member] {
+        edge::Process process = describe_process();
+        process.cache = node.cache_use();
+        const auto settings = member.settings_of(catalogue::kDefault);
+        process.keyspace_bytes_max = settings.bytes_max;
+        process.evicts = settings.evict;
+        return process;
+    };
+    about.expired = &parts_.registry.counter("asterias_expired_keys_total",
+                                             "Expired keys found by the leaders on this node.");
+    about.evicted = &parts_.registry.counter("asterias_evicted_keys_total",
+                                             "Keys deleted by the leaders on this node because "
+                                             "their keyspace had reached its maximum size.");
+    about.replication = [&member, port = parts_.settings.http_port] {
+        std::string out = "asterias_http_port:" + std::to_string(port) + "\r\n";
+        for (const auto& [group, leader] : member.status().leaders)
+            out += "asterias_group_" + to_string(group) + "_leader:" + to_string(leader) + "\r\n";
+        return out;
+    };
+    about.find_cursor = std::bind_front(&Gateways::find_cursor, this, shard);
+    about.other_gateways = [this, shard](const std::function<void(edge::Gateway&)>& what) {
+        for (size_t i = 0; i < opened_.size(); ++i)
+            if (i != shard.value)
+                parts_.runtime.shard(shard).submit(ShardId(i), [this, i, what] {
+                    if (opened_[i].gateway) what(*opened_[i].gateway);
+                });
+    };
+    return about;
+}
+
+edge::DoorHost Gateways::host(ShardId shard) {
+    edge::DoorHost host;
+    host.address = [&settings = parts_.settings](std::string_view name) {
+        const config::Row* row = config::find_row(std::string(name) + "-port");
+        CHECK(row, "each door has a setting for its port");
+        const auto number = static_cast<uint16_t>(std::stoul(config::get(*row, settings)));
+        return port::Address{settings.host, number};
+    };
+    host.listen = std::bind_front(&Gateways::listen, this, shard);
+    host.descriptors = parts_.limits.resp + parts_.limits.http;
+    host.settings = parts_.settings;
+    host.settings.http.openapi_paths = admin_openapi_paths();
+    host.settings.http.plain = [this] {
+        if (!parts_.running.settings.tls_client_ca.empty()) return edge_http::Plain::None;
+        return parts_.tls ? edge_http::Plain::Loopback : edge_http::Plain::All;
+    };
+    return host;
+}
+
+Result<std::unique_ptr<port::Listener>> Gateways::listen(ShardId shard,
+                                                         const port::Address& address,
+                                                         edge::Acceptor acceptor,
+                                                         std::function<size_t()> spare) {
+    runtime::Listening how{parts_.tls, acceptor.connections_max, std::move(acceptor.refuse)};
+    if (acceptor.connections_max == 0)
+        how.connections_now_max = [spare = std::move(spare), closing = parts_.limits.closing] {
+            return spare() + closing;
+        };
+    if (!parts_.tls || !acceptor.encrypted)
+        return parts_.runtime.listen(shard, address, std::move(how), std::move(acceptor.accept));
+    how.plain = [accept = std::make_shared<port::AcceptHandler>(std::move(acceptor.accept))](
+                    std::unique_ptr<port::Connection> c) { (*accept)(std::move(c)); };
+    return parts_.runtime.listen(shard, address, std::move(how), std::move(acceptor.encrypted));
+}
+
+void Gateways::tune() {
+    for (size_t i = 0; i < opened_.size(); ++i)
+        home().submit(ShardId(i), [this, i] {
+            if (opened_[i].gateway) opened_[i].gateway->tune(parts_.parameters.live());
+        });
+}
+
+port::Task<> Gateways::close() {
+    closing_ = true;
+    port::Signal closed(home());
+    size_t open = opened_.size();
+    for (size_t i = 0; i < opened_.size(); ++i)
+        home().submit(ShardId(i), [this, i, &open, &closed] {
+            const auto ended = [this, i, &open, &closed] {
+                opened_[i].doors.reset();
+                opened_[i].gateway.reset();
+                parts_.runtime.shard(ShardId(i)).submit(ShardId(0), [&open, &closed] {
+                    if (--open == 0) closed.notify();
+                });
+            };
+            opened_[i].doors ? opened_[i].doors->close(ended) : ended();
+        });
+    co_await closed.wait();
+    co_await fetches_.close();
+}
+
+// On `asker`, where `found` is called.
+void Gateways::find_cursor(ShardId asker, uint64_t cursor, edge::About::Found found) {
+    auto back = [this, asker, to = std::move(found)](Result<Bytes> bytes) mutable {
+        home().submit(asker, [bytes = std::move(bytes), to = std::move(to)]() mutable {
+            if (!bytes) return to(std::unexpected(bytes.error()));
+            to(Cursors::decode(*bytes));
+        });
+    };
+    parts_.runtime.shard(asker).submit(ShardId(0), [this, cursor, to = std::move(back)]() mutable {
+        if ((parts_.node.identity().node.value & 0xFFF) == Cursors::node_of(cursor))
+            return place_of(cursor, std::move(to));
+        if (closing_) return to(fail(Errc::Unavailable, "the node is stopping"));
+        if (fetches_.active() == kCursorsSoughtMax)
+            return to(fail(Errc::Limit, "too many cursors of other nodes (cursors-sought-max)"));
+        fetches_.spawn("serve.cursor", fetch_place(cursor, std::move(to)));
+    });
+}
+
+// On shard 0, where `found` is called: of a cursor that a gateway of this node gave.
+void Gateways::place_of(uint64_t cursor, CursorFound found) {
+    const ShardId at = Cursors::shard_of(cursor);
+    if (at.value >= opened_.size())
+        return found(fail(Errc::NotFound, "this node does not have this cursor"));
+    home().submit(at, [this, at, cursor, to = std::move(found)]() mutable {
+        Result<Bytes> place = fail(Errc::NotFound, "this cursor no longer exists");
+        if (const auto& gateway = opened_[at.value].gateway)
+            if (const auto kept = gateway->cursors.find(cursor, gateway->now()))
+                place = Cursors::encode(*kept);
+        parts_.runtime.shard(at).submit(
+            ShardId(0),
+            [place = std::move(place), to = std::move(to)]() mutable { to(std::move(place)); });
+    });
+}
+
+// On shard 0: of a cursor of another node.
+port::Task<> Gateways::fetch_place(uint64_t cursor, CursorFound found) {
+    found(co_await parts_.node.fetch_cursor(Cursors::node_of(cursor), 12, cursor));
+}
+
+}  // namespace asterias::app

@@ -1,0 +1,68 @@
+// app/server/gateways.h: the gateway and the doors of each shard of a process, and what passes
+// between the gateways: settings, cursors, pauses and the lines of MONITOR.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "app/config/load.h"
+#include "app/server/descriptors.h"
+#include "app/server/parameters.h"
+#include "app/server/records.h"
+#include "edge/all/doors.h"
+#include "edge/shared/gateway.h"
+#include "runtime/epoll/runtime.h"
+#include "service/node/node.h"
+
+namespace asterias::app {
+
+class Gateways {
+public:
+    // The references outlive the gateways.
+    struct Parts {
+        runtime::Runtime& runtime;
+        node::Node& node;
+        const config::Settings& settings;  // of the start
+        const config::Loaded& running;     // on shard 0
+        ConnectionLimits limits;
+        std::shared_ptr<runtime::Tls> tls;  // null without a certificate
+        edge::Guard& guard;
+        Parameters& parameters;
+        Registry& registry;
+        Log log;
+    };
+
+    explicit Gateways(Parts parts);
+
+    // On `shard`, when the node has started. The doors do not listen yet.
+    edge::Doors& open(ShardId shard);
+    // On any shard. A gateway takes what holds when it comes to it, so the last change wins.
+    void tune();
+    // On shard 0. What was accepted is answered, as far as that is possible soon.
+    port::Task<> close();
+
+private:
+    struct Opened {
+        std::unique_ptr<edge::Gateway> gateway;
+        std::unique_ptr<edge::Doors> doors;
+    };
+    using CursorFound = node::Node::CursorFound;
+
+    port::Shard& home() { return parts_.runtime.shard(ShardId(0)); }
+    edge::About about(ShardId shard);
+    edge::DoorHost host(ShardId shard);
+    Result<std::unique_ptr<port::Listener>> listen(ShardId shard, const port::Address& address,
+                                                   edge::Acceptor acceptor,
+                                                   std::function<size_t()> spare);
+    void find_cursor(ShardId asker, uint64_t cursor, edge::About::Found found);
+    void place_of(uint64_t cursor, CursorFound found);
+    port::Task<> fetch_place(uint64_t cursor, CursorFound found);
+
+    const Parts parts_;
+    SharedRecords records_;
+    std::vector<Opened> opened_;  // each belongs to its shard
+    bool closing_ = false;        // on shard 0, as the next one
+    port::Scope fetches_{home()};
+};
+
+}  // namespace asterias::app

@@ -1,0 +1,69 @@
+// asterias init: the directory of the first node of a cluster.
+#include <cstdio>
+
+#include "app/server/disk_size.h"
+#include "app/server/hopeless.h"
+#include "app/server/serve.h"
+#include "client/console/json_output.h"
+#include "client/console/log_sink.h"
+#include "client/operate.h"
+#include "runtime/epoll/runtime.h"
+#include "service/node/bootstrap.h"
+
+namespace asterias::app {
+
+namespace {
+
+// The arguments outlive the task.
+port::Task<> found_cluster(runtime::Runtime& runtime, const InitOptions& options,
+                           Result<void>& result) {
+    result = co_await node::init(runtime.shard(ShardId(0)), options.data, options.nodes,
+                                 options.keyspaces, options.shards);
+    runtime.stop();
+}
+
+}  // namespace
+
+int run_init(const InitOptions& options) {
+    if (const auto why = disk_too_small(options.data, disk_capacity(options.data)); !why.empty())
+        return Caller{"init", "--data", options.json}.fail(kRefused, why);
+    Registry registry;
+    auto sink = make_log_sink(LogLevel::Warn, LogForm::Human, "");
+    Log log(*sink, "init");
+    auto runtime = runtime::Runtime::create({}, registry, log);
+    if (!runtime) {
+        std::fprintf(stderr, "asterias init: %s\n", runtime.error().describe().c_str());
+        return kFailed;
+    }
+    Result<void> result;
+    std::unique_ptr<port::Scope> scope;
+    (*runtime)->run([&](port::Shard& shard) {
+        scope = std::make_unique<port::Scope>(shard);
+        scope->spawn("init", found_cluster(**runtime, options, result));
+    });
+    scope.reset();
+    if (!result) {
+        const Error& error = result.error();
+        return Caller{"init", "--data", options.json}.fail(error.code == Errc::InvalidArgument
+                                                               ? kUsage
+                                                           : is_hopeless(error) ? kRefused
+                                                                                : kFailed,
+                                                           error.describe());
+    }
+    if (options.json) {
+        print_json(json::Object()
+                       .add("data", options.data)
+                       .add("nodes", options.nodes)
+                       .add("shards", options.shards));
+        return kDone;
+    }
+    std::printf("A cluster of %u node%s begins in %s.\nStart it:       asterias serve --data %s\n",
+                options.nodes, options.nodes == 1 ? "" : "s", options.data.c_str(),
+                options.data.c_str());
+    if (options.nodes > 1)
+        std::printf("Then, %u more:  asterias serve --data DIR --join HOST:PEER_PORT\n",
+                    options.nodes - 1);
+    return kDone;
+}
+
+}  // namespace asterias::app

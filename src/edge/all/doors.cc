@@ -1,0 +1,95 @@
+#include "edge/all/doors.h"
+
+#include "edge/http/api.h"
+#include "edge/resp/door.h"
+#include "edge/shared/gateway.h"
+
+namespace asterias::edge {
+namespace {
+
+struct Row {
+    std::string_view name;
+    bool on_every_shard;  // else on the first one
+    std::unique_ptr<Door> (*make)(Gateway&, DoorOptions, const DoorSettings&);
+};
+
+// For a door without settings of its own.
+template <auto Make>
+std::unique_ptr<Door> plain(Gateway& gateway, DoorOptions options, const DoorSettings&) {
+    return Make(gateway, std::move(options));
+}
+
+template <auto Make, auto Member>
+std::unique_ptr<Door> with(Gateway& gateway, DoorOptions options, const DoorSettings& settings) {
+    auto own = settings.*Member;
+    static_cast<DoorOptions&>(own) = std::move(options);
+    return Make(gateway, std::move(own));
+}
+
+// HTTP is the first, so that it answers health checks while the other doors drain.
+constexpr Row kDoors[] = {
+    {"http", false, with<edge_http::make_door, &DoorSettings::http>},
+    {"resp", true, plain<edge_resp::make_door>},
+};
+
+}  // namespace
+
+Doors::Doors(Gateway& gateway, DoorHost host)
+    : gateway_(gateway), host_(std::move(host)), scope_(gateway.shard) {
+    for (const Row& row : kDoors)
+        if (row.on_every_shard || gateway.shard.id() == ShardId(0))
+            doors_.push_back({row.name, row.make(gateway, options_of(row.name), host_.settings)});
+    gateway.on_tuned = [this] {
+        for (const Entry& entry : doors_)
+            entry.door->tune();
+    };
+}
+
+Doors::~Doors() { gateway_.on_tuned = nullptr; }
+
+DoorOptions Doors::options_of(std::string_view name) {
+    DoorOptions options{.address = host_.address(name),
+                        .descriptors = [this, name] { return spare_for(name); }};
+    if (!host_.listen) return options;
+    options.listen = [this, name, spare = options.descriptors](const auto& at, Acceptor acceptor) {
+        acceptor.accept = shedding(name, std::move(acceptor.accept));
+        if (acceptor.encrypted) acceptor.encrypted = shedding(name, std::move(acceptor.encrypted));
+        return host_.listen(at, std::move(acceptor), spare);
+    };
+    return options;
+}
+
+size_t Doors::spare_for(std::string_view name) const {
+    size_t spare = host_.descriptors;
+    for (const Entry& entry : doors_)
+        if (entry.name != name) spare -= std::min(spare, entry.door->connections());
+    return spare;
+}
+
+port::AcceptHandler Doors::shedding(std::string_view name, port::AcceptHandler accept) {
+    return [this, name, take = std::move(accept)](auto connection) mutable {
+        take(std::move(connection));
+        for (const Entry& entry : doors_)
+            if (entry.name != name) entry.door->shed();
+    };
+}
+
+std::expected<void, Doors::Failure> Doors::listen() {
+    for (const Entry& entry : doors_)
+        if (auto listening = entry.door->listen(); !listening)
+            return std::unexpected(Failure{entry.name, listening.error()});
+    return {};
+}
+
+void Doors::close(port::Callback done) { scope_.spawn("doors.close", close_all(std::move(done))); }
+
+port::Task<> Doors::close_all(port::Callback done) {
+    gateway_.drain();
+    while (!doors_.empty()) {
+        co_await doors_.back().door->close();
+        doors_.pop_back();
+    }
+    gateway_.shard.post(std::move(done));
+}
+
+}  // namespace asterias::edge

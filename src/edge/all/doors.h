@@ -1,0 +1,65 @@
+// edge/all/doors.h: the doors of one shard, made from the list of all doors in doors.cc. A real node
+// and a simulated one open the same doors. Threading: one shard.
+#pragma once
+
+#include <expected>
+#include <vector>
+
+#include "edge/all/settings.h"
+#include "port/scope.h"
+
+namespace asterias::edge {
+
+class Gateway;
+
+// What the program around the doors decides.
+struct DoorHost {
+    // Of the door with this name. Its port is the setting NAME-port.
+    std::function<port::Address(std::string_view name)> address;
+    // As DoorOptions::listen. `spare` is DoorOptions::descriptors of that door.
+    std::function<Result<std::unique_ptr<port::Listener>>(const port::Address&, Acceptor,
+                                                          std::function<size_t()> spare)>
+        listen{};
+    size_t descriptors = SIZE_MAX;  // for the connections of all doors of the shard
+    DoorSettings settings{};
+};
+
+class Doors {
+public:
+    struct Failure {
+        std::string_view name;  // of the door
+        Error error;
+    };
+
+    // The gateway outlives the doors.
+    Doors(Gateway& gateway, DoorHost host);
+    ~Doors();
+
+    // Null if this shard has no such door.
+    template <typename Kind>
+    Kind* find() const {
+        for (const Entry& entry : doors_)
+            if (auto* door = dynamic_cast<Kind*>(entry.door.get())) return door;
+        return nullptr;
+    }
+    std::expected<void, Failure> listen();
+    // Drains the gateway, and closes the doors, the last one first. `done` may destroy this object.
+    void close(port::Callback done);
+
+private:
+    struct Entry {
+        std::string_view name;
+        std::unique_ptr<Door> door;
+    };
+    DoorOptions options_of(std::string_view name);
+    size_t spare_for(std::string_view name) const;
+    port::AcceptHandler shedding(std::string_view name, port::AcceptHandler accept);
+    port::Task<> close_all(port::Callback done);
+
+    Gateway& gateway_;
+    const DoorHost host_;
+    std::vector<Entry> doors_;
+    port::Scope scope_;
+};
+
+}  // namespace asterias::edge

@@ -1,0 +1,119 @@
+#include "edge/shared/client.h"
+
+#include <algorithm>
+
+#include "edge/shared/gateway.h"
+
+namespace asterias::edge {
+namespace {
+
+constexpr Duration kInfoPatience = seconds(1);
+
+}  // namespace
+
+Client::Client(Gateway& owner)
+    : gateway(owner), id(++owner.last_client), began(owner.now()), notes(owner.recorder, *this) {
+    gateway.clients.emplace_hint(gateway.clients.end(), id, this);
+}
+
+Client::~Client() {
+    postponed.give_up();
+    gateway.monitors.remove(*this);
+    gateway.clients.erase(id);
+}
+
+void Client::end() {
+    if (std::exchange(ended, true)) return;
+    postponed.give_up();
+    drop_wait(*this);
+    gateway.monitors.remove(*this);
+    on_end();
+}
+
+void Client::spend(size_t bytes) { share -= gateway.turn_budget.spend(share, bytes); }
+
+void Client::after(Duration delay, std::function<void()> action) const {
+    gateway.shard.timers().after(delay, while_alive(std::move(action)));
+}
+
+std::optional<std::string> Client::refusal(const resp::CommandSpec& spec,
+                                           const resp::Request& request) const {
+    if (user.reads_only && needs_all_rights(spec))
+        return "NOPERM this user has no permissions to run the '" + std::string(spec.name) +
+               "' command";
+    const size_t largest = gateway.argument_bytes_max();
+    if (request.content_bytes() > largest &&
+        std::ranges::any_of(request, [&](const Bytes& a) { return a.size() > largest; }))
+        return "ERR value is longer than value-bytes-max (" +
+               std::to_string(gateway.options.value_bytes_max) + " bytes)";
+    return std::nullopt;
+}
+
+bool Client::start(const resp::CommandSpec& spec, const resp::Request& request) {
+    if (spec.by == resp::CommandClass::Keyed)
+        start_on_keys(spec, request, nullptr);
+    else if (spec.by == resp::CommandClass::Span)
+        run_span(*this, spec, request);
+    else if (spec.id == resp::CommandId::AsteriasRequest)
+        start_numbered(request);
+    else if (spec.id == resp::CommandId::Info && Info::tells_keyspaces(request) &&
+             !gateway.command_budget.full())
+        run_info(*this, request);
+    else
+        return false;
+    return true;
+}
+
+void Client::start_on_keys(const resp::CommandSpec& spec, const resp::Request& request,
+                           kv::ClientRequest* identity) {
+    if (gateway.command_budget.refuses()) return refuse_busy();
+    auto translated = kv::translate(spec, request, database, gateway.limits());
+    if (auto* refused = std::get_if<Refused>(&translated)) return refuse(refused->text);
+    auto& [command, show] = std::get<kv::Translated>(translated);
+    if (spec.id == resp::CommandId::Restore && !command.values.empty())
+        spend(command.values[0].size());  // it was inflated here
+    // The first reply to a numbered request is final, so such a request cannot wait.
+    if (identity)
+        command.request = std::move(*identity);
+    else if (spec.flags & resp::kBlocking && may_wait)
+        return wait_for(*this, spec, std::move(command));
+    send(std::move(command), show);
+}
+
+// ASTERIAS.REQUEST client sequence command...: exactly once, over reconnects and nodes.
+void Client::start_numbered(const resp::Request& request) {
+    auto sequence = resp::integer_argument(request[2]);
+    if (auto* error = std::get_if<resp::ArgumentError>(&sequence)) return refuse(error->text);
+    if (std::get<int64_t>(sequence) <= 0 || request[1].empty() || request[1].size() > 256)
+        return refuse(
+            "ERR ASTERIAS.REQUEST takes a client id of 1 to 256 bytes and a sequence above 0");
+    resp::Request inner;
+    for (size_t i = 3; i < request.size(); ++i)
+        inner.push_back(request[i]);
+    auto resolved = resp::resolve_command(inner);
+    if (auto* refused = std::get_if<resp::CommandRefused>(&resolved)) return refuse(refused->text);
+    kv::ClientRequest identity{request[1], static_cast<uint64_t>(std::get<int64_t>(sequence))};
+    start_on_keys(*std::get<const resp::CommandSpec*>(resolved), inner, &identity);
+}
+
+// The completion has three words, so that it needs no allocation.
+void Client::execute(uint32_t tag, kv::Command&& command, size_t held) {
+    const auto bytes = static_cast<uint32_t>(execute::bytes_of(command) + held);
+    // Charged until the answer is there, whether or not the client still is.
+    gateway.command_budget.charge(bytes);
+    gateway.reply_budget.asked();
+    const bool info = command.op == kv::Op::Count && command.number == 1;
+    const Duration most = gateway.options.command_timeout;
+    gateway.strategy.execute({std::move(command), execute::Bound::Linearizable,
+                              info ? std::min(most, kInfoPatience) : most, execute::StreamId(id)},
+                             [owner = gateway.anchor.weak(), client = anchor.weak(), tag,
+                              bytes](execute::Outcome&& outcome) {
+                                 if (!owner.get()) return;
+                                 owner.get()->command_budget.release(bytes);
+                                 owner.get()->reply_budget.answered(outcome.reply.content_bytes());
+                                 if (client.get())
+                                     client.get()->on_outcome(tag, std::move(outcome));
+                             });
+}
+
+}  // namespace asterias::edge

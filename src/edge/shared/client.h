@@ -1,0 +1,117 @@
+// edge/shared/client.h: a client of any door, as the gateway sees it: who it is, what it has
+// chosen, and where its replies go. Most doors use Gateway::run(), which makes a client for each
+// call. A door whose connections have state and many commands under way derives its own.
+// Threading: one shard. A client is destroyed before its gateway.
+#pragma once
+
+#include <array>
+#include <memory>
+#include <string>
+
+#include "edge/shared/pause.h"
+#include "edge/shared/records/recorder.h"
+
+namespace asterias::edge {
+
+// A command that needs several answers of the store, such as BLPOP or SCAN. It begins when all
+// earlier commands of its client are answered, and no later one begins before it has ended.
+class Steps {
+public:
+    virtual ~Steps() = default;
+    virtual void begin() = 0;
+    // Receives an answer of the store. Returns true if `reply` is now the reply of the command.
+    virtual bool take(kv::Reply& reply, const execute::Listing* listing) = 0;
+    // True if the command may wait for ever.
+    virtual bool blocks() const { return false; }
+
+    uint32_t tag = 0;                  // set by the door, for Client::ask()
+    std::optional<Instant> restarted;  // the time before this does not count for the slow log
+};
+
+class Wait;
+
+class Client {
+public:
+    // What CLIENT LIST and MEMORY STATS show of the connection.
+    struct Details {
+        int protocol = 3;
+        std::array<size_t, pubsub::kLastKind> subscriptions{};
+        std::optional<size_t> queued;  // commands, if a transaction is open
+        size_t queued_bytes = 0, query_bytes = 0;
+        size_t request_bytes = 0, reply_bytes = 0, unsent_bytes = 0;
+
+        bool subscribed() const { return subscriptions != Details().subscriptions; }
+    };
+
+    explicit Client(Gateway& owner);
+    Client(const Client&) = delete;
+    virtual ~Client();
+
+    // The error if the user may not run the command, or if an argument is too long.
+    std::optional<std::string> refusal(const resp::CommandSpec& spec,
+                                       const resp::Request& request) const;
+    // Starts a command that needs the store; its reply comes through one of the methods below.
+    // Returns false, and does nothing, for any other command.
+    bool start(const resp::CommandSpec& spec, const resp::Request& request);
+    // Sends a command to the store, with the deadline of the gateway. on_outcome() receives `tag`
+    // and the answer. The command and `held` further bytes are charged until then.
+    void execute(uint32_t tag, kv::Command&& command, size_t held);
+    // Counts the work on so many bytes against `share`.
+    void spend(size_t bytes);
+    // Ends at once. The client is destroyed later, never inside this call.
+    void end();
+    // Wraps a callback, so that it does nothing once this client is destroyed.
+    template <typename Action>
+    auto while_alive(Action action) const {
+        return [self = anchor.weak(), action](auto... arguments) {
+            if (self.get()) action(std::move(arguments)...);
+        };
+    }
+    void after(Duration delay, std::function<void()> action) const;
+
+    // The door's part. One of these four answers the present command.
+    virtual void refuse(std::string_view error) = 0;
+    virtual void refuse_busy() { refuse(execute::kBusyMemory); }
+    virtual void send(kv::Command&& command, Show show) = 0;
+    virtual void begin(std::unique_ptr<Steps> steps, Show show) = 0;
+    // As execute(), for Steps.
+    virtual void ask(uint32_t tag, kv::Command&& command, size_t held) {
+        execute(tag, std::move(command), held);
+    }
+    virtual void on_outcome(uint32_t tag, execute::Outcome&& outcome) = 0;
+    // The answer that ask_listeners() did not have at once.
+    virtual void on_listeners(kv::Reply reply) = 0;
+    // The end of a wait for a pause, for ReplyBudget, and for TurnBudget.
+    virtual void resume(const resp::CommandSpec& spec, resp::Request&& request) = 0;
+    virtual void on_room() = 0;
+    virtual void on_turn() = 0;
+    virtual void on_end() = 0;
+    virtual const port::PeerIdentity& peer() const = 0;
+    virtual Details details() const { return {}; }
+
+    Gateway& gateway;
+    const uint64_t id;
+    User user{kDefaultUser};
+    std::string name;
+    uint16_t database = 0;
+    bool may_wait = true;       // false: BLPOP answers at once
+    bool keeps_cursor = false;  // the cursor of a SCAN stays valid when the next one is used
+    bool monitoring = false;    // set by Monitors
+    bool ending = false;        // it sends no more commands, and waits for no element
+    bool ended = false;         // set by end()
+    const Instant began;
+    Instant active = began;  // when the last command came
+    const resp::CommandSpec* last_command = nullptr;
+    size_t share = 0;      // of TurnBudget: what it may still spend in this turn
+    Wait* wait = nullptr;  // its blocking command
+    Notes notes;
+    Postponed postponed{*this};
+    Anchor<Client> anchor{*this};
+
+private:
+    void start_on_keys(const resp::CommandSpec& spec, const resp::Request& request,
+                       kv::ClientRequest* identity);
+    void start_numbered(const resp::Request& request);
+};
+
+}  // namespace asterias::edge

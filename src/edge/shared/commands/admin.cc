@@ -1,0 +1,210 @@
+#include "edge/shared/commands/admin.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include "base/glob.h"
+#include "edge/shared/gateway.h"
+#include "proto/resp/command_info.h"
+#include "proto/resp/errors.h"
+#include "proto/resp/reply_parser.h"
+
+namespace asterias::edge {
+
+using resp::CommandId;
+
+namespace {
+
+constexpr std::string_view kTooManyArguments =
+    "ERR too many arguments: a command about the node takes at most 1000 (local-arguments-max)";
+
+// proto/resp makes the replies of COMMAND and HELP only as bytes.
+kv::Reply from_value(const resp::Value& value) {
+    using enum resp::ValueKind;
+    using Shape = kv::Reply::Kind;
+    constexpr std::pair<resp::ValueKind, Shape> kShapes[] = {
+        {Simple, Shape::Status}, {Error, Shape::Error}, {Integer, Shape::Integer},
+        {Bulk, Shape::Bulk},     {Array, Shape::Array}, {Map, Shape::Map},
+        {Set, Shape::Set}};
+    kv::Reply reply{Shape::Nil, value.integer, value.text, {}};
+    for (const auto& [kind, shape] : kShapes)
+        if (kind == value.kind) reply.kind = shape;
+    for (const resp::Value& item : value.items)
+        reply.items.push_back(from_value(item));
+    return reply;
+}
+
+kv::Reply from_table(const std::function<void(resp::ReplyWriter&)>& write) {
+    Chain bytes;
+    resp::ReplyWriter writer(bytes, resp::ProtocolVersion::Resp3);
+    write(writer);
+    size_t at = 0;
+    return from_value(std::get<resp::Value>(resp::ReplyParser().next(bytes.flatten(), at)));
+}
+
+kv::Reply time_of(WallTime now) {
+    return list_of({bulk_of(std::to_string(now.micros / 1000000)),
+                    bulk_of(std::to_string(now.micros % 1000000))});
+}
+
+kv::Reply debug(const resp::CommandSpec& spec, const resp::Request& request) {
+    if (is_sleep(spec, request)) return kv::Reply::ok();
+    if (request.size() != 2 || !is(request[1], "help"))
+        return error_of(wrong_form(request, "DEBUG"));
+    return list_of(
+        {kv::Reply::status("DEBUG SLEEP <seconds>"),
+         kv::Reply::status("    Pauses this connection for the given time, at most one minute.")});
+}
+
+kv::Reply set_config(Gateway& gateway, const resp::Request& request) {
+    if (request.size() % 2 == 1) return error_of(resp::kSyntaxError);
+    std::vector<Parameters::Value> wanted;
+    for (size_t i = 2; i < request.size(); i += 2)
+        wanted.push_back({request[i].str(), request[i + 1].str()});
+    if (!gateway.options.parameters)
+        return error_of("ERR Unknown option or number of arguments for CONFIG SET - '" +
+                        wanted[0].name + "'");
+    auto done = gateway.options.parameters->set(wanted);
+    if (auto* refused = std::get_if<Parameters::Refused>(&done)) return error_of(refused->text);
+    gateway.tune(std::get<Live>(done));
+    return kv::Reply::ok();
+}
+
+// These two follow from the keyspace `default`, not from a setting of this node.
+void fill_in_limit(const About& about, Parameters::Value& parameter) {
+    if (!parameter.name.starts_with("maxmemory") || !about.process) return;
+    const Process process = about.process();
+    if (parameter.name == "maxmemory") parameter.value = std::to_string(process.keyspace_bytes_max);
+    if (parameter.name == "maxmemory-policy") parameter.value = process.eviction_policy();
+}
+
+kv::Reply get_config(Gateway& gateway, const resp::Request& request) {
+    std::vector<Glob> patterns;
+    for (const auto& pattern : request.arguments().subspan(2)) {
+        if (pattern.size() > kGlobBytesMax) return error_of(kGlobTooLong);
+        patterns.emplace_back(pattern.view(), GlobCase::Ignored);
+    }
+    kv::Reply found = kv::Reply::list(kv::Reply::Kind::Map);
+    if (gateway.options.parameters)
+        for (auto& parameter : gateway.options.parameters->all())
+            for (size_t i = 0; i < patterns.size(); ++i) {
+                if (!patterns[i].matches(parameter.name)) continue;
+                fill_in_limit(gateway.about, parameter);
+                // Like Redis, return the name as the client wrote it.
+                if (is(request[i + 2], parameter.name)) parameter.name = request[i + 2].str();
+                found.items.push_back(bulk_of(parameter.name));
+                found.items.push_back(bulk_of(parameter.value));
+                break;
+            }
+    return found;
+}
+
+kv::Reply config(Gateway& gateway, const resp::CommandSpec& spec, const resp::Request& request) {
+    switch (spec.id) {
+        case CommandId::ConfigGet:
+            return get_config(gateway, request);
+        case CommandId::ConfigSet:
+            return set_config(gateway, request);
+        case CommandId::ConfigResetStat:
+            gateway.info.reset_figures();
+            return kv::Reply::ok();
+        default:
+            return help_of(CommandId::Config);
+    }
+}
+
+}  // namespace
+
+kv::Reply help_of(CommandId container) {
+    return from_table(
+        [=](auto& writer) { resp::write_help(writer, resp::command_spec(container)); });
+}
+
+kv::Reply run_local(Client& client, const resp::CommandSpec& spec, const resp::Request& request) {
+    Gateway& gateway = client.gateway;
+    // COMMAND has limits of its own.
+    if (request.size() > kLocalArgumentsMax && spec.container != CommandId::Command)
+        return kv::Reply::error(kTooManyArguments);
+    switch (spec.container) {
+        case CommandId::Ping:
+            if (request.size() > 2) return error_of(resp::wrong_arity(spec));
+            return request.size() > 1 ? kv::Reply::bulk(request[1]) : kv::Reply::status("PONG");
+        case CommandId::Echo:
+            return kv::Reply::bulk(request[1]);
+        case CommandId::Select: {
+            auto n = resp::database_argument(request[1], gateway.options.databases);
+            if (auto* error = std::get_if<resp::ArgumentError>(&n)) return error_of(error->text);
+            client.database = static_cast<uint16_t>(std::get<int64_t>(n));
+            return kv::Reply::ok();
+        }
+        case CommandId::Time:
+            return time_of(gateway.shard.clock().wall());
+        case CommandId::Info:
+            return bulk_of(gateway.info.text(request));
+        case CommandId::Lolwut:
+            return lolwut(gateway, request);
+        case CommandId::Client:
+            return client_command(client, spec, request);
+        case CommandId::Config:
+            return config(gateway, spec, request);
+        case CommandId::SlowLog:
+            return slow_log(gateway, spec, request);
+        case CommandId::Latency:
+            return latency(gateway, spec, request);
+        case CommandId::Debug:
+            return debug(spec, request);
+        case CommandId::Command:
+            return from_table(
+                [&](auto& writer) { resp::write_command_reply(writer, spec, request); });
+        case CommandId::Memory:
+            return memory(gateway, spec);
+        case CommandId::Object:
+            return help_of(spec.container);
+        case CommandId::Unwatch:  // of a transaction, whose EXEC has done so
+            return kv::Reply::ok();
+        default:
+            return error_of("ERR '" + std::string(spec.name) + "' is not supported yet");
+    }
+}
+
+Show show_of_local(const resp::CommandSpec& spec) {
+    using enum CommandId;
+    constexpr CommandId kTexts[] = {Info,         Lolwut,        ClientInfo,  ClientList,
+                                    MemoryDoctor, LatencyDoctor, LatencyGraph};
+    return std::ranges::count(kTexts, spec.id) > 0 ? Show::Text : Show::AsIs;
+}
+
+size_t work_of(const Gateway& gateway, const resp::CommandSpec& spec, size_t written) {
+    constexpr size_t kOfByte = 16, kOfSession = 32, kShort = 1024;
+    size_t work = written < kShort ? 0 : written * kOfByte;
+    if (!(spec.flags & resp::kFast) || spec.id == CommandId::Lolwut) work += kWorkOfLocal;
+    if (spec.id == CommandId::ClientList || spec.id == CommandId::ClientKill)
+        work += gateway.clients.size() * kOfSession;
+    return work;
+}
+
+bool may_debug(const Client& client) {
+    if (client.gateway.options.debug != DebugFor::Loopback)
+        return client.gateway.options.debug == DebugFor::Everybody;
+    // A certificate's subject says nothing of the address.
+    const auto& peer = client.peer();
+    return !peer.authenticated &&
+           (peer.name.starts_with("127.0.0.1:") || peer.name.starts_with("[::1]:"));
+}
+
+bool is_sleep(const resp::CommandSpec& spec, const resp::Request& request) {
+    return spec.id == CommandId::Debug && request.size() == 3 && is(request[1], "sleep");
+}
+
+Duration sleep_of(const resp::CommandSpec& spec, const resp::Request& request) {
+    if (!is_sleep(spec, request)) return {};
+    const std::string_view text = request[2].view();
+    double wanted = 0;  // as Redis: what is no number is 0
+    std::from_chars(text.data(), text.data() + text.size(), wanted);
+    const double most = std::chrono::duration<double>(kSleepMost).count();
+    if (!(wanted > 0)) return {};
+    return std::chrono::duration_cast<Duration>(
+        std::chrono::duration<double>(std::min(wanted, most)));
+}
+
+}  // namespace asterias::edge

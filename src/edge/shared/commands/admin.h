@@ -1,0 +1,39 @@
+// edge/shared/commands/admin.h: commands about the clients or the node. The gateway answers them at
+// once, without the store, and they keep no state of their own.
+#pragma once
+
+#include "edge/shared/context.h"
+#include "edge/shared/request.h"
+
+namespace asterias::edge {
+
+inline constexpr size_t kLocalArgumentsMax = 1000;  // local-arguments-max
+inline constexpr size_t kWorkOfLocal = 16 * 1024;
+
+// Requires: DEBUG SLEEP has slept.
+kv::Reply run_local(Client& client, const resp::CommandSpec& spec, const resp::Request& request);
+// Whether the reply is a text for people.
+Show show_of_local(const resp::CommandSpec& spec);
+// The work of such a command, in bytes as Client::spend() takes them, because a short request may
+// need a long reply. Returns 0 if the command costs no more than others.
+size_t work_of(const Gateway& gateway, const resp::CommandSpec& spec, size_t written);
+
+kv::Reply help_of(resp::CommandId container);
+kv::Reply client_command(Client& client, const resp::CommandSpec& spec,
+                         const resp::Request& request);
+kv::Reply slow_log(Gateway& gateway, const resp::CommandSpec& spec, const resp::Request& request);
+kv::Reply latency(Gateway& gateway, const resp::CommandSpec& spec, const resp::Request& request);
+kv::Reply memory(const Gateway& gateway, const resp::CommandSpec& spec);
+kv::Reply lolwut(const Context& gateway, const resp::Request& request);
+
+bool may_debug(const Client& client);
+inline constexpr std::string_view kNoDebug =
+    "ERR DEBUG command not allowed. If the enable-debug-command option is set to \"local\", you "
+    "can run it from a local connection, otherwise you need to set this option in the "
+    "configuration file, and then restart the server.";
+inline constexpr Duration kSleepMost = seconds(60);
+bool is_sleep(const resp::CommandSpec& spec, const resp::Request& request);
+// What DEBUG SLEEP asks for, kSleepMost at most, or zero for any other command.
+Duration sleep_of(const resp::CommandSpec& spec, const resp::Request& request);
+
+}  // namespace asterias::edge

@@ -1,0 +1,174 @@
+#include "edge/shared/commands/batch.h"
+
+#include "edge/shared/commands/admin.h"
+#include "edge/shared/commands/messages.h"
+#include "edge/shared/gateway.h"
+
+namespace asterias::edge {
+
+using resp::CommandClass;
+using resp::CommandId;
+
+namespace {
+
+// Answers of an EXEC that this node gives from what it knows: transaction-local-bytes-max. The
+// last may be beyond it.
+constexpr size_t kLocalBytesMax = 8 * 1024 * 1024;
+
+// Commands about the node that EXEC runs in one go: transaction-local-commands-max.
+constexpr size_t kLocalCommandsMax = 64;
+
+size_t transaction_bytes_max(const Context& gateway) { return 2 * gateway.options.value_bytes_max; }
+
+std::string too_long(size_t bytes_max) {
+    return "ERR the transaction is too large: it may have at most " +
+           std::to_string(kTransactionCommandsMax) + " commands, and " + std::to_string(bytes_max) +
+           " bytes in total (transaction-commands-max, transaction-bytes-max)";
+}
+
+constexpr std::string_view kTooMuchAboutNode =
+    "ERR the transaction may have at most 64 commands about the node "
+    "(transaction-local-commands-max)";
+constexpr std::string_view kRepliesTooLong =
+    "ERR not executed: the replies before it are too long (transaction-local-bytes-max)";
+
+// True for commands that only return information. If the replies of a transaction are too long,
+// these are refused. All others run in any case.
+bool only_tells(const resp::CommandSpec& spec) {
+    switch (spec.id) {
+        case CommandId::Auth:
+        case CommandId::Select:
+        case CommandId::Hello:
+        case CommandId::ClientSetName:
+        case CommandId::ClientKill:
+        case CommandId::ClientPause:
+        case CommandId::ClientUnpause:
+            return false;
+        default:
+            return spec.by != CommandClass::Message || spec.container == CommandId::PubSub;
+    }
+}
+
+kv::Translation translate_part(const Queued& part, uint16_t database,
+                               const kv::TranslateLimits& limits) {
+    if (part.spec->by == CommandClass::Keyed)
+        return kv::translate(*part.spec, part.request, database, limits);
+    auto flush = translate_span(*part.spec, part.request, database);
+    if (auto* refused = std::get_if<Refused>(&flush)) return std::move(*refused);
+    return kv::Translated{std::move(std::get<SpanAsked>(flush).command)};
+}
+
+}  // namespace
+
+size_t content_bytes(const kv::Command& command) {
+    size_t bytes = 0;
+    for (const auto* list : {&command.keys, &command.values})
+        for (const auto& piece : *list)
+            bytes += piece.size();
+    return bytes;
+}
+
+std::optional<std::string> Queue::refusal(const resp::CommandSpec& spec,
+                                          const resp::Request& request) {
+    if (const auto wrong = check_names(spec, request); !wrong.empty()) return std::string(wrong);
+    const bool reads_all = spec.by == CommandClass::Span && !(spec.flags & resp::kWrite);
+    if (reads_all || spec.id == CommandId::AsteriasRequest ||
+        spec.id == CommandId::AsteriasRestore || spec.id == CommandId::ClientReply)
+        return "ERR '" + std::string(spec.name) + "' cannot be used inside MULTI";
+    return std::nullopt;
+}
+
+// A queued command is kept for as long as the client likes, so it is charged, and holds no read
+// buffer that is much larger than itself.
+std::optional<std::string> Queue::add(Gateway& gateway, const resp::CommandSpec& spec,
+                                      const resp::Request& request) {
+    if (commands.size() == kTransactionCommandsMax ||
+        content_bytes + request.content_bytes() > transaction_bytes_max(gateway))
+        return too_long(transaction_bytes_max(gateway));
+    if (gateway.command_budget.refuses()) return std::string(execute::kBusyMemory);
+    const bool local = spec.by == CommandClass::Local && work_of(gateway, spec, 0) > 0;
+    if (local && local_commands == kLocalCommandsMax) return std::string(kTooMuchAboutNode);
+    local_commands += local;
+    const Queued& queued = commands.emplace_back(&spec, compacted(request));
+    gateway.command_budget.charge(queued.bytes());
+    bytes += queued.bytes();
+    content_bytes += request.content_bytes();
+    return std::nullopt;
+}
+
+std::variant<Batch::Prepared, Refused> Batch::prepare(Client& client, std::vector<Watched> watched,
+                                                      Queue queue, const resp::Request& exec) {
+    Gateway& gateway = client.gateway;
+    gateway.command_budget.release(queue.bytes);
+    if (queue.local_commands > 0) client.spend(queue.local_commands * kWorkOfLocal);
+    Prepared prepared{{.op = kv::Op::Batch}, {}};
+    auto& [command, batch] = prepared;
+    if (gateway.monitors.any()) batch.shown_ = shown_exec(client, queue.commands, exec);
+    for (auto& [key, database, version] : watched)
+        command.batch.push_back({.op = kv::Op::IfVersion,
+                                 .database = database,
+                                 .number = version,
+                                 .keys = {std::move(key)}});
+    uint16_t database = client.database;
+    size_t content = 0;  // may exceed that of the arguments, because RESTORE inflates its value
+    for (Queued& part : queue.commands) {
+        if (part.spec->by != CommandClass::Keyed && part.spec->by != CommandClass::Span) {
+            // SELECT applies to the commands behind it. The client itself changes at the end.
+            if (part.spec->id == CommandId::Select) {
+                const auto n = resp::database_argument(part.request[1], gateway.options.databases);
+                if (const auto* number = std::get_if<int64_t>(&n))
+                    database = static_cast<uint16_t>(*number);
+            }
+            batch.sleep_ = std::min(batch.sleep_ + sleep_of(*part.spec, part.request), kSleepMost);
+            batch.local_bytes_ += part.bytes();
+            batch.parts_.emplace_back(std::move(part));
+            continue;
+        }
+        auto translated = translate_part(part, database, gateway.limits());
+        if (auto* refused = std::get_if<Refused>(&translated)) {
+            batch.parts_.emplace_back(NotRun{std::move(refused->text), part.spec});
+            continue;
+        }
+        auto& made = std::get<kv::Translated>(translated);
+        content += content_bytes(made.command);
+        if (content > transaction_bytes_max(gateway))
+            return Refused{too_long(transaction_bytes_max(gateway))};
+        batch.parts_.emplace_back(Stored{made.show, part.spec});
+        command.batch.push_back(std::move(made.command));
+    }
+    return prepared;
+}
+
+bool Batch::ran(Client& client, const kv::Reply& stored) {
+    const bool done = stored.kind == kv::Reply::Kind::Array;
+    const Shown shown = std::exchange(shown_, {});
+    if (done) client.gateway.monitors.show(shown.queued);
+    client.gateway.monitors.show(shown.itself);
+    return done;
+}
+
+bool Batch::emit(Client& client, kv::Reply& stored, uint64_t micros, Output& output) {
+    Recorder& recorder = client.gateway.recorder;
+    for (; next_ < parts_.size(); ++next_) {
+        if (const auto* part = std::get_if<Stored>(&parts_[next_])) {
+            CHECK(next_stored_ < stored.items.size(), "a batch answers each of its commands");
+            kv::Reply& one = stored.items[next_stored_++];
+            recorder.ran(*part->spec, micros, one.kind == kv::Reply::Kind::Error);
+            output.put(std::move(one), part->show);
+        } else if (const auto* not_run = std::get_if<NotRun>(&parts_[next_])) {
+            recorder.ran(*not_run->spec, 0, true);
+            output.put(error_of(not_run->error), Show::AsIs);
+        } else if (Queued& local = asking(); emitted_ > kLocalBytesMax && only_tells(*local.spec)) {
+            output.put(kv::Reply::error(kRepliesTooLong), Show::AsIs);
+        } else {
+            if (!ask_listeners(client, local, true)) return false;
+            const auto stopwatch = client.notes.start(*local.spec);
+            emitted_ += output.run(local);
+            client.notes.stop(stopwatch, *local.spec, local.request,
+                              sleep_of(*local.spec, local.request));
+        }
+    }
+    return true;
+}
+
+}  // namespace asterias::edge

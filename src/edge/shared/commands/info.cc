@@ -1,0 +1,240 @@
+#include "edge/shared/commands/info.h"
+
+#include <algorithm>
+#include <cstdio>
+
+#include "edge/shared/commands/admin.h"
+
+namespace asterias::edge {
+
+namespace {
+
+std::string line(std::string_view name, std::string_view value) {
+    return std::string(name) + ":" + std::string(value) + "\r\n";
+}
+std::string line(std::string_view name, uint64_t value) {
+    return line(name, std::to_string(value));
+}
+
+std::string with_digits(double value, int digits) {
+    char text[64];
+    const int n = std::snprintf(text, sizeof text, "%.*f", digits, value);
+    return {text, static_cast<size_t>(std::clamp(n, 0, 63))};
+}
+
+std::string in_units(uint64_t bytes) {
+    if (bytes < 1024) return std::to_string(bytes) + "B";
+    auto value = static_cast<double>(bytes);
+    for (const char* unit : {"K", "M", "G"}) {
+        value /= 1024;
+        if (value < 1024 || *unit == 'G') return with_digits(value, 2) + unit;
+    }
+    return "";
+}
+
+std::string info_cpu(const Process& p) {
+    return line("used_cpu_sys", with_digits(p.system_time, 6)) +
+           line("used_cpu_user", with_digits(p.user, 6)) +
+           line("used_cpu_sys_children", with_digits(p.children_system, 6)) +
+           line("used_cpu_user_children", with_digits(p.children_user, 6));
+}
+
+std::string info_commands(const Records& records) {
+    std::string out;
+    for (const auto& spec : resp::command_table()) {
+        const CommandSums s = records.sums(spec.id);
+        if (s.calls + s.rejected == 0) continue;
+        const double each =
+            s.calls ? static_cast<double>(s.micros) / static_cast<double>(s.calls) : 0;
+        out += "cmdstat_" + std::string(spec.name) + ":calls=" + std::to_string(s.calls) +
+               ",usec=" + std::to_string(s.micros) + ",usec_per_call=" + with_digits(each, 2) +
+               ",rejected_calls=" + std::to_string(s.rejected) +
+               ",failed_calls=" + std::to_string(s.failed) + "\r\n";
+    }
+    return out;
+}
+
+std::string info_errors(const Records& records) {
+    std::string out;
+    for (const auto& [code, count] : records.error_codes())
+        out += line("errorstat_" + code, "count=" + std::to_string(count));
+    return out;
+}
+
+std::string info_latencies(const Records& records) {
+    std::string out;
+    for (const auto& spec : resp::command_table()) {
+        const CommandSums s = records.sums(spec.id);
+        if (s.calls == 0) continue;
+        const auto micros = [&s](double q) {
+            return std::to_string(s.quantile_micros(q)) + ".000";
+        };
+        out += line("latency_percentiles_usec_" + std::string(spec.name),
+                    "p50=" + micros(0.5) + ",p99=" + micros(0.99) + ",p99.9=" + micros(0.999));
+    }
+    return out;
+}
+
+// What somebody asked for.
+struct Wanted {
+    bool fallback = false, all = false, everything = false;
+
+    explicit Wanted(const resp::Request& request) : request_(request) {
+        fallback = request.size() == 1 || named("default");
+        everything = named("everything");
+        all = everything || named("all");
+    }
+    bool named(std::string_view name) const {
+        return std::ranges::any_of(request_.arguments().subspan(1), [name](const Bytes& word) {
+            return resp::equals_ignoring_case(name, word.view());
+        });
+    }
+
+private:
+    const resp::Request& request_;
+};
+
+enum class Told : unsigned char { Always, InAll, InEverything };
+
+}  // namespace
+
+std::string Info::info_server() const {
+    const auto uptime =
+        std::chrono::duration_cast<std::chrono::seconds>(gateway_.now() - started_).count();
+    const Process process = gateway_.about.process ? gateway_.about.process() : Process{};
+    return line("redis_version", kRedisVersion) + line("redis_mode", "standalone") +
+           line("asterias_version", gateway_.about.version) + line("os", process.system) +
+           line("arch_bits", uint64_t{8 * sizeof(void*)}) + line("multiplexing_api", "epoll") +
+           line("process_id", static_cast<uint64_t>(process.id)) +
+           line("tcp_port", uint64_t{gateway_.redis_address.port}) +
+           line("server_time_usec", static_cast<uint64_t>(gateway_.shard.clock().wall().micros)) +
+           line("uptime_in_seconds", static_cast<uint64_t>(uptime)) +
+           line("uptime_in_days", static_cast<uint64_t>(uptime / 86400));
+}
+
+std::string Info::info_clients() const {
+    return line("connected_clients", static_cast<uint64_t>(gateway_.metrics.connected.value())) +
+           line("maxclients",
+                uint64_t{gateway_.options.connections_max} * gateway_.shard.shard_count()) +
+           line("blocked_clients", static_cast<uint64_t>(gateway_.metrics.blocked.value())) +
+           line("tracking_clients", uint64_t{0});
+}
+
+std::string Info::info_memory(const Process& p) const {
+    return line("used_memory", p.memory) + line("used_memory_human", in_units(p.memory)) +
+           line("used_memory_rss", p.memory) + line("used_memory_rss_human", in_units(p.memory)) +
+           line("used_memory_peak", p.memory_peak) +
+           line("used_memory_peak_human", in_units(p.memory_peak)) +
+           line("total_system_memory", p.machine_memory) +
+           line("total_system_memory_human", in_units(p.machine_memory)) +
+           line("maxmemory", p.keyspace_bytes_max) +
+           line("maxmemory_human", in_units(p.keyspace_bytes_max)) +
+           line("maxmemory_policy", p.eviction_policy()) + line("mem_fragmentation_ratio", "1.00") +
+           line("asterias_cache", p.cache.bytes) +
+           line("asterias_cache_human", in_units(p.cache.bytes)) +
+           line("asterias_cache_max", p.cache.bytes_max) +
+           line("asterias_cache_max_human", in_units(p.cache.bytes_max)) +
+           line("asterias_cache_hit_rate", with_digits(p.cache.hit_rate, 3));
+}
+
+std::string Info::info_stats(const Records& records) const {
+    const auto since = [&records](std::string_view name, uint64_t value) {
+        return line(name, value - records.base(name));
+    };
+    std::string out =
+        since("total_connections_received", gateway_.metrics.accepted.value()) +
+        since("total_commands_processed", gateway_.metrics.commands.value()) +
+        since("rejected_connections", gateway_.metrics.refused.value()) +
+        since("expired_keys", gateway_.about.expired ? gateway_.about.expired->value() : 0) +
+        since("evicted_keys", gateway_.about.evicted ? gateway_.about.evicted->value() : 0);
+    if (const auto* messages = gateway_.about.messages)
+        out += line("pubsub_channels", messages->name_count(pubsub::Kind::Channel)) +
+               line("pubsub_patterns", messages->name_count(pubsub::Kind::Pattern)) +
+               line("pubsubshard_channels", messages->name_count(pubsub::Kind::Shard));
+    return out + line("total_error_replies", records.errors());
+}
+
+void Info::reset_figures() {
+    recorder_.with_records([this](Records& records) {
+        records.reset();
+        records.base("total_connections_received") = gateway_.metrics.accepted.value();
+        records.base("total_commands_processed") = gateway_.metrics.commands.value();
+        records.base("rejected_connections") = gateway_.metrics.refused.value();
+        records.base("expired_keys") = gateway_.about.expired ? gateway_.about.expired->value() : 0;
+        records.base("evicted_keys") = gateway_.about.evicted ? gateway_.about.evicted->value() : 0;
+    });
+}
+
+bool Info::tells_keyspaces(const resp::Request& request) {
+    const Wanted wanted(request);
+    return request.size() <= kLocalArgumentsMax &&
+           (wanted.fallback || wanted.all || wanted.named("keyspace"));
+}
+
+// Of all keyspaces together, as DBSIZE counts; of deadlines nobody keeps an average.
+std::string Info::info_keyspace() const {
+    std::string out;
+    for (const auto& [database, figures] : keyspace_figures_)
+        if (figures.keys > 0)
+            out += line("db" + std::to_string(database),
+                        "keys=" + std::to_string(figures.keys) +
+                            ",expires=" + std::to_string(figures.deadlines) + ",avg_ttl=0");
+    if (keyspace_figures_stale_) out += line("asterias_keyspace_stale", uint64_t{1});
+    return out;
+}
+
+// The sections that are named, each once, in this order; a name that is none adds nothing, as in
+// Redis 7.0.
+std::string Info::text(const resp::Request& request) {
+    const Wanted wanted(request);
+    std::string out;
+    const auto section = [&](std::string_view name, auto lines, Told told = Told::Always) {
+        const bool meant = wanted.named(name) || wanted.everything ||
+                           (wanted.all && told != Told::InEverything) ||
+                           (wanted.fallback && told == Told::Always);
+        if (!meant) return;
+        if (!out.empty()) out += "\r\n";
+        out.append("# ").append(name).append("\r\n").append(lines());
+    };
+    const auto process = [this] {
+        return gateway_.about.process ? gateway_.about.process() : Process{};
+    };
+    section("Server", [this] { return info_server(); });
+    section("Clients", [this] { return info_clients(); });
+    section("Memory", [&] { return info_memory(process()); });
+    section("Persistence", [] {
+        return line("loading", uint64_t{0}) + line("aof_enabled", uint64_t{1}) +
+               line("rdb_changes_since_last_save", uint64_t{0}) +
+               line("rdb_bgsave_in_progress", uint64_t{0}) + line("rdb_last_bgsave_status", "ok") +
+               line("aof_rewrite_in_progress", uint64_t{0}) +
+               line("aof_last_bgrewrite_status", "ok") + line("aof_last_write_status", "ok");
+    });
+    const auto with = [this](auto print) {
+        std::string text;
+        recorder_.with_records([&](const Records& records) { text = print(records); });
+        return text;
+    };
+    section("Stats", [&] { return with([this](const Records& r) { return info_stats(r); }); });
+    section("Replication", [this] {
+        return line("role", "master") + line("connected_slaves", uint64_t{0}) +
+               line("master_repl_offset", uint64_t{0}) +
+               line("asterias_cluster", gateway_.about.cluster) +
+               line("asterias_node", gateway_.about.node) +
+               (gateway_.about.replication ? gateway_.about.replication() : std::string());
+    });
+    section("CPU", [&] { return info_cpu(process()); });
+    section("Modules", [] { return std::string(); }, Told::InEverything);
+    section("Commandstats", [&] { return with(info_commands); }, Told::InAll);
+    section("Errorstats", [&] { return with(info_errors); });
+    section("Latencystats", [&] { return with(info_latencies); }, Told::InAll);
+    section("Cluster", [] { return line("cluster_enabled", uint64_t{0}); });
+    section("Keyspace", [this] { return info_keyspace(); });
+    return out;
+}
+
+void Info::counted(std::optional<KeyspaceFigures> figures) {
+    keyspace_figures_stale_ = !figures;
+    if (figures) keyspace_figures_ = std::move(*figures);
+}
+
+}  // namespace asterias::edge

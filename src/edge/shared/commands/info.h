@@ -1,0 +1,40 @@
+// edge/shared/commands/info.h: INFO: sections and names are those of Redis 7.0 where there is such a figure
+// here (docs/reference/redis.md tells what stands for what).
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "edge/shared/commands/span.h"
+#include "edge/shared/records/recorder.h"
+
+namespace asterias::edge {
+
+class Info {
+public:
+    Info(const Context& gateway, Recorder& recorder)
+        : gateway_(gateway), recorder_(recorder), started_(gateway.now()) {}
+
+    std::string text(const resp::Request& request);
+    // Whether the text has the section Keyspace, for which the keys are counted first.
+    static bool tells_keyspaces(const resp::Request& request);
+    // Without figures, the last ones are shown as stale.
+    void counted(std::optional<KeyspaceFigures> figures);
+    // CONFIG RESETSTAT
+    void reset_figures();
+
+private:
+    std::string info_server() const;
+    std::string info_clients() const;
+    std::string info_memory(const Process& process) const;
+    std::string info_stats(const Records& records) const;
+    std::string info_keyspace() const;
+
+    const Context& gateway_;
+    Recorder& recorder_;
+    const Instant started_;
+    KeyspaceFigures keyspace_figures_;
+    bool keyspace_figures_stale_ = true;
+};
+
+}  // namespace asterias::edge

@@ -1,0 +1,108 @@
+#include "edge/shared/commands/messages.h"
+
+#include "base/glob.h"
+#include "edge/shared/commands/admin.h"
+#include "edge/shared/gateway.h"
+
+namespace asterias::edge {
+
+using pubsub::Kind;
+using resp::CommandId;
+
+namespace {
+
+// Each message is matched with each pattern: both are bounded.
+constexpr size_t kChannelBytesMax = 1024;  // channel-bytes-max
+constexpr std::string_view kChannelTooLong =
+    "ERR the name of the channel is longer than 1024 bytes (channel-bytes-max)";
+
+kv::Reply reply_of(uint64_t reached) { return count_of(reached); }
+kv::Reply reply_of(pubsub::Messages::Names names) {
+    kv::Reply reply = kv::Reply::list();
+    for (auto& name : names)
+        reply.items.push_back(kv::Reply::bulk(std::move(name)));
+    return reply;
+}
+
+}  // namespace
+
+bool is_publish(CommandId id) { return id == CommandId::Publish || id == CommandId::SPublish; }
+
+bool asks_listeners(const Queued& command) {
+    const CommandId id = command.spec->id;
+    const bool lists = id == CommandId::PubSubChannels || id == CommandId::PubSubShardChannels;
+    return is_publish(id) || (lists && command.request.size() <= 3);
+}
+
+std::string_view check_names(const resp::CommandSpec& spec, const resp::Request& request) {
+    if (spec.by != resp::CommandClass::Message) return {};
+    const bool lists =
+        spec.id == CommandId::PubSubChannels || spec.id == CommandId::PubSubShardChannels;
+    if (spec.container == CommandId::PubSub && !lists) return {};
+    auto names = request.arguments().subspan(std::min<size_t>(lists ? 2 : 1, request.size()));
+    if (is_publish(spec.id)) names = names.first(1);
+    const bool patterns = lists || spec.id == CommandId::PSubscribe;
+    for (const auto& name : names)
+        if (name.size() > (patterns ? kGlobBytesMax : kChannelBytesMax))
+            return patterns ? kGlobTooLong : kChannelTooLong;
+    return {};
+}
+
+bool ask_listeners(Client& client, Queued& command, bool admitted) {
+    auto& [spec, request, verdict, answer] = command;
+    pubsub::Messages* messages = client.gateway.about.messages;
+    if (answer || !messages || !asks_listeners(command)) return true;
+    // A message that waits is charged until it is on its way, also when its sender is gone.
+    const size_t bytes = is_publish(spec->id) ? request.content_bytes() : 0;
+    const auto later = [gateway = client.gateway.anchor.weak(), sender = client.anchor.weak(),
+                        bytes](auto said) {
+        if (!gateway.get()) return;
+        gateway.get()->command_budget.release(bytes);
+        if (sender.get()) sender.get()->on_listeners(reply_of(std::move(said)));
+    };
+    if (is_publish(spec->id)) {
+        if (!admitted && client.gateway.command_budget.refuses()) {
+            answer = kv::Reply::error(execute::kBusyMemory);
+            return true;
+        }
+        const Kind kind = spec->id == CommandId::Publish ? Kind::Channel : Kind::Shard;
+        const auto reached =
+            messages->publish({kind, request[1].compact(), request[2].compact()}, later);
+        if (reached) answer = reply_of(*reached);
+    } else {
+        const Kind kind = spec->id == CommandId::PubSubChannels ? Kind::Channel : Kind::Shard;
+        auto names = messages->names(kind, request.size() == 3 ? request[2].view() : "*", later);
+        if (names) answer = reply_of(std::move(*names));
+    }
+    if (!answer) client.gateway.command_budget.charge(bytes);
+    return answer.has_value();
+}
+
+kv::Reply about_messages(const Context& gateway, const Queued& command) {
+    const pubsub::Messages* messages = gateway.about.messages;
+    if (!messages) return kv::Reply::error(kNoMessages);
+    if (command.answer) return *command.answer;
+    const auto counts = [&](Kind kind) {
+        kv::Reply all = kv::Reply::list();
+        for (const auto& name : command.request.arguments().subspan(2)) {
+            all.items.push_back(kv::Reply::bulk(name));
+            all.items.push_back(count_of(messages->listeners(kind, name.view())));
+        }
+        return all;
+    };
+    switch (command.spec->id) {
+        case CommandId::PubSubChannels:  // with the right arguments, these have an answer
+        case CommandId::PubSubShardChannels:
+            return error_of(wrong_form(command.request, "PUBSUB"));
+        case CommandId::PubSubNumSub:
+            return counts(Kind::Channel);
+        case CommandId::PubSubShardNumSub:
+            return counts(Kind::Shard);
+        case CommandId::PubSubNumPat:
+            return count_of(messages->name_count(Kind::Pattern));
+        default:
+            return help_of(CommandId::PubSub);
+    }
+}
+
+}  // namespace asterias::edge

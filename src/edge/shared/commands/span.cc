@@ -1,0 +1,269 @@
+#include "edge/shared/commands/span.h"
+
+#include <algorithm>
+#include <charconv>
+#include <iterator>
+
+#include "core/store/span.h"
+#include "edge/shared/commands/admin.h"
+#include "edge/shared/commands/backup.h"
+#include "edge/shared/gateway.h"
+#include "proto/resp/errors.h"
+
+namespace asterias::edge {
+
+using resp::CommandId;
+using resp::equals_ignoring_case;
+
+namespace {
+
+constexpr std::string_view kInvalidCursor = "ERR invalid cursor";
+constexpr std::string_view kLostCursor =
+    "ERR this cursor no longer exists: it was unused for ten minutes, or deleted to make room "
+    "(scan-cursors-max), or its node was restarted. Start again with cursor 0";
+constexpr std::string_view kAwayCursor =
+    "TRYAGAIN the node that created this cursor does not answer. If it does not come back, start "
+    "again with cursor 0";
+
+bool parse_cursor(std::string_view text, uint64_t& cursor) {
+    if (text.empty()) return true;  // as in Redis
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), cursor);
+    return error == std::errc{} && end == text.data() + text.size();
+}
+
+std::variant<SpanAsked, Refused> scan(const resp::Request& request, kv::Command command) {
+    uint64_t cursor = 0;
+    if (!parse_cursor(request[1].view(), cursor)) return Refused{std::string(kInvalidCursor)};
+    command.op = kv::Op::Scan;
+    command.number = 10;
+    command.values = {Bytes::literal("*"), Bytes()};
+    for (size_t i = 2; i < request.size(); i += 2) {
+        const auto option = [&](std::string_view name) {
+            return i + 1 < request.size() && equals_ignoring_case(request[i].view(), name);
+        };
+        if (option("count")) {
+            const auto count = resp::integer_argument(request[i + 1]);
+            if (const auto* error = std::get_if<resp::ArgumentError>(&count))
+                return Refused{error->text};
+            command.number = std::get<int64_t>(count);
+            if (command.number < 1) return Refused{std::string(resp::kSyntaxError)};
+        } else if (option("match")) {
+            if (request[i + 1].size() > kGlobBytesMax) return Refused{std::string(kGlobTooLong)};
+            command.values[0] = request[i + 1].compact();
+        } else if (option("type")) {
+            command.number2 = 1;
+            for (int64_t type = 1; type <= static_cast<int64_t>(kv::kLastType); ++type)
+                if (equals_ignoring_case(request[i + 1].view(),
+                                         kv::name_of(static_cast<kv::Type>(type))))
+                    command.number2 = type + 1;
+        } else {
+            return Refused{std::string(resp::kSyntaxError)};
+        }
+    }
+    return SpanAsked{std::move(command), cursor};
+}
+
+std::variant<SpanAsked, Refused> flush(const resp::Request& request, kv::Command command,
+                                       bool all) {
+    const bool fits = request.size() == 1 ||
+                      (request.size() == 2 && (equals_ignoring_case(request[1].view(), "async") ||
+                                               equals_ignoring_case(request[1].view(), "sync")));
+    if (!fits) return Refused{std::string(resp::kSyntaxError)};
+    command.op = kv::Op::Flush;
+    command.number = all;
+    return SpanAsked{std::move(command)};
+}
+
+}  // namespace
+
+std::variant<SpanAsked, Refused> translate_span(const resp::CommandSpec& spec,
+                                                const resp::Request& request, uint16_t database) {
+    kv::Command command;
+    command.database = database;
+    switch (spec.id) {
+        case CommandId::AsteriasBackup:
+        case CommandId::AsteriasRestore:
+            return translate_backup(spec, request);
+        case CommandId::Scan:
+            return scan(request, std::move(command));
+        case CommandId::FlushAll:
+        case CommandId::FlushDb:
+            return flush(request, std::move(command), spec.id == CommandId::FlushAll);
+        case CommandId::Keys:
+            if (request[1].size() > kGlobBytesMax) return Refused{std::string(kGlobTooLong)};
+            command.op = kv::Op::Keys;
+            command.values.push_back(request[1].compact());
+            break;
+        case CommandId::RandomKey:
+            command.op = kv::Op::RandomKey;
+            break;
+        default:
+            command.op = kv::Op::Count;
+    }
+    return SpanAsked{std::move(command)};
+}
+
+bool SpanProgress::take(kv::Reply reply, const execute::Listing* listing, uint64_t random) {
+    if (reply.kind == kv::Reply::Kind::Error) {
+        // The error is about one keyspace, but others have already been emptied.
+        if (command.op == kv::Op::Flush && answered)
+            reply.text = Bytes::copy("UNKNOWN " + std::to_string(answered) + " of " +
+                                     std::to_string(answered + 1 + behind.size()) +
+                                     " keyspaces were emptied, then: " + reply.text.str());
+        found = std::move(reply);
+        return true;
+    }
+    if (answered++ == 0 && listing) {
+        generation = listing->generation;
+        const auto& all = listing->keyspaces;
+        if (!command.keyspace) command.keyspace = all.front();
+        behind.assign(std::ranges::upper_bound(all, command.keyspace), all.end());
+    }
+    const bool last = behind.empty();
+    switch (command.op) {
+        case kv::Op::Count:
+            for (size_t i = 0; i + 2 < reply.items.size(); i += 3) {
+                DatabaseFigures& database = figures[reply.items[i].integer];
+                database.keys += reply.items[i + 1].integer;
+                database.deadlines += reply.items[i + 2].integer;
+            }
+            count += reply.integer;
+            found = kv::Reply::number(count);
+            return last;
+        case kv::Op::RandomKey: {
+            // Each key with the same probability, whichever keyspace it is in.
+            const int64_t here = reply.items[0].integer;
+            count += here;
+            if (here > 0 && static_cast<int64_t>(random % static_cast<uint64_t>(count)) < here)
+                found = std::move(reply.items[1]);
+            return last;
+        }
+        case kv::Op::Keys:
+            found.kind = kv::Reply::Kind::Array;
+            for (const auto& key : reply.items)
+                found_bytes += sizeof(kv::Reply) + 32 + key.text.size();
+            if (found_bytes > kv::kSpanReplyBytesMax) {
+                found = kv::Reply::error(kv::kSpanReplyTooLong);
+                return true;
+            }
+            std::ranges::move(reply.items, std::back_inserter(found.items));
+            return last;
+        case kv::Op::Backup:
+        case kv::Op::Restore:
+        case kv::Op::Scan:
+            found = std::move(reply);
+            return true;
+        default:
+            found = kv::Reply::ok();
+            return last;
+    }
+}
+
+namespace {
+
+class Span final : public Steps {
+public:
+    Span(Client& client, SpanProgress span)
+        : gateway_(client.gateway), client_(client), span_(std::move(span)) {}
+
+    void begin() override { span_.cursor && !span_.place ? find_place() : ask_first(); }
+    bool take(kv::Reply& reply, const execute::Listing* listing) override {
+        return !goes_on(reply, listing);
+    }
+
+private:
+    void find_place();
+    void ask_first();
+    bool goes_on(kv::Reply& reply, const execute::Listing* listing);
+
+    Gateway& gateway_;
+    Client& client_;
+    SpanProgress span_;
+};
+
+void Span::find_place() {
+    const auto found = [this](Result<Cursors::Place> place) {
+        const bool lost = !place && place.error().code == Errc::NotFound;
+        if (!place)
+            return client_.on_outcome(tag, {kv::Reply::error(lost ? kLostCursor : kAwayCursor)});
+        span_.place = std::move(*place);
+        ask_first();
+    };
+    gateway_.about.find_cursor(span_.cursor, client_.while_alive(found));
+}
+
+// Asks the first keyspace, or the one in which the cursor is. If that one has been dropped, it
+// answers that it is empty.
+void Span::ask_first() {
+    if (span_.place) {
+        span_.command.keyspace = span_.place->keyspace;
+        span_.command.values[1] = span_.place->from;
+        // The keys returned so far are based on that catalogue. An older one may not know where the
+        // others are.
+        span_.command.generation = span_.place->generation;
+    }
+    client_.ask(tag, kv::Command(span_.command), span_.bytes);
+}
+
+// Returns true if another group was asked.
+bool Span::goes_on(kv::Reply& reply, const execute::Listing* listing) {
+    if (!span_.take(std::move(reply), listing, gateway_.shard.entropy().next())) {
+        span_.command.keyspace = span_.behind.front();
+        span_.command.generation = span_.generation;
+        span_.behind.erase(span_.behind.begin());
+        client_.ask(tag, kv::Command(span_.command), sizeof(kv::Command));
+        return true;
+    }
+    reply = std::move(span_.found);
+    if (!span_.info.empty()) {
+        const bool failed = reply.kind == kv::Reply::Kind::Error;
+        gateway_.info.counted(failed ? std::nullopt : std::optional(std::move(span_.figures)));
+        reply = kv::Reply::bulk(Bytes::copy(gateway_.info.text(span_.info)));
+        return false;
+    }
+    if (span_.command.op != kv::Op::Scan || reply.kind == kv::Reply::Kind::Error) return false;
+    std::optional<Cursors::Place> place;
+    if (reply.items[0].kind == kv::Reply::Kind::Bulk)
+        place = {span_.command.keyspace, reply.items[0].text, span_.generation};
+    else if (!span_.behind.empty())
+        place = {span_.behind.front(), {}, span_.generation};
+    uint64_t cursor = 0;
+    if (place)
+        cursor = gateway_.cursors.put(std::move(*place), client_.keeps_cursor ? 0 : span_.cursor,
+                                      gateway_.shard.entropy().next(), gateway_.now());
+    reply.items[0] = kv::Reply::bulk(Bytes::copy(std::to_string(cursor)));
+    return false;
+}
+
+}  // namespace
+
+void run_span(Client& client, const resp::CommandSpec& spec, const resp::Request& request) {
+    auto asked = translate_span(spec, request, client.database);
+    if (auto* refused = std::get_if<Refused>(&asked)) return client.refuse(refused->text);
+    if (client.gateway.command_budget.refuses()) return client.refuse_busy();
+    SpanProgress span;
+    span.command = std::move(std::get<SpanAsked>(asked).command);
+    span.cursor = std::get<SpanAsked>(asked).cursor;
+    const uint64_t cursor = span.cursor;
+    if (cursor && client.gateway.cursors.is_own(cursor))
+        span.place = client.gateway.cursors.find(cursor, client.gateway.now());
+    const bool known = !cursor || span.place;
+    if (!known && (client.gateway.cursors.is_own(cursor) || !client.gateway.about.find_cursor))
+        return client.refuse(kLostCursor);
+    span.bytes = request.bytes();
+    client.begin(std::make_unique<Span>(client, std::move(span)), Show::AsIs);
+}
+
+// INFO counts the keys of all databases like DBSIZE, so that both agree. If that takes too long,
+// because no majority can be reached, it shows the last known numbers.
+void run_info(Client& client, const resp::Request& request) {
+    SpanProgress span;
+    span.command.op = kv::Op::Count;
+    span.command.number = 1;
+    span.info = compacted(request);
+    span.bytes = request.bytes();
+    client.spend(kWorkOfLocal);
+    client.begin(std::make_unique<Span>(client, std::move(span)), Show::Text);
+}
+
+}  // namespace asterias::edge

@@ -1,0 +1,53 @@
+// edge/shared/context.h: the node, the settings and the metrics, as the parts of a gateway see them.
+#pragma once
+
+#include "base/log.h"
+#include "base/metrics.h"
+#include "edge/shared/lifetime.h"
+#include "edge/shared/options.h"
+#include "edge/shared/rows.h"
+#include "facet/all/translate.h"
+#include "service/execute/execute.h"
+
+namespace asterias::edge {
+
+class Client;
+using kv::Refused, kv::Show;
+
+// What INFO shows or the budgets count. The names date from when there was only the Redis port.
+struct Metrics {
+    explicit Metrics(Registry& registry);
+
+    Counter &commands, &accepted, &refused, &busy, &cut_turns;
+    Gauge &connected, &blocked;
+    Durations durations;
+};
+
+struct Context {
+    Gateway& self;
+    port::Shard& shard;
+    execute::Strategy& strategy;
+    About about;
+    Options options;
+    Registry& registry;
+    Log log;
+    Metrics metrics{registry};
+    port::Address redis_address{};  // which INFO and CLIENT LIST show
+
+    Instant now() const { return shard.clock().now(); }
+    kv::TranslateLimits limits() const {
+        return {options.key_bytes_max, options.value_bytes_max, options.databases};
+    }
+    size_t argument_bytes_max() const {
+        return std::max(options.key_bytes_max, options.value_bytes_max);
+    }
+    // One command must fit into one frame between nodes (router::kCommandBytesMax).
+    size_t request_bytes_max() const { return 2 * argument_bytes_max(); }
+    // Runs `what` with this gateway now, and with the others of the node a moment later.
+    void everywhere(const std::function<void(Gateway&)>& what) const {
+        what(self);
+        if (about.other_gateways) about.other_gateways(what);
+    }
+};
+
+}  // namespace asterias::edge

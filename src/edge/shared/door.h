@@ -1,0 +1,57 @@
+// edge/shared/door.h: what every door is to the node that opens it. edge/all has the list of doors.
+// Threading: a door belongs to one shard.
+#pragma once
+
+#include <functional>
+#include <memory>
+
+#include "port/net.h"
+#include "port/shard.h"
+#include "port/task.h"
+
+namespace asterias::edge {
+
+// How a door takes connections.
+struct Acceptor {
+    port::AcceptHandler accept;
+    // If this is empty, a node with a certificate gives only TLS connections to `accept`. Else it
+    // gives them to this one, and plain ones to `accept`.
+    port::AcceptHandler encrypted{};
+    // The door has so many descriptors for itself. With 0, it uses those that other doors leave.
+    size_t connections_max = 0;
+    // Counts a connection beyond connections_max, and returns what is sent to it.
+    std::function<std::string_view()> refuse{};
+};
+
+struct DoorOptions {
+    port::Address address;
+    // If this is empty, the door listens as the network of its shard does, without TLS.
+    std::function<Result<std::unique_ptr<port::Listener>>(const port::Address&, Acceptor)> listen{};
+    // For how many connections of this door the process has descriptors now.
+    std::function<size_t()> descriptors = [] { return SIZE_MAX; };
+
+    Result<std::unique_ptr<port::Listener>> listener(port::Shard& shard, Acceptor acceptor) const {
+        return listen ? listen(address, std::move(acceptor))
+                      : shard.net().listen(address, std::move(acceptor.accept));
+    }
+};
+
+class Door {
+public:
+    virtual ~Door() = default;  // closes all connections
+
+    virtual Result<void> listen() = 0;
+    // Requires: the door listens.
+    virtual port::Address address() const = 0;
+    // Each takes one descriptor.
+    virtual size_t connections() const = 0;
+    // Another door has taken a descriptor. A door that borrows them ends a connection if it has more
+    // than DoorOptions::descriptors allows.
+    virtual void shed() {}
+    // The options of the gateway have changed.
+    virtual void tune() {}
+    // Takes no more requests, and sends the answers that it owes, as far as that is possible soon.
+    virtual port::Task<> close() = 0;
+};
+
+}  // namespace asterias::edge

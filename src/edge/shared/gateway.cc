@@ -1,0 +1,97 @@
+#include "edge/shared/gateway.h"
+
+#include "edge/shared/caller.h"
+#include "proto/resp/errors.h"
+
+namespace asterias::edge {
+namespace {
+
+// The row of a command that can be part of a call.
+std::variant<const resp::CommandSpec*, resp::CommandRefused> resolve_in_call(
+    const resp::Request& command) {
+    auto resolved = resp::resolve_command(command);
+    const auto* spec = std::get_if<const resp::CommandSpec*>(&resolved);
+    if (!spec || !needs_connection(**spec)) return resolved;
+    return resp::CommandRefused{
+        "NOCONNECTION '" + std::string((*spec)->name) +
+        "' needs a connection of its own. Use the Redis port; over HTTP there are "
+        "/v1/transaction, If-Match, ?db=N and Authorization"};
+}
+
+}  // namespace
+
+Metrics::Metrics(Registry& registry)
+    : commands(registry.counter("asterias_resp_commands_total", "Commands received from clients.")),
+      accepted(registry.counter("asterias_resp_connections_total", "Client connections accepted.")),
+      refused(registry.counter("asterias_resp_refused_connections_total",
+                               "Client connections refused because maxclients was reached.")),
+      busy(registry.counter("asterias_resp_busy_total",
+                            "Commands refused because inflight-bytes-max was reached.")),
+      cut_turns(
+          registry.counter("asterias_resp_cut_turns_total",
+                           "Times that the commands of a connection had to continue in a later "
+                           "turn of the event loop.")),
+      connected(registry.gauge("asterias_resp_connections", "Client connections open now.")),
+      blocked(registry.gauge("asterias_resp_blocked_clients",
+                             "Connections waiting for an element, as in BLPOP, or for the end of "
+                             "a CLIENT PAUSE.")),
+      durations(registry) {}
+
+Gateway::Gateway(port::Shard& home, execute::Strategy& store, About node, Options settings,
+                 Registry& figures, const Log& parent)
+    : Context{*this, home, store, std::move(node), settings, figures, parent} {
+    shard.add_turn_hook(port::TurnPhase::Work, *this);
+    recorder.tune();
+}
+
+Gateway::~Gateway() { shard.remove_turn_hook(*this); }
+
+GiveUp Gateway::run(Call call, Answered done) {
+    const auto refuse = [&done](std::string_view why, std::optional<size_t> at = {}) {
+        done({.reply = error_of(why), .refused_at = at});
+        return nullptr;
+    };
+    if (draining_) return refuse(kNotServing);
+    if (call.database >= options.databases) return refuse(resp::kDbIndexOutOfRange);
+    const resp::CommandSpec* spec = nullptr;
+    for (size_t i = 0; i < call.commands.size(); ++i) {
+        const auto resolved = resolve_in_call(call.commands[i]);
+        if (const auto* refused = std::get_if<resp::CommandRefused>(&resolved))
+            return call.transaction ? refuse(refused->text, i) : refuse(refused->text);
+        spec = std::get<const resp::CommandSpec*>(resolved);
+    }
+    if (call.transaction) spec = &resp::command_spec(resp::CommandId::Exec);
+    if (!call.trace.empty() && about.carries_traces && !about.carries_traces()) call.trace = {};
+    Caller& caller = calls_.emplace_front(*this, *spec, std::move(call), std::move(done));
+    caller.admit(calls_.begin());
+    return caller.while_alive([&caller] { caller.give_up(); });
+}
+
+void Gateway::drain() {
+    draining_ = true;
+    for (auto next = calls_.begin(); next != calls_.end();)
+        next++->give_up();
+    drain_timer_.start(options.drain_timeout, [this] {
+        while (!calls_.empty())
+            calls_.back().end();
+    });
+}
+
+void Gateway::tune(const Live& live) {
+    static_cast<Live&>(options) = live;
+    recorder.tune();
+    if (on_tuned) on_tuned();
+}
+
+Client* Gateway::find(uint64_t id) const {
+    const auto it = clients.find(id);
+    return it == clients.end() ? nullptr : it->second;
+}
+
+void Gateway::on_turn_end() {
+    ended_calls_.clear();
+    turn_budget.begin_turn();
+    monitors.on_turn_end();
+}
+
+}  // namespace asterias::edge

@@ -1,0 +1,60 @@
+// edge/shared/gateway.h: the gateway of one shard, through which all doors run their commands. A
+// command goes in as its words, and the reply comes out as a kv::Reply. For the clients of all
+// doors together it checks rights, keeps the budgets and deadlines, lets blocking commands wait,
+// holds commands back during a pause, and records them for MONITOR, SLOWLOG and INFO.
+// Threading: one shard. It is destroyed after its doors.
+#pragma once
+
+#include <list>
+#include <map>
+
+#include "edge/shared/call.h"
+#include "edge/shared/client.h"
+#include "edge/shared/commands/info.h"
+#include "edge/shared/commands/waiting.h"
+#include "edge/shared/records/monitor.h"
+
+namespace asterias::edge {
+
+class Caller;
+
+class Gateway final : public Context, private port::TurnHook {
+public:
+    // Everything passed by reference outlives the gateway.
+    Gateway(port::Shard& home, execute::Strategy& store, About node, Options settings,
+            Registry& figures, const Log& parent);
+    ~Gateway() override;
+
+    GiveUp run(Call call, Answered done);
+    // Refuses further calls. Those that run wait for no element, and end after drain_timeout.
+    void drain();
+    void tune(const Live& live);
+    // Null if there is no such client.
+    Client* find(uint64_t id) const;
+
+    std::function<void()> on_tuned;
+    Recorder recorder{*this};
+    Info info{*this, recorder};
+    CommandBudget command_budget{*this};
+    ReplyBudget reply_budget{*this};
+    TurnBudget turn_budget;
+    Pause pause{*this, turn_budget};
+    Waiters waiters;
+    Monitors monitors{*this};
+    Cursors cursors{about.node, shard.id(), options.cursors_max, options.cursors_bytes_max};
+    std::map<uint64_t, Client*> clients;  // by id
+    uint64_t last_client = 0;
+
+private:
+    friend class Caller;
+    void on_turn_end() override;
+
+    std::list<Caller> calls_, ended_calls_;
+    bool draining_ = false;
+    Timer drain_timer_{shard};
+
+public:
+    Anchor<Gateway> anchor{*this};
+};
+
+}  // namespace asterias::edge

@@ -1,0 +1,81 @@
+// edge/shared/options.h: the settings of a gateway, and what it knows of the node around it.
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "edge/shared/commands/cursors.h"
+#include "edge/shared/guard.h"
+#include "edge/shared/records/records.h"
+#include "edge/shared/tuning.h"
+#include "port/engine.h"
+#include "service/pubsub/messages.h"
+
+namespace asterias::edge {
+
+inline constexpr std::string_view kRedisVersion = "7.0.15";  // whose commands these are
+
+// Whom DEBUG obeys: enable-debug-command.
+enum class DebugFor : unsigned char { Nobody, Loopback, Everybody };
+
+struct Options : Live {
+    size_t connections_max = 10000;                  // maxclients, per shard
+    size_t pipeline_max = 10000;                     // unanswered commands of one connection
+    size_t unsent_bytes_max = 8 * 1024 * 1024;       // unsent replies of one connection
+    size_t replies_bytes_max = 256 * 1024 * 1024;    // of all commands under way, by estimate
+    size_t inflight_bytes_max = 256 * 1024 * 1024;   // unanswered commands of all connections
+    size_t requests_bytes_max = 256 * 1024 * 1024;   // unfinished requests of all connections
+    size_t key_bytes_max = 64 * 1024;                // key-bytes-max
+    size_t value_bytes_max = 16 * 1024 * 1024;       // value-bytes-max
+    size_t cursors_max = Cursors::kMost;             // scan-cursors-max
+    size_t cursors_bytes_max = Cursors::kBytesMost;  // scan-cursors-bytes-max
+    uint16_t databases = 16;
+    DebugFor debug = DebugFor::Nobody;
+    Duration drain_timeout =
+        seconds(1);  // how long a node that stops waits for the answers it owes
+    // These outlive the gateway.
+    Guard* guard = nullptr;            // nullptr: it is open
+    Parameters* parameters = nullptr;  // nullptr: there is nothing to set
+    SharedRecords* records = nullptr;  // of the node; nullptr: this gateway is all of it
+};
+
+// What the process takes of its machine.
+struct Process {
+    int64_t id = 0;
+    std::string system;                                        // as uname says
+    uint64_t memory = 0, memory_peak = 0, machine_memory = 0;  // resident bytes; of the machine
+    double user = 0, system_time = 0, children_user = 0, children_system = 0;  // seconds of CPU
+    port::CacheUse cache;
+    // Of the keyspace `default`: its maximum size, 0 for none, and whether keys are evicted then.
+    uint64_t keyspace_bytes_max = 0;
+    bool evicts = false;
+
+    // As Redis 8.6 calls it.
+    std::string_view eviction_policy() const { return evicts ? "allkeys-lru" : "noeviction"; }
+};
+
+class Gateway;
+
+// What a gateway knows and can of the node around it.
+struct About {
+    std::string version;
+    uint64_t node = 0;
+    std::string cluster;
+    std::string incarnation;  // of the cluster
+    // Whether all nodes can read a command with a trace. Empty: they can.
+    std::function<bool()> carries_traces;
+    std::function<std::string()> replication;  // lines "name:value\r\n"; on this shard
+    std::function<Process()> process;          // empty: nothing is known of it
+    const Counter* expired = nullptr;          // keys that the groups led here found expired
+    const Counter* evicted = nullptr;          // keys that they deleted to save space
+    pubsub::Messages* messages = nullptr;      // of this shard; null: none are carried
+    // The place of a cursor that another gateway gave, wherever that is. `found` is called once, on
+    // this shard, never inside. Errors: NotFound (it is lost), Unavailable. Empty: nobody knows.
+    using Found = std::move_only_function<void(Result<Cursors::Place>)>;
+    std::function<void(uint64_t cursor, Found found)> find_cursor;
+    // Runs it a moment later with each other gateway of this node that is open, on that one's
+    // shard; in the order of the calls. Empty: there are none.
+    std::function<void(std::function<void(Gateway&)>)> other_gateways;
+};
+
+}  // namespace asterias::edge
