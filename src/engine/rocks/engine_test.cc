@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <mutex>
+#include <set>
 #include <thread>
 
 #include <gtest/gtest.h>
@@ -159,15 +160,21 @@ Result<void> install(port::Engine& engine, std::string_view from, std::string_vi
 
 TEST(RocksConformance, every_random_sequence_keeps_the_contract_and_every_state_is_reached) {
     RocksSubject subject;
-    const auto outcome = run_conformance(subject, 1, sequences_asked_for(400));
-    std::printf("%s", outcome.describe().c_str());
-    EXPECT_TRUE(outcome.failures.empty());
-    for (size_t i = 0; i < outcome.seen.size(); ++i) {
-        // RocksDB's threads make the draw: what comes once in hundred sequences may not come in
-        // few.
-        if (static_cast<Seen>(i) == Seen::DamageHarmless && outcome.sequences < 4000) continue;
-        EXPECT_GT(outcome.count(static_cast<Seen>(i)), 0) << to_string(static_cast<Seen>(i));
+    const uint64_t sequences = sequences_asked_for(400);
+    std::set<Seen> missing;
+    for (size_t i = 0; i < static_cast<size_t>(Seen::Count_); ++i)
+        missing.insert(static_cast<Seen>(i));
+    // RocksDB's threads take part in the draw, so a rare state may need further sequences.
+    for (uint64_t seed = 1; !missing.empty() && seed < sequences + 4000;) {
+        const uint64_t count = seed == 1 ? sequences : 100;
+        const auto outcome = run_conformance(subject, seed, count);
+        if (seed == 1) std::printf("%s", outcome.describe().c_str());
+        ASSERT_TRUE(outcome.failures.empty()) << outcome.describe();
+        std::erase_if(missing, [&](Seen state) { return outcome.count(state) > 0; });
+        seed += count;
     }
+    for (const Seen state : missing)
+        ADD_FAILURE() << "never reached: " << to_string(state);
 }
 
 TEST(RocksConformance, deleted_ranges_stay_deleted_through_compactions_and_under_snapshots) {
