@@ -110,6 +110,7 @@ bool Caller::queue_all() {
             if (error) gateway.recorder.ran(spec, 0, true);
         }
         if (!error) continue;
+        gateway.monitors.show(*this, spec_, request_of("EXEC"));
         answer_.refused_at = i;
         refuse(*error);
         return false;

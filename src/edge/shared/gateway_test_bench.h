@@ -15,7 +15,7 @@ struct Played : execute::Strategy {
         execute::Request request;
         execute::Completion done;
     };
-    std::vector<Asked> asked;
+    std::deque<Asked> asked;  // a completion may ask again while it runs
     size_t nobody_leads = 0;
     size_t crowd = SIZE_MAX;  // so many under way are a crowd
     size_t answered = 0;
