@@ -124,7 +124,10 @@ Op OpSource::next_span(Op op, bool reads, bool& named) {
 
 // Collection n has 2^n elements. Commands on a whole collection are rare, so that large ones grow.
 Op OpSource::next_element(Op op, bool reads, bool& named) {
-    const uint64_t elements = workload_.keys.low, index = prng_.below(elements);
+    const uint64_t elements = workload_.keys.low;
+    // Two commands of a pipeline on one element show in which order they took effect.
+    if (!prng_.chance(0.25)) element_ = prng_.below(elements);
+    const uint64_t index = element_;
     const uint64_t die = prng_.below(100), neighbour = ((index + 1) ^ 1) - 1;
     if (die < 2) {
         const uint64_t size = uint64_t{1} << prng_.below(std::bit_width(elements));
@@ -214,11 +217,14 @@ namespace {
 
 using Argv = std::vector<std::string>;
 
-// In a transaction the collection moves away and back before.
+// In a transaction the collection moves away and back before. The transaction also names the next
+// larger collection, so it may wait in the lane of a key that the connection's next command lacks.
 std::vector<Argv> commands_on_element(const Op& op) {
     const std::string key = collection_in(op), away = key + "-away";
     if (!is_transaction(op)) return {element_command(op)};
-    return {{"RENAME", key, away}, {"RENAME", away, key}, element_command(op)};
+    const size_t number = key.rfind('.') + 1;
+    const auto larger = key.substr(0, number) + std::to_string(std::stoul(key.substr(number)) + 1);
+    return {{"EXISTS", larger}, {"RENAME", key, away}, {"RENAME", away, key}, element_command(op)};
 }
 
 // The commands of an operation; `spelling` is any number.
@@ -444,7 +450,7 @@ Meaning meaning_of(const Op& op, const resp::Value& reply) {
     const bool element = holder_of(op.keys[0]) != Holder::None;
     if (!is_transaction(op) || reply.is_error() || (op.kind == OpKind::MGet && !element))
         return meaning_of_one(op, reply);
-    const size_t commands = element ? 3 : op.kind == OpKind::MSet ? op.keys.size() : 1;
+    const size_t commands = element ? 4 : op.kind == OpKind::MSet ? op.keys.size() : 1;
     if (reply.kind != ValueKind::Array || reply.items.size() != commands)
         return Strange{reply.describe()};
     return meaning_of_one(op, reply.items.back());

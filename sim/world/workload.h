@@ -46,6 +46,7 @@ private:
     std::vector<std::string> prefixes_;  // of keys, by keyspace
     Prng prng_;
     uint64_t written_ = 0;
+    uint64_t element_ = 0;  // of the last operation on a collection
 };
 
 // The keyspace of a key, as text; empty: `default`.
