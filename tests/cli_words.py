@@ -165,7 +165,7 @@ def json_logs(_):
             lines += process.stderr.read().splitlines()
         for line in lines:
             found = json.loads(line.decode())
-            equal(set(found), {"time", "level", "node", "room", "text"})
+            equal(set(found), {"time", "level", "node", "module", "room", "text"})
             equal(found["node"], 'a "name" with \\ and \x01 and \ufffd')
 
 

@@ -18,7 +18,6 @@ WIDTH_MAX = 100
 FILE_LINES_WARN, FILE_LINES_MAX = 800, 1000
 FUNCTION_LINES_WARN, FUNCTION_LINES_MAX = 70, 100
 FOLDER_FILES_MAX = 32
-CROWDED = {"src/edge/resp": 49, "src/service/node": 53}  # these may only shrink
 MAP_ROWS = 128
 ADRS = pathlib.PurePosixPath("docs/internals/adr")
 
@@ -59,23 +58,6 @@ NOISE = re.compile(
 # In a C++ literal: the name of a field with its colon.
 JSON_TEXT = re.compile(r'(^|"[\w{}%]*)":')
 JSON_HOME = "src/wire/json"
-# Files that still build or search JSON as text. Remove a pattern when its files are converted.
-JSON_LATER = (
-    "src/service/node/*",
-    "src/edge/http/*",
-    "src/app/main.cc",
-    "src/app/server/routes.cc",
-    "src/app/cli/config_command.cc",
-    "src/app/cli/keyspace_command.cc",
-    "src/app/cli/node_command.cc",
-    "src/app/cli/replica_command.cc",
-    "src/app/cli/upgrade_command.cc",
-    "src/app/cli/why_command.cc",
-    "src/client/view.cc",
-    "src/client/fields.h",
-    "sim/world/keyspaces.cc",
-    "sim/world/raft_process.cc",
-)
 DIRECTIVE = re.compile(r"^[ \t]*#(?:[^\n]*\\\n)*[^\n]*", re.M)
 SCOPE = re.compile(r"\b(namespace|class|struct|union|enum)\b|^\s*extern\b")
 CONTROL = re.compile(r"^\s*(\}?\s*else\b|if|for|while|switch|do|try|catch|case|default|return)\b")
@@ -190,8 +172,6 @@ class Tidy:
     def check_json(self, path: pathlib.PurePosixPath, text: str) -> None:
         if path.is_relative_to(JSON_HOME) or re.search(r"_(test|fuzz)(_|$)", path.stem):
             return
-        if any(path.match(pattern) for pattern in JSON_LATER):
-            return
         for match in NOISE.finditer(text):
             literal = match.group(0)
             if literal.startswith(("/", "'")):
@@ -245,7 +225,7 @@ class Tidy:
             if path.suffix in (".h", ".cc") and not re.search(r"_(test|fuzz)(_|$)", path.stem)
         )
         for folder, count in sorted(counts.items()):
-            if count > CROWDED.get(str(folder), FOLDER_FILES_MAX):
+            if count > FOLDER_FILES_MAX:
                 self.find(
                     folder,
                     1,

@@ -1,6 +1,7 @@
 // An operator makes and drops keyspaces whose keys the workloads use all the time; and what is
 // looked at: the catalogue while the run goes on, and whether all agree on it when it is over.
 #include "sim/world/cluster.h"
+#include "wire/json/json.h"
 
 namespace asterias::sim {
 
@@ -22,7 +23,7 @@ void Cluster::change_keyspaces(const FaultEvent& event) {
                        [this, create, force, text, judged](std::string fate) {
                            say("operator: " + text + ": " + fate);
                            if (judged) judged(fate.starts_with("Conflict"));
-                           const bool done = fate.ends_with("\"done\":true}");
+                           const bool done = json::parse_or_null(fate).boolean("done");
                            const bool kept = fate.contains("Delete the keys first");
                            const std::string what = done   ? (create  ? "created"
                                                               : force ? "forced"

@@ -7,7 +7,7 @@
 #include "base/crc32c.h"
 #include "base/mutant.h"
 #include "core/catalogue/boundary.h"
-#include "core/store/census.h"
+#include "core/store/key_counter.h"
 #include "core/store/record.h"
 #include "service/cluster/membership/leader_change.h"
 #include "service/replica/apply/state.h"
@@ -262,8 +262,8 @@ ContentView RaftProcess::content_of(port::EngineSnapshot& snapshot, GroupId grou
         CHECK(found.has_value(), "a run turns damage off before it compares");
         for (const auto& kv : *found) {
             if (kv.key == replica::removed_key(group)) continue;
-            // When its census became complete is each replica's own.
-            if (kv.key == kv::census_prefix(group)) continue;
+            // When its key count became complete is each replica's own.
+            if (kv.key == kv::key_sample_prefix(group)) continue;
             if (is_left_piece(kv.key.view(), named)) continue;
             ++view.keys;
             note_collection(kv.key.view(), kv.value.view(), named, there);

@@ -139,7 +139,7 @@ private:
             if (!settings_.users.contains(std::string(name)))
                 find({"read-only-users"}, said("read-only-users") + " names '" + std::string(name) +
                                               "', but [users] has no such user.");
-        if (settings_.http.open != "orders" && settings_.users.empty() &&
+        if (!settings_.http.changes_are_open() && settings_.users.empty() &&
             settings_.tls_client_ca.empty())
             find({"http-open"}, with_value("http-open") +
                                     " protects nothing without [users] or tls-client-ca. Set one "

@@ -69,7 +69,7 @@ const Row kRows[] = {
     {"TLS", "tls-handshakes-max", Kind::Number, 1, 100'000, "", kStart, "Unfinished TLS handshakes per shard; above this number, a connection that has sent nothing is closed, or else the oldest one", AT(tls_handshakes_max)},
 
     {"HTTP port", "http-names", Kind::Text, 0, 0, "", kStart, "Host names under which clients use the API and the dashboard, separated by commas; numeric addresses and localhost always work", AT(http.names)},
-    {"HTTP port", "http-open", Kind::Choice, 0, 0, "orders|status|probes|none", kStart, "What needs no user: probes and metrics (probes), also the state of the cluster (status), also changes of copies, keyspaces and formats (orders), or nothing", AT(http.open)},
+    {"HTTP port", "http-open", Kind::Choice, 0, 0, "changes|orders|status|probes|none", kStart, "What needs no user: probes and metrics (probes), also the state of the cluster (status), also changes of copies, keyspaces and formats (changes, or orders), or nothing", AT(http.open)},
     {"HTTP port", "http-connections-max", Kind::Number, 1, 100'000, "", kStart, "Connections to the HTTP port; fewer if the process has too few file descriptors", AT(http.connections_max)},
     {"HTTP port", "http-head-bytes-max", Kind::Bytes, kKiB, kMiB, "", kStart, "Maximum size of the head of a request; a larger one is refused with status 431", AT(http.head_bytes_max)},
     {"HTTP port", "http-body-bytes-max", Kind::Bytes, kKiB, 128 * kMiB, "", kStart, "Maximum size of the body of a request; a larger one is refused with status 413", AT(http.body_bytes_max)},

@@ -11,6 +11,7 @@
 #include "app/parser/backup_command.h"
 #include "app/parser/command_line.h"
 #include "app/server/serve.h"
+#include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "sim/command.h"
 #include "tool/demo/demo.h"
@@ -245,8 +246,7 @@ int refuse(const CLI::App& app, const CLI::ParseError& error, int argc, char** a
     std::fputs(hint.c_str(), stderr);
     for (int i = 1; i < argc; ++i)
         if (std::string_view(argv[i]) == "--json")
-            std::printf("{\"error\":%s,\"exit_code\":%d}\n", json_string(error.what()).c_str(),
-                        kUsage);
+            print_json(json::Object().add("error", error.what()).add("exit_code", +kUsage));
     return kUsage;
 }
 

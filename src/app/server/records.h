@@ -1,5 +1,5 @@
-// app/server/records.h: the records of a process (edge/shared/records/records.h), which its gateways
-// share.
+// app/server/records.h: the records of a process (edge/shared/records/records.h), which its
+// gateways share.
 #pragma once
 
 #include <mutex>

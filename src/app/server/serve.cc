@@ -204,7 +204,7 @@ private:
     }
 
     void add_routes(edge_http::Door& http) {
-        if (guard_.required() && options_.http.open == "orders")
+        if (guard_.required() && options_.http.changes_are_open())
             log_.warn(
                 "keyspaces can be changed and dropped over HTTP without a user; "
                 "to prevent that, set http-open");

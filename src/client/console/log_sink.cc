@@ -71,7 +71,8 @@ private:
                              .add("time", utc_now())
                              .add("level", name_of(level))
                              .add("node", prefix_)
-                             .add("room", room)
+                             .add("module", room)
+                             .add("room", room)  // the released name
                              .add("text", text)
                              .text());
         else

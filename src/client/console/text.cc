@@ -10,8 +10,6 @@
 
 namespace asterias::app {
 
-std::string json_string(std::string_view text) { return json::quoted(text); }
-
 std::string shown(std::string_view bytes) {
     std::string doubled;
     for (const char c : bytes)

@@ -8,8 +8,6 @@
 
 namespace asterias::app {
 
-// A JSON string (RFC 8259). What is not UTF-8 becomes U+FFFD.
-std::string json_string(std::string_view text);
 // On one line: control characters, what is not UTF-8 and the backslash become \n, \\ or \xNN, so
 // that a value cannot steer a terminal.
 std::string shown(std::string_view bytes);

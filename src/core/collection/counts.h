@@ -1,4 +1,4 @@
-// core/collection/counts.h: how many elements of an Order lie where. The keys are cut into
+// core/collection/counts.h: how many elements of a RankIndex lie where. The keys are cut into
 // stretches of a few dozen elements, and a B-tree has their numbers. A node is one record, so a
 // place or a rank costs one point read for each level: three for a million elements.
 //

@@ -1,5 +1,5 @@
 // core/collection/scores.h: how the score of a member is stored: as its value, and as the
-// beginning of its position in an Order.
+// beginning of its position in a RankIndex.
 #pragma once
 
 #include "core/collection/collection.h"

@@ -2,7 +2,7 @@
 // leader. Each type defines one of these in its folder (facet/types/types.def).
 #pragma once
 
-#include "core/collection/order.h"
+#include "core/collection/rank_index.h"
 #include "wire/rdb/dump.h"
 
 namespace asterias::kv {
@@ -23,8 +23,9 @@ struct TypeOperations {
     // Required if the row has `is_due`. The due time of the record has passed. The evaluation
     // calls this before any command sees the key, and the leader sends a command if no client does.
     void (*on_due)(Run& run) = nullptr;
-    // Where the elements of the value's Order lie, if it has one. Requires: the value is spread.
-    std::optional<Order::Bounds> (*bounds)(const Record& record) = nullptr;
+    // Where the elements of the value's RankIndex lie, if it has one. Requires: the value is
+    // spread.
+    std::optional<RankIndex::Bounds> (*bounds)(const Record& record) = nullptr;
 };
 
 // The bytes of a spread collection's records in one space. If the collection is very large, this

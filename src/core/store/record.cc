@@ -23,7 +23,7 @@ struct SpaceRow {
 };
 constexpr SpaceRow kSpaces[] = {{Space::Counts, By::Database},   {Space::Data, By::Database},
                                 {Space::Elements, By::Database}, {Space::Garbage, By::Group},
-                                {Space::Census, By::Group},      {Space::Order, By::Database},
+                                {Space::KeySample, By::Group},   {Space::Order, By::Database},
                                 {Space::Requests, By::Keyspace}, {Space::Tracked, By::Keyspace},
                                 {Space::Deadlines, By::Group}};
 

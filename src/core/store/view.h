@@ -110,7 +110,7 @@ public:
         removed_.clear();
     }
     size_t bytes() const;  // of its changes
-    // Forgets what it has of from <= key < to, and goes on to show what is under it.
+    // Drops this layer's changes in [from, to); reads fall through to the base.
     void forget_range(const Bytes& from, const Bytes& to);
     // Adds its changes to those of the other layer, or to the writes, and forgets them.
     void move_to(Layer& other);

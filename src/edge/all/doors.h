@@ -1,5 +1,5 @@
-// edge/all/doors.h: the doors of one shard, made from the list of all doors in doors.cc. A real node
-// and a simulated one open the same doors. Threading: one shard.
+// edge/all/doors.h: the doors of one shard, made from the list of all doors in doors.cc. A real
+// node and a simulated one open the same doors. Threading: one shard.
 #pragma once
 
 #include <expected>

@@ -53,7 +53,7 @@ std::optional<std::string> credentials_of(const Request& request) {
 bool Gate::is_protected(const Request& request, Rule rule) const {
     if (rule >= Rule::File) return rule != Rule::File;
     if (rule == Rule::Probe) return options_.open == "none";
-    return options_.open != "orders" && (request.changes() || options_.open != "status");
+    return !options_.changes_are_open() && (request.changes() || options_.open != "status");
 }
 
 bool Gate::needs_user(const Request& request, Rule rule) const {

@@ -47,11 +47,11 @@ std::string openapi_document(std::string_view version,
     fill("\"@version\"", json::quoted(version));
     fill("\"@commands\"", commands);
     const json::Value written = json::parse_or_null(openapi_template());
-    std::string opening = R"("paths": {)";
-    const size_t mark = opening.size();
+    std::string added;
     for (const auto& [path, item] : paths)
-        if (!written["paths"].has(path)) opening += '\n' + json::quoted(path) + ':' + item + ',';
-    fill(opening.substr(0, mark), opening);
+        if (!written["paths"].has(path)) added += json::quoted(path) + ':' + item + ",\n";
+    const std::string first = json::quoted(written["paths"].items.front().text.view());
+    fill(first, added + first);
     return document;
 }
 

@@ -17,7 +17,7 @@ struct Options : edge::DoorOptions {
     edge::Guard* guard = nullptr;  // outlives the door; null if there are never users
     std::function<Plain()> plain = [] { return Plain::All; };
     std::string names;            // http-names
-    std::string open = "orders";  // http-open: orders, status, probes or none
+    std::string open = "orders";  // http-open: changes (or orders), status, probes or none
     std::map<std::string, std::string> openapi_paths{};  // of routes added later, see openapi.h
     size_t connections_max = 16384;
     size_t head_bytes_max = 16 * 1024;
@@ -26,6 +26,8 @@ struct Options : edge::DoorOptions {
     Duration request_timeout = seconds(10);
     // Longer than proxies keep an idle connection, or they would send requests into closing ones.
     Duration idle_timeout = seconds(120);
+
+    bool changes_are_open() const { return open == "changes" || open == "orders"; }
 };
 
 }  // namespace asterias::edge_http

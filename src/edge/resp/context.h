@@ -1,4 +1,5 @@
-// edge/resp/context.h: the gateway, the settings and the metrics, as every part of a door sees them.
+// edge/resp/context.h: the gateway, the settings and the metrics, as every part of a door sees
+// them.
 #pragma once
 
 #include "edge/resp/door.h"

@@ -8,8 +8,6 @@ namespace {
 struct Store : Bench {
     int64_t pushed = 0, popped = 0;
 
-    // A completion asks again while it lies in this vector.
-    Store() { strategy->asked.reserve(10'000); }
     kv::Reply reply_to(const kv::Command& command) {
         if (command.op == kv::Op::Exists) return kv::Reply::number(popped < pushed);
         return popped < pushed ? kv::Reply::number(++popped) : kv::Reply::nil_array();

@@ -1,4 +1,5 @@
-// edge/shared/context.h: the node, the settings and the metrics, as the parts of a gateway see them.
+// edge/shared/context.h: the node, the settings and the metrics, as the parts of a gateway see
+// them.
 #pragma once
 
 #include "base/log.h"

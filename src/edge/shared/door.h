@@ -45,8 +45,8 @@ public:
     virtual port::Address address() const = 0;
     // Each takes one descriptor.
     virtual size_t connections() const = 0;
-    // Another door has taken a descriptor. A door that borrows them ends a connection if it has more
-    // than DoorOptions::descriptors allows.
+    // Another door has taken a descriptor. A door that borrows them ends a connection if it has
+    // more than DoorOptions::descriptors allows.
     virtual void shed() {}
     // The options of the gateway have changed.
     virtual void tune() {}

@@ -1,4 +1,5 @@
-// edge/shared/request.h: requests that are kept to run later, and helpers for arguments and replies.
+// edge/shared/request.h: requests that are kept to run later, and helpers for arguments and
+// replies.
 #pragma once
 
 #include <optional>

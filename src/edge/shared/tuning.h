@@ -1,6 +1,6 @@
-// edge/shared/tuning.h: what CONFIG SET changes of a gateway that runs, and whom CONFIG asks for the
-// settings of the node, which are the composition root's. Threading: Live is a value; Parameters is
-// called on any shard.
+// edge/shared/tuning.h: what CONFIG SET changes of a gateway that runs, and whom CONFIG asks for
+// the settings of the node, which are the composition root's. Threading: Live is a value;
+// Parameters is called on any shard.
 #pragma once
 
 #include <cstdint>
@@ -38,8 +38,8 @@ public:
     virtual ~Parameters() = default;
     // By name, ascending, as CONFIG GET shows them.
     virtual std::vector<Value> all() const = 0;
-    // All of them or none, on every gateway of the node: on the one that asks by what is returned, on
-    // the others in a moment. A restart forgets it.
+    // All of them or none, on every gateway of the node: on the one that asks by what is returned,
+    // on the others in a moment. A restart forgets it.
     virtual std::variant<Live, Refused> set(const std::vector<Value>& wanted) = 0;
 };
 

@@ -196,7 +196,7 @@ private:
 
     struct Now {
         const Record* record = nullptr;
-        Record own;                    // what `record` points to once it was written here
+        Record subkey;                 // what `record` points to once it was written here
         std::optional<Bytes> written;  // encoded; empty: deleted
     };
 
@@ -244,8 +244,8 @@ private:
         } else {
             auto record = decode_record(write.record);
             CHECK(record.has_value(), "it was encoded a moment ago");
-            now.own = std::move(*record);
-            now.record = &now.own;
+            now.subkey = std::move(*record);
+            now.record = &now.subkey;
         }
         now.written = std::move(write.record);
     }

@@ -48,18 +48,17 @@ Hash::Hash(Collection collection)
     const uint64_t horizon_ms = rest.varint();
     CHECK(horizon_ms <= kFieldDeadlineMax, "the horizon is a possible deadline");
     horizon_ms_ = static_cast<int64_t>(horizon_ms);
-    order_.emplace(collection_, Space::Order, rest);
+    ranks_.emplace(collection_, Space::Order, rest);
 }
 
-std::optional<Order::Bounds> Hash::bounds_in(const Record& record) {
+std::optional<RankIndex::Bounds> Hash::bounds_in(const Record& record) {
     wire::Reader rest = Members::rest_in(record);
     rest.varint();  // horizon_ms_
-    return Order::bounds_in(Space::Order, std::move(rest));
+    return RankIndex::bounds_in(Space::Order, std::move(rest));
 }
 
 uint64_t Hash::size() {
-    return members_.size() -
-           (horizon_ms_ ? order_->before(position_of(horizon_ms_ + 1).view()) : 0);
+    return members_.size() - (horizon_ms_ ? ranks_->rank(position_of(horizon_ms_ + 1).view()) : 0);
 }
 
 std::optional<Field> Hash::get(const Bytes& name) const {
@@ -116,7 +115,7 @@ std::optional<Field> Hash::unindex(const Bytes& name) {
     const auto value = members_.get(name.view());
     if (!value) return std::nullopt;
     Field old = field_of(name, *value);
-    if (order_ && old.deadline_ms) order_->erase(position_of(old.deadline_ms, name).view());
+    if (ranks_ && old.deadline_ms) ranks_->erase(position_of(old.deadline_ms, name).view());
     return old;
 }
 
@@ -124,10 +123,10 @@ bool Hash::put(const Field& field) {
     changed_ = true;
     has_deadlines_ = has_deadlines_ || field.deadline_ms;
     if (!was_spread_ || !has_deadlines_) return members_.put(field.name, stored(field));
-    if (wire::Reader nothing{Bytes()}; !order_) order_.emplace(collection_, Space::Order, nothing);
+    if (wire::Reader nothing{Bytes()}; !ranks_) ranks_.emplace(collection_, Space::Order, nothing);
     const auto old = unindex(field.name);
     if (field.deadline_ms)
-        order_->insert(position_of(field.deadline_ms, field.name).view(), kPresent);
+        ranks_->insert(position_of(field.deadline_ms, field.name).view(), kPresent);
     members_.put(field.name, stored(field));
     return !old || is_absent(*old);
 }
@@ -142,7 +141,7 @@ bool Hash::remove(const Bytes& name) {
 
 size_t Hash::expire(int64_t now_ms, size_t most) {
     changed_ = true;
-    if (!order_) {
+    if (!ranks_) {
         uint64_t all = 0;
         for (const Field& field : scan(all, members_.size()))
             if (field.deadline_ms && field.deadline_ms <= now_ms) members_.erase(field.name.view());
@@ -150,13 +149,13 @@ size_t Hash::expire(int64_t now_ms, size_t most) {
     }
     horizon_ms_ = std::max(horizon_ms_, std::min(now_ms, kFieldDeadlineMax));
     if (most == 0 || size() == 0) return 0;
-    auto due = order_->range("", position_of(horizon_ms_ + 1).view(), most, Direction::Up);
+    auto due = ranks_->range("", position_of(horizon_ms_ + 1).view(), most, Direction::Up);
     // A long name counts as several, so that the deletions fit into an entry.
     size_t spent = 0, count = 0;
     for (; count < due.size() && spent < most; ++count)
         spent += 1 + due[count].key.size() / kNameBytesUsual;
     due.resize(count);
-    order_->erase(due);
+    ranks_->erase(due);
     for (const Pair& pair : due)
         members_.erase(pair.key.view().substr(kDeadlineBytes));
     return std::min(spent, most);
@@ -174,7 +173,7 @@ int64_t Hash::index_all() {
     std::ranges::sort(positions, {}, &Pair::key);
     if (members_.must_spread()) members_.spread();
     if (wire::Reader nothing{Bytes()}; members_.is_spread())
-        order_.emplace(collection_, Space::Order, nothing).fill(positions);
+        ranks_.emplace(collection_, Space::Order, nothing).fill(positions);
     return deadline_in(positions.front().key, 0);
 }
 
@@ -182,17 +181,17 @@ void Hash::store() {
     if (!changed_) return;
     if (size() == 0) return collection_.remove();
     int64_t due_ms = 0;
-    if (order_) {
-        for (const Pair& first : order_->range("", "", 1, Direction::Up))
+    if (ranks_) {
+        for (const Pair& first : ranks_->range("", "", 1, Direction::Up))
             due_ms = deadline_in(first.key, 0);
     } else if (has_deadlines_) {
         due_ms = index_all();
     }
     collection_.set_fields_due_ms(due_ms);
-    if (!order_) return members_.store();
+    if (!ranks_) return members_.store();
     wire::Writer rest;
     rest.varint(due_ms && due_ms <= horizon_ms_ ? horizon_ms_ : 0);
-    order_->write(rest);
+    ranks_->write(rest);
     members_.store(rest.view());
 }
 

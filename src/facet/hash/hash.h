@@ -11,7 +11,7 @@
 #pragma once
 
 #include "core/collection/members.h"
-#include "core/collection/order.h"
+#include "core/collection/rank_index.h"
 
 namespace asterias::kv {
 
@@ -30,7 +30,7 @@ public:
     Hash& operator=(const Hash&) = delete;
 
     // Reads the bounds of the fields with a deadline from the record of a spread hash.
-    static std::optional<Order::Bounds> bounds_in(const Record& record);
+    static std::optional<RankIndex::Bounds> bounds_in(const Record& record);
 
     // The key holds another type, and nothing below may be called.
     bool is_other_type() const { return collection_.is_other_type(); }
@@ -60,8 +60,8 @@ private:
 
     Collection collection_;
     Members members_;
-    bool has_deadlines_;          // false: certainly no field has one
-    std::optional<Order> order_;  // of a spread hash with deadlines
+    bool has_deadlines_;              // false: certainly no field has one
+    std::optional<RankIndex> ranks_;  // of a spread hash with deadlines
     const bool was_spread_;
     int64_t horizon_ms_ = 0;
     bool changed_ = false;

@@ -12,7 +12,7 @@ constexpr uint64_t kStepAside = uint64_t{1} << 32;
 // If a position becomes longer, all elements get new ones. That takes some 2,000 insertions, each
 // between the two elements that were inserted last.
 constexpr size_t kPositionMost = 512;
-// Longer values lie apart: an Order reads up to 256 elements, whole, to find a place.
+// Longer values lie apart: a RankIndex reads up to 256 elements, whole, to find a place.
 constexpr size_t kShortMost = 1024;
 constexpr uint8_t kShort = 0, kLong = 1;
 
@@ -82,7 +82,7 @@ List::List(Run& run, size_t key) : run_(run), key_(key) {
     wire::Reader in = collection_->content();
     if (in.at_end()) return;
     if (collection_->is_spread()) {
-        order_.emplace(*collection_, Space::Elements, in);
+        ranks_.emplace(*collection_, Space::Elements, in);
         return;
     }
     const uint64_t count = in.varint();
@@ -131,20 +131,20 @@ void List::erase(Side from, std::vector<Pair> neighbours) {
         return cut(neighbours.front().key, next_key(neighbours.back().key));
     for (const Pair& element : neighbours)
         forget_long(element);
-    order_->erase(neighbours);
+    ranks_->erase(neighbours);
 }
 
 // Removes the positions from `from` to before `to`.
 void List::cut(const Bytes& from, const Bytes& to) {
     collection_->elements().remove_range(long_key(from), long_key(to));
-    order_->cut(from.view(), to.view());
+    ranks_->cut(from.view(), to.view());
 }
 
 // The next elements from one end on, behind a position if there is one. That many are there.
 std::vector<Pair> List::next(Side from, const Bytes& behind, uint64_t count) {
-    auto found = from == Side::Left ? order_->range(behind.empty() ? "" : next_key(behind).view(),
+    auto found = from == Side::Left ? ranks_->range(behind.empty() ? "" : next_key(behind).view(),
                                                     "", count, Direction::Up)
-                                    : order_->range("", behind.view(), count, Direction::Down);
+                                    : ranks_->range("", behind.view(), count, Direction::Down);
     CHECK(found.size() == count, "an order has as many elements as it counts");
     return found;
 }
@@ -154,7 +154,7 @@ template <typename Visit>
 void List::walk(Side from, Visit visit) {
     Bytes behind;
     uint64_t step = kStepLeast;
-    for (uint64_t left = order_->size(); left > 0;) {
+    for (uint64_t left = ranks_->size(); left > 0;) {
         const auto found = next(from, behind, std::min(left, step));
         for (const Pair& element : found)
             if (!visit(element)) return;
@@ -167,7 +167,7 @@ void List::walk(Side from, Visit visit) {
 void List::visit(uint64_t place, uint64_t count, const std::function<bool(const Bytes&)>& visitor) {
     if (place >= size()) return;
     count = std::min(count, size() - place);
-    if (!order_) {
+    if (!ranks_) {
         for (; count > 0 && visitor(inline_[place]); --count)
             ++place;
         return;
@@ -175,7 +175,7 @@ void List::visit(uint64_t place, uint64_t count, const std::function<bool(const 
     std::vector<Pair> found;
     for (; count > 0; count -= found.size()) {
         const uint64_t step = std::min(count, kStepMost);
-        found = found.empty() ? order_->at(place, step) : next(Side::Left, found.back().key, step);
+        found = found.empty() ? ranks_->at(place, step) : next(Side::Left, found.back().key, step);
         for (const Pair& element : found)
             if (!visitor(value_of(element))) return;
     }
@@ -186,7 +186,7 @@ void List::find(const Bytes& value, Side from, uint64_t compared,
     const uint64_t last = size() - 1;
     uint64_t seen = 0;
     const auto place = [&] { return from == Side::Left ? seen : last - seen; };
-    if (!order_) {
+    if (!ranks_) {
         for (compared = std::min(compared, size()); seen < compared; ++seen)
             if (inline_[place()] == value && !visitor(place())) return;
         return;
@@ -198,7 +198,7 @@ void List::find(const Bytes& value, Side from, uint64_t compared,
 }
 
 void List::push(Side side, std::span<const Bytes> values) {
-    if (!order_) {
+    if (!ranks_) {
         if (side == Side::Left)
             inline_.insert(inline_.begin(), values.rbegin(), values.rend());
         else
@@ -207,15 +207,15 @@ void List::push(Side side, std::span<const Bytes> values) {
     }
     for (const Bytes& value : values) {
         const Bytes position =
-            first_number(side == Side::Left ? number_at(order_->low(), 0) - kGap
-                                            : number_at(order_->high(), 0) + kGap);
-        order_->insert(position.view(), stored(position, value));
+            first_number(side == Side::Left ? number_at(ranks_->low(), 0) - kGap
+                                            : number_at(ranks_->high(), 0) + kGap);
+        ranks_->insert(position.view(), stored(position, value));
     }
 }
 
 std::optional<std::vector<Bytes>> List::pop(Side side, uint64_t count) {
     std::vector<Bytes> popped;
-    if (!order_) {
+    if (!ranks_) {
         for (; count > 0; --count) {
             const auto outermost = side == Side::Left ? inline_.begin() : inline_.end() - 1;
             popped.push_back(std::move(*outermost));
@@ -245,9 +245,9 @@ std::optional<std::vector<Bytes>> List::pop(Side side, uint64_t count) {
 // Requires: at least one element stays.
 void List::drop(Side side, uint64_t count) {
     if (cuts(count)) {
-        const Bytes border = order_->at(side == Side::Left ? count : size() - count, 1).at(0).key;
-        return side == Side::Left ? cut(Bytes::copy(order_->low()), border)
-                                  : cut(border, Bytes::copy(order_->high()));
+        const Bytes border = ranks_->at(side == Side::Left ? count : size() - count, 1).at(0).key;
+        return side == Side::Left ? cut(Bytes::copy(ranks_->low()), border)
+                                  : cut(border, Bytes::copy(ranks_->high()));
     }
     while (count > 0) {
         auto found = next(side, {}, std::min(count, kStepMost));
@@ -257,27 +257,27 @@ void List::drop(Side side, uint64_t count) {
 }
 
 void List::set(uint64_t place, const Bytes& value) {
-    if (!order_) {
+    if (!ranks_) {
         inline_[place] = value;
         return;
     }
-    const Pair old = order_->at(place, 1).front();
+    const Pair old = ranks_->at(place, 1).front();
     forget_long(old);
-    order_->replace(old.key.view(), stored(old.key, value));
+    ranks_->replace(old.key.view(), stored(old.key, value));
 }
 
 bool List::insert(uint64_t pivot, Side side, const Bytes& value) {
     const uint64_t place = pivot + (side == Side::Right);
-    if (order_ && place > 0 && place < size()) {
-        const auto neighbours = order_->at(place - 1, 2);
+    if (ranks_ && place > 0 && place < size()) {
+        const auto neighbours = ranks_->at(place - 1, 2);
         const Bytes position = between(neighbours[0].key, neighbours[1].key);
         if (position.size() <= kPositionMost) {
-            order_->insert(position.view(), stored(position, value));
+            ranks_->insert(position.view(), stored(position, value));
             return true;
         }
         if (!rebuild(0, size(), kEffectsBytesMax)) return false;
     }
-    if (order_)
+    if (ranks_)
         push(side, {&value, 1});
     else
         inline_.insert(inline_.begin() + static_cast<std::ptrdiff_t>(place), value);
@@ -286,7 +286,7 @@ bool List::insert(uint64_t pivot, Side side, const Bytes& value) {
 
 std::optional<uint64_t> List::remove(const Bytes& value, Side from, uint64_t most) {
     uint64_t removed = 0;
-    if (!order_) {
+    if (!ranks_) {
         const auto goes = [&](const Bytes& other) {
             return removed < most && other == value && ++removed;
         };
@@ -321,9 +321,9 @@ bool List::keep(uint64_t first, uint64_t count) {
     const uint64_t gone = size() - count;
     // To write what stays must not cost more than to delete what goes.
     const size_t bytes_most =
-        order_ ? std::min<size_t>(gone * kErasedBytes, kEffectsBytesMax) : SIZE_MAX;
+        ranks_ ? std::min<size_t>(gone * kErasedBytes, kEffectsBytesMax) : SIZE_MAX;
     const uint64_t written_most = collection_->can_cut() ? kInlineElementsMax : kRebuiltMost;
-    const bool rebuilds = !order_ || (count < gone && count <= written_most);
+    const bool rebuilds = !ranks_ || (count < gone && count <= written_most);
     if (rebuilds && rebuild(first, count, bytes_most)) return true;
     if (gone > kErasedMost && !collection_->can_cut()) return false;
     drop(Side::Left, first);
@@ -333,7 +333,7 @@ bool List::keep(uint64_t first, uint64_t count) {
 
 // The elements that there were become garbage.
 void List::clear() {
-    order_.reset();
+    ranks_.reset();
     inline_.clear();
     collection_.emplace(Collection::replacing(run_, key_, Type::List, Collection::Deadline::Kept));
 }
@@ -380,7 +380,7 @@ std::optional<uint64_t> List::rebuild_without(const Bytes& value, Side from, uin
 void List::spread() {
     collection_->spread();
     wire::Reader nothing{Bytes()};
-    order_.emplace(*collection_, Space::Elements, nothing);
+    ranks_.emplace(*collection_, Space::Elements, nothing);
     std::vector<Pair> elements;
     uint64_t number = kMiddle;
     for (const Bytes& value : std::exchange(inline_, {})) {
@@ -388,7 +388,7 @@ void List::spread() {
         elements.push_back({position, stored(position, value)});
         number += kGap;
     }
-    order_->fill(elements);
+    ranks_->fill(elements);
 }
 
 void List::store() {
@@ -396,8 +396,8 @@ void List::store() {
     const size_t bytes = bytes_of(inline_);
     if (inline_.size() > kInlineElementsMax || bytes > kInlineBytesMax) spread();
     wire::Writer out(bytes + 3 * inline_.size() + 16);
-    if (order_) {
-        order_->write(out);
+    if (ranks_) {
+        ranks_->write(out);
     } else {
         out.varint(inline_.size());
         for (const Bytes& value : inline_)

@@ -18,7 +18,7 @@
 #include <span>
 #include <vector>
 
-#include "core/collection/order.h"
+#include "core/collection/rank_index.h"
 
 namespace asterias::kv {
 
@@ -35,7 +35,7 @@ public:
     List& operator=(const List&) = delete;
 
     bool is_other_type() const { return collection_->is_other_type(); }
-    uint64_t size() const { return order_ ? order_->size() : inline_.size(); }
+    uint64_t size() const { return ranks_ ? ranks_->size() : inline_.size(); }
 
     // Visits up to `count` values from a place on, until the visitor returns false.
     void visit(uint64_t place, uint64_t count, const std::function<bool(const Bytes&)>& visitor);
@@ -87,7 +87,7 @@ private:
     const size_t key_;
     std::optional<Collection> collection_;  // always there
     std::vector<Bytes> inline_;
-    std::optional<Order> order_;  // of a spread one
+    std::optional<RankIndex> ranks_;  // of a spread one
 };
 
 }  // namespace asterias::kv

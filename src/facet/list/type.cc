@@ -25,9 +25,9 @@ Result<> fill_list(Run& run, const rdb::Dump& dump) {
     return {};
 }
 
-std::optional<Order::Bounds> list_bounds(const Record& record) {
-    return Order::bounds_in(Space::Elements,
-                            wire::Reader(record.value.suffix(kCollectionHeadBytes)));
+std::optional<RankIndex::Bounds> list_bounds(const Record& record) {
+    return RankIndex::bounds_in(Space::Elements,
+                                wire::Reader(record.value.suffix(kCollectionHeadBytes)));
 }
 
 }  // namespace

@@ -220,8 +220,8 @@ Reply count(Run& run, By by) {
     if (set.is_other_type()) return Reply::error(kWrongType);
     if (set.size() == 0) return Reply::number(0);
     const auto [from, to] = select(set, range).interval;
-    const uint64_t end = to.empty() ? set.size() : set.before(to);
-    const uint64_t begin = std::min(end, set.before(from));
+    const uint64_t end = to.empty() ? set.size() : set.rank(to);
+    const uint64_t begin = std::min(end, set.rank(from));
     return Reply::number(static_cast<int64_t>(end - begin));
 }
 
@@ -260,7 +260,7 @@ Reply rank(Run& run, Direction direction) {
     const Bytes& member = run.c.values[0];
     const auto score = set.score(member);
     if (!score) return Reply::nil();
-    const uint64_t before = set.before(position(*score, member.view()));
+    const uint64_t before = set.rank(position(*score, member.view()));
     return Reply::number(
         static_cast<int64_t>(direction == Direction::Up ? before : set.size() - 1 - before));
 }

@@ -32,7 +32,7 @@ Scored scored_at(const Bytes& position) {
     return {position.suffix(kScoreBytes), from_sortable(bits)};
 }
 
-// As an Order has them.
+// As a RankIndex has them.
 std::vector<Pair> positions_of(const std::vector<Scored>& members) {
     std::vector<Pair> positions;
     positions.reserve(members.size());
@@ -59,7 +59,7 @@ SortedSet::SortedSet(Collection collection)
     : collection_(std::move(collection)), members_(collection_, Members::Values::Some) {
     if (!collection_.is_spread()) return;
     wire::Reader in = members_.rest();
-    order_.emplace(collection_, Space::Order, in);
+    ranks_.emplace(collection_, Space::Order, in);
 }
 
 std::optional<double> SortedSet::score(const Bytes& member) const {
@@ -71,12 +71,12 @@ void SortedSet::put(const Bytes& member, std::optional<double> old, double score
     sorted_.clear();
     old ? members_.replace(member, value_of(score)) : members_.insert(member, value_of(score));
     changed_bytes_ += change_bytes(member);
-    if (!order_) return;
+    if (!ranks_) return;
     if (old) {
-        order_->erase(position(*old, member.view()).view());
+        ranks_->erase(position(*old, member.view()).view());
         is_loose_ = true;
     }
-    order_->insert(position(score, member.view()).view(), kPresent);
+    ranks_->insert(position(score, member.view()).view(), kPresent);
 }
 
 bool SortedSet::remove(const Bytes& member) {
@@ -84,8 +84,8 @@ bool SortedSet::remove(const Bytes& member) {
     if (!old) return false;
     sorted_.clear();
     members_.erase(member.view());
-    if (order_) {
-        order_->erase(position(*old, member.view()).view());
+    if (ranks_) {
+        ranks_->erase(position(*old, member.view()).view());
         is_loose_ = true;
     }
     return true;
@@ -136,7 +136,7 @@ std::optional<uint64_t> SortedSet::remove(const Interval& interval, Direction di
 }
 
 uint64_t SortedSet::cut(const Interval& interval) {
-    const uint64_t removed = order_->cut(interval.from.view(), interval.to.view());
+    const uint64_t removed = ranks_->cut(interval.from.view(), interval.to.view());
     members_.leave_over(removed);
     is_loose_ = true;
     return removed;
@@ -166,28 +166,28 @@ void SortedSet::erase(const std::vector<Scored>& neighbours, Direction direction
     sorted_.clear();
     for (const Scored& scored : neighbours)
         members_.erase(scored.member.view());
-    if (!order_) return;
+    if (!ranks_) return;
     std::vector<Pair> positions = positions_of(neighbours);
     if (direction == Direction::Down) std::ranges::reverse(positions);
-    order_->erase(positions);
+    ranks_->erase(positions);
 }
 
 bool SortedSet::surely_within(const Interval& interval) const {
-    return order_ && order_->surely_within(interval.from.view(), interval.to.view());
+    return ranks_ && ranks_->surely_within(interval.from.view(), interval.to.view());
 }
 
 void SortedSet::store() {
     if (size() == 0) return collection_.remove();
     if (members_.must_spread()) members_.spread();
     if (!collection_.is_spread()) return members_.store();
-    if (!order_) {
+    if (!ranks_) {
         wire::Reader nothing{Bytes()};
-        order_.emplace(collection_, Space::Order, nothing);
-        order_->fill(positions_of(sorted()));
+        ranks_.emplace(collection_, Space::Order, nothing);
+        ranks_->fill(positions_of(sorted()));
     }
-    if (is_loose_) order_->tighten();
+    if (is_loose_) ranks_->tighten();
     wire::Writer rest;
-    order_->write(rest);
+    ranks_->write(rest);
     members_.store(rest.view());
 }
 
@@ -205,8 +205,8 @@ const std::vector<Scored>& SortedSet::sorted() {
 std::vector<Scored> SortedSet::range(const Interval& interval, size_t limit, Direction direction) {
     const auto& [from, to] = interval;
     std::vector<Scored> found;
-    if (order_) {
-        for (const Pair& pair : order_->range(from.view(), to.view(), limit, direction))
+    if (ranks_) {
+        for (const Pair& pair : ranks_->range(from.view(), to.view(), limit, direction))
             found.push_back(scored_at(pair.key));
         return found;
     }
@@ -219,8 +219,8 @@ std::vector<Scored> SortedSet::range(const Interval& interval, size_t limit, Dir
     return {std::make_reverse_iterator(end), std::make_reverse_iterator(end - count)};
 }
 
-uint64_t SortedSet::before(const Bytes& position) {
-    if (order_) return order_->before(position.view());
+uint64_t SortedSet::rank(const Bytes& position) {
+    if (ranks_) return ranks_->rank(position.view());
     const Place bound(position);
     uint64_t earlier = 0;
     members_.visit([&](const Member& member) {
@@ -231,16 +231,16 @@ uint64_t SortedSet::before(const Bytes& position) {
 }
 
 Bytes SortedSet::position_at(uint64_t place) {
-    return order_ ? order_->at(place, 1).at(0).key : position(sorted().at(place));
+    return ranks_ ? ranks_->at(place, 1).at(0).key : position(sorted().at(place));
 }
 
 Interval SortedSet::skip(Interval interval, uint64_t count, Direction direction) {
     if (count == 0) return interval;
     if (direction == Direction::Up) {
-        const uint64_t left = size() - before(interval.from);
+        const uint64_t left = size() - rank(interval.from);
         interval.from = count < left ? position_at(size() - left + count) : kBehindAll;
     } else {
-        const uint64_t left = interval.to.empty() ? size() : before(interval.to);
+        const uint64_t left = interval.to.empty() ? size() : rank(interval.to);
         interval.to = count < left ? position_at(left - count) : kBeforeAll;
     }
     return interval;

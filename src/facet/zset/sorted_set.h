@@ -4,13 +4,13 @@
 // The members have their scores as values (members.h): the 8 bytes of a double. The position of a
 // member in the order is its score, as 8 bytes that sort like the number, followed by its name. A
 // small set is sorted when a command asks for the order. A spread set keeps its positions in an
-// Order, whose state follows the members in the record of the key.
+// RankIndex, whose state follows the members in the record of the key.
 //
 //     {o}{keyspace}{database}{id}{score, 8 bytes}{name} = kPresent
 #pragma once
 
 #include "core/collection/members.h"
-#include "core/collection/order.h"
+#include "core/collection/rank_index.h"
 
 namespace asterias::kv {
 
@@ -62,7 +62,7 @@ public:
     void store();
 
     // How many members lie before a position.
-    uint64_t before(const Bytes& position);
+    uint64_t rank(const Bytes& position);
     // What is left of the interval behind its first `count` members in that direction.
     Interval skip(Interval interval, uint64_t count, Direction direction);
     // Visits the first `count` members in that direction, until the visitor returns false.
@@ -80,10 +80,11 @@ private:
 
     Collection collection_;
     Members members_;
-    std::optional<Order> order_;  // only if the set was spread before this command
-    std::vector<Scored> sorted_;  // all members, if there is no Order and they were asked for
+    std::optional<RankIndex> ranks_;  // only if the set was spread before this command
+    std::vector<Scored> sorted_;  // all members, if there is no RankIndex and they were asked for
     bool is_cleared_ = false;
-    bool is_loose_ = false;  // deleted positions may lie between a bound of the Order and a member
+    bool is_loose_ =
+        false;  // deleted positions may lie between a bound of the RankIndex and a member
     size_t changed_bytes_ = 0;
 };
 

@@ -37,8 +37,8 @@ void sweep_leftovers(Run& run) {
     }
 }
 
-std::optional<Order::Bounds> sorted_set_bounds(const Record& record) {
-    return Order::bounds_in(Space::Order, Members::rest_in(record));
+std::optional<RankIndex::Bounds> sorted_set_bounds(const Record& record) {
+    return RankIndex::bounds_in(Space::Order, Members::rest_in(record));
 }
 
 }  // namespace

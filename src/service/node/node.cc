@@ -139,7 +139,7 @@ port::Task<Result<void>> Node::check_indexes() {
     now.u64(identity().incarnation.value);
     port::EngineBatch batch;
     if (!*last || **last != before.take()) {
-        const auto all = static_cast<char>(kv::Space::Census);
+        const auto all = static_cast<char>(kv::Space::KeySample);
         batch.del_range(Bytes::copy({&all, 1}), kv::after_prefix(Bytes::copy({&all, 1})));
     }
     batch.put(indexed_key(), now.take());

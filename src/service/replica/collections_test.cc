@@ -1,6 +1,6 @@
 // Collections whose elements are records of their own, at a leader: what it proposed and the engine
 // does not have yet, what it has to read from files, and what becomes of them when their key goes.
-#include "service/replica/cleanup/reaper.h"
+#include "service/replica/cleanup/garbage_collector.h"
 #include "service/replica/snapshot/snapshot_test_bench.h"
 
 namespace asterias::replica::collections_test {
@@ -177,7 +177,7 @@ port::Task<> wait_for(port::Shard& shard, Duration time) { co_await port::sleep(
 
 // A plain SET reads nothing, so it leaves the elements of a collection behind, and no garbage
 // record names them. The next walk finds them.
-TEST(ReaperWalk, FindsElementsWithoutTheirKey) {
+TEST(GarbageWalk, FindsElementsWithoutTheirKey) {
     sim::TinyShard shard(1);
     engine::MemImage image;
     auto engine = engine::open_mem(image, {}).value();
@@ -202,15 +202,15 @@ TEST(ReaperWalk, FindsElementsWithoutTheirKey) {
         return engine->snapshot()->scan(prefix.view(), kv::after_prefix(prefix).view(), {})->size();
     };
     port::Scope scope(shard);
-    Reaper reaper(shard, *engine, kGroup, kKeyspace);
+    GarbageCollector collector(shard, *engine, kGroup, kKeyspace);
     const auto damaged = [](const Error& error) { ADD_FAILURE() << error.describe(); };
-    ASSERT_TRUE(reaper.is_due(shard.now()));
-    sim::run(shard, done(reaper.run(scope, damaged)));
+    ASSERT_TRUE(collector.is_due(shard.now()));
+    sim::run(shard, done(collector.run(scope, damaged)));
     EXPECT_EQ(elements(), 4002u);
-    EXPECT_FALSE(reaper.is_due(shard.now() + seconds(30)));
+    EXPECT_FALSE(collector.is_due(shard.now() + seconds(30)));
     sim::run(shard, done(wait_for(shard, seconds(61))));
-    ASSERT_TRUE(reaper.is_due(shard.now()));
-    sim::run(shard, done(reaper.run(scope, damaged)));
+    ASSERT_TRUE(collector.is_due(shard.now()));
+    sim::run(shard, done(collector.run(scope, damaged)));
     EXPECT_EQ(elements(), 2001u);
 }
 

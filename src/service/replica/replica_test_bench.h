@@ -1,4 +1,4 @@
-// One replica on a simulated disk and engine, with its surroundings and its two peers played by the
+// One replica on a simulated disk and engine, with its host and its two peers played by the
 // test. Included by tests only.
 #pragma once
 
@@ -119,7 +119,7 @@ private:
     std::unique_ptr<port::Engine> engine_;
 };
 
-class Bench : public Surroundings, public journal::Observer, public port::TurnHook {
+class Bench : public Host, public journal::Observer, public port::TurnHook {
 public:
     struct Heard {
         Origin origin;

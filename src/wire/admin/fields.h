@@ -38,6 +38,8 @@ inline constexpr bool kIs<Template<Arguments...>, Template> = true;
 
 // Removes the first name from a list such as "a, b, c", and returns that name.
 std::string_view take_name(std::string_view& names);
+// The plain name under which a released field is written a second time, or nothing.
+std::string_view alias_of(std::string_view name);
 
 template <class T>
 void for_each_field(T& record, const auto& visit) {
@@ -51,10 +53,12 @@ auto write(const T& value) {
     if constexpr (Record<T>) {
         json::Object object;
         for_each_field(value, [&object]<class M>(std::string_view name, const M& member) {
-            if constexpr (!kIs<M, std::optional>)
-                object.add(name, write(member));
-            else if (member)
-                object.add(name, write(*member));
+            for (; !name.empty(); name = alias_of(name)) {
+                if constexpr (!kIs<M, std::optional>)
+                    object.add(name, write(member));
+                else if (member)
+                    object.add(name, write(*member));
+            }
         });
         return object;
     } else if constexpr (kIs<T, std::expected>) {

@@ -1,5 +1,5 @@
-// edge/shared/commands/backup.h: ASTERIAS.BACKUP and ASTERIAS.RESTORE, which the commands `asterias backup`
-// and `asterias restore` send (docs/internals/formats/backup.md). Pure.
+// edge/shared/commands/backup.h: ASTERIAS.BACKUP and ASTERIAS.RESTORE, which the commands `asterias
+// backup` and `asterias restore` send (docs/internals/formats/backup.md). Pure.
 #pragma once
 
 #include "edge/shared/commands/span.h"

@@ -1,8 +1,8 @@
-// edge/shared/commands/cursors.h: where the SCANs of a door's clients stand. A cursor is a number that names a
-// place kept here: {node, 12 bits}{shard, 8}{random, 33}; so it is below 2^53, which is as far as
-// JavaScript counts, and never 0. It holds until the cursor that it led to is used, for kIdle
-// without use, and while there is room: the longest unused go first. Threading: one shard; Place
-// and what is static: any.
+// edge/shared/commands/cursors.h: where the SCANs of a door's clients stand. A cursor is a number
+// that names a place kept here: {node, 12 bits}{shard, 8}{random, 33}; so it is below 2^53, which
+// is as far as JavaScript counts, and never 0. It holds until the cursor that it led to is used,
+// for kIdle without use, and while there is room: the longest unused go first. Threading: one
+// shard; Place and what is static: any.
 #pragma once
 
 #include <deque>

@@ -1,5 +1,5 @@
-// edge/shared/commands/info.h: INFO: sections and names are those of Redis 7.0 where there is such a figure
-// here (docs/reference/redis.md tells what stands for what).
+// edge/shared/commands/info.h: INFO: sections and names are those of Redis 7.0 where there is such
+// a figure here (docs/reference/redis.md tells what stands for what).
 #pragma once
 
 #include <optional>

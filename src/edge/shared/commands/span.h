@@ -1,7 +1,7 @@
-// edge/shared/commands/span.h: commands on all keys of a database: DBSIZE, KEYS, RANDOMKEY, SCAN, FLUSHDB,
-// FLUSHALL. Each group that holds a keyspace is asked, one after the other, in the order of the
-// keyspaces' numbers; SCAN asks one of them at a time. Which there are is told with the first
-// answer (execute::Listing): so no key is missed, or told twice, that changes its keyspace
+// edge/shared/commands/span.h: commands on all keys of a database: DBSIZE, KEYS, RANDOMKEY, SCAN,
+// FLUSHDB, FLUSHALL. Each group that holds a keyspace is asked, one after the other, in the order
+// of the keyspaces' numbers; SCAN asks one of them at a time. Which there are is told with the
+// first answer (execute::Listing): so no key is missed, or told twice, that changes its keyspace
 // meanwhile. It begins when all before it on its connection is answered: what is on its way from
 // one keyspace to another could be met by neither question. Until it is answered itself nothing
 // behind it is read.

@@ -1,7 +1,8 @@
-// edge/shared/commands/waiting.h: commands that wait until there is something for them, such as BLPOP. The
-// node runs the command once; if there is nothing, it looks whether one of the keys exists, at
-// first after 5 ms and then up to every 100 ms, and runs the command again when one does. It begins
-// when everything before it on its connection is answered, and nothing behind it is read meanwhile.
+// edge/shared/commands/waiting.h: commands that wait until there is something for them, such as
+// BLPOP. The node runs the command once; if there is nothing, it looks whether one of the keys
+// exists, at first after 5 ms and then up to every 100 ms, and runs the command again when one
+// does. It begins when everything before it on its connection is answered, and nothing behind it is
+// read meanwhile.
 #pragma once
 
 #include <map>

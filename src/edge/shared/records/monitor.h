@@ -1,7 +1,8 @@
-// edge/shared/records/monitor.h: MONITOR shows a connection the commands of all clients of this node, on all
-// its shards, as they arrive. The commands of a transaction are shown when it is done. The format,
-// and which commands are left out, are those of Redis 7.0 (replication.c: replicationFeedMonitors;
-// sds.c: sdscatrepr). The lines of a turn are sent at its end. Without monitors, no lines are made.
+// edge/shared/records/monitor.h: MONITOR shows a connection the commands of all clients of this
+// node, on all its shards, as they arrive. The commands of a transaction are shown when it is done.
+// The format, and which commands are left out, are those of Redis 7.0 (replication.c:
+// replicationFeedMonitors; sds.c: sdscatrepr). The lines of a turn are sent at its end. Without
+// monitors, no lines are made.
 #pragma once
 
 #include <map>

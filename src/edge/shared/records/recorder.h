@@ -1,5 +1,5 @@
-// edge/shared/records/recorder.h: measures commands, and writes the results to the records of the node
-// (records.h).
+// edge/shared/records/recorder.h: measures commands, and writes the results to the records of the
+// node (records.h).
 #pragma once
 
 #include <string>

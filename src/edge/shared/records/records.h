@@ -1,8 +1,8 @@
-// edge/shared/records/records.h: what the doors of one node note of the commands they ran: how many and how
-// long (INFO commandstats, LATENCY HISTOGRAM), which were slow (SLOWLOG, LATENCY), which errors
-// were answered. Contract: bounded by slowlog-max-len and the constants here. Reference: Redis 7.0
-// slowlog.c, latency.c. Threading: Figures count on their shard and are read on any; all else of
-// Records is used by one at a time, see SharedRecords.
+// edge/shared/records/records.h: what the doors of one node note of the commands they ran: how many
+// and how long (INFO commandstats, LATENCY HISTOGRAM), which were slow (SLOWLOG, LATENCY), which
+// errors were answered. Contract: bounded by slowlog-max-len and the constants here. Reference:
+// Redis 7.0 slowlog.c, latency.c. Threading: Figures count on their shard and are read on any; all
+// else of Records is used by one at a time, see SharedRecords.
 #pragma once
 
 #include <algorithm>

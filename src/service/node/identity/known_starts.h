@@ -1,7 +1,8 @@
 // service/node/identity/known_starts.h: which start of each other node was seen last, and whether
 // one that says to be that node may be believed. It keeps a directory that was rolled back to an
 // older copy, or that runs twice, from taking part (D7, D9 of docs/internals/faults.md). What it
-// cannot see: a copy made and brought back within one and the same start (docs/reference/limits.md).
+// cannot see: a copy made and brought back within one and the same start
+// (docs/reference/limits.md).
 // Threading: one shard each.
 #pragma once
 

@@ -7,7 +7,7 @@
 
 namespace asterias::node {
 
-class ReplicaHost final : public replica::Surroundings {
+class ReplicaHost final : public replica::Host {
 public:
     // The arguments outlive this object.
     ReplicaHost(const ShardContext& context, CatalogueFollower& catalogue, ReplicaSet& replicas,

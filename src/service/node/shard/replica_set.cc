@@ -20,7 +20,7 @@ ReplicaId first_replica(NodeId node) {
 }  // namespace
 
 ReplicaSet::ReplicaSet(ShardContext& context, const CatalogueFollower& catalogue,
-                       replica::Surroundings& host)
+                       replica::Host& host)
     : context_(context),
       shard_(context.shard),
       catalogue_(catalogue),

@@ -24,8 +24,7 @@ public:
     using Replicas = std::map<GroupId, std::unique_ptr<replica::Replica>>;
 
     // The arguments outlive the set.
-    ReplicaSet(ShardContext& context, const CatalogueFollower& catalogue,
-               replica::Surroundings& host);
+    ReplicaSet(ShardContext& context, const CatalogueFollower& catalogue, replica::Host& host);
 
     // Returns what the journal holds, for open_replicas().
     port::Task<Result<journal::Recovered>> open_journal();
@@ -86,7 +85,7 @@ private:
     ShardContext& context_;
     port::Shard& shard_;
     const CatalogueFollower& catalogue_;
-    replica::Surroundings& host_;
+    replica::Host& host_;
     std::unique_ptr<journal::Journal> journal_;
     replica::SnapshotSlots sending_, receiving_;
     replica::OverlayMemory leader_cache_;

@@ -29,7 +29,7 @@ Applier::Applier(Group& group, Applied applied, std::function<void(int64_t at_ms
       overlay_(group.parts.memory, group.keyspace),
       indexes_(group.parts.shard, group.parts.engine, group.id(), group.keyspace,
                std::move(on_deadline)),
-      reaper_(group.parts.shard, group.parts.engine, group.id(), group.keyspace),
+      collector_(group.parts.shard, group.parts.engine, group.id(), group.keyspace),
       durable_applied_(applied_.index) {}
 
 port::Task<Result<void>> Applier::load(bool born) {
@@ -53,7 +53,7 @@ void Applier::installed(Applied applied) {
     engine_stalled_ = installing_ = false;
     flushing_.clear();
     durable_applied_ = applied_.index;
-    reaper_.note();
+    collector_.note();
 }
 
 void Applier::begin_install() {
@@ -65,7 +65,7 @@ bool Applier::tick(bool needs_all) {
     finish_if_done();
     // Background work begins only when the engine has everything.
     needs_all =
-        needs_all || (!is_witness() && (reaper_.is_due(group_.now()) || indexes_.wants_walk()));
+        needs_all || (!is_witness() && (collector_.is_due(group_.now()) || indexes_.wants_walk()));
     const bool collects = unwritten_.batch.ops().size() >= kBusyWrites && !needs_all;
     if (!engine_stalled_ && group_.now() < next_engine_write_ + (collects ? kBusyTime : Duration()))
         return false;
@@ -82,8 +82,8 @@ void Applier::start_background_work() {
     const auto damaged = [this](const Error& error) {
         group_.note_damage("the engine cannot read its keys", error);
     };
-    if (reaper_.is_due(group_.now()) && !is_witness())
-        group_.scope.spawn("replica.reap", reaper_.run(group_.scope, damaged));
+    if (collector_.is_due(group_.now()) && !is_witness())
+        group_.scope.spawn("replica.reap", collector_.run(group_.scope, damaged));
     if (indexes_.wants_walk() && !is_witness())
         group_.scope.spawn("replica.walk", indexes_.walk(group_.scope, damaged));
 }
@@ -224,15 +224,15 @@ void Applier::apply_effects(const wire::Entry& entry) {
         const auto space = static_cast<kv::Space>(write.key[0]);
         if (space == kv::Space::Data || space == kv::Space::Deadlines) indexes_.note(write);
         if (space == kv::Space::Deadlines) continue;
-        if (space == kv::Space::Garbage) reaper_.note();
-        if (space == kv::Space::Elements) reaper_.note_element(write.key, write.record.size());
+        if (space == kv::Space::Garbage) collector_.note();
+        if (space == kv::Space::Elements) collector_.note_element(write.key, write.record.size());
         if (write.key == boundary_key_) {
             auto boundary = catalogue::decode_boundary(write.record);
             CHECK(boundary.has_value(), "a committed boundary decodes");
             boundary_ = std::move(*boundary);
         }
         if (!group_.parts.watched.empty() && write.key == group_.parts.watched)
-            group_.parts.surroundings.on_watched(group_.id(), write.record, entry.index);
+            group_.parts.host.on_watched(group_.id(), write.record, entry.index);
         if (!write.until.empty()) {
             if (MUTANT(replica_flush_not_applied) && unwritten_.foreign) continue;
             unwritten_.batch.del_range(std::move(write.key), std::move(write.until));

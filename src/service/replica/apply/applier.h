@@ -13,7 +13,7 @@
 #include "service/replica/apply/indexes.h"
 #include "service/replica/apply/state.h"
 #include "service/replica/cache/overlay.h"
-#include "service/replica/cleanup/reaper.h"
+#include "service/replica/cleanup/garbage_collector.h"
 #include "service/replica/driver/group.h"
 
 namespace asterias::replica {
@@ -31,7 +31,7 @@ public:
     uint64_t applied_bytes() const { return applied_bytes_; }  // since the start
     const session::Table& sessions() const { return sessions_; }
     const catalogue::Boundary& boundary() const { return boundary_; }
-    const kv::Census& census() const { return indexes_.census(); }
+    const kv::KeyCounter& key_counter() const { return indexes_.key_counter(); }
     Overlay& overlay() { return overlay_; }
     bool is_witness() const;
 
@@ -109,7 +109,7 @@ private:
     catalogue::Boundary boundary_;
     Overlay overlay_;
     Indexes indexes_;
-    Reaper reaper_;
+    GarbageCollector collector_;
     std::deque<wire::Entry> to_apply_;
     struct Slice {  // of to_apply_, done by this run()
         size_t entries = 0, bytes = 0;

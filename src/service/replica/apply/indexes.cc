@@ -9,7 +9,7 @@
 
 namespace asterias::replica {
 namespace {
-constexpr port::ScanLimit kRowsStep{.entries = 8192, .value_bytes = kv::Census::kHeadBytes};
+constexpr port::ScanLimit kRowsStep{.entries = 8192, .value_bytes = kv::KeyCounter::kHeadBytes};
 constexpr size_t kWalkEntries = 2048;  // these take the shard half a millisecond
 // Rows that wait for the engine; the walk waits for them.
 constexpr size_t kRowsMax = 16 * 1024;
@@ -23,28 +23,28 @@ Indexes::Indexes(port::Shard& shard, port::Engine& engine, GroupId group, Keyspa
       group_(group),
       keyspace_(keyspace),
       noted_(std::move(noted)),
-      census_(group, keyspace) {}
+      key_counter_(group, keyspace) {}
 
 port::Task<Result<void>> Indexes::load(bool born) {
     ++generation_;
     loaded_ = false;
     rows_.clear();
     made_.clear();
-    census_ = kv::Census(group_, keyspace_);
-    const Bytes end = kv::after_prefix(kv::census_prefix(group_));
-    Bytes from = kv::census_prefix(group_);
+    key_counter_ = kv::KeyCounter(group_, keyspace_);
+    const Bytes end = kv::after_prefix(kv::key_sample_prefix(group_));
+    Bytes from = kv::key_sample_prefix(group_);
     while (keyspace_) {
         const auto found = co_await engine_.scan(shard_, from, end, kRowsStep);
         if (!found) co_return std::unexpected(found.error());
         for (const auto& [key, value] : *found)
-            if (auto taken = census_.load(key, value); !taken) co_return taken;
+            if (auto taken = key_counter_.load(key, value); !taken) co_return taken;
         if (!kRowsStep.reached_by(*found)) break;
         from = key_behind(found->back().key);
     }
-    census_.loaded(made_);
-    if (born && !census_.complete()) {
-        census_.begin_walk();
-        census_.end_walk(made_);
+    key_counter_.loaded(made_);
+    if (born && !key_counter_.complete()) {
+        key_counter_.begin_walk();
+        key_counter_.end_walk(made_);
     }
     // A new replica may turn out to be a witness, which holds no state: with the first write only.
     if (!born) add(made_);
@@ -54,7 +54,7 @@ port::Task<Result<void>> Indexes::load(bool born) {
 
 void Indexes::note(const kv::Write& write) {
     if (write.key[0] == static_cast<uint8_t>(kv::Space::Deadlines)) return rows_.del(write.key);
-    census_.note(write, made_);
+    key_counter_.note(write, made_);
     add(made_);
     if (const int64_t at = kv::due_of(write.record.view())) {
         rows_.put(kv::deadline_key(group_, at, write.key), {});
@@ -80,9 +80,9 @@ void Indexes::add(std::vector<kv::Write>& writes) {
 
 port::Task<> Indexes::walk(const port::Scope& scope, std::function<void(const Error&)> damaged) {
     const uint64_t generation = generation_;
-    const bool first = !census_.complete();
+    const bool first = !key_counter_.complete();
     const std::shared_ptr<port::EngineSnapshot> view = engine_.snapshot();
-    auto [from, to] = census_.begin_walk();
+    auto [from, to] = key_counter_.begin_walk();
     ScanPace pace(kWalkEntries);
     while (true) {
         const port::ScanLimit step = pace.next();
@@ -92,11 +92,11 @@ port::Task<> Indexes::walk(const port::Scope& scope, std::function<void(const Er
         if (scope.stop_requested() || generation != generation_) co_return;
         if (!found) {
             damaged(found.error());
-            co_return;  // and is not begun again: the census stays unknown
+            co_return;  // and is not begun again: the key count stays unknown
         }
         for (const auto& [key, value] : *found) {
             const int64_t at = kv::due_of(value.view());
-            census_.found(key, kv::has_expiry(value), made_);
+            key_counter_.found(key, kv::has_expiry(value), made_);
             if (!first || !at) continue;
             rows_.put(kv::deadline_key(group_, at, key), {});
             noted_(at);
@@ -109,7 +109,7 @@ port::Task<> Indexes::walk(const port::Scope& scope, std::function<void(const Er
             if (scope.stop_requested() || generation != generation_) co_return;
         } while (rows_.ops().size() > kRowsMax);
     }
-    census_.end_walk(made_);
+    key_counter_.end_walk(made_);
     add(made_);
 }
 

@@ -1,6 +1,6 @@
 // service/replica/apply/indexes.h: what every replica derives from the records of its group, in the
 // engine batch that has them: the keys in the order of their deadlines (core/store/deadlines.h),
-// and a census (core/store/census.h). Nothing of it stands in the log.
+// and a key count (core/store/key_counter.h). Nothing of it stands in the log.
 //
 // Data of a61f4af has neither: a walk over all keys makes both, once, while the group serves.
 // Threading: one shard.
@@ -8,7 +8,7 @@
 
 #include <functional>
 
-#include "core/store/census.h"
+#include "core/store/key_counter.h"
 #include "port/engine.h"
 #include "port/scope.h"
 #include "port/shard.h"
@@ -31,11 +31,11 @@ public:
     bool empty() const { return rows_.empty(); }
     void move_to(port::EngineBatch& batch) { batch.append(std::exchange(rows_, {})); }
 
-    const kv::Census& census() const { return census_; }
+    const kv::KeyCounter& key_counter() const { return key_counter_; }
 
     // A walk is due. Spawn it at a moment when the engine has all that was noted; it ends by
     // itself, or soon after `scope` was asked to stop.
-    bool wants_walk() const { return loaded_ && keyspace_ && census_.wants_walk(); }
+    bool wants_walk() const { return loaded_ && keyspace_ && key_counter_.wants_walk(); }
     port::Task<> walk(const port::Scope& scope, std::function<void(const Error&)> damaged);
 
 private:
@@ -46,7 +46,7 @@ private:
     const GroupId group_;
     const KeyspaceId keyspace_;
     const std::function<void(int64_t)> noted_;
-    kv::Census census_;
+    kv::KeyCounter key_counter_;
     port::EngineBatch rows_;
     std::vector<kv::Write> made_;  // between two calls only: its memory is used again
     bool loaded_ = false;

@@ -119,7 +119,8 @@ uint64_t Evictor::begin() {
     return ++pass_;
 }
 
-// Without a sample every key is old: their names are too long for the census, or it is being made.
+// Without a sample every key is old: their names are too long for the key count, or it is being
+// made.
 void Evictor::choose_age(Survey& survey, double surplus) {
     double all = 0, old = 0;
     for (Survey::Key& key : survey.sample) {

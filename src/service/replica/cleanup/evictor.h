@@ -2,8 +2,8 @@
 // quota (quota.h) decides whether any of them go, and how many.
 //
 // A key was last used when it was written, or read at this leader. Some hundred keys, which the
-// census drew at random, say before which moment the oldest part of the keyspace was used. Then a
-// walk over the records, which goes on where the last one ended, finds what is older.
+// key count drew at random, say before which moment the oldest part of the keyspace was used. Then
+// a walk over the records, which goes on where the last one ended, finds what is older.
 //
 // A pass reads off the shard: begin(); Survey::draw(); choose_age(); Survey::find_old(); take()
 // says which records to read once more; judge() gets their heads; front() and pop() hand out the

@@ -1,7 +1,7 @@
 // What lies beside the records of a group, in each space of the engine, and the deletion of keys
 // that no client reads any more.
-#include "core/store/census.h"
 #include "core/store/deadlines.h"
+#include "core/store/key_counter.h"
 #include "service/replica/snapshot/snapshot_test_bench.h"
 
 namespace asterias::replica::expire_test {
@@ -138,7 +138,7 @@ TEST(Indexes, AWalkOverOldDataFindsDeadlinesAndCountsTheKeys) {
     ASSERT_EQ(b.await(2).kind, Answer::Kind::Done);
     b.run_for(milliseconds(100));
     port::EngineBatch old;
-    for (const auto space : {kv::Space::Census, kv::Space::Deadlines}) {
+    for (const auto space : {kv::Space::KeySample, kv::Space::Deadlines}) {
         const Bytes prefix = kv::group_prefix(space, kGroup);
         old.del_range(prefix, kv::after_prefix(prefix));
     }
@@ -150,7 +150,7 @@ TEST(Indexes, AWalkOverOldDataFindsDeadlinesAndCountsTheKeys) {
     b.elect();
     b.run_for(seconds(2));
     EXPECT_EQ(count_under(b, kv::data_prefix(kKeyspace)), 1u);
-    EXPECT_GT(count_under(b, kv::census_prefix(kGroup)), 0u);
+    EXPECT_GT(count_under(b, kv::key_sample_prefix(kGroup)), 0u);
 }
 
 }  // namespace

@@ -3,7 +3,7 @@
 namespace asterias::replica {
 
 void Removals::reset() {
-    sweeper_.reset();
+    expiry_scanner_.reset();
     evictor_.reset();
     results_.reset();
     swept_through_ = {};
@@ -13,15 +13,15 @@ void Removals::reset() {
 bool Removals::is_due() {
     if (!group_.keyspace || !group_.core->ready_to_lead() || applier_.boundary().restoring)
         return false;
-    return sweeper_.is_due(group_.parts.shard.clock().wall().millis(), group_.now()) ||
+    return expiry_scanner_.is_due(group_.parts.shard.clock().wall().millis(), group_.now()) ||
            results_.is_due() || (quota_.evicts() && !evictor_.front());
 }
 
 void Removals::search() {
     if (!group_.keyspace || !group_.core->ready_to_lead()) return;
     if (applier_.boundary().restoring) return;  // a collection may still lack elements
-    if (sweeper_.is_due(group_.parts.shard.clock().wall().millis(), group_.now()))
-        group_.scope.spawn("replica.sweep", sweep_pass(sweeper_.begin()));
+    if (expiry_scanner_.is_due(group_.parts.shard.clock().wall().millis(), group_.now()))
+        group_.scope.spawn("replica.sweep", sweep_pass(expiry_scanner_.begin()));
     results_.search();
     search_victims();
 }
@@ -49,31 +49,31 @@ const std::pair<const Bytes, Evictor::Victim>* Removals::victim() {
     return evictor_.front();
 }
 
-port::Task<> Removals::sweep_pass(Sweeper::Pass pass) {
+port::Task<> Removals::sweep_pass(ExpiryScanner::Pass pass) {
     const auto& clock = group_.parts.shard.clock();
-    auto found =
-        co_await group_.parts.engine.scan(group_.parts.shard, pass.from, pass.to, Sweeper::kStep);
-    if (group_.stopped() || sweeper_.pass() != pass.number) co_return;
+    auto found = co_await group_.parts.engine.scan(group_.parts.shard, pass.from, pass.to,
+                                                   ExpiryScanner::kStep);
+    if (group_.stopped() || expiry_scanner_.pass() != pass.number) co_return;
     // What this leader proposed is in its overlay; what others did has to be in the engine.
     if (found && applier_.is_uncovered() && !applier_.catch_up())
-        co_return sweeper_.give_up(clock.now());
+        co_return expiry_scanner_.give_up(clock.now());
     std::vector<Bytes> keys;
     std::optional<Error> error;
     if (found) {
-        keys = sweeper_.take(*found, clock.wall().millis(), clock.now(), spares_);
+        keys = expiry_scanner_.take(*found, clock.wall().millis(), clock.now(), spares_);
         const auto heads =
             co_await group_.parts.engine.heads(group_.parts.shard, keys, kv::kHeadBytes);
-        if (group_.stopped() || sweeper_.pass() != pass.number) co_return;
+        if (group_.stopped() || expiry_scanner_.pass() != pass.number) co_return;
         if (heads) {
-            sweeper_.judge(keys, *heads);
-            if (sweeper_.front()) group_.wake();
+            expiry_scanner_.judge(keys, *heads);
+            if (expiry_scanner_.front()) group_.wake();
             co_return;
         }
         error = heads.error();
     } else {
         error = found.error();
     }
-    sweeper_.give_up(clock.now());
+    expiry_scanner_.give_up(clock.now());
     group_.note_damage("the engine cannot read its keys", *error);
 }
 
@@ -107,10 +107,10 @@ port::Task<> Removals::evict_pass(uint64_t pass) {
 
 void Removals::touch(const kv::Write& write) {
     if (write.until.empty()) {
-        sweeper_.touch(write.key);
+        expiry_scanner_.touch(write.key);
         evictor_.touch(write.key);
     } else {
-        sweeper_.touch_all();
+        expiry_scanner_.touch_all();
         evictor_.touch_all();
     }
 }
@@ -127,8 +127,8 @@ Removal Removals::front() {
     };
     if (const auto* next = victim())
         return whole(next->first, next->second.deadline_entry, next->second.collection);
-    if (!sweeper_.front()) return {*results_.front(), {{*results_.front(), {}}}};
-    const auto& [key, due] = *sweeper_.front();
+    if (!expiry_scanner_.front()) return {*results_.front(), {{*results_.front(), {}}}};
+    const auto& [key, due] = *expiry_scanner_.front();
     if (due.expired) return whole(key, due.entry, due.collection);
     return due.fields ? Removal{key, {}, due.at_ms} : Removal{key, {{due.entry, {}}}};
 }
@@ -138,15 +138,15 @@ void Removals::pop(LogIndex entry) {
         evicted_.add();
         return evictor_.pop();
     }
-    if (!sweeper_.front()) return results_.pop();
-    const Sweeper::Due& due = sweeper_.front()->second;
+    if (!expiry_scanner_.front()) return results_.pop();
+    const ExpiryScanner::Due& due = expiry_scanner_.front()->second;
     note_expired(due.expired);
     // The command that expires fields takes the entry of the index along, unless it is dropped.
     if (due.fields)
-        sweeper_.look_again(due.at_ms, group_.now());
+        expiry_scanner_.look_again(due.at_ms, group_.now());
     else
         swept_through_ = entry;
-    sweeper_.pop();
+    expiry_scanner_.pop();
 }
 
 }  // namespace asterias::replica

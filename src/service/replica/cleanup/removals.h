@@ -1,13 +1,13 @@
 // service/replica/cleanup/removals.h: what a leader deletes although no client asked for it: keys
-// and fields past their deadline (sweeper.h), the least recently used keys of a keyspace that is
-// too large (evictor.h), and old results of requests (result_sweeper.h). They are found off the
-// shard, and each round of evaluation takes a few hundred of them.
+// and fields past their deadline (expiry_scanner.h), the least recently used keys of a keyspace
+// that is too large (evictor.h), and old results of requests (result_scanner.h). They are found off
+// the shard, and each round of evaluation takes a few hundred of them.
 #pragma once
 
 #include "service/replica/apply/applier.h"
 #include "service/replica/cleanup/evictor.h"
-#include "service/replica/cleanup/result_sweeper.h"
-#include "service/replica/cleanup/sweeper.h"
+#include "service/replica/cleanup/expiry_scanner.h"
+#include "service/replica/cleanup/result_scanner.h"
 #include "service/replica/leader/lookups.h"
 #include "service/replica/leader/quota.h"
 
@@ -27,11 +27,11 @@ public:
           applier_(applier),
           quota_(quota),
           spares_(std::move(spares)),
-          sweeper_(group.id(), group.keyspace) {}
+          expiry_scanner_(group.id(), group.keyspace) {}
 
     // A lead begins or ends.
     void reset();
-    void note_deadline(int64_t at_ms) { sweeper_.note(at_ms); }
+    void note_deadline(int64_t at_ms) { expiry_scanner_.note(at_ms); }
     void note_expired(uint64_t keys) {
         if (keys) expired_.add(keys);
     }  // by commands
@@ -47,18 +47,19 @@ public:
     void touch_result(const Bytes& key) { results_.touch(key); }
 
     bool empty() {
-        return quota_.holds_removals() || (!victim() && !sweeper_.front() && !results_.front());
+        return quota_.holds_removals() ||
+               (!victim() && !expiry_scanner_.front() && !results_.front());
     }
     Removal front();
     // The front goes into this entry.
     void pop(LogIndex entry);
 
     // All that was past its deadline at that time is deleted by entries up to swept_through().
-    bool is_past(int64_t at_ms) const { return sweeper_.is_past(at_ms); }
+    bool is_past(int64_t at_ms) const { return expiry_scanner_.is_past(at_ms); }
     LogIndex swept_through() const { return swept_through_; }
 
 private:
-    port::Task<> sweep_pass(Sweeper::Pass pass);
+    port::Task<> sweep_pass(ExpiryScanner::Pass pass);
     port::Task<> evict_pass(uint64_t pass);
     // The next key to evict, or nullptr.
     const std::pair<const Bytes, Evictor::Victim>* victim();
@@ -67,9 +68,9 @@ private:
     Applier& applier_;
     Quota& quota_;
     const std::function<bool(const Bytes&)> spares_;
-    Sweeper sweeper_;
+    ExpiryScanner expiry_scanner_;
     Evictor evictor_;
-    ResultSweeper results_{group_, applier_};
+    ResultScanner results_{group_, applier_};
     LogIndex swept_through_;
     Counter& expired_ = group_.parts.registry.counter(
         "asterias_expired_keys_total", "Expired keys found by the leaders on this node.");

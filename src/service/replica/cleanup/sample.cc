@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "core/store/census.h"
+#include "core/store/key_counter.h"
 #include "service/replica/apply/state.h"
 
 namespace asterias::replica {
@@ -13,9 +13,9 @@ constexpr port::ScanLimit kSampleRowsStep{.entries = 8192};
 constexpr size_t kWeighedMax = 2048;     // keys: 2 % of error where sizes vary
 constexpr size_t kElementsWeighed = 16;  // of a collection
 
-Result<std::vector<kv::Pair>> census_rows(port::EngineSnapshot& view, GroupId group) {
+Result<std::vector<kv::Pair>> key_sample_rows(port::EngineSnapshot& view, GroupId group) {
     std::vector<kv::Pair> rows;
-    Bytes from = kv::census_prefix(group);
+    Bytes from = kv::key_sample_prefix(group);
     const Bytes to = kv::after_prefix(from);
     while (true) {
         auto found = TRY(view.scan(from.view(), to.view(), kSampleRowsStep));
@@ -55,7 +55,7 @@ double bytes_of(port::EngineSnapshot& view, const Bytes& data_key, const Bytes& 
 
 Result<std::vector<Drawn>> draw_keys(port::EngineSnapshot& view, GroupId group, KeyspaceId keyspace,
                                      size_t most, Prng& prng) {
-    auto keys = kv::sampled_keys(keyspace, TRY(census_rows(view, group)));
+    auto keys = kv::sampled_keys(keyspace, TRY(key_sample_rows(view, group)));
     prng.shuffle(keys);
     std::vector<Drawn> sample;
     uint64_t read = 0;

@@ -24,17 +24,16 @@ public:
 
     // Asks for Replica::run() at the end of this turn.
     void wake() {
-        if (!std::exchange(awake_, true)) parts.surroundings.wake(id());
+        if (!std::exchange(awake_, true)) parts.host.wake(id());
     }
     bool is_awake() const { return awake_; }
     void begin_run() { awake_ = false; }
 
     void answer(const Origin& origin, Answer&& answer) const {
-        parts.surroundings.answer(id(), origin, std::move(answer));
+        parts.host.answer(id(), origin, std::move(answer));
     }
     Answer done(kv::Reply reply, LogIndex index) const {
-        return {Answer::Kind::Done, parts.surroundings.self(), core->term(), index,
-                std::move(reply)};
+        return {Answer::Kind::Done, parts.host.self(), core->term(), index, std::move(reply)};
     }
 
     bool stopped() const { return stopped_; }

@@ -57,10 +57,10 @@ struct Incoming {
     size_t held() const;  // what `bytes` should be
 };
 
-// What a replica needs of its surroundings, beside the ports.
-class Surroundings {
+// What a replica needs of its host, beside the ports.
+class Host {
 public:
-    virtual ~Surroundings() = default;
+    virtual ~Host() = default;
     // May be lost. `message` is the caller's: encode or copy it. `to` 0: every other node, and
     // there whoever holds the group, for `message` names no replica.
     virtual void send(NodeId to, GroupId group, const raft::Message& message) = 0;
@@ -94,7 +94,7 @@ struct Parts {
     port::Shard& shard;
     port::Engine& engine;
     journal::Journal& journal;
-    Surroundings& surroundings;
+    Host& host;
     Registry& registry;
     Log log;
     OverlayMemory& memory;
@@ -120,7 +120,7 @@ struct Parts {
     // The engine that takes no writes for so long is full, not busy.
     Duration stall_patience = milliseconds(1000);
     std::string directory{};  // for Poison; empty: nothing is remembered over restarts
-    Bytes watched{};          // an engine key that the surroundings hear of; empty: none
+    Bytes watched{};          // an engine key that the host hears of; empty: none
 };
 
 }  // namespace asterias::replica

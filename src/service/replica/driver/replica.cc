@@ -178,15 +178,15 @@ void Replica::note_role(const raft::RoleChange& change) {
     group_->leading = change.role == raft::Role::Leader;
     evaluator_->removals().reset();
     group_->term_seen = change.term;
-    group_->parts.surroundings.on_leader(group_->id(), change.leader, group_->term_seen);
+    group_->parts.host.on_leader(group_->id(), change.leader, group_->term_seen);
 }
 
 void Replica::send(const raft::Message& message) {
     if (const raft::Member* member = group_->core->membership().find(message.to))
-        return group_->parts.surroundings.send(member->node, group_->id(), message);
+        return group_->parts.host.send(member->node, group_->id(), message);
     // A leader that a new replica knows nothing of yet; a replica that was removed.
     const auto it = heard_from_.find(message.to);
-    if (it != heard_from_.end()) group_->parts.surroundings.send(it->second, group_->id(), message);
+    if (it != heard_from_.end()) group_->parts.host.send(it->second, group_->id(), message);
 }
 
 // A number is given by an entry, and again if that entry was lost with its leader: then whoever was
@@ -195,9 +195,9 @@ bool Replica::is_void(NodeId from, const raft::Message& message) {
     const raft::Member* known = applier_->applied().membership.find(message.from);
     if (!known || known->node == from) return false;
     if (std::holds_alternative<raft::VoteRequest>(message.body))
-        group_->parts.surroundings.send(from, group_->id(),
-                                        {group_->config.self, message.from, group_->core->term(),
-                                         raft::Removed{applier_->applied().membership_index}});
+        group_->parts.host.send(from, group_->id(),
+                                {group_->config.self, message.from, group_->core->term(),
+                                 raft::Removed{applier_->applied().membership_index}});
     return true;
 }
 
@@ -213,16 +213,15 @@ void Replica::ask_around() {
     }
     if (now < next_question_) return;
     next_question_ = now + kAskAround;
-    group_->parts.surroundings.send(
-        {}, group_->id(),
-        {group_->config.self,
-         {},
-         group_->core->term().next(),
-         raft::VoteRequest{.pre = true, .last_index = {}, .last_term = {}}});
+    group_->parts.host.send({}, group_->id(),
+                            {group_->config.self,
+                             {},
+                             group_->core->term().next(),
+                             raft::VoteRequest{.pre = true, .last_index = {}, .last_term = {}}});
 }
 
 std::string Replica::describe_loss(const raft::Forgotten& lost) const {
-    return "node " + to_string(group_->parts.surroundings.self()) +
+    return "node " + to_string(group_->parts.host.self()) +
            " lost entries that it had acknowledged: node " + to_string(lost.leader) +
            ", leader of term " + to_string(lost.term) + ", expects entry " +
            to_string(lost.acknowledged) + " here, but the log ends at " + to_string(lost.last) +
@@ -244,7 +243,7 @@ void Replica::leave(const std::string& why) {
         group_->log.info("group " + to_string(group_->id()) + ": deleting the replica: " + why);
         group_->halt(why);
     }
-    group_->parts.surroundings.on_removed(group_->id());
+    group_->parts.host.on_removed(group_->id());
 }
 
 void Replica::superseded() {

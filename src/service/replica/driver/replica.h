@@ -6,7 +6,7 @@
 // (stored_log.h), sends, applies (applier.h), answers (answers.h).
 //
 // Order of calls. open(); then, in any order and number, submit(), receive(), tick(),
-// on_persisted(), on_peer_down(), and run() at the end of a turn in which Surroundings::wake() was
+// on_persisted(), on_peer_down(), and run() at the end of a turn in which Host::wake() was
 // called, before the journal writes (a hook of TurnPhase::Work); then close(), awaited, and
 // destruction, with none of the others after close() began. open() and run() may call wake() too:
 // that asks for one more run(). A replica that stopped itself (Status::stopped: damaged state, a

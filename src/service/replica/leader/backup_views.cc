@@ -129,8 +129,8 @@ kv::Reply BackupViews::open(int64_t number) {
     if (const auto found = views_.find(number); found != views_.end()) return found->second->opened;
     if (views_.size() >= kViewsMax) return kv::Reply::error(kTooManyViews);
     uint64_t keys = 0;
-    for (const uint16_t database : applier_.census().databases())
-        if (const auto counted = applier_.census().count(database, {})) keys += counted->keys;
+    for (const uint16_t database : applier_.key_counter().databases())
+        if (const auto counted = applier_.key_counter().count(database, {})) keys += counted->keys;
     kv::Reply reply = kv::Reply::list();
     reply.items = {kv::Reply::number(static_cast<int64_t>(applier_.applied().index.value)),
                    kv::Reply::number(static_cast<int64_t>(keys)),

@@ -55,7 +55,7 @@ session::Advance& advance_of(const Incoming& request, session::Effects& effects)
 kv::Revision last_revision(LogIndex entry) { return kv::revision_of(entry, kv::kRevisionsMax - 1); }
 
 kv::Reply keyspace_full(const Group& group) {
-    const auto known = group.parts.surroundings.known_catalogue();
+    const auto known = group.parts.host.known_catalogue();
     const auto* own = known ? known->find(group.keyspace) : nullptr;
     const std::string name = own ? own->name : "NAME";
     const std::string text = "OOM this write does not fit into keyspace " + name +
@@ -117,7 +117,7 @@ Evaluator::Evaluator(Group& group, Applier& applier, const DiskSpace& space)
       answers_(group),
       queue_(group, applier, space, answers_),
       lookups_(group, overlay_, queue_.all()),
-      elsewhere_(group, overlay_, answers_, std::bind_front(&Queue::answer_expired, &queue_)),
+      offload_(group, overlay_, answers_, std::bind_front(&Queue::answer_expired, &queue_)),
       quota_(group, overlay_),
       removals_(group, applier, quota_,
                 [this](const Bytes& key) {
@@ -155,7 +155,7 @@ void Evaluator::lose_leadership() {
     const Answer lost{Answer::Kind::Lost, group_.core->leader(), group_.core->term(), {}, {}};
     answers_.lose(lost);
     spans_.lose(lost);
-    elsewhere_.lose(lost);
+    offload_.lose(lost);
     queue_.lose();
     lookups_.lose();
     applier_.drop_overlay();
@@ -171,7 +171,7 @@ void Evaluator::recall() {
     if (queue_.has_lanes() && !lookups_.head().begun)
         queue_.recall([this](Need need) {
             return need == Need::Quota ? quota_.has_changed()
-                                       : elsewhere_.has_thread(need == Need::LongThread);
+                                       : offload_.has_thread(need == Need::LongThread);
         });
 }
 
@@ -195,7 +195,7 @@ Round Evaluator::begin_round() {
     // Or one leader with a wrong clock would label all later entries. Earlier versions keep the
     // highest label.
     const bool goes_back = last.value > wall.value + kLabelAheadMax &&
-                           group_.parts.surroundings.level() >= kv::Level::Overtaking;
+                           group_.parts.host.level() >= kv::Level::Overtaking;
     round.effects.commit_time = goes_back ? wall : std::max(last.next(), wall);
     round.effects.matched_by_all = group_.core->slowest_match();
     round.index = group_.core->last_index().next();
@@ -512,9 +512,8 @@ kv::Context Evaluator::context_of(const Incoming& request, const Round& round) c
     if (request.concluded) now_ms = std::max(now_ms, request.concluded->now_ms);
     kv::Context context{now_ms, round.effects.commit_time, round.revision(), &deletions_,
                         group_.id()};
-    // The surroundings read a watched record as it is stored, so it must not lie in pieces.
-    context.level =
-        group_.parts.watched.empty() ? group_.parts.surroundings.level() : kv::Level::Strings;
+    // The host reads a watched record as it is stored, so it must not lie in pieces.
+    context.level = group_.parts.watched.empty() ? group_.parts.host.level() : kv::Level::Strings;
     return context;
 }
 
@@ -548,7 +547,7 @@ kv::Evaluation Evaluator::evaluate_head(Incoming& request,
 
 ServedKeys Evaluator::served_keys(const kv::Command& command) const {
     if (!is_chance_needed(command) || !kv::reads_unnamed_keys(command)) return {};
-    return [known = group_.parts.surroundings.known_catalogue(), boundary = bounds(),
+    return [known = group_.parts.host.known_catalogue(), boundary = bounds(),
             own = group_.keyspace](std::string_view key) {
         const auto name = catalogue::prefix_of(key);
         const auto* named = known && name ? known->find(*name) : nullptr;
@@ -558,7 +557,7 @@ ServedKeys Evaluator::served_keys(const kv::Command& command) const {
 }
 
 bool Evaluator::may_be_overtaken(const Incoming& request) const {
-    return request.stream && group_.parts.surroundings.level() >= kv::Level::Overtaking;
+    return request.stream && group_.parts.host.level() >= kv::Level::Overtaking;
 }
 
 // Done: the command only reads, and its answer comes later.
@@ -570,7 +569,7 @@ Evaluator::Step Evaluator::evaluate_elsewhere(Incoming& request, std::vector<kv:
     // It cannot be told afterwards whether the keys that a command does not name have changed.
     const bool exclusive = !may_be_overtaken(request) || request.spoiled >= kSpoiledMax ||
                            (!reads && kv::reads_unnamed_keys(request.command));
-    if (elsewhere_.has_thread(is_long)) {
+    if (offload_.has_thread(is_long)) {
         auto work = std::make_shared<Work>(request.command, lookups_.head(), std::move(records),
                                            context_of(request, round), overlay_,
                                            served_keys(request.command), is_long);
@@ -580,12 +579,12 @@ Evaluator::Step Evaluator::evaluate_elsewhere(Incoming& request, std::vector<kv:
             const LogIndex newest = round.effects.writes.empty() ? round.index.prev() : round.index;
             Gateway& gateway = queue_.gateway(request);
             gateway.stands_on = std::max(gateway.stands_on, newest);
-            elsewhere_.read(request, gateway.stands_on, std::move(work));
+            offload_.read(request, gateway.stands_on, std::move(work));
             return Step::Done;
         }
         ++round.commands;  // the revision is that of the work
         request.work = work;
-        elsewhere_.evaluate(std::move(work));
+        offload_.evaluate(std::move(work));
     }
     if (exclusive) lookups_.look_ahead();
     const Need thread = is_long ? Need::LongThread : Need::Thread;

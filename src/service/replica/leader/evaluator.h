@@ -3,7 +3,7 @@
 // Each round becomes one Effects entry. All that it holds is void when the leadership is lost.
 #pragma once
 
-#include "service/replica/leader/elsewhere.h"
+#include "service/replica/leader/offload.h"
 #include "service/replica/leader/queue.h"
 #include "service/replica/leader/spans.h"
 
@@ -75,7 +75,7 @@ private:
     Answers answers_;
     Queue queue_;
     Lookups lookups_;
-    Elsewhere elsewhere_;
+    Offload offload_;
     Quota quota_;
     Removals removals_;
     Spans spans_;

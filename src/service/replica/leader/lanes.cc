@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
-#include "service/replica/leader/elsewhere.h"
+#include "service/replica/leader/offload.h"
 
 namespace asterias::replica {
 namespace {

@@ -127,7 +127,7 @@ TEST_F(LongCommands, LogAnExpiryInTheDatabaseOfItsKey) {
     batch.keyspace = kKeyspace;
     batch.batch = {get("brief"), call("lrange", "q", {"0", "-1"})};
     batch.batch[0].database = 3;
-    b.fill_engine();  // or the sweeper would find the key first
+    b.fill_engine();  // or the expiry scanner would find the key first
     b.run(set("stalls", "v"));
     b.run_for(milliseconds(200));
     b.engine_image.set_faults({});

@@ -172,7 +172,7 @@ Queue::Pruned Queue::prune(bool keep_head) {
 bool Queue::answer_can_leave(Incoming& head) {
     auto& since = gateways_[head.session].no_room_since;
     if (head.turned_away) return true;
-    if (group_.parts.surroundings.has_room(head.origin)) {
+    if (group_.parts.host.has_room(head.origin)) {
         since.reset();
         return true;
     }

@@ -18,14 +18,14 @@ bool Quota::wants_meter(const catalogue::Settings& settings,
 }
 
 bool Quota::is_behind(const catalogue::Boundary& boundary) const {
-    const catalogue::Settings now = group_.parts.surroundings.settings(group_.id());
+    const catalogue::Settings now = group_.parts.host.settings(group_.id());
     return now != settings_ || wants_meter(now, boundary) != meter_.is_started();
 }
 
 void Quota::follow(const catalogue::Boundary& boundary, HybridTime last_label) {
     has_waiter_ = has_waiter_ && meter_.is_measuring();
     if (!is_behind(boundary)) return;
-    settings_ = group_.parts.surroundings.settings(group_.id());
+    settings_ = group_.parts.host.settings(group_.id());
     refused_at_.reset();
     adapting_ = true;
     evicting_ = false;

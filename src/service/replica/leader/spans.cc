@@ -72,18 +72,19 @@ void Spans::lose(const Answer& lost) {
     backup_views_.clear();
 }
 
-// nullopt: it is no count, or the census does not know.
+// nullopt: it is no count, or the key count does not know.
 std::optional<kv::Reply> Spans::count(const kv::Command& command) const {
     if (command.op != kv::Op::Count) return std::nullopt;
     if (!command.number) {
-        const auto counted = applier_.census().count(command.database, applier_.boundary().fenced);
+        const auto counted =
+            applier_.key_counter().count(command.database, applier_.boundary().fenced);
         if (!counted) return std::nullopt;
         return kv::Reply::number(static_cast<int64_t>(counted->keys));
     }
     kv::Reply reply;
     reply.kind = kv::Reply::Kind::Array;
-    for (const uint16_t database : applier_.census().databases()) {
-        const auto counted = applier_.census().count(database, applier_.boundary().fenced);
+    for (const uint16_t database : applier_.key_counter().databases()) {
+        const auto counted = applier_.key_counter().count(database, applier_.boundary().fenced);
         if (!counted) return std::nullopt;
         for (const uint64_t figure : {uint64_t{database}, counted->keys, counted->deadlines})
             reply.items.push_back(kv::Reply::number(static_cast<int64_t>(figure)));
@@ -96,7 +97,7 @@ std::optional<kv::Reply> Spans::count(const kv::Command& command) const {
 void Spans::answer_counts() {
     const Instant now = group_.now();
     std::erase_if(counts_, [&](PendingSpan& span) {
-        const auto known = applier_.census().count(span.request.command.database, {});
+        const auto known = applier_.key_counter().count(span.request.command.database, {});
         const bool swept = (known && !known->exact) || removals_.is_past(span.asked_ms) ||
                            now - span.began >= kSweepPatience;
         if (!swept ||
@@ -149,20 +150,20 @@ void Spans::start() {
     }
 }
 
-// One of the sample that the census holds. Without a census, or if all that were drawn are gone,
-// all keys are read.
+// One of the sample that the key count holds. Without a key count, or if all that were drawn are
+// gone, all keys are read.
 port::Task<> Spans::draw_key(uint64_t number) {
     const kv::Command command = reading_spans_.at(number).request.command;
     Prng prng(group_.parts.shard.entropy().next());
     for (int i = 0; i < kDrawsMax; ++i) {
-        const auto& census = applier_.census();
-        const auto counted = census.count(command.database, applier_.boundary().fenced);
-        const auto row = census.draw(command.database, applier_.boundary().fenced, prng);
+        const auto& key_counter = applier_.key_counter();
+        const auto counted = key_counter.count(command.database, applier_.boundary().fenced);
+        const auto row = key_counter.draw(command.database, applier_.boundary().fenced, prng);
         if (!counted || !row) break;
         const auto value = co_await group_.parts.engine.get(group_.parts.shard, *row);
         if (group_.stopped() || !reading_spans_.contains(number)) co_return;
         if (!value || !*value) continue;
-        const Bytes user_key = kv::Census::key_of(**value);
+        const Bytes user_key = kv::KeyCounter::key_of(**value);
         if (user_key.empty()) continue;
         const Bytes key = kv::data_key(command.keyspace, command.database, user_key.view());
         const auto heads =

@@ -49,7 +49,7 @@ private:
     const AnswerExpired answer_expired_;
     std::map<uint64_t, std::vector<PendingSpan>> spans_;  // by read context
     std::deque<PendingSpan> confirmed_spans_;
-    std::vector<PendingSpan> counts_;  // confirmed, too: the census answers them
+    std::vector<PendingSpan> counts_;  // confirmed, too: the key count answers them
     std::map<uint64_t, PendingSpan> reading_spans_;
     uint64_t next_span_ = 1;
     BackupViews backup_views_{group_, applier_};

@@ -11,7 +11,7 @@ constexpr Duration kInstallAskAgain = milliseconds(100);  // for space
 
 void Installer::reply_snapshot(NodeId to, const SnapshotMessage& about, SnapshotReply::Kind kind,
                                uint64_t next, std::string why) {
-    group_.parts.surroundings.send_snapshot_reply(
+    group_.parts.host.send_snapshot_reply(
         to, {group_.id(), group_.config.self, about.from, about.id, kind, next, std::move(why)});
 }
 
@@ -79,15 +79,14 @@ port::Task<> Installer::take_in_snapshot() {
         r.busy = true;
         done = co_await install();
         if (done && !group_.stopped())
-            group_.parts.surroundings.send_snapshot_reply(r.node,
-                                                          r.reply(SnapshotReply::Kind::Installed));
+            group_.parts.host.send_snapshot_reply(r.node, r.reply(SnapshotReply::Kind::Installed));
     }
     if (!done) {
         snapshots_refused_.add();
         group_.log.warn("group " + to_string(group_.id()) + ": the snapshot of index " +
                         to_string(r.head.meta.index) +
                         " was not installed: " + done.error().describe());
-        group_.parts.surroundings.send_snapshot_reply(
+        group_.parts.host.send_snapshot_reply(
             r.node, r.reply(SnapshotReply::Kind::Refused, done.error().describe()));
     }
     receiving_.reset();
@@ -123,7 +122,7 @@ port::Task<Result<void>> Installer::stage_pieces() {
             co_return added;
         }
         r.staged();
-        group_.parts.surroundings.send_snapshot_reply(r.node, r.reply(SnapshotReply::Kind::Going));
+        group_.parts.host.send_snapshot_reply(r.node, r.reply(SnapshotReply::Kind::Going));
     }
     co_return Result<void>{};
 }
@@ -169,13 +168,13 @@ port::Task<Result<void>> Installer::install() {
     co_return Result<void>{};
 }
 
-// What of the new state is kept in memory, or told to the surroundings.
+// What of the new state is kept in memory, or told to the host.
 port::Task<Result<void>> Installer::load_records(LogIndex at) {
     if (auto loaded = co_await applier_.load(false); !loaded) co_return loaded;
     if (group_.parts.watched.empty()) co_return Result<void>{};
     const auto watched = co_await group_.parts.engine.get(group_.parts.shard, group_.parts.watched);
     if (!watched) co_return std::unexpected(watched.error());
-    if (*watched) group_.parts.surroundings.on_watched(group_.id(), **watched, at);
+    if (*watched) group_.parts.host.on_watched(group_.id(), **watched, at);
     co_return Result<void>{};
 }
 

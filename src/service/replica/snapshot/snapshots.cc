@@ -40,7 +40,7 @@ void OutgoingSnapshots::start_snapshot(const raft::SnapshotWanted& wanted) {
         group_.parts.shard, group_.parts.engine, group_.parts.snapshot_pace, wanted.to.node, blank,
         head, std::move(spans), group_.parts.engine.snapshot(),
         [this, node = wanted.to.node](const SnapshotMessage& message) {
-            return group_.parts.surroundings.send_snapshot(node, message);
+            return group_.parts.host.send_snapshot(node, message);
         });
     group_.scope.spawn("replica.send_snapshot", send_snapshot(wanted.to.replica));
 }
@@ -88,7 +88,7 @@ void OutgoingSnapshots::tick(uint64_t log_bytes) {
     for (auto& [to, sender] : sending_) {
         if (!group_.core->membership().find(to)) sender->stop("the node is no longer a member");
         const bool paced = !urgent && !group_.core->membership().votes(to);
-        sender->set_rate(paced ? group_.parts.surroundings.copy_rate() : 0);
+        sender->set_rate(paced ? group_.parts.host.copy_rate() : 0);
         sender->tick();
     }
     start();

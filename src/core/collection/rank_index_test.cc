@@ -1,6 +1,6 @@
 // Places, ranks and ranges of an order, against a sorted map, while it grows and shrinks through
 // all of its levels.
-#include "core/collection/order.h"
+#include "core/collection/rank_index.h"
 
 #include <gtest/gtest.h>
 
@@ -22,7 +22,7 @@ public:
         Collection collection(run, 0, Type::List);
         if (!collection.is_spread()) collection.spread();
         wire::Reader in = collection.content();
-        Order order(collection, Space::Elements, in);
+        RankIndex order(collection, Space::Elements, in);
         change(order);
         wire::Writer out;
         order.write(out);
@@ -45,12 +45,12 @@ private:
     std::optional<Record> record_;
 };
 
-void compare(Order& order, const std::map<std::string, std::string>& model, Prng& prng) {
+void compare(RankIndex& order, const std::map<std::string, std::string>& model, Prng& prng) {
     ASSERT_EQ(order.size(), model.size());
     if (model.empty()) return;
     const size_t place = prng.below(model.size());
     const auto it = std::next(model.begin(), static_cast<std::ptrdiff_t>(place));
-    EXPECT_EQ(order.before(it->first), place);
+    EXPECT_EQ(order.rank(it->first), place);
     auto expected = it;
     for (const Pair& pair : order.at(place, prng.below(40) + 1)) {
         ASSERT_NE(expected, model.end());
@@ -70,7 +70,7 @@ void compare(Order& order, const std::map<std::string, std::string>& model, Prng
 }
 
 // Some neighbours from any place on, or from one of the ends.
-void erase_neighbours(Order& order, std::map<std::string, std::string>& model, Prng& prng) {
+void erase_neighbours(RankIndex& order, std::map<std::string, std::string>& model, Prng& prng) {
     const size_t count = std::min<size_t>(prng.below(700), model.size() - 1);
     size_t place = prng.chance(0.5) ? prng.below(model.size() - count + 1) : 0;
     if (place == 0 && prng.chance(0.5)) place = model.size() - count;
@@ -91,7 +91,7 @@ void run(uint64_t seed, size_t most, Draw draw) {
         for (const bool grows : {true, false}) {
             const size_t wanted = grows ? most : prng.below(most / 10) + 1;
             while (grows ? model.size() < wanted : model.size() > wanted)
-                subject.change([&](Order& order) {
+                subject.change([&](RankIndex& order) {
                     for (int i = 0; i < 500; ++i) {
                         if (grows || prng.chance(0.2)) {
                             const std::string key = draw(prng), value = std::to_string(i);
@@ -113,18 +113,18 @@ void run(uint64_t seed, size_t most, Draw draw) {
     }
 }
 
-TEST(Order, FindsPlacesLikeASortedMap) {
+TEST(RankIndex, FindsPlacesLikeASortedMap) {
     for (uint64_t seed = 1; seed <= 2; ++seed)
         run(seed, 4'000, [](Prng& prng) { return std::to_string(prng.next()); });
 }
 
-TEST(Order, GrowsAtItsEnds) {
+TEST(RankIndex, GrowsAtItsEnds) {
     uint64_t left = uint64_t{1} << 40, right = left;
     run(7, 26'000, [&](Prng& prng) { return std::to_string(prng.chance(0.5) ? --left : ++right); });
 }
 
 // Small and changed one by one, so that ends are emptied and split while they are not settled.
-TEST(Order, KnowsEveryPlaceWhileItsEndsMove) {
+TEST(RankIndex, KnowsEveryPlaceWhileItsEndsMove) {
     Prng prng(3);
     Subject subject;
     std::map<std::string, std::string> model;
@@ -132,7 +132,7 @@ TEST(Order, KnowsEveryPlaceWhileItsEndsMove) {
     for (int burst = 0; burst < 600; ++burst) {
         const bool grows = model.size() < prng.below(200), at_left = prng.chance(0.5);
         for (uint64_t n = prng.below(60); n > 0 && (grows || !model.empty()); --n)
-            subject.change([&](Order& order) {
+            subject.change([&](RankIndex& order) {
                 if (grows) {
                     const std::string key = std::to_string(at_left ? --left : ++right);
                     model.emplace(key, "v");
@@ -148,14 +148,14 @@ TEST(Order, KnowsEveryPlaceWhileItsEndsMove) {
     }
 }
 
-TEST(Order, IsFilledAtOnce) {
+TEST(RankIndex, IsFilledAtOnce) {
     for (const size_t size : {1u, 48u, 49u, 20'000u}) {
         Prng prng(size);
         Subject subject;
         std::map<std::string, std::string> model;
         while (model.size() < size)
             model.emplace(std::to_string(prng.next()), "v");
-        subject.change([&](Order& order) {
+        subject.change([&](RankIndex& order) {
             std::vector<Pair> elements;
             elements.reserve(model.size());
             for (const auto& [key, value] : model)
@@ -163,7 +163,7 @@ TEST(Order, IsFilledAtOnce) {
             order.fill(elements);
         });
         for (int i = 0; i < 20; ++i)
-            subject.change([&](Order& order) {
+            subject.change([&](RankIndex& order) {
                 compare(order, model, prng);
                 for (int k = 0; k < 30; ++k) {
                     const std::string key = std::to_string(prng.next());

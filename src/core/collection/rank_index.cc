@@ -1,4 +1,4 @@
-#include "core/collection/order.h"
+#include "core/collection/rank_index.h"
 
 #include "base/check.h"
 
@@ -11,15 +11,15 @@ constexpr uint64_t kStretchWork = 4096;  // of a change of the counts, as View::
 constexpr size_t kAll = SIZE_MAX / 2;
 constexpr size_t kBoundMost = 40;  // bytes of low_ and high_ that are stored
 
-std::string behind(std::string_view own) {
-    std::string next(own);
+std::string behind(std::string_view subkey) {
+    std::string next(subkey);
     next.push_back('\0');
     return next;
 }
 
 }  // namespace
 
-Order::Order(Collection& collection, Space space, wire::Reader& in)
+RankIndex::RankIndex(Collection& collection, Space space, wire::Reader& in)
     : collection_(collection), elements_(collection.prefix(space)), counts_(collection) {
     if (in.at_end()) return;
     size_ = in.varint();
@@ -35,7 +35,7 @@ Order::Order(Collection& collection, Space space, wire::Reader& in)
         *end = {in.bytes().str(), static_cast<int8_t>(in.u8())};
 }
 
-std::optional<Order::Bounds> Order::bounds_in(Space space, wire::Reader in) {
+std::optional<RankIndex::Bounds> RankIndex::bounds_in(Space space, wire::Reader in) {
     in.varint();  // size_
     in.u8();      // levels
     in.varint();  // last_node
@@ -44,7 +44,7 @@ std::optional<Order::Bounds> Order::bounds_in(Space space, wire::Reader in) {
 }
 
 // A shorter bound holds, too.
-void Order::write(wire::Writer& out) const {
+void RankIndex::write(wire::Writer& out) const {
     out.varint(size_)
         .u8(static_cast<uint8_t>(counts_.shape.levels))
         .varint(counts_.shape.last_node);
@@ -59,26 +59,26 @@ void Order::write(wire::Writer& out) const {
 }
 
 // The end that can take one more change at this key, or nullptr.
-Order::End* Order::end_at(std::string_view own) {
-    End* end = own < first_.bound ? &first_ : nullptr;
-    if (!last_.bound.empty() && own >= last_.bound) end = &last_;
+RankIndex::End* RankIndex::end_at(std::string_view subkey) {
+    End* end = subkey < first_.bound ? &first_ : nullptr;
+    if (!last_.bound.empty() && subkey >= last_.bound) end = &last_;
     return end && std::abs(end->change) < kUnsettledMost ? end : nullptr;
 }
 
-void Order::settle() {
+void RankIndex::settle() {
     if (first_.change) recount(counts_.find(""), std::exchange(first_.change, 0));
     if (last_.change) recount(counts_.find(UINT64_MAX), std::exchange(last_.change, 0));
 }
 
 // Called before the elements change.
-Counts::Stretch Order::stretch_at(std::string_view own) {
+Counts::Stretch RankIndex::stretch_at(std::string_view subkey) {
     settle();
-    Counts::Stretch stretch = counts_.find(own);
+    Counts::Stretch stretch = counts_.find(subkey);
     if (counts_.shape.levels == 0) stretch.elements = size_;
     return stretch;
 }
 
-void Order::recount(Counts::Stretch stretch, int64_t change) {
+void RankIndex::recount(Counts::Stretch stretch, int64_t change) {
     stretch.elements += change;
     const bool stays = stretch.elements > 0 && stretch.elements <= kStretchMost;
     const auto known = [stays](const std::string& bound) {
@@ -96,7 +96,7 @@ void Order::recount(Counts::Stretch stretch, int64_t change) {
 
 // These are all elements of the stretch that was found last. A new stretch begins at the shortest
 // key that lies behind the element before it.
-void Order::divide(const std::vector<Pair>& elements) {
+void RankIndex::divide(const std::vector<Pair>& elements) {
     const size_t count = elements.size();
     std::vector<Counts::Stretch> parts((count + kStretchMost - 1) / kStretchMost);
     for (size_t i = 0; i < parts.size(); ++i) {
@@ -111,21 +111,21 @@ void Order::divide(const std::vector<Pair>& elements) {
     counts_.replace(parts);
 }
 
-void Order::insert(std::string_view own, Bytes value) {
-    End* end = end_at(own);
-    const Counts::Stretch stretch = end ? Counts::Stretch() : stretch_at(own);
-    if (size_ == 0 || own < low_) low_ = own;
-    if (size_ == 0 || own >= high_) high_ = behind(own);
-    replace(own, std::move(value));
+void RankIndex::insert(std::string_view subkey, Bytes value) {
+    End* end = end_at(subkey);
+    const Counts::Stretch stretch = end ? Counts::Stretch() : stretch_at(subkey);
+    if (size_ == 0 || subkey < low_) low_ = subkey;
+    if (size_ == 0 || subkey >= high_) high_ = behind(subkey);
+    replace(subkey, std::move(value));
     ++size_;
     end ? void(++end->change) : recount(stretch, 1);
 }
 
-void Order::replace(std::string_view own, Bytes value) {
-    collection_.elements().put(element_key(elements_, own), std::move(value));
+void RankIndex::replace(std::string_view subkey, Bytes value) {
+    collection_.elements().put(element_key(elements_, subkey), std::move(value));
 }
 
-void Order::fill(const std::vector<Pair>& elements) {
+void RankIndex::fill(const std::vector<Pair>& elements) {
     if (elements.empty()) return;
     for (const Pair& element : elements)
         replace(element.key.view(), element.value);
@@ -135,9 +135,9 @@ void Order::fill(const std::vector<Pair>& elements) {
     divide(elements);
 }
 
-void Order::erase(std::string_view own) { erase({Pair{Bytes::copy(own), {}}}); }
+void RankIndex::erase(std::string_view subkey) { erase({Pair{Bytes::copy(subkey), {}}}); }
 
-void Order::erase(const std::vector<Pair>& neighbours) {
+void RankIndex::erase(const std::vector<Pair>& neighbours) {
     for (auto it = neighbours.begin(); it != neighbours.end();) {
         const auto first = it;
         End* end = end_at(it->key.view());
@@ -156,7 +156,7 @@ void Order::erase(const std::vector<Pair>& neighbours) {
 }
 
 // The first and the last stretch lose their elements one by one, and those between them as a whole.
-uint64_t Order::cut(std::string_view from, std::string_view to) {
+uint64_t RankIndex::cut(std::string_view from, std::string_view to) {
     const uint64_t size_before = size_;
     const std::string end(to.empty() ? high_ : to);
     const bool from_low = from <= low_, to_high = end >= high_;
@@ -182,39 +182,39 @@ uint64_t Order::cut(std::string_view from, std::string_view to) {
     return size_before - size_;
 }
 
-void Order::narrow(std::string_view first, std::string_view last) {
+void RankIndex::narrow(std::string_view first, std::string_view last) {
     if (first == low_) low_ = behind(last);
     if (high_ == behind(last)) high_ = first;
 }
 
-void Order::tighten() {
+void RankIndex::tighten() {
     if (std::exchange(low_is_loose_, false)) range("", "", 1, Direction::Up);
     if (std::exchange(high_is_loose_, false)) range("", "", 1, Direction::Down);
 }
 
-uint64_t Order::before(std::string_view own) {
-    if (own <= low_) return 0;
-    if (own >= high_) return size_;
-    const Counts::Stretch stretch = counts_.find(own);
+uint64_t RankIndex::rank(std::string_view subkey) {
+    if (subkey <= low_) return 0;
+    if (subkey >= high_) return size_;
+    const Counts::Stretch stretch = counts_.find(subkey);
     const uint64_t earlier = stretch.from.empty() ? 0 : stretch.before + first_.change;
-    return earlier + range(stretch.from, own, kAll, Direction::Up).size();
+    return earlier + range(stretch.from, subkey, kAll, Direction::Up).size();
 }
 
-std::vector<Pair> Order::at(uint64_t place, size_t count) {
-    if (place >= size_) return {};
-    count = std::min<uint64_t>(count, size_ - place);
+std::vector<Pair> RankIndex::at(uint64_t index, size_t count) {
+    if (index >= size_) return {};
+    count = std::min<uint64_t>(count, size_ - index);
     Counts::Stretch stretch;
-    if (place > kUnsettledMost) stretch = counts_.find(place - first_.change);
-    if (!stretch.from.empty()) place -= stretch.before + first_.change;
-    auto found = range(stretch.from, "", place + count, Direction::Up);
-    CHECK(place <= found.size(), "the counts lead to the stretch of a place");
-    CHECK(found.size() - place == count, "an order has as many elements as it counts");
-    found.erase(found.begin(), found.begin() + static_cast<std::ptrdiff_t>(place));
+    if (index > kUnsettledMost) stretch = counts_.find(index - first_.change);
+    if (!stretch.from.empty()) index -= stretch.before + first_.change;
+    auto found = range(stretch.from, "", index + count, Direction::Up);
+    CHECK(index <= found.size(), "the counts lead to the stretch of an index");
+    CHECK(found.size() - index == count, "an order has as many elements as it counts");
+    found.erase(found.begin(), found.begin() + static_cast<std::ptrdiff_t>(index));
     return found;
 }
 
-std::vector<Pair> Order::range(std::string_view from, std::string_view to, size_t limit,
-                               Direction direction) {
+std::vector<Pair> RankIndex::range(std::string_view from, std::string_view to, size_t limit,
+                                   Direction direction) {
     const bool from_low = from <= low_, to_high = to.empty() || to >= high_;
     const std::string_view first = from_low ? low_ : from, end = to_high ? high_ : to;
     if (size_ == 0 || first >= end) return {};

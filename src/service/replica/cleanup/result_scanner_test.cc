@@ -2,7 +2,7 @@
 #include "service/execute/fingerprint.h"
 #include "service/replica/replica_test_bench.h"
 
-namespace asterias::replica::result_sweeper_test {
+namespace asterias::replica::result_scanner_test {
 namespace {
 
 constexpr uint64_t kKeyed = execute::kFingerprint | 7;
@@ -94,4 +94,4 @@ TEST_F(Results, BeforeTheUpgradeIsFinalizedAResultHasNoDeadline) {
 }
 
 }  // namespace
-}  // namespace asterias::replica::result_sweeper_test
+}  // namespace asterias::replica::result_scanner_test

@@ -1,6 +1,7 @@
-// service/replica/cleanup/sweeper.h: finds what is past its deadline, for a leader, which puts the
-// deletions into the log. It reads the index by deadline (core/store/deadlines.h) from the earliest
-// entry on, and then the records that the entries name, all off the shard; the records decide.
+// service/replica/cleanup/expiry_scanner.h: finds what is past its deadline, for a leader, which
+// puts the deletions into the log. It reads the index by deadline (core/store/deadlines.h) from the
+// earliest entry on, and then the records that the entries name, all off the shard; the records
+// decide.
 //
 // One pass: begin() says where to scan; take() gets what was found, and says which records to read;
 // judge() gets their heads; front() and pop() hand out the deletions, a few for each round of
@@ -22,11 +23,11 @@
 
 namespace asterias::replica {
 
-class Sweeper {
+class ExpiryScanner {
 public:
     static constexpr port::ScanLimit kStep{.entries = 4096, .bytes = 512 * 1024};
 
-    Sweeper(GroupId group, KeyspaceId keyspace) : group_(group), keyspace_(keyspace) {}
+    ExpiryScanner(GroupId group, KeyspaceId keyspace) : group_(group), keyspace_(keyspace) {}
 
     // A lead begins or ends: nothing is known, and what is under way is void.
     void reset();
@@ -101,8 +102,8 @@ private:
 };
 
 template <typename Skips>
-std::vector<Bytes> Sweeper::take(const std::vector<port::KeyValue>& found, int64_t now_ms,
-                                 Instant now, Skips skips) {
+std::vector<Bytes> ExpiryScanner::take(const std::vector<port::KeyValue>& found, int64_t now_ms,
+                                       Instant now, Skips skips) {
     std::vector<Bytes> keys;
     int64_t at_ms = 0;
     for (const auto& [entry, value] : found) {

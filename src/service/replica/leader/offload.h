@@ -1,4 +1,4 @@
-// service/replica/leader/elsewhere.h: evaluation off the shard.
+// service/replica/leader/offload.h: evaluation off the shard.
 //
 // Commands whose elements would have to be read from files, or are many: they are evaluated on
 // another thread, against a frozen view. What only reads does not hold up anything: its place in
@@ -49,9 +49,9 @@ struct Work {
     size_t own_writes = SIZE_MAX;  // of the evaluation, before the leader has added any
 };
 
-class Elsewhere {
+class Offload {
 public:
-    Elsewhere(Group& group, Overlay& overlay, Answers& answers, AnswerExpired answer_expired)
+    Offload(Group& group, Overlay& overlay, Answers& answers, AnswerExpired answer_expired)
         : group_(group),
           overlay_(overlay),
           answers_(answers),

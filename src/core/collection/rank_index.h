@@ -1,7 +1,8 @@
-// core/collection/order.h: the elements of a spread collection in the order of their own keys, for
-// types whose commands ask for the first ones, or for places: lists and sorted sets.
+// core/collection/rank_index.h: the elements of a collection that is not inline, in the order of
+// their subkeys, for types whose commands ask for the first elements or for ranks: lists and sorted
+// sets. A subkey is the part of an engine key that follows the prefix of the collection.
 //
-// A place is found by counting the elements of one stretch; Counts knows how many lie before it.
+// A rank is found by counting the elements of one stretch; Counts knows how many lie before it.
 // Queues and time series change only at their ends. So changes of the first and the last stretch
 // are summed up in the record of the key, and reach the counts a few dozen at a time.
 #pragma once
@@ -10,44 +11,43 @@
 
 namespace asterias::kv {
 
-class Order {
+class RankIndex {
 public:
-    // `in`: what write() wrote, or nothing if the order is empty. The elements lie in `space`.
-    Order(Collection& collection, Space space, wire::Reader& in);
+    // `in`: what write() wrote, or nothing if the index is empty. The elements lie in `space`.
+    RankIndex(Collection& collection, Space space, wire::Reader& in);
     void write(wire::Writer& out) const;
 
-    // No element in `space` has an own key before `low`, or at or behind `high`.
+    // No element in `space` has a subkey before `low`, or at or behind `high`.
     struct Bounds {
         Space space;
         Bytes low, high;
     };
-    // Reads them from what write() wrote. Nothing, if the order has never had an element.
+    // Reads them from what write() wrote. Nothing, if the index has never had an element.
     static std::optional<Bounds> bounds_in(Space space, wire::Reader in);
 
     uint64_t size() const { return size_; }
     // No element is before low(), or at or behind high().
     std::string_view low() const { return low_; }
     std::string_view high() const { return high_; }
-    // `own` is the part of the key that is the element's own. It is not there yet; `value` is not
-    // empty.
-    void insert(std::string_view own, Bytes value);
-    void replace(std::string_view own, Bytes value);
-    // It has never had an element. The new ones ascend.
+    // Requires: the index lacks `subkey`, and `value` is not empty.
+    void insert(std::string_view subkey, Bytes value);
+    void replace(std::string_view subkey, Bytes value);
+    // Requires: the index has never had an element, and the new ones ascend.
     void fill(const std::vector<Pair>& elements);
-    // It is there.
-    void erase(std::string_view own);
-    // These are there, ascend, and have no others between them.
+    // Requires: the index has `subkey`.
+    void erase(std::string_view subkey);
+    // Requires: the index has these elements, they ascend, and no others lie between them.
     void erase(const std::vector<Pair>& neighbours);
 
-    // Erases those with from <= own key < to, where an empty `to` stands for the end, and reads
+    // Erases those with from <= subkey < to, where an empty `to` stands for the end, and reads
     // only a few of them. Returns their number. Requires: Collection::can_cut().
     uint64_t cut(std::string_view from, std::string_view to);
 
     // How many elements have a smaller key.
-    uint64_t before(std::string_view own);
-    // Elements from a place on, 0 for the first: own keys and values, ascending.
-    std::vector<Pair> at(uint64_t place, size_t count);
-    // Those with from <= own key < to, where an empty `to` stands for the end, as View::range().
+    uint64_t rank(std::string_view subkey);
+    // Elements from an index on, 0 for the first: subkeys and values, ascending.
+    std::vector<Pair> at(uint64_t index, size_t count);
+    // Those with from <= subkey < to, where an empty `to` stands for the end, as View::range().
     std::vector<Pair> range(std::string_view from, std::string_view to, size_t limit,
                             Direction direction);
     // All elements lie in that range. False does not mean that one lies outside.
@@ -63,9 +63,9 @@ private:
         std::string bound;   // where it meets its neighbour, or empty if that is not known
         int64_t change = 0;  // of its elements, which the counts lack
     };
-    End* end_at(std::string_view own);
+    End* end_at(std::string_view subkey);
     void settle();
-    Counts::Stretch stretch_at(std::string_view own);
+    Counts::Stretch stretch_at(std::string_view subkey);
     // The stretch that was found last has so many elements more.
     void recount(Counts::Stretch stretch, int64_t change);
     void divide(const std::vector<Pair>& elements);

@@ -1,4 +1,4 @@
-#include "core/store/census.h"
+#include "core/store/key_counter.h"
 
 #include <cmath>
 #include <set>
@@ -20,11 +20,11 @@ Bytes record(bool deadline) {
     return encode(r);
 }
 
-// An engine that a census writes to, and the keys that there really are.
+// An engine that a key count writes to, and the keys that there really are.
 struct Bench {
     std::map<Bytes, Bytes> rows;
     std::map<Bytes, bool> keys;  // whether it has a deadline
-    Census census{kGroup, kKeyspace};
+    KeyCounter key_counter{kGroup, kKeyspace};
     std::vector<Write> made;
 
     void take() {
@@ -43,34 +43,34 @@ struct Bench {
     }
     void put(const Bytes& key, bool deadline = false) {
         keys[key] = deadline;
-        census.note({key, record(deadline)}, made);
+        key_counter.note({key, record(deadline)}, made);
         take();
     }
     void remove(const Bytes& key) {
         keys.erase(key);
-        census.note({key, {}}, made);
+        key_counter.note({key, {}}, made);
         take();
     }
     void flush(const Bytes& prefix) {
         const Bytes end = after_prefix(prefix);
         keys.erase(keys.lower_bound(prefix), keys.lower_bound(end));
-        census.note({prefix, {}, end}, made);
+        key_counter.note({prefix, {}, end}, made);
         take();
     }
     void reload() {
-        census = Census(kGroup, kKeyspace);
+        key_counter = KeyCounter(kGroup, kKeyspace);
         for (const auto& [key, value] : rows) {
-            const size_t head = std::min(value.size(), Census::kHeadBytes);
-            ASSERT_TRUE(census.load(key, value.slice(0, head)));
+            const size_t head = std::min(value.size(), KeyCounter::kHeadBytes);
+            ASSERT_TRUE(key_counter.load(key, value.slice(0, head)));
         }
-        census.loaded(made);
+        key_counter.loaded(made);
         take();
     }
     void walk() {
-        const auto [from, to] = census.begin_walk();
+        const auto [from, to] = key_counter.begin_walk();
         for (const auto& [key, deadline] : keys)
-            if (from <= key && key < to) census.found(key, deadline, made);
-        census.end_walk(made);
+            if (from <= key && key < to) key_counter.found(key, deadline, made);
+        key_counter.end_walk(made);
         take();
     }
     uint64_t there(uint16_t database, bool deadlines = false) const {
@@ -83,7 +83,7 @@ struct Bench {
         return n;
     }
     void expect_exact(uint16_t database) {
-        const auto count = census.count(database, {});
+        const auto count = key_counter.count(database, {});
         ASSERT_TRUE(count);
         EXPECT_TRUE(count->exact);
         EXPECT_EQ(count->keys, there(database));
@@ -91,19 +91,19 @@ struct Bench {
     }
 };
 
-TEST(Census, CountsExactlyWhateverIsWrittenDeletedFlushedAndRestarted) {
+TEST(KeyCounter, CountsExactlyWhateverIsWrittenDeletedFlushedAndRestarted) {
     for (uint64_t seed = 1; seed <= 30; ++seed) {
         Prng prng(seed);
         Bench b;
-        // Some keys are older than the census: the walk over them goes on among the writes.
+        // Some keys are older than the key count: the walk over them goes on among the writes.
         for (uint64_t i = prng.below(50); i > 0; --i)
             b.keys[Bench::key(static_cast<uint16_t>(prng.below(3)), "k" + std::to_string(i))] =
                 prng.chance(0.3);
         b.reload();
-        ASSERT_TRUE(b.census.wants_walk());
-        EXPECT_FALSE(b.census.count(0, {}));
+        ASSERT_TRUE(b.key_counter.wants_walk());
+        EXPECT_FALSE(b.key_counter.count(0, {}));
         const auto view = b.keys;
-        const auto range = b.census.begin_walk();
+        const auto range = b.key_counter.begin_walk();
         EXPECT_LE(range.from, Bench::key(0, ""));
         auto next = view.begin();
         bool walking = true;
@@ -121,11 +121,11 @@ TEST(Census, CountsExactlyWhateverIsWrittenDeletedFlushedAndRestarted) {
                 b.reload();
             }
             if (walking && next != view.end()) {
-                b.census.found(next->first, next->second, b.made);
+                b.key_counter.found(next->first, next->second, b.made);
                 b.take();
                 ++next;
             } else if (walking) {
-                b.census.end_walk(b.made);
+                b.key_counter.end_walk(b.made);
                 b.take();
                 walking = false;
             }
@@ -136,30 +136,30 @@ TEST(Census, CountsExactlyWhateverIsWrittenDeletedFlushedAndRestarted) {
     }
 }
 
-TEST(Census, AWalkThatACrashEndedBeginsAnew) {
+TEST(KeyCounter, AWalkThatACrashEndedBeginsAnew) {
     Bench b;
     for (int i = 0; i < 100; ++i)
         b.keys[Bench::key(0, std::to_string(i))] = false;
-    b.census.begin_walk();
+    b.key_counter.begin_walk();
     for (int i = 0; i < 50; ++i)
-        b.census.found(Bench::key(0, std::to_string(i)), false, b.made);
+        b.key_counter.found(Bench::key(0, std::to_string(i)), false, b.made);
     b.take();
     b.remove(Bench::key(0, "7"));
     b.reload();
-    EXPECT_FALSE(b.census.count(0, {}));
+    EXPECT_FALSE(b.key_counter.count(0, {}));
     b.walk();
     b.expect_exact(0);
     b.reload();
     b.expect_exact(0);
 }
 
-TEST(Census, LargeDatabasesAreEstimatedWithinFivePercentAndSmallOnesExactAgain) {
+TEST(KeyCounter, LargeDatabasesAreEstimatedWithinFivePercentAndSmallOnesExactAgain) {
     Bench b;
     b.walk();
     constexpr uint64_t kKeys = 300'000;
     const auto key = [](uint64_t i) { return Bench::key(0, "user:" + std::to_string(i)); };
     const auto error = [&] {
-        const auto count = b.census.count(0, {});
+        const auto count = b.key_counter.count(0, {});
         const auto there = static_cast<double>(b.keys.size());
         return count ? std::abs(static_cast<double>(count->keys) - there) / there : 1;
     };
@@ -167,38 +167,38 @@ TEST(Census, LargeDatabasesAreEstimatedWithinFivePercentAndSmallOnesExactAgain) 
         b.put(key(i));
         if (i % 10'000 == 9'999) EXPECT_LT(error(), 0.05) << i;
     }
-    EXPECT_LE(b.rows.size(), Census::kSampleMax + 2);
+    EXPECT_LE(b.rows.size(), KeyCounter::kSampleMax + 2);
     b.reload();
     EXPECT_LT(error(), 0.05);
     for (uint64_t i = 0; i < kKeys - 100; ++i) {
         b.remove(key(i));
-        if (b.census.wants_walk()) b.walk();
+        if (b.key_counter.wants_walk()) b.walk();
         if (i % 10'000 == 9'999) EXPECT_LT(error(), 0.05) << i;
     }
     b.expect_exact(0);
-    EXPECT_EQ(b.census.count(0, {})->keys, 100u);
+    EXPECT_EQ(b.key_counter.count(0, {})->keys, 100u);
     Prng prng(2);
     for (int i = 0; i < 1000; ++i)
-        ASSERT_TRUE(b.census.draw(0, {}, prng)) << "few keys in a table that was large";
+        ASSERT_TRUE(b.key_counter.draw(0, {}, prng)) << "few keys in a table that was large";
 }
 
-TEST(Census, KeysOfAKeyspaceThatIsElsewhereAreHidden) {
+TEST(KeyCounter, KeysOfAKeyspaceThatIsElsewhereAreHidden) {
     Bench b;
     b.walk();
     for (const char* name : {"cart:1", "cart:2", "carts:1", "cart", "x"})
         b.put(Bench::key(0, name), true);
-    EXPECT_EQ(b.census.count(0, {"cart"})->keys, 3u);
-    EXPECT_EQ(b.census.count(0, {"cart"})->deadlines, 3u);
-    EXPECT_EQ(b.census.count(0, {"cart", "carts"})->keys, 2u);
+    EXPECT_EQ(b.key_counter.count(0, {"cart"})->keys, 3u);
+    EXPECT_EQ(b.key_counter.count(0, {"cart"})->deadlines, 3u);
+    EXPECT_EQ(b.key_counter.count(0, {"cart", "carts"})->keys, 2u);
     Prng prng(1);
     std::set<std::string> drawn;
     for (int i = 0; i < 100; ++i) {
-        const auto row = b.census.draw(0, {"cart"}, prng);
+        const auto row = b.key_counter.draw(0, {"cart"}, prng);
         ASSERT_TRUE(row);
-        drawn.insert(Census::key_of(b.rows.at(*row)).str());
+        drawn.insert(KeyCounter::key_of(b.rows.at(*row)).str());
     }
     EXPECT_EQ(drawn, (std::set<std::string>{"carts:1", "cart", "x"}));
-    EXPECT_FALSE(b.census.draw(1, {}, prng));
+    EXPECT_FALSE(b.key_counter.draw(1, {}, prng));
 }
 
 TEST(Deadlines, EntriesAreInTheOrderOfTimeAndNameTheirRecord) {

@@ -1,4 +1,4 @@
-#include "service/replica/cleanup/reaper.h"
+#include "service/replica/cleanup/garbage_collector.h"
 
 #include <utility>
 
@@ -10,13 +10,13 @@ namespace {
 
 constexpr size_t kStep = 2048;  // records that are deleted at a time
 // The shard's other work comes first.
-constexpr Duration kReaperRest = milliseconds(1);
+constexpr Duration kCollectorRest = milliseconds(1);
 constexpr Duration kEngineFull = milliseconds(100);
 // Between two walks: at least, and for each collection.
 constexpr Duration kWalkTime = seconds(60), kWalkTimeEach = milliseconds(50),
                    kDay = seconds(24 * 3600);
 constexpr int64_t kWalkBytes = 32 * 1024 * 1024, kWalkBytesEach = 8 * 1024;
-constexpr size_t kReaperWalkStep = 1000;       // collections
+constexpr size_t kCollectorWalkStep = 1000;    // collections
 constexpr size_t kDatabaseAt = 9, kIdAt = 11;  // in a garbage key
 
 // The next records to delete: the elements of each garbage record, and behind them that record.
@@ -69,7 +69,7 @@ struct Orphans {
             const auto boundary = TRY(catalogue::decode_boundary(*stored));
             if (boundary.closed) return false;
         }
-        for (size_t i = 0; i < kReaperWalkStep; ++i) {
+        for (size_t i = 0; i < kCollectorWalkStep; ++i) {
             const auto root = TRY(view.scan(from.view(), to.view(), {.entries = 1}));
             if (root.empty()) return false;
             const auto& [key, value] = root.front();
@@ -91,7 +91,8 @@ struct Orphans {
 
 }  // namespace
 
-port::Task<> Reaper::run(const port::Scope& scope, std::function<void(const Error&)> damaged) {
+port::Task<> GarbageCollector::run(const port::Scope& scope,
+                                   std::function<void(const Error&)> damaged) {
     running_ = true;
     if (next_walk_ == Instant()) plan_walk(0);  // not at the start, when there is enough to do
     Result<void> done;
@@ -104,12 +105,12 @@ port::Task<> Reaper::run(const port::Scope& scope, std::function<void(const Erro
     }
 }
 
-void Reaper::plan_walk(int64_t collections) {
+void GarbageCollector::plan_walk(int64_t collections) {
     next_walk_ = shard_.clock().now() + std::min(kDay, kWalkTime + kWalkTimeEach * collections);
     bytes_to_walk_ = kWalkBytes + kWalkBytesEach * collections;
 }
 
-Reaper::Done Reaper::reap(const port::Scope& scope) {
+GarbageCollector::Done GarbageCollector::reap(const port::Scope& scope) {
     const Bytes first = kv::group_prefix(kv::Space::Garbage, group_);
     const auto garbage =
         std::make_shared<Garbage>(Garbage{first, kv::after_prefix(first), keyspace_});
@@ -120,16 +121,16 @@ Reaper::Done Reaper::reap(const port::Scope& scope) {
         if (!garbage->result || garbage->batch.empty()) break;
         if (auto done = co_await write(scope, std::exchange(garbage->batch, {})); !done)
             co_return done;
-        co_await port::sleep(shard_, kReaperRest);
+        co_await port::sleep(shard_, kCollectorRest);
     }
     co_return garbage->result;
 }
 
-Reaper::Done Reaper::write(const port::Scope& scope, port::EngineBatch batch) {
+GarbageCollector::Done GarbageCollector::write(const port::Scope& scope, port::EngineBatch batch) {
     while (!scope.stop_requested()) {
         const auto pending = engine_.begin_write(std::exchange(batch, {}));
         while (!pending->is_done())
-            co_await port::sleep(shard_, kReaperRest);
+            co_await port::sleep(shard_, kCollectorRest);
         const auto written = pending->finish(batch);
         if (written) break;
         if (written.error().code != Errc::NoSpace) co_return std::unexpected(written.error());
@@ -138,7 +139,7 @@ Reaper::Done Reaper::write(const port::Scope& scope, port::EngineBatch batch) {
     co_return Result<void>{};
 }
 
-Reaper::Done Reaper::walk(const port::Scope& scope) {
+GarbageCollector::Done GarbageCollector::walk(const port::Scope& scope) {
     const Bytes first = kv::elements_of(keyspace_);
     const auto orphans =
         std::make_shared<Orphans>(Orphans{first, kv::after_prefix(first), group_, keyspace_});
@@ -152,7 +153,7 @@ Reaper::Done Reaper::walk(const port::Scope& scope) {
                 co_return done;
             if (auto done = co_await reap(scope); !done) co_return done;
         }
-        co_await port::sleep(shard_, kReaperRest);
+        co_await port::sleep(shard_, kCollectorRest);
     }
     plan_walk(orphans->others);
     co_return Result<void>{};

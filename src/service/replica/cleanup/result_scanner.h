@@ -1,4 +1,4 @@
-// service/replica/cleanup/result_sweeper.h: finds the stored results of requests
+// service/replica/cleanup/result_scanner.h: finds the stored results of requests
 // (kv::RequestResult) that are past their deadline, for a leader, which puts the deletions into the
 // log. A result may stay longer than its deadline, so there is no index: an hourly walk reads the
 // head of each.
@@ -14,9 +14,9 @@
 
 namespace asterias::replica {
 
-class ResultSweeper {
+class ResultScanner {
 public:
-    ResultSweeper(Group& group, Applier& applier) : group_(group), applier_(applier) {}
+    ResultScanner(Group& group, Applier& applier) : group_(group), applier_(applier) {}
 
     // A lead begins or ends.
     void reset();

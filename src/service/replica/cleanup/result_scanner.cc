@@ -1,16 +1,16 @@
-#include "service/replica/cleanup/result_sweeper.h"
+#include "service/replica/cleanup/result_scanner.h"
 
 #include "core/store/request_result.h"
 #include "service/replica/apply/state.h"
 
 namespace asterias::replica {
 namespace {
-constexpr port::ScanLimit kResultSweeperStep{.entries = 1024, .value_bytes = kv::kResultHeadBytes};
+constexpr port::ScanLimit kResultScannerStep{.entries = 1024, .value_bytes = kv::kResultHeadBytes};
 // A new leader has other work first.
 constexpr int64_t kFirstWalkMs = 600'000, kBetweenWalksMs = 3'600'000;
 }  // namespace
 
-void ResultSweeper::reset() {
+void ResultScanner::reset() {
     ++lead_;
     next_walk_ms_ = now_ms() + kFirstWalkMs;
     from_ = {};
@@ -18,17 +18,17 @@ void ResultSweeper::reset() {
     held_.clear();
 }
 
-void ResultSweeper::search() {
+void ResultScanner::search() {
     if (!is_due()) return;
     reading_ = true;
     group_.scope.spawn("replica.sweep_results", step(lead_));
 }
 
-port::Task<> ResultSweeper::step(uint64_t lead) {
+port::Task<> ResultScanner::step(uint64_t lead) {
     port::Engine& engine = group_.parts.engine;
     const Bytes all = kv::request_key(group_.keyspace, "");
     const auto found = co_await engine.scan(group_.parts.shard, std::max(all, from_),
-                                            kv::after_prefix(all), kResultSweeperStep);
+                                            kv::after_prefix(all), kResultScannerStep);
     if (group_.stopped() || lead != lead_) co_return;
     if (!found) co_return give_up(found.error());
     for (const auto& [key, head] : *found)
@@ -42,24 +42,24 @@ port::Task<> ResultSweeper::step(uint64_t lead) {
             if (!is_expired((*heads)[i].value_or(Bytes()))) held_.erase(keys[i]);
         group_.wake();
     }
-    if (!kResultSweeperStep.reached_by(*found)) co_return end_walk();
+    if (!kResultScannerStep.reached_by(*found)) co_return end_walk();
     from_ = key_behind(found->back().key);
     reading_ = false;
 }
 
-void ResultSweeper::end_walk() {
+void ResultScanner::end_walk() {
     next_walk_ms_ = now_ms() + kBetweenWalksMs;
     from_ = {};
     reading_ = false;
 }
 
-void ResultSweeper::give_up(const Error& error) {
+void ResultScanner::give_up(const Error& error) {
     held_.clear();
     end_walk();
     group_.note_damage("the engine cannot read its keys", error);
 }
 
-bool ResultSweeper::is_expired(const Bytes& head) const {
+bool ResultScanner::is_expired(const Bytes& head) const {
     const int64_t deadline_ms = kv::deadline_of_result(head);
     return deadline_ms != 0 && deadline_ms <= now_ms();
 }

@@ -1,4 +1,4 @@
-#include "core/store/census.h"
+#include "core/store/key_counter.h"
 
 #include <algorithm>
 #include <bit>
@@ -12,7 +12,7 @@
 namespace asterias::kv {
 namespace {
 
-constexpr uint8_t kCensusFormat = 1;
+constexpr uint8_t kKeySampleFormat = 1;
 constexpr uint8_t kHasDeadline = 1;
 constexpr size_t kPrefixBytes = 9, kDatabaseBytes = 11, kRowBytes = 19;
 constexpr size_t kKeyInRowMax = 1024;
@@ -46,22 +46,22 @@ std::vector<uint32_t> hashes_of(const std::vector<std::string>& names) {
 
 }  // namespace
 
-Bytes census_prefix(GroupId group) { return group_prefix(Space::Census, group); }
+Bytes key_sample_prefix(GroupId group) { return group_prefix(Space::KeySample, group); }
 
-Bytes Census::row(uint16_t database, uint64_t hash) const {
+Bytes KeyCounter::row(uint16_t database, uint64_t hash) const {
     BytesBuilder out(kRowBytes);
-    out.append(census_prefix(group_).view());
+    out.append(key_sample_prefix(group_).view());
     append_big_endian(out, database, 2);
     append_big_endian(out, hash, 8);
     return out.take();
 }
 
-Write Census::known_row(uint16_t database, const Sample& sample) const {
-    const char value[] = {static_cast<char>(kCensusFormat), static_cast<char>(sample.known)};
+Write KeyCounter::known_row(uint16_t database, const Sample& sample) const {
+    const char value[] = {static_cast<char>(kKeySampleFormat), static_cast<char>(sample.known)};
     return {row(database, 0).slice(0, kDatabaseBytes), Bytes::copy({value, sizeof value})};
 }
 
-Write Census::drop_rows(uint16_t database, uint8_t least, uint8_t below) const {
+Write KeyCounter::drop_rows(uint16_t database, uint8_t least, uint8_t below) const {
     const uint64_t from = below >= 64 ? 0 : uint64_t{1} << (64 - below);
     Bytes end = least == 0 ? after_prefix(row(database, 0).slice(0, kDatabaseBytes))
                            : row(database, uint64_t{1} << (64 - least));
@@ -70,30 +70,30 @@ Write Census::drop_rows(uint16_t database, uint8_t least, uint8_t below) const {
 
 // --- loading -------------------------------------------------------------------------------------
 
-Result<void> Census::load(const Bytes& key, const Bytes& value) {
+Result<void> KeyCounter::load(const Bytes& key, const Bytes& value) {
     wire::Reader in(value);
     const uint8_t format = in.u8();
-    if (in.ok() && format != kCensusFormat)
-        return fail(Errc::Unsupported, "census format " + std::to_string(format));
-    if (!in.ok() || key.size() < kPrefixBytes) return fail(Errc::Corrupt, "census");
+    if (in.ok() && format != kKeySampleFormat)
+        return fail(Errc::Unsupported, "key count format " + std::to_string(format));
+    if (!in.ok() || key.size() < kPrefixBytes) return fail(Errc::Corrupt, "key count");
     if (key.size() == kPrefixBytes) {
         complete_ = true;
         return {};
     }
     if (key.size() != kDatabaseBytes && key.size() != kRowBytes)
-        return fail(Errc::Corrupt, "census");
+        return fail(Errc::Corrupt, "key count");
     const auto database = static_cast<uint16_t>(key[9] << 8 | key[10]);
     Sample& s = samples_[database];
     if (key.size() == kDatabaseBytes) {
         s.known = s.noted = in.u8();
-        return in.ok() ? Result<void>() : fail(Errc::Corrupt, "census");
+        return in.ok() ? Result<void>() : fail(Errc::Corrupt, "key count");
     }
     uint64_t hash = 0;
     for (size_t i = kDatabaseBytes; i < kRowBytes; ++i)
         hash = hash << 8 | key[i];
     const uint8_t flags = in.u8();
     const uint32_t prefix = in.u32();
-    if (!in.ok()) return fail(Errc::Corrupt, "census");
+    if (!in.ok()) return fail(Errc::Corrupt, "key count");
     if (begins_with(hash, s.known)) {
         const bool deadline = flags & kHasDeadline;
         s.keys[hash] = {prefix, deadline};
@@ -105,7 +105,7 @@ Result<void> Census::load(const Bytes& key, const Bytes& value) {
     return {};
 }
 
-void Census::loaded(std::vector<Write>& rows) {
+void KeyCounter::loaded(std::vector<Write>& rows) {
     for (auto& [database, s] : samples_) {
         if (!complete_) {
             rows.push_back(drop_rows(database, 0, 64));
@@ -132,7 +132,7 @@ std::vector<Sampled> sampled_keys(KeyspaceId keyspace, const std::vector<Pair>& 
         uint64_t hash = 0;
         for (size_t i = kDatabaseBytes; i < std::min(key.size(), kRowBytes); ++i)
             hash = hash << 8 | key[i];
-        const Bytes user_key = Census::key_of(value);
+        const Bytes user_key = KeyCounter::key_of(value);
         if (user_key.empty() || !begins_with(hash, known)) continue;
         keys.push_back(
             {data_key(keyspace, of, user_key.view()), static_cast<double>(uint64_t{1} << known)});
@@ -142,13 +142,13 @@ std::vector<Sampled> sampled_keys(KeyspaceId keyspace, const std::vector<Pair>& 
 
 // --- what is written -----------------------------------------------------------------------------
 
-Census::Sample& Census::sample(uint16_t database) {
+KeyCounter::Sample& KeyCounter::sample(uint16_t database) {
     const auto [it, fresh] = samples_.try_emplace(database);
     if (fresh && !complete_ && !emptied_) it->second.known = kNothing;
     return it->second;
 }
 
-void Census::note(const Write& write, std::vector<Write>& rows) {
+void KeyCounter::note(const Write& write, std::vector<Write>& rows) {
     if (!write.until.empty()) return clear(write, rows);
     const std::string_view user_key = write.key.view().substr(kDataPrefixBytes);
     if (write.record.empty())
@@ -157,8 +157,8 @@ void Census::note(const Write& write, std::vector<Write>& rows) {
         put(database_of(write.key), user_key, has_expiry(write.record), rows);
 }
 
-void Census::put(uint16_t database, std::string_view user_key, bool deadline,
-                 std::vector<Write>& rows) {
+void KeyCounter::put(uint16_t database, std::string_view user_key, bool deadline,
+                     std::vector<Write>& rows) {
     Sample& s = sample(database);
     const uint64_t hash = stable_hash(user_key);
     if (!begins_with(hash, s.noted)) return;
@@ -175,13 +175,13 @@ void Census::put(uint16_t database, std::string_view user_key, bool deadline,
     entry.deadline = deadline;
     entry.gone = false;
     wire::Writer value(kHeadBytes + user_key.size());
-    value.u8(kCensusFormat).u8(deadline ? kHasDeadline : 0).u32(entry.prefix);
+    value.u8(kKeySampleFormat).u8(deadline ? kHasDeadline : 0).u32(entry.prefix);
     if (user_key.size() <= kKeyInRowMax) value.raw(user_key);
     rows.push_back({row(database, hash), value.take()});
     if (s.keys.size() > kSampleMax) thin(database, s, rows);
 }
 
-void Census::remove(uint16_t database, std::string_view user_key, std::vector<Write>& rows) {
+void KeyCounter::remove(uint16_t database, std::string_view user_key, std::vector<Write>& rows) {
     const auto at = samples_.find(database);
     if (at == samples_.end() && !walking_) return;
     Sample& s = sample(database);
@@ -206,7 +206,7 @@ void Census::remove(uint16_t database, std::string_view user_key, std::vector<Wr
 }
 
 // Half of the sample goes.
-void Census::thin(uint16_t database, Sample& s, std::vector<Write>& rows) {
+void KeyCounter::thin(uint16_t database, Sample& s, std::vector<Write>& rows) {
     while (s.keys.size() > kSampleMax) {
         const uint8_t before = s.noted++;
         std::erase_if(s.keys, [&](const auto& e) { return !begins_with(e.first, s.noted); });
@@ -223,7 +223,7 @@ void Census::thin(uint16_t database, Sample& s, std::vector<Write>& rows) {
 }
 
 // A flush: of one database, or of all.
-void Census::clear(const Write& range, std::vector<Write>& rows) {
+void KeyCounter::clear(const Write& range, std::vector<Write>& rows) {
     // Also of a database that a walk under way has not come to.
     if (range.key.size() < kDataPrefixBytes)
         emptied_ = true;
@@ -240,14 +240,14 @@ void Census::clear(const Write& range, std::vector<Write>& rows) {
 
 // --- the walk ------------------------------------------------------------------------------------
 
-bool Census::wants_walk() const {
+bool KeyCounter::wants_walk() const {
     if (walking_) return false;
     return !complete_ || std::ranges::any_of(samples_, [](const auto& s) {
         return s.second.known > 0 && s.second.present < kFew;
     });
 }
 
-Census::Range Census::begin_walk() {
+KeyCounter::Range KeyCounter::begin_walk() {
     CHECK(!walking_, "one walk at a time");
     walking_ = true;
     Bytes from = data_prefix(keyspace_);
@@ -267,7 +267,7 @@ Census::Range Census::begin_walk() {
     return range;
 }
 
-void Census::found(const Bytes& data_key, bool has_deadline, std::vector<Write>& rows) {
+void KeyCounter::found(const Bytes& data_key, bool has_deadline, std::vector<Write>& rows) {
     const Sample& s = sample(database_of(data_key));
     const std::string_view user_key = data_key.view().substr(kDataPrefixBytes);
     const uint64_t hash = stable_hash(user_key);
@@ -276,7 +276,7 @@ void Census::found(const Bytes& data_key, bool has_deadline, std::vector<Write>&
     put(database_of(data_key), user_key, has_deadline, rows);
 }
 
-void Census::end_walk(std::vector<Write>& rows) {
+void KeyCounter::end_walk(std::vector<Write>& rows) {
     CHECK(walking_, "it was begun");
     walking_ = false;
     for (auto& [database, s] : samples_) {
@@ -289,18 +289,18 @@ void Census::end_walk(std::vector<Write>& rows) {
         rows.push_back(known_row(database, s));
     }
     if (std::exchange(complete_, true)) return;
-    const char value[] = {static_cast<char>(kCensusFormat)};
-    rows.push_back({census_prefix(group_), Bytes::copy({value, sizeof value})});
+    const char value[] = {static_cast<char>(kKeySampleFormat)};
+    rows.push_back({key_sample_prefix(group_), Bytes::copy({value, sizeof value})});
 }
 
 // --- what is asked -------------------------------------------------------------------------------
 
-bool Census::is_hidden(const Entry& entry, const std::vector<uint32_t>& hidden) const {
+bool KeyCounter::is_hidden(const Entry& entry, const std::vector<uint32_t>& hidden) const {
     return entry.prefix && std::ranges::binary_search(hidden, entry.prefix);
 }
 
-std::optional<Census::Count> Census::count(uint16_t database,
-                                           const std::vector<std::string>& hidden) const {
+std::optional<KeyCounter::Count> KeyCounter::count(uint16_t database,
+                                                   const std::vector<std::string>& hidden) const {
     const auto at = samples_.find(database);
     if (at == samples_.end()) return complete_ ? std::optional<Count>(Count{}) : std::nullopt;
     const Sample& s = at->second;
@@ -319,7 +319,7 @@ std::optional<Census::Count> Census::count(uint16_t database,
     return count;
 }
 
-std::vector<uint16_t> Census::databases() const {
+std::vector<uint16_t> KeyCounter::databases() const {
     std::vector<uint16_t> databases;
     for (const auto& [database, s] : samples_)
         if (s.present > 0) databases.push_back(database);
@@ -328,8 +328,8 @@ std::vector<uint16_t> Census::databases() const {
 
 // A bucket and a place in it, until there is a key: so each has the same chance. Of a few keys,
 // which may be left in many buckets, one is counted off.
-std::optional<Bytes> Census::draw(uint16_t database, const std::vector<std::string>& hidden,
-                                  Prng& prng) const {
+std::optional<Bytes> KeyCounter::draw(uint16_t database, const std::vector<std::string>& hidden,
+                                      Prng& prng) const {
     constexpr uint64_t kPlaces = 8;  // a bucket has hardly ever more keys
     const auto at = samples_.find(database);
     if (at == samples_.end() || at->second.keys.empty()) return std::nullopt;
@@ -355,7 +355,7 @@ std::optional<Bytes> Census::draw(uint16_t database, const std::vector<std::stri
     return std::nullopt;
 }
 
-Bytes Census::key_of(const Bytes& value) {
+Bytes KeyCounter::key_of(const Bytes& value) {
     return value.size() > kHeadBytes ? value.suffix(kHeadBytes) : Bytes();
 }
 

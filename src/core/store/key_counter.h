@@ -1,4 +1,5 @@
-// core/store/census.h: how many keys each database of a keyspace has, known without reading them.
+// core/store/key_counter.h: how many keys each database of a keyspace has, known without reading
+// them.
 //
 // Of each database it holds the hashes of a sample of the keys: those whose hash begins with
 // `shift` zero bits. While a database has at most kSampleMax keys, shift is 0, the sample is
@@ -8,9 +9,9 @@
 //
 // Invariants: (1) note() sees every write of the keyspace, in log order, so that the sample changes
 // with the keys and in the same engine batch (`rows`): a crash leaves both or neither. (2) What the
-// engine holds under census_prefix() is the sample; load() takes it back. (3) Where keys may exist
-// that were never noted (data of an older version, a sample that became too small), a walk over all
-// keys completes the sample: begin_walk(), found() for each key of a view that was taken
+// engine holds under key_sample_prefix() is the sample; load() takes it back. (3) Where keys may
+// exist that were never noted (data of an older version, a sample that became too small), a walk
+// over all keys completes the sample: begin_walk(), found() for each key of a view that was taken
 // afterwards, end_walk(). What note() learns meanwhile is newer than what the walk finds.
 // Threading: none; pure.
 #pragma once
@@ -27,26 +28,26 @@
 
 namespace asterias::kv {
 
-// What all rows of a group's census begin with.
-Bytes census_prefix(GroupId group);
+// What all rows of a group's key count begin with.
+Bytes key_sample_prefix(GroupId group);
 
 // A key of the sample, and how many keys it stands for.
 struct Sampled {
     Bytes data_key;
     double keys = 1;
 };
-// `rows`: all that lies under census_prefix(), ascending, of a complete census. Keys that are too
-// long to stand in a row are left out.
+// `rows`: all that lies under key_sample_prefix(), ascending, of a complete key count. Keys that
+// are too long to stand in a row are left out.
 std::vector<Sampled> sampled_keys(KeyspaceId keyspace, const std::vector<Pair>& rows);
 
-class Census {
+class KeyCounter {
 public:
     static constexpr size_t kSampleMax = 16'384;
 
-    Census(GroupId group, KeyspaceId keyspace) : group_(group), keyspace_(keyspace) {}
+    KeyCounter(GroupId group, KeyspaceId keyspace) : group_(group), keyspace_(keyspace) {}
 
-    // One of the rows that lie under census_prefix(), ascending over the calls; of each value the
-    // first kHeadBytes will do. Errors: Corrupt, Unsupported.
+    // One of the rows that lie under key_sample_prefix(), ascending over the calls; of each value
+    // the first kHeadBytes will do. Errors: Corrupt, Unsupported.
     static constexpr size_t kHeadBytes = 6;
     Result<void> load(const Bytes& row, const Bytes& value);
     // After the last one. What a walk that a crash ended left behind is deleted by `rows`.

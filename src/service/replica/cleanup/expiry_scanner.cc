@@ -1,4 +1,4 @@
-#include "service/replica/cleanup/sweeper.h"
+#include "service/replica/cleanup/expiry_scanner.h"
 
 #include <utility>
 
@@ -7,7 +7,7 @@
 
 namespace asterias::replica {
 
-void Sweeper::reset() {
+void ExpiryScanner::reset() {
     earliest_ = 0;
     from_ = {};
     from_ms_ = began_ms_ = 0;
@@ -18,7 +18,7 @@ void Sweeper::reset() {
     judged_.clear();
 }
 
-Sweeper::Pass Sweeper::begin() {
+ExpiryScanner::Pass ExpiryScanner::begin() {
     CHECK(!busy_ && held_.empty(), "one pass at a time");
     busy_ = true;
     began_ms_ = std::exchange(earliest_, kNever);
@@ -28,14 +28,14 @@ Sweeper::Pass Sweeper::begin() {
             kv::after_prefix(kv::group_prefix(kv::Space::Deadlines, group_))};
 }
 
-void Sweeper::go_on_behind(const Bytes& entry, int64_t at_ms) {
+void ExpiryScanner::go_on_behind(const Bytes& entry, int64_t at_ms) {
     const bool earlier = earliest_ <= at_ms;  // something else has to be looked at first
     note(at_ms);
     from_ms_ = at_ms;
     if (!earlier) from_ = key_behind(entry);
 }
 
-void Sweeper::give_up(Instant now) {
+void ExpiryScanner::give_up(Instant now) {
     held_.clear();
     judged_.clear();
     busy_ = false;
@@ -43,8 +43,8 @@ void Sweeper::give_up(Instant now) {
     from_ = {};
 }
 
-void Sweeper::judge(const std::vector<Bytes>& keys,
-                    const std::vector<std::optional<Bytes>>& heads) {
+void ExpiryScanner::judge(const std::vector<Bytes>& keys,
+                          const std::vector<std::optional<Bytes>>& heads) {
     busy_ = false;
     for (size_t i = 0; i < keys.size(); ++i) {
         const auto it = held_.find(keys[i]);
@@ -59,7 +59,7 @@ void Sweeper::judge(const std::vector<Bytes>& keys,
     }
 }
 
-void Sweeper::touch(const Bytes& data_key) {
+void ExpiryScanner::touch(const Bytes& data_key) {
     if (held_.empty()) return;
     const auto it = held_.find(data_key);
     if (it == held_.end()) return;
@@ -67,13 +67,13 @@ void Sweeper::touch(const Bytes& data_key) {
     held_.erase(it);
 }
 
-void Sweeper::touch_all() {
+void ExpiryScanner::touch_all() {
     for (const auto& [key, due] : held_)
         note(due.at_ms);
     held_.clear();
 }
 
-const std::pair<const Bytes, Sweeper::Due>* Sweeper::front() {
+const std::pair<const Bytes, ExpiryScanner::Due>* ExpiryScanner::front() {
     while (!judged_.empty()) {
         const auto it = held_.find(judged_.front());
         if (it != held_.end()) return &*it;
@@ -82,7 +82,7 @@ const std::pair<const Bytes, Sweeper::Due>* Sweeper::front() {
     return nullptr;
 }
 
-void Sweeper::pop() {
+void ExpiryScanner::pop() {
     held_.erase(judged_.front());
     judged_.pop_front();
 }

@@ -1,6 +1,7 @@
-// service/replica/cleanup/reaper.h: deletes the elements of collections that have lost their key.
-// The log says which these are (kv::Space::Garbage), and each replica deletes them by itself, a
-// part at a time: no command can see them any more, so replicas need not agree on when they go.
+// service/replica/cleanup/garbage_collector.h: deletes the elements of collections that have lost
+// their key. The log says which these are (kv::Space::Garbage), and each replica deletes them by
+// itself, a part at a time: no command can see them any more, so replicas need not agree on when
+// they go.
 //
 // A plain SET writes over a key without reading it, and may so leave elements behind that no
 // garbage record names. A walk over the collections finds these. It costs a read for each
@@ -17,10 +18,10 @@
 
 namespace asterias::replica {
 
-class Reaper {
+class GarbageCollector {
 public:
     // What is passed by reference outlives this.
-    Reaper(port::Shard& shard, port::Engine& engine, GroupId group, KeyspaceId keyspace)
+    GarbageCollector(port::Shard& shard, port::Engine& engine, GroupId group, KeyspaceId keyspace)
         : shard_(shard), engine_(engine), group_(group), keyspace_(keyspace) {}
 
     // A garbage record was applied.

@@ -1,4 +1,4 @@
-#include "service/replica/leader/elsewhere.h"
+#include "service/replica/leader/offload.h"
 
 #include "base/check.h"
 #include "facet/all/evaluate.h"
@@ -77,18 +77,18 @@ bool Work::is_current(const std::vector<const kv::Record*>& now) const {
     return true;
 }
 
-bool Elsewhere::has_thread(bool is_long) const {
+bool Offload::has_thread(bool is_long) const {
     return running_ < kRunningMax && (!is_long || running_long_ < kRunningLongMax);
 }
 
-void Elsewhere::read(Incoming request, LogIndex depends_on, std::shared_ptr<Work> work) {
+void Offload::read(Incoming request, LogIndex depends_on, std::shared_ptr<Work> work) {
     long_reads_.emplace(next_read_, LongRead{std::move(request), depends_on});
     start(std::move(work), next_read_++);
 }
 
-void Elsewhere::evaluate(std::shared_ptr<Work> work) { start(std::move(work), 0); }
+void Offload::evaluate(std::shared_ptr<Work> work) { start(std::move(work), 0); }
 
-void Elsewhere::start(std::shared_ptr<Work> work, uint64_t read) {
+void Offload::start(std::shared_ptr<Work> work, uint64_t read) {
     started_.add();
     ++running_;
     running_long_ += work->is_long;
@@ -96,12 +96,12 @@ void Elsewhere::start(std::shared_ptr<Work> work, uint64_t read) {
     group_.scope.spawn("replica.evaluate", run(std::move(work), read));
 }
 
-void Elsewhere::lose(const Answer& lost) {
+void Offload::lose(const Answer& lost) {
     for (const auto& [number, read] : std::exchange(long_reads_, {}))
         group_.answer(read.request.origin, Answer(lost));
 }
 
-port::Task<> Elsewhere::run(std::shared_ptr<Work> work, uint64_t read) {
+port::Task<> Offload::run(std::shared_ptr<Work> work, uint64_t read) {
     co_await group_.parts.engine.visit(
         group_.parts.shard, std::move(work->view),
         [work](port::EngineSnapshot& engine) { work->evaluate(engine); });
@@ -118,7 +118,7 @@ port::Task<> Elsewhere::run(std::shared_ptr<Work> work, uint64_t read) {
 }
 
 // A read writes only what it found past its deadline.
-void Elsewhere::conclude_read(uint64_t number, kv::Evaluation evaluation, int64_t now_ms) {
+void Offload::conclude_read(uint64_t number, kv::Evaluation evaluation, int64_t now_ms) {
     LongRead read = std::move(long_reads_.extract(number).mapped());
     std::vector<Bytes> expired;
     for (auto& write : evaluation.writes)
