@@ -168,7 +168,7 @@ def a_foreign_increment(directory):
         ready = running.until("ready")
         address = ready["nodes"][2]["redis"].split(":")
         with Resp((HOST, int(address[1]))) as client:
-            client.call("INCR", "demo:and")
+            client.call("INCR", "demo:ta")
         result = running.until("result")
         equal((result["exact"], result["verdict"], result["wrong"]), (False, "WRONG", 3), "result")
         kept = running.until("data")["directory"]

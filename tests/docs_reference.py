@@ -41,7 +41,7 @@ GROUP = re.compile(r"^## `(asterias_[a-z]+)`\n", re.M)
 TABLE = re.compile(r"^\| name \|.*\n(?:\|.*\n)*", re.M)
 REGISTERED = re.compile(r'\b(?:counter|gauge|histogram)\(\s*"(asterias_\w+)"')
 ROUTE = re.compile(r'"(/[\w/.]*\w)", "(?:GET|POST)')
-OPERATOR_ROUTE = re.compile(r'{"(\w+)", "[A-Z, ]+", Rule::')
+OPERATOR_ROUTE = re.compile(r"^ +ROW\((\w+)\)", re.M)
 LIMIT = re.compile(r"(?<![\w-])(?:[a-z]+-)+(?:max|timeout)(?![\w-])")
 CONSTANT = re.compile(r"((?:^ *//.*\n)*)^[\w: ]* (\w+) = (\d[\d' *]*);(.*)", re.M)
 UNITS = {"KiB": 2**10, "MiB": 2**20, "GiB": 2**30, "s": 1000, "min": 60_000, "h": 3_600_000}
@@ -162,10 +162,13 @@ def with_examples(document):
 
 def compare_pages(_node):
     """openapi.json has an example for every path that the code serves"""
-    holders = with_examples(json.loads(OPENAPI.read_text(encoding="utf-8"))).values()
+    document = json.loads(OPENAPI.read_text(encoding="utf-8"))
+    holders = with_examples(document).values()
     asked = {re.split("[ ?]", request)[1] for each in holders for request in each["x-examples"]}
-    paths = in_sources(ROUTE) | {f"/v1/{name}" for name in in_sources(OPERATOR_ROUTE)}
-    expect(paths, "no paths were found in src/")
+    # The row of an operator command describes its route itself, unless openapi.json does.
+    of_rows = {f"/v1/{name}" for name in in_sources(OPERATOR_ROUTE)} & set(document["paths"])
+    expect(of_rows and in_sources(ROUTE), "no paths were found in src/")
+    paths = in_sources(ROUTE) | of_rows
     expect(paths <= asked, f"without an example: {', '.join(sorted(paths - asked))}")
 
 
