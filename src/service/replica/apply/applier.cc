@@ -42,10 +42,6 @@ port::Task<Result<void>> Applier::load(bool born) {
     co_return co_await indexes_.load(born);
 }
 
-port::Task<> Applier::recall_poison() {
-    poison_ = co_await group_.recall(poison_name(group_.id()));
-}
-
 void Applier::installed(Applied applied) {
     applied_ = std::move(applied);
     to_apply_.clear();
@@ -169,14 +165,14 @@ void Applier::apply_committed() {
         CheckTrap trap;
         while (!to_apply_.empty() && slice_.entries < kSliceEntries && slice_.bytes < kSliceBytes) {
             const wire::Entry& entry = to_apply_.front();
-            if (quarantined()) return;
+            if (quarantine_.holds(entry.index)) return;
             apply_entry(entry);
             ++slice_.entries;
             slice_.bytes += entry.payload.size();
             to_apply_.pop_front();
         }
     } catch (const CheckFailed& failed) {
-        return poisoned(to_apply_.front(), failed.what());
+        return quarantine_.add_failure(to_apply_.front().index, failed.what());
     }
     if (applied_.index == before) return;
     applied_count_.add(applied_.index.value - before.value);
@@ -340,43 +336,6 @@ void Applier::complete_unwritten() {
     indexes_.move_to(batch);
     batch.put(applied_key(group_.id()), encode(applied_));
     unwritten_.complete = applied_.index;
-}
-
-// True: the next entry is not tried any more.
-bool Applier::quarantined() {
-    if (!poison_) return false;
-    const LogIndex index = to_apply_.front().index;
-    if (index > poison_->index) {  // another program could
-        if (!group_.parts.directory.empty())
-            group_.scope.spawn("replica.clear_poison", forget_poison());
-        poison_.reset();
-    }
-    if (!poison_ || index < poison_->index || poison_->failures < kPoisonFailuresMax) return false;
-    group_.stop(
-        "entry " + to_string(index) + " could not be applied here in " +
-        std::to_string(poison_->failures) + " attempts: " + poison_->why +
-        ". It is not tried again, and the group continues without this replica. Remove this "
-        "replica and add it again. Or delete the file " +
-        group_.parts.directory + "/" + poison_name(group_.id()) +
-        ", and start a version of asterias that can apply the entry.");
-    return true;
-}
-
-void Applier::poisoned(const wire::Entry& entry, std::string why) {
-    Poison poison{entry.index, 1, why};
-    if (poison_ && poison_->index == entry.index) poison.failures += poison_->failures;
-    group_.stop("entry " + to_string(entry.index) + " cannot be applied here: " + why +
-                ". Restart the node to try it once more.");
-    if (!group_.parts.directory.empty())
-        group_.scope.spawn("replica.poison",
-                           group_.note(poison_name(group_.id()), std::move(poison)));
-}
-
-port::Task<> Applier::forget_poison() {
-    const auto cleared = co_await clear_poison(group_.parts.shard.disk(), group_.parts.directory,
-                                               poison_name(group_.id()));
-    if (!cleared)
-        group_.log.warn("group " + to_string(group_.id()) + ": " + cleared.error().describe());
 }
 
 }  // namespace asterias::replica

@@ -11,6 +11,7 @@
 
 #include "core/session/effects.h"
 #include "service/replica/apply/indexes.h"
+#include "service/replica/apply/quarantine.h"
 #include "service/replica/apply/state.h"
 #include "service/replica/cache/overlay.h"
 #include "service/replica/cleanup/garbage_collector.h"
@@ -25,7 +26,7 @@ public:
     // Reads the rest of the state from the engine, at the start or behind an install. `born`:
     // nothing was ever applied. Errors: those of the engine; Corrupt, Unsupported.
     port::Task<Result<void>> load(bool born);
-    port::Task<> recall_poison();
+    Quarantine& quarantine() { return quarantine_; }
 
     const Applied& applied() const { return applied_; }
     uint64_t applied_bytes() const { return applied_bytes_; }  // since the start
@@ -97,9 +98,6 @@ private:
     void start_background_work();
     // False if the engine has refused the batch.
     bool note_written(const Result<port::EngineSeq>& written, const Unwritten& what);
-    void poisoned(const wire::Entry& entry, std::string why);
-    port::Task<> forget_poison();
-    bool quarantined();
 
     Group& group_;
     const Bytes boundary_key_;
@@ -132,7 +130,7 @@ private:
     std::deque<std::pair<port::EngineSeq, LogIndex>> flushing_;
     LogIndex durable_applied_;
     bool installing_ = false;
-    std::optional<Poison> poison_;  // an entry that could not be applied before
+    Quarantine quarantine_{group_};
     Counter& applied_count_ =
         group_.counter("asterias_group_applied_entries_total", "Log entries applied on this node.");
 };

@@ -94,7 +94,7 @@ port::Task<Result<std::unique_ptr<Replica>>> Replica::open(Parts parts, Keyspace
         replica->group_->stop("its state on this node is damaged (" + damage.describe() + ")");
         co_return replica;
     }
-    co_await applier.recall_poison();
+    co_await applier.quarantine().load();
     co_await replica->group_->recall_damage();
     if (auto begun = replica->begin(std::move(recovered)); !begun)
         co_return std::unexpected(begun.error());
