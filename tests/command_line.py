@@ -554,7 +554,7 @@ def why(_):
         lost = "orders: no leader, so nothing is served: 2 of 3 copies are needed"
         poll(lambda: says(lost), 20, "what two losses mean")
         found = json.loads(run(*ask, "--keyspace", "orders", "--json").stdout)["findings"]
-        expect([each["affects"] for each in found] == 2 * [["orders"]], found)
+        expect({"orders", ""} == {each["keyspace"] for each in found}, found)
         refused(run(*ask, "--keyspace", "none"), USAGE, "no keyspace 'none'", "orders")
 
 

@@ -14,7 +14,7 @@ def test_a_dead_node_is_one_finding_that_names_its_keyspaces(cluster):
     dead.kill()
 
     def summary():
-        found = json.loads(run(*why, "--json").stdout)["findings"]
+        found = json.loads(run(*why, "--json").stdout)["causes"]
         return [(each["node"], each["severity"], each.get("affects")) for each in found]
 
     wanted = [(number, "warning", ["system", "default", "orders"])]

@@ -20,7 +20,7 @@ void print_diagnosis(const json::Value& reply, const Arguments&) {
             std::to_string(diagnosis.nodes).c_str(),
             diagnosis.nodes == 1 ? "node answers" : "nodes answer",
             std::to_string(diagnosis.groups).c_str());
-    for (const admin::Finding& f : diagnosis.findings)
+    for (const admin::Finding& f : diagnosis.causes.value_or(diagnosis.findings))
         std::printf("%s: node %s%s%s: %s\n    next: %s\n",
                     std::string(to_string(f.severity)).c_str(), to_string(f.node).c_str(),
                     f.keyspace.empty() ? "" : ", keyspace ", f.keyspace.c_str(), f.what.c_str(),

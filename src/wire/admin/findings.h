@@ -38,9 +38,11 @@ struct Finding {
 struct Diagnosis {
     uint64_t node = 0;  // that was asked
     uint64_t nodes = 0, groups = 0;
-    std::vector<Finding> findings{};
+    std::vector<Finding> findings{};  // as each node reports them
+    // The same with one finding for each cause. Earlier versions do not send it.
+    std::optional<std::vector<Finding>> causes{};
     std::optional<std::vector<std::string>> placement{};  // if one keyspace was asked for
-    JSON_FIELDS(node, nodes, groups, findings, placement)
+    JSON_FIELDS(node, nodes, groups, findings, causes, placement)
 
     // Advice is no fault.
     bool well() const;

@@ -25,7 +25,7 @@ function receive(name, data) {
     live.sample = data;
     live.points = [...live.points.filter((p) => p.at > at - WINDOW_MS && p.at < at), data.total];
   } else if (name === "timeline") live.timeline = [...live.timeline, data].slice(-TIMELINE_MAX);
-  else if (name === "findings") live.findings = data.findings;
+  else if (name === "findings") live.findings = data.causes ?? data.findings;
   else if (name === "dev") live.dev = data;
 }
 

@@ -56,18 +56,24 @@ port::Task<Result<admin::Diagnosis>> Diagnoser::diagnose(std::string keyspace) {
     const auto shards = co_await access_.status();
     admin::Diagnosis out{.node = access_.self().value, .nodes = others.size() + 1};
     std::vector<Finding> silent, reported = co_await own_findings(keyspace);
+    out.findings = reported;
     for (size_t i = 0; i < others.size(); ++i) {
         const NodeId node = others[i].node;
         const auto found = answers[i] ? admin::decode_findings(answers[i]->view())
                                       : std::unexpected(answers[i].error());
-        if (found)
+        if (found) {
             reported.insert(reported.end(), found->begin(), found->end());
-        else
-            silent.push_back(finding_of_silent(others[i], found.error(), contact_with(shards, node),
-                                               refusal_of(shards, node),
-                                               access_.shard().clock().wall()));
+            out.findings.insert(out.findings.end(), found->begin(), found->end());
+            continue;
+        }
+        silent.push_back(finding_of_silent(others[i], found.error(), contact_with(shards, node),
+                                           refusal_of(shards, node),
+                                           access_.shard().clock().wall()));
+        out.findings.push_back(silent.back());
     }
-    out.findings = merge_by_cause(std::move(silent), reported);
+    for (Finding& finding : out.findings)
+        finding.absence.reset();
+    out.causes = merge_by_cause(std::move(silent), reported);
     if (!keyspace.empty())
         out.placement = explain_placement(co_await surveyor_.survey(), keyspace, options_);
     out.groups = groups_of(*access_.catalogue()).size();
