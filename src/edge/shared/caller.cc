@@ -110,13 +110,24 @@ bool Caller::queue_all() {
             if (error) gateway.recorder.ran(spec, 0, true);
         }
         if (!error) continue;
-        gateway.monitors.show(*this, spec_, request_of("EXEC"));
+        record_discarded();
         answer_.refused_at = i;
         refuse(*error);
         return false;
     }
     call_.commands = std::vector<resp::Request>();
     return true;
+}
+
+// Records what the Redis port records for the EXEC of a transaction with a refused command.
+void Caller::record_discarded() {
+    const resp::Request exec = request_of("EXEC");
+    gateway.metrics.commands.add();
+    if (gateway.monitors.any())
+        gateway.monitors.show(shown_exec(*this, queue_.commands, exec).itself);
+    notes.begin(spec_, exec);
+    gateway.recorder.on_error("EXECABORT");
+    notes.end(true);
 }
 
 void Caller::resume(const resp::CommandSpec& spec, resp::Request&& request) {

@@ -37,6 +37,7 @@ private:
     void take_turn(bool share_kept);
     std::optional<std::string> check(const resp::CommandSpec& spec, const resp::Request& request);
     bool queue_all();
+    void record_discarded();
     void exec(const resp::Request& request);
     void run_here(const resp::Request& request);
     void unwrap_version(kv::Reply& reply);

@@ -79,6 +79,13 @@ TEST_F(Calls, AReaderIsRefusedAtItsFirstWriteAndNothingRuns) {
     EXPECT_TRUE(store.asked.empty());
 }
 
+TEST_F(Calls, ARefusedTransactionIsCountedAsAnExecThatFailed) {
+    start({.transaction = true, .user = {"guest", true}}, {{"SET", "a", "1"}});
+    const std::string info = run({"INFO", "commandstats", "errorstats"}).text();
+    EXPECT_TRUE(info.contains("cmdstat_exec:calls=1,")) << info;
+    EXPECT_TRUE(info.contains("errorstat_EXECABORT:count=1")) << info;
+}
+
 TEST_F(Calls, APauseHoldsWritesBackAndDropsThoseThatAreGivenUp) {
     run({"CLIENT", "PAUSE", "60000", "WRITE"});
     const Started& kept = transact({{"SET", "kept", "1"}});
