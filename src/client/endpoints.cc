@@ -65,13 +65,17 @@ constexpr PortKind kRedisPort{"Redis", ask_redis_port}, kHttpPort{"HTTP", ask_ht
 
 Result<port::Address> cross(const port::Address& given, PortKind from, PortKind to) {
     const auto here = from.ask(given);
+    // No right, or no libcurl: the port is not to blame.
+    const auto is_ours = [](const Error& error) {
+        return error.code == Errc::Conflict || error.code == Errc::Unsupported;
+    };
     if (!here)
-        return fail(here.error().code == Errc::Conflict ? Errc::Conflict : Errc::NotFound,
+        return fail(is_ours(here.error()) ? here.error().code : Errc::NotFound,
                     here.error().context);
     port::Address found{given.host, here->other_port};
     const auto there = to.ask(found);
     if (there && there->cluster == here->cluster) return found;
-    if (!there && there.error().code == Errc::Conflict) return std::unexpected(there.error());
+    if (!there && is_ours(there.error())) return std::unexpected(there.error());
     return fail(Errc::InvalidArgument,
                 given.describe() + " is the " + std::string(from.name) +
                     " port of a node, but its " + std::string(to.name) +

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cctype>
 #include <cstring>
 #include <curl/curl.h>
 #include <dlfcn.h>
@@ -86,10 +87,19 @@ private:
         return value;
     }
 
+    // A URL takes only a plain host name. OpenSSL checks any name, because of `apply_to`.
+    bool url_has_name() const {
+        if (!request_.tls) return false;
+        const std::string& name = request_.tls->name_for(request_.address.host);
+        return !name.starts_with('.') && std::ranges::all_of(name, [](unsigned char c) {
+            return std::isalnum(c) || c == '.' || c == '-' || c == '_';
+        });
+    }
+
     void configure(const port::Address& numeric) {
         // The URL only supplies the name for TLS. The connection goes to `numeric` in any case.
         const port::Address named =
-            request_.tls
+            url_has_name()
                 ? port::Address{request_.tls->name_for(request_.address.host), numeric.port}
                 : numeric;
         const std::string url =
@@ -122,7 +132,7 @@ private:
         const bool verify = request_.tls->verifies();
         set(CURLOPT_SSLVERSION, long{CURL_SSLVERSION_TLSv1_2});
         set(CURLOPT_SSL_VERIFYPEER, verify ? 1L : 0L);
-        set(CURLOPT_SSL_VERIFYHOST, verify ? 2L : 0L);
+        set(CURLOPT_SSL_VERIFYHOST, verify && url_has_name() ? 2L : 0L);
         set(CURLOPT_CAINFO, nullptr);
         set(CURLOPT_CAPATH, nullptr);
         set(CURLOPT_SSL_CTX_DATA, &request_);

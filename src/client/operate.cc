@@ -36,7 +36,9 @@ Result<port::Address> first_of(const std::vector<port::Address>& doors) {
     Errc why = Errc::Unavailable;
     for (const port::Address& door : doors) {
         auto found = http_port_at(door);
-        if (found || found.error().code == Errc::Conflict) return found;
+        if (found || found.error().code == Errc::Conflict ||
+            found.error().code == Errc::Unsupported)
+            return found;
         why = found.error().code;
         silent += (silent.empty() ? "" : "\n") + found.error().context;
     }
@@ -144,11 +146,11 @@ std::expected<port::Address, int> door_of(const std::string& nodes, const Caller
 int unreachable(const Error& error, const Caller& caller) {
     if (error.code == Errc::Conflict) return caller.fail(kRefused, error.context);
     if (error.code == Errc::Unsupported) return caller.fail(kFailed, error.context);
+    const auto access = login();
     return caller.fail(kUnreachable,
-                       error.context +
-                           "\nCheck that this is the Redis or HTTP port of a node (if it uses TLS, "
-                           "add --tls). To ask another node, use " +
-                           caller.flag +
+                       error.context + "\nCheck that this is the Redis or HTTP port of a node" +
+                           (access && access->tls ? "" : " (if it uses TLS, add --tls)") +
+                           ". To ask another node, use " + caller.flag +
                            ". A node that waits for its founding members does not listen yet.");
 }
 

@@ -93,12 +93,14 @@ def test_tls_is_checked_as_on_the_redis_port(locked, pki, monkeypatch):
         (["--tls-ca", pki / "client.crt", *name, *own], "of the node was refused"),
         ([*authority, *own], "refused: IP address mismatch"),
         ([*authority, *own, "--tls-name", "other"], "refused: hostname mismatch"),
+        ([*authority, *own, "--tls-name", "my node"], "refused: hostname mismatch"),
+        ([*authority, *own, "--tls-name", "localhost:80/"], "refused: hostname mismatch"),
         ([*authority, *name], "certificate required"),
     ):
         result = locked.ask("status", port=locked.node.http, tls=tls)
         assert (result.returncode, text in result.stderr) == (UNREACHABLE, True), result.stderr
     monkeypatch.setenv("SSL_CERT_FILE", str(pki / "ca.crt"))
-    for tls in ([*name, *own], ["--tls-no-verify", *own]):
+    for tls in ([*name, *own], ["--tls-no-verify", "--tls-name", "my node", *own]):
         result = locked.ask("status", port=locked.node.http, tls=tls)
         assert result.returncode == DONE, result.stderr
 

@@ -32,6 +32,9 @@ int ask_and_print(const Operation& operation, Invocation& call) {
     const auto body = call.ask();
     if (!body) return body.error();
     const json::Value reply = json::parse_or_null(*body);
+    if (reply.kind == json::Value::Kind::Null)
+        return call.caller.fail(kFailed, call.address().describe() +
+                                             " did not answer with JSON. Check that it is a node");
     if (call.caller.json)
         std::fputs(body->c_str(), stdout);
     else if (operation.print)
