@@ -1,6 +1,8 @@
 """The fixtures of all Python tests, and the plugins of tests/harness."""
 import os
 import random
+import signal
+import threading
 
 import pytest
 from _cluster import Cluster
@@ -8,6 +10,12 @@ from _cluster import Cluster
 pytest_plugins = ["harness.scripts", "harness.schedule", "harness.memory_disk"]
 
 FAILED = pytest.StashKey[bool]()
+
+
+def pytest_configure():
+    """SIGTERM acts like Ctrl-C, so that the fixtures end their nodes."""
+    if threading.current_thread() is threading.main_thread():
+        signal.signal(signal.SIGTERM, signal.default_int_handler)
 
 
 @pytest.hookimpl(hookwrapper=True)

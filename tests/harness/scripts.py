@@ -35,7 +35,7 @@ def run_script(path: pathlib.Path) -> tuple[str, int]:
     """Returns the script's output and exit code, and kills every process that it left behind."""
     with tempfile.TemporaryFile("w+", errors="replace") as log:
         process = subprocess.Popen(
-            [sys.executable, str(path)],
+            ["setpriv", "--pdeathsig", "INT", sys.executable, str(path)],  # ends with its worker
             cwd=ROOT,
             env=dict(os.environ, ASTERIAS=ASTERIAS, TEST_BUILD=BUILD),
             stdin=subprocess.DEVNULL,
