@@ -13,6 +13,7 @@ namespace {
 
 std::vector<std::unique_ptr<port::Scope>> scopes_of(const std::vector<port::Shard*>& shards) {
     std::vector<std::unique_ptr<port::Scope>> scopes;
+    scopes.reserve(shards.size());
     for (auto* shard : shards)
         scopes.push_back(std::make_unique<port::Scope>(*shard));
     return scopes;

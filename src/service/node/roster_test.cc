@@ -46,15 +46,18 @@ public:
         EXPECT_TRUE(world.run_until([&] { return out->has_value(); }, seconds(60)));
         return out->value();
     }
-    std::string ask(size_t i, NodeChange what = {}) {
+    std::string ask(size_t i, NodeChange what) {
         const auto answer =
             await(i, as_text(processes[i]->node->cluster().roster().apply(std::move(what))));
         return answer ? *answer : answer.error().context;
     }
+    std::string list(size_t i) {
+        return to_json(await(i, processes[i]->node->cluster().roster().list())).text();
+    }
     bool settles(size_t i) {
         for (int looks = 0; looks < 60; ++looks) {
             world.run_for(seconds(1));
-            if (ask(i).contains("\"settled\":true")) return true;
+            if (list(i).contains("\"settled\":true")) return true;
         }
         return false;
     }
@@ -206,13 +209,14 @@ TEST(Balancer, FillsACopyAtItsRateAndCancelStopsIt) {
     c.world.run_for(seconds(6));
     c.ask(0, {What::Drain, NodeId(1)});
     c.world.run_for(seconds(20));
-    EXPECT_TRUE(c.ask(3).contains("moving the copy of default from node 1 to node 4")) << c.ask(3);
+    EXPECT_TRUE(c.list(3).contains("moving the copy of default from node 1 to node 4"))
+        << c.list(3);
     c.ask(3, {What::Cancel, NodeId(1)});
     ASSERT_TRUE(c.settles(0));
     EXPECT_EQ(c.holders(0), "123");
     c.ask(0, {What::Drain, NodeId(1)});
     c.world.run_for(seconds(40));
-    EXPECT_TRUE(c.ask(3).contains("{\"node\":1,\"state\":\"drained\"")) << c.ask(3);
+    EXPECT_TRUE(c.list(3).contains("{\"node\":1,\"state\":\"drained\"")) << c.list(3);
 }
 
 TEST(Balancer, SpreadsOverZonesButLeavesWhatAnOperatorPlaced) {

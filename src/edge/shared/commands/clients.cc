@@ -124,6 +124,7 @@ bool fits(const Client& client, const Filter& filter) {
 kv::Reply list_clients(const Gateway& gateway, const resp::Request& request) {
     std::optional<Type> type;
     std::vector<uint64_t> ids;
+    ids.reserve(gateway.clients.size());
     for (const auto& [id, one] : gateway.clients)
         ids.push_back(id);
     std::set<uint64_t> once;

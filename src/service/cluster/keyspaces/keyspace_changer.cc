@@ -52,7 +52,7 @@ Result<Catalogue> settings_of(const KeyspaceChange& change, const Catalogue& now
         return fail(Errc::InvalidArgument,
                     "without a limit no keys are evicted. Set one with --bytes-max, for example "
                     "--bytes-max 2GiB");
-    const Catalogue next = TRY(catalogue::with(now, change.name, settings));
+    Catalogue next = TRY(catalogue::with(now, change.name, settings));
     if (!change.copies && !change.auto_copies) return next;
     return with_copies(next, change.name, change.copies);
 }

@@ -68,11 +68,12 @@ TEST(Orders, AListTellsWhoComesAndWhoGoes) {
               "{\"keyspace\":\"orders\",\"group\":2,\"leader\":1,\"term\":0,\"last\":100,"
               "\"settled\":false,\"copies\":1,\"wanted\":3,\"members\":["
               "{\"node\":1,\"replica\":1,\"role\":\"voter\",\"witness\":false,\"match\":100,"
-              "\"heard\":true},"
+              "\"heard\":true,\"reachable\":true},"
               "{\"node\":4,\"replica\":4,\"role\":\"voter\",\"witness\":true},"
               "{\"node\":2,\"replica\":2,\"role\":\"leaving\",\"witness\":false},"
               "{\"node\":5,\"replica\":5,\"role\":\"learner\",\"witness\":false,\"match\":40,"
-              "\"heard\":true,\"needs_snapshot\":true,\"snapshot_bytes\":4096}]}");
+              "\"heard\":true,\"reachable\":true,"
+              "\"needs_snapshot\":true,\"snapshot_bytes\":4096}]}");
     raft.membership.outgoing.clear();
     EXPECT_NE(
         to_json(group_members(group, "orders", NodeId(1), copies)).text().find("\"settled\":true"),

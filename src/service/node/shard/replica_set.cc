@@ -160,9 +160,8 @@ port::Task<Result<void>> ReplicaSet::open_group(GroupId group, journal::Recovere
 
 port::Task<Result<void>> ReplicaSet::open_replica(GroupId group, raft::Config config,
                                                   journal::RecoveredGroup recovered) {
-    auto replica =
-        co_await replica::Replica::open(parts(config.group), catalogue::keyspace_of(group),
-                                        std::move(config), std::move(recovered));
+    auto replica = co_await replica::Replica::open(parts(group), catalogue::keyspace_of(group),
+                                                   std::move(config), std::move(recovered));
     if (!replica) co_return std::unexpected(replica.error());
     woken_.push_back(replica->get());
     replicas_[group] = std::move(*replica);
