@@ -19,6 +19,10 @@ int told_whole(int code) {
 }  // namespace
 }  // namespace asterias::app
 
+// The options of jemalloc (docs/internals/adr/0020-jemalloc.md). MALLOC_CONF overrides them.
+// NOLINTNEXTLINE(readability-identifier-naming, cppcoreguidelines-avoid-non-const-global-variables)
+const char* malloc_conf = "narenas:1,dirty_decay_ms:1000";
+
 int main(int argc, char** argv) {
     asterias::app::escape_standard_streams();
     return asterias::app::told_whole(asterias::app::run_program(argc, argv));
