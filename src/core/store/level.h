@@ -13,7 +13,9 @@ enum class Level : uint8_t {
     Collections = 2,  // hashes, lists, sets, sorted sets; strings in pieces; limits of keyspaces
     // Commands overtake a long one of another connection; elements are deleted by ranges.
     Overtaking = 3,
+    // Effects name their commands, for waits and the feed; streams, scripts, and commands on bits.
+    Feed = 4,
 };
-inline constexpr Level kNewestLevel = Level::Overtaking;
+inline constexpr Level kNewestLevel = Level::Feed;
 
 }  // namespace asterias::kv

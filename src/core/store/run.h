@@ -50,6 +50,9 @@ public:
     void remove_range(Bytes from, Bytes to) {
         writes.push_back({std::move(from), {}, std::move(to)});
     }
+    // Names what the command did to keys[i], as Redis' keyspace notifications do. A key that is
+    // written without this call gets the name of the command. `name` lives for ever.
+    void notify(size_t i, std::string_view name) { notices.emplace_back(i, name); }
     KeyspaceId keyspace() const { return keyspace_; }
     // The absolute deadline that the command asks for; false if it cannot be represented.
     bool deadline(int64_t& at) const;
@@ -69,6 +72,7 @@ public:
     Allowance& allowance;
     Layer& elements;
     std::vector<Write> writes;  // of the records of keys, and ranges
+    std::vector<std::pair<size_t, std::string_view>> notices;
 
 private:
     bool is_released() const;
