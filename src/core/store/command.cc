@@ -6,7 +6,7 @@
 #include <iterator>
 
 #include "core/store/calls.h"
-#include "core/store/evaluation.h"
+#include "core/store/well_formed.h"
 
 namespace asterias::kv {
 
@@ -206,7 +206,6 @@ void encode(wire::Writer& out, const Reply& r) {
 namespace {
 
 Reply decode_reply(wire::Reader& in, int depth, size_t& items_left) {
-    constexpr int kDepthMax = 5;  // a batch of Lcs with kIndexes
     Reply r;
     const uint8_t kind = in.u8();
     r.kind = static_cast<Reply::Kind>(kind);
@@ -228,7 +227,7 @@ Reply decode_reply(wire::Reader& in, int depth, size_t& items_left) {
         case Reply::Kind::Map:
         case Reply::Kind::Set:
         case Reply::Kind::Pairs:
-            if (depth == kDepthMax) {
+            if (depth == kReplyDepthMax) {
                 in.set_failed();
                 break;
             }
@@ -249,10 +248,8 @@ Reply decode_reply(wire::Reader& in, int depth, size_t& items_left) {
 
 }  // namespace
 
-// An item takes one byte here and 64 in memory. kReplyBytesMax counts at least 8 for each value,
-// and an array around each pair of them adds half as many items again.
 Reply decode_reply(wire::Reader& in) {
-    size_t items_left = kReplyBytesMax / reply_bytes(0) * 3 / 2 + 16;
+    size_t items_left = kReplyItemsMax;
     return decode_reply(in, 0, items_left);
 }
 

@@ -539,7 +539,7 @@ kv::Evaluation Evaluator::evaluate_head(Incoming& request,
             return catalogue::evaluate(bounds(), command, place, context).evaluation;
         return kv::evaluate(command, lookups_.head().keys, records, context);
     };
-    kv::Evaluation evaluation = evaluate_trapped(std::cref(evaluate));
+    kv::Evaluation evaluation = evaluate_trapped(std::cref(evaluate), context.level);
     round.work += evaluation.work + view.work();
     stands_on = std::max(stands_on, view.stands_on());
     return evaluation;

@@ -1,6 +1,7 @@
 #include "service/replica/leader/offload.h"
 
 #include "base/check.h"
+#include "core/store/well_formed.h"
 #include "facet/all/evaluate.h"
 
 namespace asterias::replica {
@@ -20,10 +21,10 @@ Overlay::Frozen freeze_for(const Work& work, Overlay& overlay, bool is_long) {
 
 }  // namespace
 
-kv::Evaluation evaluate_trapped(const std::function<kv::Evaluation()>& evaluate) {
+kv::Evaluation evaluate_trapped(const std::function<kv::Evaluation()>& evaluate, kv::Level level) {
     try {
         const CheckTrap trap;
-        return evaluate();
+        return kv::well_formed(evaluate(), level);
     } catch (const std::exception& failed) {
         const std::string text = std::string(kInconsistent) + failed.what();
         return {{kv::Reply::Kind::Error, 0, Bytes::copy(text), {}}, {}};
@@ -52,7 +53,8 @@ void Work::evaluate(port::EngineSnapshot& engine) {
     for (size_t i = 0; i < records.size(); ++i)
         if (present[i]) found[i] = &records[i];
     try {
-        evaluation = evaluate_trapped([&] { return kv::evaluate(command, keys, found, context); });
+        evaluation = evaluate_trapped([&] { return kv::evaluate(command, keys, found, context); },
+                                      context.level);
     } catch (const FrozenView::Damaged& damaged) {
         damage = damaged.error;
     }

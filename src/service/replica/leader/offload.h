@@ -17,7 +17,8 @@ namespace asterias::replica {
 
 // A failed CHECK or another exception ends the command, and not the node: evaluation has no side
 // effects, and a gateway would send the command on to the next leader. kv::MustWait passes.
-kv::Evaluation evaluate_trapped(const std::function<kv::Evaluation()>& evaluate);
+// The result is one that all nodes at `level` can decode.
+kv::Evaluation evaluate_trapped(const std::function<kv::Evaluation()>& evaluate, kv::Level level);
 inline constexpr std::string_view kInconsistent =
     "ERR nothing was done: the stored value contradicts itself, or this is a bug of asterias. "
     "Delete the key, or restore it from a backup. ";

@@ -1,0 +1,43 @@
+#include "core/store/well_formed.h"
+
+#include <algorithm>
+
+namespace asterias::kv {
+namespace {
+
+constexpr int kDepthOfEarlierVersions = 5;
+constexpr std::string_view kReplyTooDeep =
+    "ERR nothing was done: the reply is nested too deeply (reply-depth-max), or has too many items";
+constexpr std::string_view kMalformedWrite =
+    "ERR nothing was done: the command made a malformed write. This is a bug of asterias";
+
+bool is_aggregate(Reply::Kind kind) {
+    using enum Reply::Kind;
+    return kind == Array || kind == Map || kind == Set || kind == Pairs;
+}
+
+bool is_within(const Reply& reply, int depth_left, size_t& items_left) {
+    if (reply.items.empty()) return depth_left > 0 || !is_aggregate(reply.kind);
+    if (depth_left == 0 || reply.items.size() > items_left) return false;
+    items_left -= reply.items.size();
+    return std::ranges::all_of(reply.items, [&](const Reply& item) {
+        return is_within(item, depth_left - 1, items_left);
+    });
+}
+
+bool is_malformed(const Write& write) {
+    return write.key.empty() || (!write.until.empty() && write.until <= write.key);
+}
+
+}  // namespace
+
+Evaluation well_formed(Evaluation evaluation, Level level) {
+    size_t items_left = kReplyItemsMax;
+    const int depth = level >= Level::Feed ? kReplyDepthMax : kDepthOfEarlierVersions;
+    if (!is_within(evaluation.reply, depth, items_left)) return {Reply::error(kReplyTooDeep), {}};
+    if (std::ranges::any_of(evaluation.writes, is_malformed))
+        return {Reply::error(kMalformedWrite), {}};
+    return evaluation;
+}
+
+}  // namespace asterias::kv

@@ -1,0 +1,19 @@
+// core/store/well_formed.h: whether other nodes can decode what an evaluation has made. An entry
+// that they cannot decode would stop the group on every replica, and again at each start.
+#pragma once
+
+#include "core/store/evaluation.h"
+
+namespace asterias::kv {
+
+// Arrays within arrays, in one reply.
+inline constexpr int kReplyDepthMax = 32;  // reply-depth-max
+// An item takes one byte in a frame and 64 in memory. kReplyBytesMax counts at least 8 for each
+// value, and an array around each pair of them adds half as many items again.
+inline constexpr size_t kReplyItemsMax = kReplyBytesMax / reply_bytes(0) * 3 / 2 + 16;
+
+// The evaluation itself if all nodes of a cluster at `level` can decode it; else an error without
+// writes.
+Evaluation well_formed(Evaluation evaluation, Level level);
+
+}  // namespace asterias::kv
