@@ -210,7 +210,7 @@ private:
         records_.clear();
         for (const auto& key : keys_)
             records_.push_back(state_[key].record);
-        Layer elements(elements_);
+        Layer elements(static_cast<View&>(elements_));  // over them, and no copy of them
         Run run(command, batch_.keyspace, keys_, records_, context_, allowance_, elements);
         Reply reply = function(run);
         run.finish(reply);
