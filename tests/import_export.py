@@ -256,7 +256,9 @@ def other_servers(w):
         fill(w.one, [])
         transfer("import", file, [w.one], "--strict", code=5)
         same(content(w.one), {})
-        equal(listed(transfer("import", file, [w.one], code=4)), [*more, "stream", "too high"])
+        equal(listed(transfer("import", file, [w.one], code=4)), [*more, "too high"])
+        equal(send(w.one, [("XPENDING", "stream", "group")])[0][:3], [2, b"1-1", b"1-2"], name)
+        equal(send(w.one, [("XLEN", "stream"), ("DEL", "stream")]), [2 + ("array" in more), 1])
         equal(field_deadlines(w.one), 2 * [deadlines], name)
         same(content(w.one), w.small_content)
 

@@ -377,7 +377,7 @@ def python_errors(cluster):
     )
     equal(refused(r.execute_command, "SELECT", "16"), "DB index is out of range")
     expect("unsupported protocol version" in refused(r.execute_command, "HELLO", "9"), "hello 9")
-    expect("'xadd' is not supported: " in refused(r.xadd, "s", {"a": 1}), "not there: XADD")
+    expect("'swapdb' is not supported: " in refused(r.swapdb, 0, 1), "not there: SWAPDB")
 
 
 def python_binary(cluster):

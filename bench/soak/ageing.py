@@ -36,7 +36,14 @@ STEPS = {
         ZADD {key} {new} best; ZINCRBY {key} 2 best; ZADD {key} +inf t{new}; ZPOPMAX {key}
         ZADD {key} {old} t{new}; ZREMRANGEBYRANK {key} 0 -{beyond}
         ZRANGE {key} 0 9; ZREVRANGE {key} 0 9; ZADD {brief} {new} m{new}; PEXPIRE {brief} 2000""",
+    "streams": """XADD {key} MAXLEN {size} {new} job {value}
+        XREADGROUP GROUP g c{turn} COUNT 1 STREAMS {key} >; XAUTOCLAIM {key} g other 0 0 COUNT 1
+        XACK {key} g {middle}; XDEL {key} {middle}; XPENDING {key} g; XPENDING {key} g - + 10
+        XRANGE {key} - + COUNT 10; XREVRANGE {key} + - COUNT 10; XREAD STREAMS {key} {new}
+        XADD {brief} MAXLEN ~ 10 * job {value}; PEXPIRE {brief} 2000""",
 }
+# What follows the filling.
+SETUP = {"streams": ["XGROUP CREATE {key} g $"]}
 
 
 def leaderboard(claims: Claims, chosen: argparse.Namespace) -> None:
@@ -60,7 +67,7 @@ class Churn:
     def __init__(self, kind: str, pipelined: bool) -> None:
         self.name = f"{kind}, {'pipelined' if pipelined else 'not pipelined'}"
         self.key = f"{kind.replace(' ', '-')}-{int(pipelined)}"
-        self.pipelined = pipelined
+        self.pipelined, self.setup = pipelined, SETUP.get(kind, [])
         self.patterns = [each.strip() for each in STEPS[kind].replace("\n", ";").split(";")]
         self.next = 1_000_000  # all numbers have the same length
 
@@ -68,11 +75,12 @@ class Churn:
         key, old = f"{self.key}-{size}", new - size
         words = {"key": key, "brief": f"{key}-{new // size}", "value": f"{new:064}"}
         numbers = {"new": new, "old": old, "oldest": old + 1, "middle": new - size // 2}
-        fields = {**words, **numbers, "size": size, "beyond": size + 1}
+        fields = {**words, **numbers, "size": size, "beyond": size + 1, "turn": new % 3}
         return [pattern.format_map(fields) for pattern in self.patterns]
 
     def filling(self) -> list[str]:
-        return [self.step(size, self.next - n)[0] for size in SIZES for n in range(size, 0, -1)]
+        adds = [self.step(size, self.next - n)[0] for size in SIZES for n in range(size, 0, -1)]
+        return adds + [one.format(key=f"{self.key}-{size}") for size in SIZES for one in self.setup]
 
     def round(self, count: float) -> list[str]:
         commands: list[str] = []

@@ -115,6 +115,12 @@ await claim("keys and elements come in pages, from the chosen database", async (
   await open("jobs");
   await press("More elements");
   await see("job 119", content);
+  for (const i of numbers) await redis("XADD", "events", `${i + 1}-0`, "step", i);
+  await search("events");
+  await open("events");
+  await see("120 entries");
+  await press("More entries");
+  await see("step: 119", content);
   await search("visits:*");
   await card("Keys").getByText("jobs").waitFor({ state: "detached" });
   await press("More keys");

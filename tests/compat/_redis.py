@@ -16,10 +16,11 @@ UNDER_WAY = re.compile(r"=> \(IN PROGRESS\) (.*)$", re.M)
 # here, so the error of a server without scripting must not end the unit.
 FLUSH = "    r function flush\n"
 
-# The units for collections choose encodings of Redis by CONFIG SET, and switch snapshots off,
+# The units for collections choose encodings of Redis by CONFIG SET, and say how it saves,
 # mostly outside of any test. Asterias has no such settings, so these commands are not sent.
 SEND = "proc r {args} {\n"
-SETTING = "^config set (save|list-compress-depth|(hash|list|set|zset)-max-[a-z-]+) "
+FILES = "save|appendonly|appendfsync|aof-use-rdb-preamble"
+SETTING = f"^config set ({FILES}|list-compress-depth|(hash|list|set|zset|stream-node)-max-[a-z-]+) "
 UNLESS_SETTING = "    if {[regexp {%s} [lrange $args 0 3]]} {return OK}\n" % SETTING
 
 

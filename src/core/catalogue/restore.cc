@@ -98,7 +98,8 @@ struct Restorer {
             return fail(Errc::Conflict, "a key belongs to a keyspace that was created meanwhile");
         kv::Record record = TRY(kv::decode_record(item.value));
         const bool has_leftovers = record.type == kv::Type::SortedSet && record.fields_due_ms;
-        if (has_leftovers && context.level < kv::Level::Overtaking)
+        if ((has_leftovers && context.level < kv::Level::Overtaking) ||
+            context.level < kv::row_of(record.type).level)
             return fail(Errc::Conflict,
                         "the earlier version cannot read this backup. Run asterias upgrade "
                         "finalize first");

@@ -161,10 +161,17 @@ constexpr std::string_view kSortedSetCalls[] = {
     "zrangestore O K N N", "zrank K M", "zremrangebyrank K N N", "zremrangebyscore K S S",
     "zremrangebylex K L L", "zscan K N count N", "zdiff K O", "zinterstore O K K",
     "zunion K O weights S S", "dump K", "sort K by no limit N N"};
+constexpr std::string_view kStreamCalls[] = {
+    "xadd K * f M", "xadd K maxlen N * f M", "xtrim K minid ~ N", "xtrim K maxlen N", "xdel K N N",
+    "xrange K N + count N", "xrevrange K + N", "xsetid K N entriesadded N", "xack K g N N",
+    "xreadgroup K N - - - g M >", "xreadgroup K N - - - g M N", "xpending K g", "xpending K g - + N M",
+    "xclaim K g M 0 N N force", "xautoclaim K g M 0 N", "xinfo|stream K - full", "xinfo|groups K -",
+    "xgroup|create K - g N", "xgroup|destroy K - g", "xgroup|delconsumer K - g M", "dump K"};
 constexpr std::string_view kStringCalls[] = {"dump K"};
 constexpr std::span<const std::string_view> kCallsByType[] = {
-    kStringCalls, kHashCalls, kListCalls, kSetCalls, kSortedSetCalls};
+    kStringCalls, kHashCalls, kListCalls, kSetCalls, kSortedSetCalls, kStreamCalls};
 // clang-format on
+static_assert(std::size(kCallsByType) == std::size(kTypeRows), "every type has its commands");
 constexpr int64_t kNumbers[] = {0,  1,   -1,  2,    -2,     5,         33,
                                 50, -50, 130, -130, 20'000, INT64_MAX, INT64_MIN};
 constexpr std::string_view kScores[] = {"0", "1", "7", "100", "150", "-inf", "inf"};
@@ -175,7 +182,7 @@ std::string member(size_t number) { return "m" + std::to_string(number); }
 Command call(std::string_view name) {
     Command command{.op = Op::Call};
     while (!find_call(command.number) || find_call(command.number)->name != name)
-        require(++command.number < 256);
+        require(++command.number < kCallNumbersMax);
     return command;
 }
 
@@ -243,16 +250,20 @@ constexpr Recipe kRecipes[] = {
     {Type::SortedSet, 40},
     {Type::SortedSet, 160},
     {Type::SortedSet, 200, 6000, "zremrangebyrank K 5 100"},  // leaves leftovers
+    {Type::Stream, 5, 1100, "xdel K 2"},
+    {Type::Stream, 160, 0, "xclaim K g m1 0 1 2 50 130 force"},
 };
 
 Command adding(const Recipe& recipe, size_t number) {
-    constexpr std::string_view kNames[] = {"", "hset", "rpush", "sadd", "zadd"};
+    constexpr std::string_view kNames[] = {"", "hset", "rpush", "sadd", "zadd", "xadd"};
     Command command = recipe.type == Type::String
                           ? Command{.op = Op::Append}
                           : call(kNames[static_cast<size_t>(recipe.type) - 1]);
     command.keys = {Bytes::literal("k")};
     const Bytes digits = Bytes::copy(std::to_string(number));
     if (recipe.type == Type::SortedSet) command.values.push_back(digits);
+    if (recipe.type == Type::Stream)
+        command.values = {Bytes::copy(std::to_string(number + 1)), Bytes::literal("f")};
     command.values.push_back(Bytes::copy(std::string(recipe.padding, 'x') + member(number)));
     if (recipe.type == Type::Hash) command.values.push_back(digits);
     return command;
@@ -263,7 +274,9 @@ std::vector<Item> items_of(const Recipe& recipe) {
     Replica replica;
     for (size_t number = 0; number < recipe.elements; ++number)
         replica.run(adding(recipe, number)).value();
-    if (Choices none({}); !recipe.then.empty()) replica.run(call_like(recipe.then, none)).value();
+    Choices none({});
+    if (recipe.type == Type::Stream) replica.run(call_like("xgroup|create K - g 0", none)).value();
+    if (!recipe.then.empty()) replica.run(call_like(recipe.then, none)).value();
     std::vector<Item> items;
     for (const auto& [key, value] : replica.state) {
         const bool is_key = !is_element(key.view());

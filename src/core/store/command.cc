@@ -195,6 +195,7 @@ void encode(wire::Writer& out, const Reply& r) {
             break;
         case Reply::Kind::Array:
         case Reply::Kind::Map:
+        case Reply::Kind::Named:
         case Reply::Kind::Set:
         case Reply::Kind::Pairs:
             out.varint(r.items.size());
@@ -225,6 +226,7 @@ Reply decode_reply(wire::Reader& in, int depth, size_t& items_left) {
             break;
         case Reply::Kind::Array:
         case Reply::Kind::Map:
+        case Reply::Kind::Named:
         case Reply::Kind::Set:
         case Reply::Kind::Pairs:
             if (depth == kReplyDepthMax) {

@@ -168,6 +168,7 @@ struct Reply {
         Set = 10,
         NilArray = 12,  // the nil of a reply that is an array otherwise
         Pairs = 11,     // two items that belong together in turn: an array of arrays in RESP3
+        Named = 20,     // a name and its value in turn: a map in RESP3, an array of arrays in RESP2
     };
     Kind kind = Kind::Nil;
     int64_t integer = 0;

@@ -19,6 +19,7 @@ bool is_loadable(const Record& record) {
     if (record.expiry_ms < 0 || record.fields_due_ms < 0) return false;
     if (record.type == Type::String && !record.in_pieces) return true;
     if (record.value.size() > kInlineRecordMost) return false;
+    if (record.type == Type::Stream) return !spread_id(record).empty();  // it may have no entries
     if (spread_id(record).empty()) return !record.in_pieces;
     const uint64_t size = spread_size(record);
     return size > 0 && (!record.in_pieces || size <= kValueBytesMax);
@@ -31,7 +32,8 @@ bool is_loadable(const Reply& reply) {
     if (reply.kind == Status || reply.kind == Double)
         return text.find_first_of("\r\n") == std::string_view::npos;
     if (reply.kind == Error) return !text.starts_with("MOVED");
-    if ((reply.kind == Map || reply.kind == Pairs) && reply.items.size() % 2 != 0) return false;
+    const bool has_pairs = reply.kind == Map || reply.kind == Pairs || reply.kind == Named;
+    if (has_pairs && reply.items.size() % 2 != 0) return false;
     return std::ranges::all_of(reply.items, [](const Reply& item) { return is_loadable(item); });
 }
 }  // namespace

@@ -13,7 +13,7 @@ constexpr std::string_view kMalformedWrite =
 
 bool is_aggregate(Reply::Kind kind) {
     using enum Reply::Kind;
-    return kind == Array || kind == Map || kind == Set || kind == Pairs;
+    return kind == Array || kind == Map || kind == Set || kind == Pairs || kind == Named;
 }
 
 bool is_within(const Reply& reply, int depth_left, size_t& items_left) {

@@ -152,6 +152,7 @@ void append(std::string& out, AsJson value) {
         case Kind::Error:
             return json::append(out, outcome_of(value.reply));
         case Kind::Map:
+        case Kind::Named:
             if (fits_object(items)) return json::append(out, object_of(items));
             [[fallthrough]];
         case Kind::Pairs:

@@ -153,9 +153,9 @@ port::Task<Response> list_keys(Calls& calls, Request& request) {
         query["limit"].empty() ? kPageKeys : http::number_of(query["limit"]).value_or(0);
     if (limit == 0 || limit > kPageKeysMax)
         co_return problem(400, "ERR limit takes a number from 1 to 10000 (http-page-keys-max)");
-    constexpr std::string_view kTypes[] = {"", "string", "hash", "list", "set", "zset"};
+    constexpr std::string_view kTypes[] = {"", "string", "hash", "list", "set", "zset", "stream"};
     if (std::ranges::count(kTypes, http::lower(query["type"])) == 0)
-        co_return problem(400, "ERR type takes string, hash, list, set or zset");
+        co_return problem(400, "ERR type takes string, hash, list, set, zset or stream");
     const std::string pattern = pattern_of(query["prefix"], query["match"]);
     std::string cursor = query["cursor"].empty() ? "0" : query["cursor"];
     json::Array keys;

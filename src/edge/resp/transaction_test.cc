@@ -94,7 +94,7 @@ TEST_F(Transactions, HelloInsideSwitchesTheRepliesBehindIt) {
 }
 
 TEST_F(Transactions, WhatIsRefusedWhenItIsQueuedFailsTheWhole) {
-    for (const char* bad : {"NOSUCH", "GET", "XADD a * b c", "ASTERIAS.REQUEST me 1 GET a"}) {
+    for (const char* bad : {"NOSUCH", "GET", "SWAPDB 0 1", "ASTERIAS.REQUEST me 1 GET a"}) {
         say("MULTI\r\nSET a 1\r\n");
         EXPECT_TRUE(say(std::string(bad) + "\r\n").starts_with("-ERR ")) << bad;
         EXPECT_EQ(say("GET a\r\nEXEC\r\nEXEC\r\n"),

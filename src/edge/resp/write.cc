@@ -6,8 +6,7 @@ using kv::Show;
 
 namespace {
 
-void write_pairs(resp::ReplyWriter& out, const kv::Reply& reply) {
-    const bool nested = out.version() == resp::ProtocolVersion::Resp3;
+void write_pairs(resp::ReplyWriter& out, const kv::Reply& reply, bool nested) {
     out.array(nested ? reply.items.size() / 2 : reply.items.size());
     for (size_t i = 0; i < reply.items.size(); ++i) {
         if (nested && i % 2 == 0) out.array(2);
@@ -20,6 +19,7 @@ void write_pairs(resp::ReplyWriter& out, const kv::Reply& reply) {
 void write_reply(resp::ReplyWriter& out, const kv::Reply& reply, Show show) {
     if (show != Show::AsIs && show != Show::Text)
         return write_reply(out, kv::presented(reply, show), Show::AsIs);
+    const bool is_resp3 = out.version() == resp::ProtocolVersion::Resp3;
     switch (reply.kind) {
         case kv::Reply::Kind::Ok:
             return out.ok();
@@ -38,6 +38,9 @@ void write_reply(resp::ReplyWriter& out, const kv::Reply& reply, Show show) {
             return out.null_array();
         case kv::Reply::Kind::Double:
             return out.real(reply.text.view());
+        case kv::Reply::Kind::Named:
+            if (!is_resp3) return write_pairs(out, reply, true);
+            [[fallthrough]];
         case kv::Reply::Kind::Map:
             out.map(reply.items.size() / 2);
             break;
@@ -45,7 +48,7 @@ void write_reply(resp::ReplyWriter& out, const kv::Reply& reply, Show show) {
             out.set(reply.items.size());
             break;
         case kv::Reply::Kind::Pairs:
-            return write_pairs(out, reply);
+            return write_pairs(out, reply, is_resp3);
         case kv::Reply::Kind::Array:
             out.array(reply.items.size());
             break;

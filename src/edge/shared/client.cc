@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "edge/shared/gateway.h"
+#include "facet/stream/blocking.h"
 
 namespace asterias::edge {
 namespace {
@@ -70,12 +71,14 @@ void Client::start_on_keys(const resp::CommandSpec& spec, const resp::Request& r
     auto translated = kv::translate(spec, request, database, gateway.limits());
     if (auto* refused = std::get_if<Refused>(&translated)) return refuse(refused->text);
     auto& [command, show] = std::get<kv::Translated>(translated);
-    if (spec.id == resp::CommandId::Restore && !command.values.empty())
+    if ((spec.id == resp::CommandId::Restore || spec.id == resp::CommandId::AsteriasXMerge) &&
+        !command.values.empty())
         spend(command.values[0].size());  // it was inflated here
     // The first reply to a numbered request is final, so such a request cannot wait.
     if (identity)
         command.request = std::move(*identity);
-    else if (spec.flags & resp::kBlocking && may_wait)
+    else if (spec.flags & resp::kBlocking && may_wait &&
+             (!spec.lists_streams() || kv::stream_timeout(command)))
         return wait_for(*this, spec, std::move(command));
     send(std::move(command), show);
 }

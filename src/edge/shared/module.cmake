@@ -1,2 +1,2 @@
-module(DEPS base port core/store facet/all proto/resp service/execute service/pubsub
+module(DEPS base port core/store facet/all facet/stream proto/resp service/execute service/pubsub
        TEST_DEPS runtime/sim)

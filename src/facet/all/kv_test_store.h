@@ -84,6 +84,7 @@ inline std::string shown(const Reply& reply) {
             return reply.text.str();
         case Reply::Kind::Array:
         case Reply::Kind::Map:
+        case Reply::Kind::Named:
         case Reply::Kind::Set:
         case Reply::Kind::Pairs:
             break;

@@ -24,9 +24,8 @@ constexpr std::string_view kBadPayload = "ERR Bad data format";
 // The string of a payload, or the payload of a collection without compression, so that its size is
 // what it will cost. The text of an error is the reply.
 Result<Bytes> inflated(const rdb::Dump& dump, size_t bytes_max) {
-    if (dump.type > rdb::Type::Hash)
-        return fail(Errc::Unsupported,
-                    "ERR streams, arrays and values of modules cannot be restored");
+    if (dump.type > rdb::Type::Stream)
+        return fail(Errc::Unsupported, "ERR arrays and values of modules cannot be restored");
     Bytes text;
     rdb::DumpBuilder plain(dump.type);
     const char* limit = nullptr;
@@ -133,6 +132,17 @@ Translation parse_ttl(const CommandWords& asked) {
 }
 
 // A SET of the string that was dumped, or a call as dump.cc describes it.
+Translation parse_xmerge(const CommandWords& asked) {
+    const auto dump = rdb::Dump::open(asked.words[2].view());
+    if (!dump || dump->type != rdb::Type::Stream) return Refused{std::string(kBadPayload)};
+    auto value = inflated(*dump, asked.limits.value_bytes_max);
+    if (!value) return Refused{std::move(value.error().context)};
+    Translated made = asked.on_key(Op::Call);
+    made.command.number = asked.spec.call;
+    made.command.values.push_back(std::move(*value));
+    return made;
+}
+
 Translation parse_restore(const CommandWords& asked) {
     auto parsed = resp::parse_restore_options(asked.words);
     if (auto refused = refusal(parsed)) return *refused;

@@ -48,6 +48,7 @@ std::vector<std::string_view> categories(const CommandSpec& spec) {
         if (spec.group == CommandGroup::List) names.push_back("@list");
         if (spec.group == CommandGroup::Set) names.push_back("@set");
         if (spec.group == CommandGroup::SortedSet) names.push_back("@sortedset");
+        if (spec.group == CommandGroup::Stream) names.push_back("@stream");
         if (spec.group == CommandGroup::Connection || command) names.push_back("@connection");
         if (spec.group == CommandGroup::Transactions) names.push_back("@transaction");
     }
@@ -150,7 +151,8 @@ void write_keys(ReplyWriter& out, const Request& request) {
         const auto* found = std::get_if<const CommandSpec*>(&resolved))
         spec = *found;
     if (!spec) return out.error("ERR Invalid command specified");
-    if ((spec->first_key == 0 && !spec->count_at) || spec->by == CommandClass::Message)
+    if ((spec->first_key == 0 && !spec->count_at && !spec->lists_streams()) ||
+        spec->by == CommandClass::Message)
         return out.error("ERR The command has no key arguments");
     if (!spec->arity_fits(inner.size()))
         return out.error("ERR Invalid number of arguments specified for command");
@@ -212,6 +214,8 @@ std::string_view group_name(CommandGroup group) {
             return "set";
         case CommandGroup::SortedSet:
             return "sorted-set";
+        case CommandGroup::Stream:
+            return "stream";
         case CommandGroup::String:
             return "string";
         case CommandGroup::Transactions:

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <numeric>
 
 #include "base/check.h"
 #include "proto/resp/arguments.h"
@@ -29,7 +30,7 @@ constexpr uint32_t kPublishing = kPubSub | kAlways | kFast;
 constexpr uint32_t kEarly = kSession | kFast | kNoAuth | kAllowBusy;
 
 // clang-format off
-constexpr std::array<CommandSpec, kCommandCount> kTable = {{
+constexpr std::array<CommandSpec, kCommandCount> kListed = {{
     {AsteriasBackup, "asterias.backup", -5, kReadOnly | kNoScript | kDangerous, 0, 0, 0, kServer, kSpan, "Reads a frozen view of a keyspace; only for the command asterias backup", AsteriasBackup},
     {AsteriasRequest, "asterias.request", -4, kNoScript | kFast, 0, 0, 0, kConn, kLocal, "Runs a command with a client ID and a sequence number, so that a repeated request takes effect only once", AsteriasRequest},
     {AsteriasRestore, "asterias.restore", -4, kWrite | kAdmin | kNoScript, 0, 0, 0, kServer, kSpan, "Fills a keyspace from a backup; only for the command asterias restore", AsteriasRestore},
@@ -127,6 +128,20 @@ constexpr std::array<CommandSpec, kCommandCount> kTable = {{
 }};
 // clang-format on
 
+// The row of a facet names no container. A subcommand belongs to the command before it, and the
+// gateway answers HELP.
+constexpr auto kTable = [] {
+    auto table = kListed;
+    for (size_t i = 1; i < table.size(); ++i) {
+        CommandSpec& spec = table[i];
+        if (spec.is_subcommand() || spec.short_name() == spec.name) continue;
+        spec.container = table[i - 1].container;
+        table[static_cast<size_t>(spec.container)].by = kLocal;
+        if (spec.short_name() == "help") spec.by = kLocal;
+    }
+    return table;
+}();
+
 constexpr bool table_is_in_order() {
     for (size_t i = 0; i < kTable.size(); ++i) {
         if (static_cast<size_t>(kTable[i].id) != i) return false;
@@ -217,10 +232,26 @@ void add_sort_targets(const Request& request, std::vector<size_t>& keys) {
     }
 }
 
+// The word STREAMS may also be the name of a group or of a consumer.
+std::variant<std::vector<size_t>, CommandRefused> listed_streams(const Request& request) {
+    size_t at = 1;
+    for (; at < request.size() && !equals_ignoring_case("streams", request[at].view()); ++at) {
+        const std::string_view word = request[at].view();
+        if (equals_ignoring_case("group", word)) at += 2;
+        if (equals_ignoring_case("count", word) || equals_ignoring_case("block", word)) ++at;
+    }
+    if (++at >= request.size() || (request.size() - at) % 2 != 0)
+        return CommandRefused{std::string(kSyntaxError)};
+    std::vector<size_t> keys((request.size() - at) / 2);
+    std::iota(keys.begin(), keys.end(), at);
+    return keys;
+}
+
 }  // namespace
 
 std::variant<std::vector<size_t>, CommandRefused> key_positions(const CommandSpec& spec,
                                                                 const Request& request) {
+    if (spec.lists_streams()) return listed_streams(request);
     std::vector<size_t> keys;
     const auto n = static_cast<int64_t>(request.size());
     const int64_t last = spec.last_key < 0 ? n + spec.last_key : spec.last_key;

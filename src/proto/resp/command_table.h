@@ -143,6 +143,7 @@ enum class CommandGroup : uint8_t {
     Server,
     Set,
     SortedSet,
+    Stream,
     String,
     Transactions
 };
@@ -172,6 +173,10 @@ struct CommandSpec {
     int8_t count_at = 0;  // position of an argument that says how many keys follow it; 0: none
     int16_t call = 0;     // its number in facet/all/commands.def, or 0 if it is no Op::Call
 
+    // Its keys are the first half of the arguments behind the word STREAMS.
+    constexpr bool lists_streams() const {
+        return group == CommandGroup::Stream && flags & kMovableKeys;
+    }
     constexpr bool is_subcommand() const { return container != id; }
     constexpr bool arity_fits(size_t arguments) const {
         const auto n = static_cast<int64_t>(arguments);

@@ -26,6 +26,8 @@ Encoding encoding_for_deadlines(std::string_view option) {
 
 const char* readers_of(uint16_t version) {
     if (version == rdb::kRedis5) return "Redis from 5.0 on and Valkey can load it.";
+    if (version == rdb::kRedis7)
+        return "It has streams, so Redis from 7.0 on and Valkey can load it.";
     if (version == rdb::kValkey9) return "Valkey from 9.0 on can load it.";
     return "Fields of hashes have deadlines, so Redis can load it from 7.4 on. For other servers, "
            "see --field-deadlines.";
@@ -217,11 +219,14 @@ Result<Parts> Export::write_parts(const std::string& key, const Fetched& found, 
     rdb::write_head(file_.tail(), encoding, 0, rdb::Width::Fixed);
     uint64_t count = 0;
     bool needs_deadlines = false;
+    std::optional<rdb::StreamWriter> stream;
+    if (found.type == rdb::Type::Stream) stream.emplace();
     Result<> written;
     const Parts parts =
         TRY(fetch_in_parts(link_, key, found.type, [&](const rdb::Element& element) {
             needs_deadlines = element.deadline_ms && encoding != with_deadlines_;
-            rdb::write_element(file_.tail(), encoding, element);
+            stream ? stream->add(file_.tail(), element)
+                   : rdb::write_element(file_.tail(), encoding, element);
             ++count;
             written = file_.spill();
             return written && !needs_deadlines;
@@ -232,7 +237,8 @@ Result<Parts> Export::write_parts(const std::string& key, const Fetched& found, 
         return needs_deadlines ? write_parts(key, found, with_deadlines_) : parts;
     }
     wire::Writer head;
-    rdb::write_head(head, encoding, count, rdb::Width::Fixed);
+    if (stream) stream->finish(file_.tail());
+    rdb::write_head(head, encoding, stream ? stream->nodes() : count, rdb::Width::Fixed);
     TRY(file_.overwrite(head_at, head.view()));
     version_ = std::max(version_, rdb::version_for(encoding));
     return parts;

@@ -9,6 +9,7 @@
 #include "client/console/text.h"
 #include "client/console/version.h"
 #include "facet/hash/hash.h"
+#include "facet/stream/stream.h"
 #include "tool/rdb/import_value.h"
 #include "tool/rdb/transfer_fetch.h"
 #include "tool/transfer/transfer_report.h"
@@ -35,10 +36,19 @@ public:
     Digest(Type type, int64_t deadline_ms) : type_(type), deadline_ms_(deadline_ms) {}
     void add(const rdb::Element& element) {
         const std::hash<std::string_view> hash;
-        const uint64_t parts[] = {hash(element.name), hash(element.value),
+        // The times in a stream are left out, because a large one is read with idle times.
+        const rdb::StreamPart& stream = element.stream;
+        const uint64_t parts[] = {hash(element.name),
+                                  hash(element.value),
                                   std::bit_cast<uint64_t>(element.score + 0.0),  // -0 is 0
                                   static_cast<uint64_t>(element.deadline_ms),
-                                  type_ == Type::List ? count_ : 0};
+                                  type_ == Type::List ? count_ : 0,
+                                  std::to_underlying(stream.kind),
+                                  stream.id.ms,
+                                  stream.id.sequence,
+                                  stream.max_deleted.ms,
+                                  stream.max_deleted.sequence,
+                                  stream.count};
         sum_ += hash({reinterpret_cast<const char*>(parts), sizeof parts});
         ++count_;
     }
@@ -53,7 +63,6 @@ private:
 
 // Why a key or an element cannot be taken, or nullptr.
 const char* obstacle(const rdb::Key& key, const Link::Cluster& cluster) {
-    if (key.type == Type::Stream) return "streams are not supported";
     if (key.type == Type::Array) return "arrays are not supported";
     if (key.type == Type::Module) return "values of modules are not supported";
     if (key.database >= cluster.databases) return "the cluster has fewer databases";
@@ -63,7 +72,15 @@ const char* obstacle(const rdb::Key& key, const Link::Cluster& cluster) {
 
 constexpr const char* kValueTooLong = "a value is longer than value-bytes-max";
 
-const char* obstacle(const rdb::Element& element, const Link::Cluster& cluster) {
+const char* obstacle(Type type, const rdb::Element& element, const Link::Cluster& cluster) {
+    // The entry of a stream travels as one argument, inside a payload.
+    constexpr size_t kPayloadBytes = 256;
+    if (type == Type::Stream && !element.value.empty()) {
+        if (!kv::fits_an_entry(element.value))
+            return "an entry is longer than stream-entry-bytes-max";
+        if (element.value.size() + kPayloadBytes > cluster.value_bytes_max)
+            return "an entry is longer than value-bytes-max";
+    }
     if (element.name.size() > kv::kKeyBytesMax)
         return "a field or member is longer than member-bytes-max";
     const size_t longest = std::max(element.name.size(), element.value.size());
@@ -197,7 +214,7 @@ Result<> Import::take_value(const rdb::Key& key) {
     auto whole = reader_.value([&](rdb::Element element) {
         if (reason || is_past(element.deadline_ms)) return true;
         element.deadline_ms = std::min(element.deadline_ms, kv::kFieldDeadlineMax);
-        reason = obstacle(element, link_.cluster());
+        reason = obstacle(key.type, element, link_.cluster());
         digest.add(element);
         bytes_ += element.name.size() + element.value.size();
         if (!reason && plan_.mode == Mode::Write) sent = value.add(element);

@@ -48,11 +48,25 @@ Result<> ImportedValue::add(const rdb::Element& element) {
         text_ = element.value;
         return {};
     }
-    const size_t bytes = element.name.size() + element.value.size() + kElementBytes;
+    const size_t bytes =
+        element.name.size() + element.value.size() + consumer_.name.size() + kElementBytes;
     if (part_.count() > 0 && part_bytes_ + bytes > part_bytes_max()) TRY(send_part());
+    if (key_.type == Type::Stream) follow_stream(element);
     part_.add(element);
     part_bytes_ += bytes;
     return {};
+}
+
+void ImportedValue::follow_stream(const rdb::Element& element) {
+    using Kind = rdb::StreamPart::Kind;
+    const Kind kind = element.stream.kind;
+    if (part_.count() == 0 && kind >= Kind::Consumer) {
+        part_.add({.name = group_.name, .stream = group_.part});
+        if (kind == Kind::Pending) part_.add({.name = consumer_.name, .stream = consumer_.part});
+    }
+    entries_ += kind == Kind::Entry;
+    if (kind == Kind::Group) group_ = {std::string(element.name), element.stream};
+    if (kind == Kind::Consumer) consumer_ = {std::string(element.name), element.stream};
 }
 
 Link::Command ImportedValue::command(bool replace) {
@@ -70,12 +84,12 @@ Link::Command ImportedValue::command(bool replace) {
     return set;
 }
 
-Result<> ImportedValue::send_part() {
-    const std::string name = temporary_name();
+Result<Link::Command> ImportedValue::adding_part(const std::string& name,
+                                                 std::vector<Link::Command>& deadlines) const {
     const Type type = key_.type;
-    Link::Command add = {adding(type), name};
-    std::vector<Link::Command> deadlines;
     const Bytes payload = part_.payload();
+    if (type == Type::Stream) return Link::Command{"ASTERIAS.XMERGE", name, payload.str()};
+    Link::Command add = {adding(type), name};
     const auto dump = TRY(rdb::Dump::open(payload.view()));
     TRY(dump.read(SIZE_MAX, [&](const rdb::Element& element) {
         if (type == Type::SortedSet) add.push_back(score_text(element.score));
@@ -86,11 +100,21 @@ Result<> ImportedValue::send_part() {
                                  "1", std::string(element.name)});
         return true;
     }));
+    return add;
+}
+
+Result<> ImportedValue::send_part() {
+    const std::string name = temporary_name();
+    const Type type = key_.type;
+    std::vector<Link::Command> deadlines;
+    Link::Command add = TRY(adding_part(name, deadlines));
     if (sent_ == 0) TRY(link_.demand_once({"DEL", name}));
     const auto added = TRY(link_.demand_once(std::move(add)));
     if (sent_ == 0) TRY(link_.demand_once({"EXPIRE", name, kTemporarySeconds}));
     sent_ += part_.count();
-    if (type == Type::List && static_cast<uint64_t>(added.integer) != sent_) return disturbed(key_);
+    const auto length = static_cast<uint64_t>(added.integer);
+    if ((type == Type::List && length != sent_) || (type == Type::Stream && length != entries_))
+        return disturbed(key_);
     const auto replies = TRY(link_.ask_all(std::move(deadlines)));
     for (const auto& reply : replies)
         if (reply.is_error()) return refusal(reply);

@@ -33,6 +33,9 @@ private:
     size_t part_bytes_max() const;
     std::string temporary_name() const;
     Result<> send_part();
+    Result<Link::Command> adding_part(const std::string& name,
+                                      std::vector<Link::Command>& deadlines) const;
+    void follow_stream(const rdb::Element& element);
 
     Link& link_;
     const rdb::Key& key_;
@@ -41,6 +44,13 @@ private:
     rdb::DumpBuilder part_;  // the elements that are not sent yet
     size_t part_bytes_ = 0;
     uint64_t sent_ = 0;
+    // Of a stream: its entries so far, and the last group and consumer, which a new part repeats.
+    struct Owner {
+        std::string name;
+        rdb::StreamPart part;
+    };
+    uint64_t entries_ = 0;
+    Owner group_, consumer_;
 };
 
 }  // namespace asterias::app

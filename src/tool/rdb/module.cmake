@@ -1,1 +1,2 @@
-module(COLD DEPS base wire/json wire/rdb core/collection facet/hash client/console tool/transfer)
+module(COLD DEPS base wire wire/json wire/rdb core/collection facet/hash facet/stream
+       client/console tool/transfer)

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/collection/members.h"
+#include "tool/rdb/stream_fetch.h"
 
 namespace asterias::app {
 namespace {
@@ -70,6 +71,7 @@ public:
         constexpr std::pair<std::string_view, Type> kTypes[] = {{"list", Type::List},
                                                                 {"set", Type::Set},
                                                                 {"zset", Type::SortedSet},
+                                                                {"stream", Type::Stream},
                                                                 {"hash", Type::Hash}};
         for (const auto& [name, type] : kTypes)
             if (reply.items[0].text.view() == name) return take_(i, {type, deadline_in(reply), {}});
@@ -195,7 +197,8 @@ Result<Parts> fetch_in_parts(Link& link, const std::string& key, Type type,
                              const rdb::Visitor& visit) {
     TRY(link.demand({"WATCH", key}));
     const uint64_t lost = link.connections_lost();
-    const bool whole = TRY(Pages(link, key, type).read(visit));
+    const bool whole = TRY(type == Type::Stream ? fetch_stream(link, key, visit)
+                                                : Pages(link, key, type).read(visit));
     const auto exec = TRY(link.ask_all({{"MULTI"}, {"EXISTS", key}, {"EXEC"}}, 3));
     if (!whole) return Parts::Ended;
     const bool same = exec[0].items.size() == 1 && link.connections_lost() == lost;

@@ -29,11 +29,13 @@ Result<> Dump::read(size_t bytes_max, const Visitor& visit) const {
     return in.status();
 }
 
-DumpBuilder::DumpBuilder(Type type) : encoding_(plain_encoding(type)) {}
+DumpBuilder::DumpBuilder(Type type) : encoding_(plain_encoding(type)) {
+    if (type == Type::Stream) stream_.emplace();
+}
 
 void DumpBuilder::add(const Element& element) {
     if (element.deadline_ms && encoding_ == Encoding::Hash) allow_deadlines();
-    write_element(elements_, encoding_, element);
+    stream_ ? stream_->add(elements_, element) : write_element(elements_, encoding_, element);
     ++count_;
 }
 
@@ -48,8 +50,10 @@ void DumpBuilder::allow_deadlines() {
 Bytes DumpBuilder::payload() const {
     wire::Writer out(elements_.size() + 32);
     out.u8(std::to_underlying(encoding_));
-    write_head(out, encoding_, count_, Width::Least);
-    out.raw(elements_.view()).u16(std::max(kRedis7, version_for(encoding_)));
+    write_head(out, encoding_, stream_ ? stream_->nodes() : count_, Width::Least);
+    out.raw(elements_.view());
+    if (stream_) stream_->finish(out);
+    out.u16(std::max(kRedis7, version_for(encoding_)));
     return out.u64(crc64(out.view())).take();
 }
 

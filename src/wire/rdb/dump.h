@@ -5,8 +5,11 @@
 // Threading: one owner each.
 #pragma once
 
+#include <optional>
+
 #include "base/result.h"
 #include "wire/rdb/format.h"
+#include "wire/rdb/stream.h"
 #include "wire/writer.h"
 
 namespace asterias::rdb {
@@ -27,7 +30,8 @@ public:
     explicit DumpBuilder(Type type);
     void add(const Element& element);
     uint64_t count() const { return count_; }
-    size_t bytes() const { return elements_.size(); }
+    // A stream counts as if each entry had the names of its fields, as it has in the store.
+    size_t bytes() const { return stream_ ? stream_->content_bytes() : elements_.size(); }
     // With the version of Redis 7.0, or of 7.4 if a field has a deadline.
     Bytes payload() const;
 
@@ -37,6 +41,7 @@ private:
     Encoding encoding_;
     uint64_t count_ = 0;
     wire::Writer elements_;
+    std::optional<StreamWriter> stream_;
 };
 
 }  // namespace asterias::rdb

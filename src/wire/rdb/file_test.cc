@@ -57,6 +57,7 @@ TEST(RdbFile, TheEncodingsOfAllServersGiveTheSameContentInPiecesOfAnySize) {
         if (server == "redis-6.2"s)  // it has no deadlines of fields
             std::erase_if(content, [](const auto& key) { return key.first.starts_with("fields"); });
         EXPECT_GT(content.size(), 12u);
+        EXPECT_EQ(content.erase("stream"), 1u);  // only Redis 8.8 knew all of its commands
         for (const auto& [key, value] : content)
             EXPECT_TRUE(value == newest.at(key)) << server << " " << key;
     }

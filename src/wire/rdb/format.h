@@ -3,6 +3,7 @@
 // Reference: rdb.h of Redis and of Valkey.
 #pragma once
 
+#include <compare>
 #include <cstdint>
 #include <functional>
 #include <string_view>
@@ -61,15 +62,36 @@ inline constexpr uint8_t kInt8 = 0xc0, kInt16 = 0xc1, kInt32 = 0xc2, kCompressed
 // Versions of the format. A server refuses a version above its own.
 inline constexpr uint16_t kRedis5 = 9, kRedis7 = 10, kRedis74 = 12, kValkey9 = 80;
 
-// Values of the last three types are only skipped.
+// Values of the last two types are only skipped.
 enum class Type : uint8_t { String, List, Set, SortedSet, Hash, Stream, Array, Module };
+
+struct StreamId {
+    uint64_t ms = 0, sequence = 0;
+    auto operator<=>(const StreamId&) const = default;
+};
+
+// What an element of a stream is. They come in this order: the entries, ascending; the head; each
+// group, followed by each of its consumers, followed by the entries that are pending with it.
+struct StreamPart {
+    enum class Kind : uint8_t { Entry, Head, Group, Consumer, Pending };
+    Kind kind = Kind::Entry;
+    StreamId id{};           // Head: the last one given. Group: the last one delivered.
+    StreamId max_deleted{};  // Head
+    // Head: entries ever added. Group: entries read, or kUnknownCount. Pending: deliveries.
+    uint64_t count = 0;
+    int64_t time_ms = 0;  // Consumer: when it was last seen. Pending: when it was last delivered.
+};
+inline constexpr uint64_t kUnknownCount = UINT64_MAX;
 
 // A part of a value. A string has exactly one.
 struct Element {
-    std::string_view name{};   // of a field or member
-    std::string_view value{};  // of a field, an element of a list, or a string
+    std::string_view name{};  // of a field, a member, a consumer group or a consumer
+    // Of a field, an element of a list, or a string. Of the entry of a stream: its fields and their
+    // values in turn, each as wire::Writer::bytes() writes it.
+    std::string_view value{};
     double score = 0;
     int64_t deadline_ms = 0;  // of a field, as Unix time, or 0 for none
+    StreamPart stream{};
 };
 // The texts are valid during the call. False ends the reading.
 using Visitor = std::function<bool(const Element&)>;

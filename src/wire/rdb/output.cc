@@ -34,13 +34,14 @@ void write_widest(wire::Writer& out, uint64_t length) {
 }  // namespace
 
 Encoding plain_encoding(Type type) {
-    constexpr Encoding kOfType[] = {String, List, Set, SortedSet, Hash};
-    CHECK(type <= Type::Hash, "other types are not written");
+    constexpr Encoding kOfType[] = {String, List, Set, SortedSet, Hash, Stream2};
+    CHECK(type <= Type::Stream, "other types are not written");
     return kOfType[std::to_underlying(type)];
 }
 
 uint16_t version_for(Encoding encoding) {
     if (encoding == HashDeadlinesValkey) return kValkey9;
+    if (encoding == Stream2) return kRedis7;
     return encoding == HashDeadlines ? kRedis74 : kRedis5;
 }
 

@@ -1,5 +1,5 @@
 // wire/rdb/output.h: RDB is written in its plain encodings, which every server reads: nothing is
-// packed or compressed. Threading: pure functions.
+// compressed, and only streams are packed (stream.h). Threading: pure functions.
 //
 //     file  = header {database {key value}...}... Opcode::End {crc64 of all before, 8 bytes}
 //     value = [head] element...
@@ -10,7 +10,7 @@
 
 namespace asterias::rdb {
 
-// For a string, a list, a set, a sorted set, or a hash without deadlines.
+// For a string, a list, a set, a sorted set, a stream, or a hash without deadlines.
 Encoding plain_encoding(Type type);
 // The earliest version of the format, from Redis 5 on, that has an encoding which is written here.
 uint16_t version_for(Encoding encoding);

@@ -13,10 +13,10 @@ constexpr size_t kMost = 1024 * 1024;
 
 Result<Bytes> rewritten(std::string_view payload) {
     const Dump dump = TRY(Dump::open(payload));
-    DumpBuilder builder(std::min(dump.type, Type::Hash));
+    DumpBuilder builder(dump.type > Type::Stream ? Type::Hash : dump.type);
     TRY(dump.read(kMost, [&](const Element& element) {
         builder.add(element);
-        return true;
+        return builder.bytes() < 64 * kMost;
     }));
     return builder.payload();
 }

@@ -3,49 +3,6 @@
 #include "wire/rdb/value.h"
 
 namespace asterias::rdb {
-namespace {
-
-constexpr uint64_t kIdBytes = 16, kTimeBytes = 8;
-
-void skip_consumer_group(Input& in, Encoding encoding) {
-    const auto skip_ids = [&in] { in.repeat([&in] { in.skip(kIdBytes); }); };
-    in.skip_string();
-    in.skip_lengths(encoding >= Encoding::Stream2 ? 3 : 2);  // the last id; entries that were read
-    in.repeat([&] {                                          // pending entries
-        in.skip(kIdBytes + kTimeBytes);
-        in.length();
-    });
-    in.repeat([&] {  // consumers
-        in.skip_string();
-        in.skip(encoding >= Encoding::Stream3 ? 2 * kTimeBytes : kTimeBytes);
-        skip_ids();
-    });
-    if (encoding >= Encoding::Stream5) skip_ids();  // entries that were given back
-}
-
-void skip_producers(Input& in) {
-    in.skip_lengths(2);  // settings
-    in.repeat([&] {
-        in.skip_string();
-        in.repeat([&] {  // the producer's id of an entry, and that of the stream
-            in.skip_string();
-            in.skip_lengths(2);
-        });
-    });
-    in.skip_lengths(2);  // counters
-}
-
-}  // namespace
-
-void skip_stream(Input& in, Encoding encoding) {
-    in.repeat([&] {  // an id, and packed entries
-        in.skip_string();
-        in.skip_string();
-    });
-    in.skip_lengths(encoding >= Encoding::Stream2 ? 8 : 3);  // counters and ids
-    in.repeat([&] { skip_consumer_group(in, encoding); });
-    if (encoding >= Encoding::Stream4) skip_producers(in);
-}
 
 void skip_array(Input& in) {
     constexpr uint64_t kInteger = 1, kDouble = 2;

@@ -5,6 +5,7 @@
 #include <cmath>
 
 #include "wire/rdb/packed.h"
+#include "wire/rdb/stream.h"
 
 namespace asterias::rdb {
 namespace {
@@ -54,7 +55,7 @@ public:
             case Array:
                 return skip_array(in_);
             default:
-                return skip_stream(in_, encoding_);
+                return read_stream(in_, encoding_, visit_);
         }
     }
 

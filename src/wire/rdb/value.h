@@ -18,7 +18,6 @@ std::optional<Type> type_of(Encoding encoding, uint16_t version);
 void read_value(Input& in, Encoding encoding, const Visitor& visit);
 
 // skip.cc: what is passed over.
-void skip_stream(Input& in, Encoding encoding);
 void skip_array(Input& in);
 void skip_module_data(Input& in);
 

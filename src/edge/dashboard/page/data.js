@@ -3,7 +3,7 @@ import { runIn } from "./api.js";
 import { bytesOf, identity, isPlain, shown } from "./bytes.js";
 import { h, redraw } from "./dom.js";
 import { addRow, createKey, editRow, removeKey, removeRow, setExpiry } from "./editors.js";
-import { count, millis, plural } from "./format.js";
+import { count, millis, plural, several } from "./format.js";
 import {
   actions,
   attempt,
@@ -148,21 +148,24 @@ function stringValue([row]) {
 }
 
 function collection(rows) {
-  const { columns, unit } = TYPES[item.type];
+  const { columns, unit, add } = TYPES[item.type];
+  const more = item.cursor !== "0" && button(`More ${several(unit)}`, () => moreRows(item));
+  const plain = (row) => row.map(stored);
+  if (!add) return [table("Content", columns, rows.map(plain)), actions(more)];
   const act = (text, editor, row) =>
     button(text, () => editor(item, row, reload), {
       kind: "small",
       label: `${text} ${shown(row[0], 40)}`,
     });
   const cells = (row) => [
-    ...row.map(stored),
+    ...plain(row),
     actions(act("Edit", editRow, row), act("Delete", removeRow, row)),
   ];
   return [
     table("Content", [...columns, "Actions"], rows.map(cells)),
     actions(
       button(`Add ${unit}`, () => addRow(item, reload)),
-      item.cursor !== "0" && button(`More ${unit}s`, () => moreRows(item)),
+      more,
     ),
   ];
 }

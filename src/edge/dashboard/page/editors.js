@@ -60,7 +60,9 @@ export function createKey(db, done) {
   const cells = h("div.stack", cellField("Value"));
   const types = select(
     "type",
-    Object.keys(TYPES).map((type) => [type]),
+    Object.keys(TYPES)
+      .filter((type) => TYPES[type].add)
+      .map((type) => [type]),
   );
   types.onchange = () =>
     cells.replaceChildren(...askedOf(types.value).map((name) => cellField(name)));

@@ -7,7 +7,8 @@ const CLOCK = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
 const short = (number) => String(Number(number.toPrecision(number < 1000 ? 3 : 4)));
 
 export const count = (number) => WHOLE.format(number);
-export const plural = (number, noun) => `${count(number)} ${noun}${number === 1 ? "" : "s"}`;
+export const several = (noun) => `${noun.replace(/ry$/, "rie")}s`;
+export const plural = (number, noun) => `${count(number)} ${number === 1 ? noun : several(noun)}`;
 export const clock = (at) => CLOCK.format(at);
 export const sentence = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 

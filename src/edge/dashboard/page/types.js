@@ -4,6 +4,9 @@
 //   add, change, remove:    the commands of one transaction. A single command answers null or 0 if
 //            the row was not there, or if it was there and should not be; it has then done nothing
 //   create:  takes the place of `add` for a new key
+// A type without `add` can only be read.
+import { shown } from "./bytes.js";
+
 const PAGE = 100;
 
 const pairs = (flat) => flat.flatMap((first, i) => (i % 2 ? [] : [[first, flat[i + 1]]]));
@@ -89,5 +92,18 @@ export const TYPES = {
     add: (key, [member, score]) => [["ZADD", key, "NX", score, member]],
     change: (key, [member, score]) => [["ZADD", key, "XX", "CH", score, member]],
     remove: (key, [member]) => [["ZREM", key, member]],
+  },
+  stream: {
+    columns: ["ID", "Fields"],
+    unit: "entry",
+    length: "XLEN",
+    async page(run, key, last) {
+      const entries = await run("XRANGE", key, `(${last}`, "+", "COUNT", String(PAGE));
+      const text = (fields) => pairs(fields).map((pair) => pair.map((one) => shown(one)).join(": "));
+      return [
+        entries.length < PAGE ? "0" : entries.at(-1)[0],
+        entries.map(([id, fields]) => [id, text(fields).join(", ")]),
+      ];
+    },
   },
 };

@@ -159,6 +159,8 @@ kv::Reply run_local(Client& client, const resp::CommandSpec& spec, const resp::R
         case CommandId::Memory:
             return memory(gateway, spec);
         case CommandId::Object:
+        case CommandId::XGroup:
+        case CommandId::XInfo:
             return help_of(spec.container);
         case CommandId::Unwatch:  // of a transaction, whose EXEC has done so
             return kv::Reply::ok();

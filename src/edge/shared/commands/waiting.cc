@@ -5,6 +5,7 @@
 #include <cstdlib>
 
 #include "edge/shared/gateway.h"
+#include "facet/stream/blocking.h"
 #include "proto/resp/errors.h"
 
 namespace asterias::edge {
@@ -33,6 +34,10 @@ bool is_wrong_type(const kv::Reply& reply) {
 
 // Returns nullopt for a time-out of 0, which means for ever. The store has checked the number.
 std::optional<Duration> timeout_of(const resp::CommandSpec& spec, const kv::Command& command) {
+    if (spec.lists_streams()) {
+        const auto most = kv::stream_timeout(command);
+        return most->count() > 0 ? std::optional<Duration>(*most) : std::nullopt;
+    }
     constexpr double kLongestWait = 100.0 * 365 * 24 * 3600;
     const bool first = spec.name.ends_with("mpop");
     const Bytes& text = first ? command.values.front() : command.values.back();
@@ -114,6 +119,7 @@ void Wait::run() {
 }
 
 void Wait::look() {
+    if (spec_.lists_streams()) return run();  // a stream exists whether it has news or not
     state_ = State::Looking;
     kv::Command question;
     question.op = kv::Op::Exists;
@@ -124,6 +130,7 @@ void Wait::look() {
 }
 
 bool Wait::ran(kv::Reply& reply) {
+    if (spec_.lists_streams()) return kv::must_wait_for_stream(command_, reply) && rest(reply);
     if (is_nothing(reply)) return rest(reply);
     if (!ticket_) return false;
     // A key of another type is an error for a command that comes, and none for one that waits. The
@@ -218,6 +225,7 @@ void Waiters::call(const Wait& wait, size_t count) {
 }
 
 void wait_for(Client& client, const resp::CommandSpec& spec, kv::Command command) {
+    if (spec.lists_streams()) kv::begin_stream_wait(command);
     client.begin(std::make_unique<Wait>(client, spec, std::move(command)), Show::AsIs);
 }
 

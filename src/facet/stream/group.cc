@@ -1,0 +1,291 @@
+#include "facet/stream/group.h"
+
+#include "base/check.h"
+
+namespace asterias::kv {
+namespace {
+
+using rdb::kUnknownCount;
+
+Bytes group_key(const Stream& stream, std::string_view name) {
+    return element_key(element_key(stream.order_prefix(), "g"), name);
+}
+
+// No varint is the beginning of another.
+Bytes numbered(const Bytes& prefix, char kind, uint64_t number) {
+    wire::Writer out;
+    return out.raw(prefix.view()).u8(static_cast<uint8_t>(kind)).varint(number).take();
+}
+
+Delivery delivery_of(StreamId id, const Bytes& record) {
+    wire::Reader in(record);
+    Delivery delivery{.id = id, .consumer = {}, .at_ms = static_cast<int64_t>(in.varint())};
+    delivery.count = in.varint();
+    delivery.consumer = in.raw(in.remaining());
+    return delivery;
+}
+
+}  // namespace
+
+// --- sets of ids ---------------------------------------------------------------------------------
+
+IdSet::IdSet(Layer& records, Bytes prefix, wire::Reader& in)
+    : records_(records), prefix_(std::move(prefix)), size_(in.varint()) {
+    if (size_ > 0) bounds_ = {read_id(in), read_id(in)};
+}
+
+void IdSet::write(wire::Writer& out) {
+    out.varint(size_);
+    if (size_ == 0) return;
+    if (std::exchange(is_loose_, false)) bounds_.first = edge_id(Direction::Up);
+    write_id(out, bounds_.first);
+    write_id(out, bounds_.last);
+}
+
+std::optional<Bytes> IdSet::find(StreamId id) const {
+    if (size_ == 0 || id < bounds_.first || id > bounds_.last) return std::nullopt;
+    return records_.get(key_of(id));
+}
+
+void IdSet::insert(StreamId id, Bytes value) {
+    if (size_++ == 0) bounds_ = {id, id};
+    bounds_ = {std::min(bounds_.first, id), std::max(bounds_.last, id)};
+    replace(id, std::move(value));
+}
+
+void IdSet::erase(StreamId id) {
+    CHECK(size_ > 0, "a pending entry is counted");
+    --size_;
+    is_loose_ |= id == bounds_.first;
+    records_.remove(key_of(id));
+}
+
+void IdSet::visit(IdRange range, const std::function<bool(StreamId, const Bytes&)>& visitor) const {
+    const StreamId first = std::max(range.first, bounds_.first);
+    const StreamId last = std::min(range.last, bounds_.last);
+    if (size_ == 0 || first > last) return;
+    for_each(records_, key_of(first), next_key(key_of(last)),
+             [&](const Pair& pair) { return visitor(id_in(pair.key.view()), pair.value); });
+}
+
+StreamId IdSet::edge_id(Direction from) const {
+    CHECK(bounds_.first <= bounds_.last, "the bounds of pending entries are in order");
+    const auto found =
+        records_.range(key_of(bounds_.first), next_key(key_of(bounds_.last)), 1, from);
+    CHECK(!found.empty(), "the pending entries lie within their bounds");
+    return id_in(found[0].key.view());
+}
+
+void IdSet::clear() {
+    if (size_ >= kCutLeast) {
+        records_.remove_range(prefix_, after_prefix(prefix_));
+    } else {
+        visit({}, [this](StreamId id, const Bytes&) {
+            records_.remove(key_of(id));
+            return true;
+        });
+    }
+    size_ = 0;
+}
+
+// --- the group -----------------------------------------------------------------------------------
+
+ConsumerGroup::ConsumerGroup(Stream& stream, Bytes name, uint64_t number, wire::Reader in)
+    : stream_(stream),
+      name_(std::move(name)),
+      number_(number),
+      prefix_(numbered(stream.order_prefix(), 'h', number)),
+      pending_(stream.elements(), key_of("p"), in) {
+    last_id = read_id(in);
+    entries_read = in.varint() - 1;
+    consumers_ = in.varint();
+    consumers_made_ = in.varint();
+}
+
+std::optional<ConsumerGroup> ConsumerGroup::find(Stream& stream, const Bytes& name) {
+    if (stream.head.groups == 0 || is_too_long(name)) return std::nullopt;
+    const auto record = stream.elements().get(group_key(stream, name.view()));
+    if (!record) return std::nullopt;
+    wire::Reader in(*record);
+    const uint64_t number = in.varint();
+    return ConsumerGroup(stream, name, number, std::move(in));
+}
+
+ConsumerGroup ConsumerGroup::create(Stream& stream, const Bytes& name) {
+    ++stream.head.groups;
+    return {stream, name, ++stream.head.groups_made, wire::Reader(Bytes())};
+}
+
+void ConsumerGroup::visit_all(Stream& stream, const std::function<bool(ConsumerGroup&)>& visitor) {
+    if (stream.head.groups == 0) return;
+    const Bytes prefix = group_key(stream, "");
+    for_each(stream.elements(), prefix, after_prefix(prefix), [&](const Pair& pair) {
+        wire::Reader in(pair.value);
+        const uint64_t number = in.varint();
+        ConsumerGroup group(stream, pair.key.suffix(prefix.size()), number, std::move(in));
+        return visitor(group);
+    });
+}
+
+Bytes ConsumerGroup::key_of(std::string_view kind, std::string_view rest) const {
+    wire::Writer out(prefix_.size() + kind.size() + rest.size());
+    return out.raw(prefix_.view()).raw(kind).raw(rest).take();
+}
+
+void ConsumerGroup::store() {
+    for (auto& [name, consumer] : open_) {
+        wire::Writer out;
+        out.varint(consumer.number).varint(static_cast<uint64_t>(consumer.seen_ms));
+        consumer.pending.write(out);
+        stream_.elements().put(key_of("c", name.view()), out.take());
+    }
+    wire::Writer out;
+    pending_.write(out.varint(number_));
+    write_id(out, last_id);
+    out.varint(entries_read + 1).varint(consumers_).varint(consumers_made_);
+    stream_.elements().put(group_key(stream_, name_.view()), out.take());
+}
+
+void ConsumerGroup::destroy() {
+    Layer& records = stream_.elements();
+    if (consumers_ + 2 * pending_.size() >= kCutLeast) {
+        records.remove_range(prefix_, after_prefix(prefix_));
+    } else {
+        visit_consumers([&](Consumer& consumer) {
+            consumer.pending.clear();
+            records.remove(key_of("c", consumer.name.view()));
+            return true;
+        });
+        pending_.clear();
+    }
+    records.remove(group_key(stream_, name_.view()));
+    --stream_.head.groups;
+}
+
+// --- its position --------------------------------------------------------------------------------
+
+StreamId ConsumerGroup::first_id() {
+    if (!first_id_) first_id_ = stream_.edge_id(Direction::Up);
+    return *first_id_;
+}
+
+// XDEL may have deleted an entry that lay at or behind the id, and behind the first entry.
+bool ConsumerGroup::has_gaps_from(StreamId id) {
+    const StreamId deleted = stream_.head.max_deleted;
+    return stream_.size() > 0 && deleted != StreamId{} && id <= deleted && first_id() <= deleted;
+}
+
+// How many entries were ever added up to this id. That is known at the ends of the stream only.
+uint64_t ConsumerGroup::entries_up_to(StreamId id) {
+    const Stream::Head& head = stream_.head;
+    if (head.added == 0) return 0;
+    if (id > head.last_id) return kUnknownCount;
+    if (id == head.last_id || stream_.size() == 0) return head.added;
+    if (head.max_deleted >= first_id() || id > first_id()) return kUnknownCount;
+    return head.added - stream_.size() + (id == first_id() ? 1 : 0);
+}
+
+void ConsumerGroup::advance(StreamId id) {
+    const bool is_counted = entries_read != kUnknownCount && !has_gaps_from(id);
+    entries_read = is_counted ? entries_read + 1 : entries_up_to(id);
+    last_id = id;
+}
+
+std::optional<int64_t> ConsumerGroup::lag() {
+    if (stream_.head.added == 0) return 0;
+    const bool is_counted = entries_read != kUnknownCount && !has_gaps_from(last_id);
+    const uint64_t read = is_counted ? entries_read : entries_up_to(last_id);
+    if (read == kUnknownCount) return std::nullopt;
+    return static_cast<int64_t>(stream_.head.added - read);
+}
+
+// --- consumers -----------------------------------------------------------------------------------
+
+Consumer ConsumerGroup::consumer_of(Bytes name, uint64_t number, wire::Reader in) const {
+    const auto seen_ms = static_cast<int64_t>(in.varint());
+    return {std::move(name), number, seen_ms,
+            IdSet(stream_.elements(), numbered(prefix_, 'q', number), in)};
+}
+
+std::optional<Consumer> ConsumerGroup::find_consumer(const Bytes& name) const {
+    if (consumers_ == 0 || is_too_long(name)) return std::nullopt;
+    const auto record = stream_.elements().get(key_of("c", name.view()));
+    if (!record) return std::nullopt;
+    wire::Reader in(*record);
+    const uint64_t number = in.varint();
+    return consumer_of(name, number, std::move(in));
+}
+
+void ConsumerGroup::visit_consumers(const std::function<bool(Consumer&)>& visitor) const {
+    if (consumers_ == 0) return;
+    const Bytes prefix = key_of("c");
+    for_each(stream_.elements(), prefix, after_prefix(prefix), [&](const Pair& pair) {
+        wire::Reader in(pair.value);
+        const uint64_t number = in.varint();
+        Consumer consumer = consumer_of(pair.key.suffix(prefix.size()), number, std::move(in));
+        return visitor(consumer);
+    });
+}
+
+Consumer& ConsumerGroup::open_consumer(const Bytes& name) {
+    if (const auto open = open_.find(name); open != open_.end()) return open->second;
+    if (auto stored = find_consumer(name))
+        return open_.emplace(name, std::move(*stored)).first->second;
+    CHECK(!is_too_long(name), "commands refuse a name that cannot be part of a key");
+    ++consumers_;
+    Consumer made = consumer_of(name, ++consumers_made_, wire::Reader(Bytes()));
+    return open_.emplace(name, std::move(made)).first->second;
+}
+
+void ConsumerGroup::remove_consumer(Consumer& consumer) {
+    if (consumer.pending.size() == pending_.size()) {
+        pending_.clear();
+    } else {
+        consumer.pending.visit({}, [this](StreamId id, const Bytes&) {
+            pending_.erase(id);
+            return true;
+        });
+    }
+    consumer.pending.clear();
+    stream_.elements().remove(key_of("c", consumer.name.view()));
+    --consumers_;
+}
+
+// --- pending entries -----------------------------------------------------------------------------
+
+std::optional<Delivery> ConsumerGroup::find_delivery(StreamId id) const {
+    const auto record = pending_.find(id);
+    return record ? std::optional(delivery_of(id, *record)) : std::nullopt;
+}
+
+void ConsumerGroup::visit_deliveries(IdRange range, const Consumer* owner,
+                                     const std::function<bool(const Delivery&)>& visitor) const {
+    if (!owner)
+        return pending_.visit(range, [&](StreamId id, const Bytes& record) {
+            return visitor(delivery_of(id, record));
+        });
+    owner->pending.visit(range, [&](StreamId id, const Bytes&) {
+        const auto delivery = find_delivery(id);
+        CHECK(delivery.has_value(), "what is pending with a consumer is pending in its group");
+        return visitor(*delivery);
+    });
+}
+
+void ConsumerGroup::deliver(const Delivery& delivery, const std::optional<Delivery>& before) {
+    if (!before || before->consumer != delivery.consumer) {
+        if (before) open_consumer(before->consumer).pending.erase(delivery.id);
+        open_consumer(delivery.consumer).pending.insert(delivery.id, kPresent);
+    }
+    wire::Writer out;
+    out.varint(static_cast<uint64_t>(delivery.at_ms)).varint(delivery.count);
+    Bytes record = out.raw(delivery.consumer.view()).take();
+    before ? pending_.replace(delivery.id, std::move(record))
+           : pending_.insert(delivery.id, std::move(record));
+}
+
+void ConsumerGroup::release(const Delivery& delivery) {
+    open_consumer(delivery.consumer).pending.erase(delivery.id);
+    pending_.erase(delivery.id);
+}
+
+}  // namespace asterias::kv

@@ -1,0 +1,120 @@
+// facet/stream/group.h: a consumer group, its consumers, and their pending entries.
+// Behind the prefix of the collection in the space Order, with numbers that are never given twice:
+//
+//     {g}{name}                          = {number}{IdSet}{position}{consumers}
+//     {h}{number}{c}{name}               = {number of the consumer}{last seen}{IdSet}
+//     {h}{number}{p}{id}                 = {delivered at}{deliveries}{name of the consumer}
+//     {h}{number}{q}{consumer number}{id}: the same entry, for the consumer's own list
+#pragma once
+
+#include <map>
+
+#include "facet/stream/stream.h"
+
+namespace asterias::kv {
+
+// Records by id under one prefix. Their bounds are stored with their owner, so a read never passes
+// the entries that were acknowledged before the oldest pending one.
+class IdSet {
+public:
+    // `in`: what write() wrote, or nothing if it is empty.
+    IdSet(Layer& records, Bytes prefix, wire::Reader& in);
+    void write(wire::Writer& out);
+
+    uint64_t size() const { return size_; }
+    std::optional<Bytes> find(StreamId id) const;
+    // Requires: it lacks the id.
+    void insert(StreamId id, Bytes value);
+    // These require that it has the id.
+    void replace(StreamId id, Bytes value) { records_.put(key_of(id), std::move(value)); }
+    void erase(StreamId id);
+    // Ascending, until the visitor returns false. The visitor may replace and erase.
+    void visit(IdRange range, const std::function<bool(StreamId, const Bytes&)>& visitor) const;
+    // Requires: it is not empty.
+    StreamId edge_id(Direction from) const;
+    void clear();
+
+private:
+    Bytes key_of(StreamId id) const { return element_key(prefix_, IdKey(id).view()); }
+
+    Layer& records_;
+    Bytes prefix_;
+    uint64_t size_ = 0;
+    IdRange bounds_;
+    bool is_loose_ = false;  // the first one was erased
+};
+
+struct Consumer {
+    Bytes name;
+    uint64_t number;
+    int64_t seen_ms;
+    IdSet pending;
+};
+
+struct Delivery {
+    StreamId id;
+    Bytes consumer;
+    int64_t at_ms = 0;
+    uint64_t count = 1;
+};
+
+class ConsumerGroup {
+public:
+    // All of these require that the stream exists, and it outlives the group.
+    static std::optional<ConsumerGroup> find(Stream& stream, const Bytes& name);
+    // Requires: the stream has no group of that name.
+    static ConsumerGroup create(Stream& stream, const Bytes& name);
+    // By name, until the visitor returns false.
+    static void visit_all(Stream& stream, const std::function<bool(ConsumerGroup&)>& visitor);
+
+    const Bytes& name() const { return name_; }
+    // The group has been given this entry, which follows last_id.
+    void advance(StreamId id);
+    // How many entries were added behind last_id; nothing if deletions have made that unknown.
+    std::optional<int64_t> lag();
+
+    uint64_t consumers() const { return consumers_; }
+    // A consumer as it is stored.
+    std::optional<Consumer> find_consumer(const Bytes& name) const;
+    void visit_consumers(const std::function<bool(Consumer&)>& visitor) const;
+    // A consumer that store() will write. One that is absent is created.
+    Consumer& open_consumer(const Bytes& name);
+    // Its entries are no longer pending. Requires: open_consumer() was not called.
+    void remove_consumer(Consumer& consumer);
+
+    const IdSet& pending() const { return pending_; }
+    std::optional<Delivery> find_delivery(StreamId id) const;
+    // Those of the group, or only of `owner`. The visitor may deliver or release what it gets.
+    void visit_deliveries(IdRange range, const Consumer* owner,
+                          const std::function<bool(const Delivery&)>& visitor) const;
+    // `before` is what find_delivery() says of the entry.
+    void deliver(const Delivery& delivery, const std::optional<Delivery>& before);
+    // The entry is no longer pending.
+    void release(const Delivery& delivery);
+
+    // The caller stores the stream behind either.
+    void store();
+    void destroy();
+
+    StreamId last_id;
+    uint64_t entries_read = rdb::kUnknownCount;
+
+private:
+    ConsumerGroup(Stream& stream, Bytes name, uint64_t number, wire::Reader in);
+    Bytes key_of(std::string_view kind, std::string_view rest = {}) const;
+    Consumer consumer_of(Bytes name, uint64_t number, wire::Reader in) const;
+    StreamId first_id();
+    bool has_gaps_from(StreamId id);
+    uint64_t entries_up_to(StreamId id);
+
+    Stream& stream_;
+    Bytes name_;
+    uint64_t number_;
+    Bytes prefix_;
+    uint64_t consumers_ = 0, consumers_made_ = 0;
+    IdSet pending_;
+    std::map<Bytes, Consumer> open_;
+    std::optional<StreamId> first_id_;  // of the stream
+};
+
+}  // namespace asterias::kv

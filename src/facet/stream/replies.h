@@ -1,0 +1,60 @@
+// facet/stream/replies.h: the parts of replies that several commands on streams have.
+#pragma once
+
+#include "facet/stream/stream.h"
+
+namespace asterias::kv {
+
+// Of one XREAD, XREADGROUP or XAUTOCLAIM, which then answer as if COUNT were lower.
+inline constexpr uint64_t kStreamReadEntriesMax = 100'000;
+inline constexpr std::string_view kTooManyEntries =
+    "ERR the reply would exceed 33554432 bytes (reply-bytes-max); ask for less, with COUNT or with "
+    "fewer streams or IDs";
+
+// What is left of kReplyBytesMax.
+class ReplyRoom {
+public:
+    // False if there is no room for so many bytes, or was none for earlier ones.
+    bool take(size_t bytes) {
+        is_exceeded_ |= bytes > left_;
+        if (!is_exceeded_) left_ -= bytes;
+        return !is_exceeded_;
+    }
+    // Adds the item to the list if there is room for it.
+    bool add(Reply& list, Reply item);
+    // The reply, or an error if something was left out.
+    Reply whole(Reply reply) const {
+        return is_exceeded_ ? Reply::error(kTooManyEntries) : std::move(reply);
+    }
+
+private:
+    size_t left_ = kReplyBytesMax - 4096;  // less the few items around the lists
+    bool is_exceeded_ = false;
+};
+
+template <typename... Items>
+Reply reply_of(Reply::Kind kind, Items... items) {
+    Reply list = Reply::list(kind);
+    list.items.reserve(sizeof...(items));
+    (list.items.push_back(std::move(items)), ...);
+    return list;
+}
+template <typename... Items>
+Reply array_of(Items... items) {
+    return reply_of(Reply::Kind::Array, std::move(items)...);
+}
+inline Reply count_reply(uint64_t count) { return Reply::number(static_cast<int64_t>(count)); }
+// [id, [field, value, ...]]
+Reply entry_reply(const Entry& entry);
+// Not negative, whatever a clock or a payload has said.
+int64_t idle_ms(const Run& run, int64_t since_ms);
+
+// A name as it stands in the text of an error, with its quotes.
+std::string quoted_name(const Bytes& name);
+// The errors for a group that keys[key] lacks: if the key may be absent, and if it is not.
+Reply no_key_or_group(const Run& run, size_t key, const Bytes& group, std::string_view more = "");
+Reply no_group(const Run& run, const Bytes& group);
+// Requires: values[0] is the name of a subcommand of `container`.
+Reply wrong_subcommand(const Run& run, std::string_view container);
+
+}  // namespace asterias::kv

@@ -1,0 +1,180 @@
+// Writes a stream. stream_input.cc shows the layout of a node.
+#include <algorithm>
+#include <bit>
+#include <utility>
+
+#include "base/check.h"
+#include "wire/rdb/output.h"
+#include "wire/rdb/stream.h"
+#include "wire/reader.h"
+
+namespace asterias::rdb {
+namespace {
+
+// As Redis fills a node by default.
+constexpr uint64_t kNodeEntriesMost = 100, kNodeBytesMost = 4096;
+
+void append_little(std::string& out, uint64_t number, int bytes) {
+    for (int i = 0; i < bytes; ++i)
+        out.push_back(static_cast<char>(number >> 8 * i));
+}
+
+// An item of a listpack ends with its size, which is read backwards.
+void end_item(std::string& out, size_t begin) {
+    const uint64_t size = out.size() - begin;
+    int bytes = size <= 127 ? 1 : 2;
+    while (bytes > 1 && bytes < 5 && size >= (uint64_t{1} << 7 * bytes) - 1)
+        ++bytes;
+    for (int i = bytes - 1; i >= 0; --i)
+        out.push_back(static_cast<char>((size >> 7 * i & 0x7f) | (i == bytes - 1 ? 0 : 0x80)));
+}
+
+void append_number(std::string& out, uint64_t bits) {
+    const size_t begin = out.size();
+    const auto number = static_cast<int64_t>(bits);
+    if (bits < 0x80) {
+        out.push_back(static_cast<char>(bits));
+    } else if (std::in_range<int16_t>(number)) {
+        append_little(out, bits << 8 | 0xf1, 3);
+    } else {
+        out.push_back('\xf4');
+        append_little(out, bits, 8);
+    }
+    end_item(out, begin);
+}
+
+void append_text(std::string& out, std::string_view text) {
+    const size_t begin = out.size();
+    const uint64_t size = text.size();
+    if (size < 64)
+        append_little(out, 0x80 | size, 1);
+    else if (size < 4096)
+        append_little(out, (0xe0 | size >> 8) | size << 8, 2);
+    else
+        append_little(out, size << 8 | 0xf0, 5);
+    out.append(text);
+    end_item(out, begin);
+}
+
+void write_raw_id(wire::Writer& out, StreamId id) {
+    out.u64(std::byteswap(id.ms)).u64(std::byteswap(id.sequence));
+}
+
+void write_counted_id(wire::Writer& out, StreamId id) {
+    write_length(out, id.ms);
+    write_length(out, id.sequence);
+}
+
+}  // namespace
+
+void StreamWriter::add(wire::Writer& out, const Element& element) {
+    using Kind = StreamPart::Kind;
+    const StreamPart& part = element.stream;
+    content_bytes_ += element.name.size() + element.value.size() + sizeof(StreamId);
+    if (part.kind == Kind::Entry) return add_entry(out, part.id, element.value);
+    if (part.kind == Kind::Head) head_ = part;
+    if (part.kind == Kind::Group) groups_.push_back({std::string(element.name), part});
+    if (part.kind < Kind::Consumer) return;
+    CHECK(!groups_.empty(), "a consumer follows its group");
+    if (part.kind == Kind::Consumer) consumer_ = element.name;
+    Consumer& consumer = groups_.back().consumers[consumer_];
+    if (part.kind == Kind::Pending) {
+        consumer.pending.push_back(part);
+        content_bytes_ += consumer_.size() + sizeof(StreamId);
+    } else {
+        consumer.seen_ms = std::max(consumer.seen_ms, part.time_ms);
+    }
+}
+
+void StreamWriter::add_entry(wire::Writer& out, StreamId id, std::string_view packed) {
+    if (node_.size > 0 && (node_.size == kNodeEntriesMost ||
+                           node_.entries.size() + packed.size() >= kNodeBytesMost)) {
+        write_node(out);
+        node_ = {};
+    }
+    std::vector<std::string> fields;
+    std::vector<Bytes> values;
+    for (wire::Reader in(Bytes::literal(packed)); !in.at_end();) {
+        fields.push_back(in.bytes().str());
+        values.push_back(in.bytes());
+    }
+    if (node_.size++ == 0) {
+        node_.first = id;
+        node_.fields = fields;
+        ++nodes_;
+    }
+    const bool shares_fields = fields == node_.fields;
+    std::string& items = node_.entries;
+    append_number(items, shares_fields ? 2 : 0);
+    append_number(items, id.ms - node_.first.ms);
+    append_number(items, id.sequence - node_.first.sequence);
+    if (!shares_fields) append_number(items, fields.size());
+    for (size_t i = 0; i < fields.size(); ++i) {
+        if (!shares_fields) append_text(items, fields[i]);
+        append_text(items, values[i].view());
+    }
+    const uint64_t count = shares_fields ? fields.size() + 3 : 2 * fields.size() + 4;
+    append_number(items, count);
+    node_.items += count + 1;
+    if (length_++ == 0) first_ = id;
+    last_ = id;
+}
+
+void StreamWriter::write_node(wire::Writer& out) const {
+    constexpr size_t kFrameBytes = 7;  // of a listpack: its size, its number of items, its end
+    std::string head;
+    append_number(head, node_.size);
+    append_number(head, 0);
+    append_number(head, node_.fields.size());
+    for (const std::string& field : node_.fields)
+        append_text(head, field);
+    append_number(head, 0);
+    const size_t bytes = kFrameBytes + head.size() + node_.entries.size();
+    const uint64_t items = node_.items + node_.fields.size() + 4;
+    write_length(out, sizeof(StreamId));
+    write_raw_id(out, node_.first);
+    write_length(out, bytes);
+    out.u32(static_cast<uint32_t>(bytes))
+        .u16(static_cast<uint16_t>(std::min<uint64_t>(items, UINT16_MAX)));
+    out.raw(head).raw(node_.entries).u8(0xff);
+}
+
+void StreamWriter::write_group(wire::Writer& out, const Group& group) {
+    write_string(out, group.name);
+    write_counted_id(out, group.position.id);
+    write_length(out, group.position.count);
+    std::vector<const StreamPart*> pending;
+    for (const auto& [name, consumer] : group.consumers)
+        for (const StreamPart& part : consumer.pending)
+            pending.push_back(&part);
+    std::ranges::sort(pending, {}, &StreamPart::id);
+    write_length(out, pending.size());
+    for (const StreamPart* part : pending) {
+        write_raw_id(out, part->id);
+        out.u64(static_cast<uint64_t>(part->time_ms));
+        write_length(out, part->count);
+    }
+    write_length(out, group.consumers.size());
+    for (const auto& [name, consumer] : group.consumers) {
+        write_string(out, name);
+        out.u64(static_cast<uint64_t>(consumer.seen_ms));
+        write_length(out, consumer.pending.size());
+        for (const StreamPart& part : consumer.pending)
+            write_raw_id(out, part.id);
+    }
+}
+
+void StreamWriter::finish(wire::Writer& out) const {
+    if (node_.size > 0) write_node(out);
+    const StreamPart head = head_.value_or(StreamPart{});
+    write_length(out, length_);
+    write_counted_id(out, std::max(head.id, last_));
+    write_counted_id(out, first_);
+    write_counted_id(out, head.max_deleted);
+    write_length(out, std::max(head.count, length_));
+    write_length(out, groups_.size());
+    for (const Group& group : groups_)
+        write_group(out, group);
+}
+
+}  // namespace asterias::rdb

@@ -1,0 +1,85 @@
+"""A value of every type that is registered keeps its content on each way that it can take."""
+import re
+
+import pytest
+from _cluster import ROOT, run
+from _tap import poll
+from import_export import send
+
+MANY = range(1, 201)  # more than the record of a key holds
+PAIRS = [word for number in MANY for word in (number, f"m{number}")]
+# By type: the commands that make a value at the key K, and the one that reads it.
+SAMPLES = {
+    "string": ([("SET", "K", 20_000 * "x")], ("GET", "K")),
+    "hash": ([("HSET", "K", *PAIRS)], ("HGETALL", "K")),
+    "list": ([("RPUSH", "K", *MANY, 2000 * "x")], ("LRANGE", "K", 0, -1)),
+    "set": ([("SADD", "K", *MANY)], ("SMEMBERS", "K")),
+    "zset": ([("ZADD", "K", *PAIRS)], ("ZRANGE", "K", 0, -1, "WITHSCORES")),
+    "stream": (
+        [
+            *(("XADD", "K", number, "f", 10 * number * "x") for number in MANY),
+            ("XGROUP", "CREATE", "K", "g", 0),
+            ("XREADGROUP", "GROUP", "g", "c", "COUNT", 5, "STREAMS", "K", ">"),
+            ("XDEL", "K", 3),
+        ],
+        ("XINFO", "STREAM", "K", "FULL", "COUNT", 0),
+    ),
+    "stream without entries": (
+        [("XADD", "K", "MAXLEN", 0, 7, "f", "v")],
+        ("XINFO", "STREAM", "K"),
+    ),
+}
+
+
+def at(key, command):
+    return [key if word == "K" else word for word in command]
+
+
+def content(node, prefix="app:"):
+    return send(node.resp, [at(prefix + name, read) for name, (_, read) in SAMPLES.items()])
+
+
+def asterias(cluster, *words):
+    done = run(*words, "--node", "{}:{}".format(*cluster.nodes[0].resp))
+    assert done.returncode == 0, done.stderr + done.stdout
+
+
+def change_replica(cluster, node, *order):
+    door = "{}:{}".format(*cluster.nodes[0].http)
+    words = ["--keyspace", "default", "--node", node.status()["node"], "--node-address", door]
+    poll(lambda: run("replica", *order, *words).returncode == 0, 60, f"replica {order[0]}")
+
+
+def test_every_registered_type_has_a_sample():
+    rows = (ROOT / "src/facet/types/types.def").read_text()
+    names = set(re.findall(r"^DATA_TYPE\(\d+, \w+, (\w+),", rows, re.M))
+    assert names and names <= set(SAMPLES)
+
+
+@pytest.mark.cluster(options=["--balance", "off"])
+def test_copies_moves_snapshots_backups_and_files_keep_every_type(cluster, start_cluster, tmp_path):
+    leader, heir = cluster.leader(), cluster.followers()[0]
+    with leader.resp_client() as client:
+        for name, (commands, _) in SAMPLES.items():
+            for command in commands:
+                client.call(*at(f"made:{name}", command))
+        wanted = content(leader, "made:")
+        for name in SAMPLES:
+            client.call("COPY", f"made:{name}", "copy")
+            client.call("RENAME", "copy", f"app:{name}")
+            payload = client.call("DUMP", f"made:{name}")
+            client.call("RESTORE", f"made:{name}", 0, payload, "REPLACE")
+        assert content(leader) == content(leader, "made:") == wanted
+
+    for order in (["remove", "--force"], ["add"], ["transfer"]):
+        change_replica(cluster, heir, *order)
+    assert heir.metric("asterias_group_snapshots_installed_total") > 0
+    assert cluster.leader() is heir and content(heir) == wanted
+
+    asterias(cluster, "keyspace", "create", "app", "--move")
+    assert content(leader) == wanted
+    for out, back, name in (("backup", "restore", "backup"), ("export", "import", "all.rdb")):
+        target = start_cluster(nodes=1)
+        asterias(cluster, out, tmp_path / name)
+        asterias(target, back, tmp_path / name)
+        assert content(target.nodes[0]) == wanted, back
