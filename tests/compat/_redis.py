@@ -20,7 +20,8 @@ FLUSH = "    r function flush\n"
 # mostly outside of any test. Asterias has no such settings, so these commands are not sent.
 SEND = "proc r {args} {\n"
 FILES = "save|appendonly|appendfsync|aof-use-rdb-preamble"
-SETTING = f"^config set ({FILES}|list-compress-depth|(hash|list|set|zset|stream-node)-max-[a-z-]+) "
+ENCODINGS = "list-compress-depth|(hash|list|set|zset|stream-node|hll-sparse)-max-[a-z-]+"
+SETTING = f"^config set ({FILES}|{ENCODINGS}) "
 UNLESS_SETTING = "    if {[regexp {%s} [lrange $args 0 3]]} {return OK}\n" % SETTING
 
 

@@ -160,14 +160,18 @@ constexpr std::string_view kSortedSetCalls[] = {
     "zrevrange K N N", "zrangebyscore K S S limit N N", "zrevrangebylex K L L limit N N",
     "zrangestore O K N N", "zrank K M", "zremrangebyrank K N N", "zremrangebyscore K S S",
     "zremrangebylex K L L", "zscan K N count N", "zdiff K O", "zinterstore O K K",
-    "zunion K O weights S S", "dump K", "sort K by no limit N N"};
+    "zunion K O weights S S", "dump K", "sort K by no limit N N", "geoadd K S S M",
+    "geopos K M", "geosearch K frommember M byradius N km count N",
+    "geosearchstore O K fromlonlat -180 -85 bybox N N m"};
 constexpr std::string_view kStreamCalls[] = {
     "xadd K * f M", "xadd K maxlen N * f M", "xtrim K minid ~ N", "xtrim K maxlen N", "xdel K N N",
     "xrange K N + count N", "xrevrange K + N", "xsetid K N entriesadded N", "xack K g N N",
     "xreadgroup K N - - - g M >", "xreadgroup K N - - - g M N", "xpending K g", "xpending K g - + N M",
     "xclaim K g M 0 N N force", "xautoclaim K g M 0 N", "xinfo|stream K - full", "xinfo|groups K -",
     "xgroup|create K - g N", "xgroup|destroy K - g", "xgroup|delconsumer K - g M", "dump K"};
-constexpr std::string_view kStringCalls[] = {"dump K"};
+constexpr std::string_view kStringCalls[] = {
+    "dump K", "setbit K N 1", "getbit K N", "bitcount K N N bit", "bitpos K 0 N", "bitop O K O xor",
+    "bitfield K incrby i64 N N get u7 N", "pfadd K M", "pfcount K O"};
 constexpr std::span<const std::string_view> kCallsByType[] = {
     kStringCalls, kHashCalls, kListCalls, kSetCalls, kSortedSetCalls, kStreamCalls};
 // clang-format on

@@ -7,7 +7,7 @@ namespace asterias::kv {
 namespace {
 
 // The flags of the rows that matter here.
-constexpr uint32_t kWrite = 1, kDenyOom = 2, kUnnamedKeys = 4;
+constexpr uint32_t kWrite = 1, kDenyOom = 2, kUnnamedKeys = 4, kWholeStrings = 1u << 20;
 [[maybe_unused]] constexpr uint32_t kReadOnly = 0, kFast = 0, kBlocking = 0, kMovableKeys = 0,
                                     kNoScript = 0, kDangerous = 0, kLoading = 0, kStale = 0;
 
@@ -28,6 +28,7 @@ constexpr std::array<CallRow, kCallNumbersMax> kRows = [] {
                ((flags) & kWrite) != 0,                                         \
                ((flags) & kDenyOom) != 0,                                       \
                ((flags) & kUnnamedKeys) != 0,                                   \
+               ((flags) & kWholeStrings) != 0,                                  \
                Level::level,                                                    \
                least_size((arity) < 0 ? -(arity) : (arity), first, last, step, count_at)};
 #include "facet/all/commands.def"

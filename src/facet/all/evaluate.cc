@@ -295,6 +295,8 @@ bool reads_whole_values(const Command& command) {
         case Op::GetRange:
         case Op::Object:
             return false;
+        case Op::Call:
+            return find_call(command.number) && find_call(command.number)->whole_strings;
         default:
             return traits(command.op).needs_values;
     }

@@ -110,17 +110,27 @@ void put_text(Run& run, size_t key, const Record* old, const Bytes& text, int64_
 }
 
 uint64_t patch_text(Run& run, size_t key, const Record* old, uint64_t offset, const Bytes& patch) {
-    const uint64_t size = std::max(old ? text_size(*old) : 0, offset + patch.size());
+    const Patch patches[] = {{offset, patch}};
+    return patch_text(run, key, old, patches);
+}
+
+uint64_t patch_text(Run& run, size_t key, const Record* old, std::span<const Patch> patches) {
+    uint64_t size = old ? text_size(*old) : 0;
+    for (const auto& [offset, text] : patches)
+        size = std::max(size, offset + text.size());
     const int64_t expiry_ms = old ? old->expiry_ms : 0;
     const bool was_whole = !old || !old->in_pieces;
-    const Bytes whole = old && was_whole ? old->value : Bytes();
+    Bytes whole = old && was_whole ? old->value : Bytes();
     if (was_whole && stays_whole(run, size)) {
-        put_text(run, key, old, patched(whole.view(), offset, patch.view()), expiry_ms);
+        for (const auto& [offset, text] : patches)
+            whole = patched(whole.view(), offset, text.view());
+        put_text(run, key, old, whole, expiry_ms);
         return size;
     }
     Pieces pieces(run, key, old);
     if (was_whole) pieces.assign(whole);
-    pieces.write(offset, patch);
+    for (const auto& [offset, text] : patches)
+        pieces.write(offset, text);
     pieces.store(expiry_ms);
     return size;
 }

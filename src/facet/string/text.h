@@ -9,6 +9,8 @@
 // wrote lie in their record until they are written again.
 #pragma once
 
+#include <span>
+
 #include "core/store/run.h"
 
 namespace asterias::kv {
@@ -25,5 +27,12 @@ Bytes read_text(Run& run, size_t key, const Record& record, Part part = {});
 void put_text(Run& run, size_t key, const Record* old, const Bytes& text, int64_t expiry_ms);
 // Writes over a part of the string `old`, or beyond its end. Returns the new length.
 uint64_t patch_text(Run& run, size_t key, const Record* old, uint64_t offset, const Bytes& patch);
+
+struct Patch {
+    uint64_t offset = 0;
+    Bytes text;
+};
+// The same for several parts. A command calls it once for a key, since `old` does not follow.
+uint64_t patch_text(Run& run, size_t key, const Record* old, std::span<const Patch> patches);
 
 }  // namespace asterias::kv

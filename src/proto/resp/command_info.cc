@@ -44,6 +44,9 @@ std::vector<std::string_view> categories(const CommandSpec& spec) {
         else if (spec.group == CommandGroup::Generic || all_keys)
             names.push_back("@keyspace");
         if (spec.group == CommandGroup::String) names.push_back("@string");
+        if (spec.group == CommandGroup::Bitmap) names.push_back("@bitmap");
+        if (spec.group == CommandGroup::HyperLogLog) names.push_back("@hyperloglog");
+        if (spec.group == CommandGroup::Geo) names.push_back("@geo");
         if (spec.group == CommandGroup::Hash) names.push_back("@hash");
         if (spec.group == CommandGroup::List) names.push_back("@list");
         if (spec.group == CommandGroup::Set) names.push_back("@set");
@@ -159,7 +162,8 @@ void write_keys(ReplyWriter& out, const Request& request) {
     auto found = key_positions(*spec, inner);
     auto* keys = std::get_if<std::vector<size_t>>(&found);
     if (!keys) return out.error("ERR Invalid arguments specified for command");
-    if (spec->id == CommandId::Sort && keys->size() > 2) *keys = {keys->front(), keys->back()};
+    const bool last_target_wins = spec->id == CommandId::Sort || spec->group == CommandGroup::Geo;
+    if (last_target_wins && keys->size() > 2) *keys = {keys->front(), keys->back()};
     out.array(keys->size());
     for (const size_t i : *keys)
         out.bulk(inner[i]);
@@ -198,6 +202,12 @@ void write_list(ReplyWriter& out, const Request& request) {
 
 std::string_view group_name(CommandGroup group) {
     switch (group) {
+        case CommandGroup::Bitmap:
+            return "bitmap";
+        case CommandGroup::Geo:
+            return "geo";
+        case CommandGroup::HyperLogLog:
+            return "hyperloglog";
         case CommandGroup::Connection:
             return "connection";
         case CommandGroup::Generic:

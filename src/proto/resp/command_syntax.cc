@@ -10,7 +10,7 @@ namespace {
 
 // As people write it: lower case is the user's, upper case is typed as it stands (and belongs to
 // the word behind it), [a] may be left out, [a|b] is one of them or neither, {a b} belongs
-// together, a... may be repeated.
+// together, {a|b} is one of them, a... may be repeated.
 struct Syntax {
     CommandId id;
     std::string_view text;
@@ -141,7 +141,7 @@ private:
             return p;
         }
         if (skip('{')) {
-            p = one(sequence());
+            p = choice();
             CHECK(skip('}'), "braces close");
         } else {
             p.name = word();

@@ -222,6 +222,16 @@ CommandRefused wrong_count(const CommandSpec& spec) {
     return {"ERR numkeys should be greater than 0"};
 }
 
+// The keys behind STORE and STOREDIST, among the options that follow the required arguments.
+void add_geo_targets(const CommandSpec& spec, const Request& request, std::vector<size_t>& keys) {
+    for (auto i = static_cast<size_t>(-spec.arity); i + 1 < request.size(); ++i) {
+        const std::string_view word = request[i].view();
+        if (equals_ignoring_case("store", word) || equals_ignoring_case("storedist", word))
+            keys.push_back(++i);
+        if (equals_ignoring_case("count", word)) ++i;
+    }
+}
+
 // The keys behind STORE. That word may also be the argument of another option.
 void add_sort_targets(const Request& request, std::vector<size_t>& keys) {
     for (size_t i = 2; i + 1 < request.size(); ++i) {
@@ -257,6 +267,8 @@ std::variant<std::vector<size_t>, CommandRefused> key_positions(const CommandSpe
     const int64_t last = spec.last_key < 0 ? n + spec.last_key : spec.last_key;
     for (int64_t i = spec.first_key; i > 0 && i <= last && i < n; i += spec.key_step)
         keys.push_back(static_cast<size_t>(i));
+    if (spec.id == CommandId::GeoRadius || spec.id == CommandId::GeoRadiusByMember)
+        add_geo_targets(spec, request, keys);
     if (spec.id == CommandId::Sort) add_sort_targets(request, keys);
     if (!spec.count_at) return keys;
     const auto at = static_cast<size_t>(spec.count_at);

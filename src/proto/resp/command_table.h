@@ -130,14 +130,18 @@ enum CommandFlags : uint32_t {
     kDangerous = 1u << 11,  // a category only
     kPubSub = 1u << 12,
     kBlocking = 1u << 13,
-    kMovableKeys = 1u << 14,  // the positions of its keys follow from its arguments
-    kUnnamedKeys = 1u << 15,  // it reads keys that are not among its arguments
+    kMovableKeys = 1u << 14,   // the positions of its keys follow from its arguments
+    kUnnamedKeys = 1u << 15,   // it reads keys that are not among its arguments
+    kWholeStrings = 1u << 20,  // it is given the whole record of a string, not just the beginning
 };
 
 enum class CommandGroup : uint8_t {
+    Bitmap,
     Connection,
     Generic,
+    Geo,
     Hash,
+    HyperLogLog,
     List,
     PubSub,
     Server,

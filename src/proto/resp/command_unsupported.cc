@@ -6,8 +6,6 @@
 namespace asterias::resp {
 namespace {
 
-constexpr std::string_view kTypes = "this data type is not stored so far";
-constexpr std::string_view kBits = "there are no bit operations so far";
 constexpr std::string_view kScripts = "there are no scripts and no functions";
 constexpr std::string_view kUnsupportedSlots =
     "there are no hash slots, and every node accepts commands on every key";
@@ -29,28 +27,7 @@ constexpr std::string_view kRewrite =
 constexpr std::string_view kShutdown = "a node is stopped with SIGTERM, not by clients";
 
 constexpr UnsupportedCommand kUnsupportedTable[] = {
-    {"geoadd", kTypes},
-    {"geodist", kTypes},
-    {"geohash", kTypes},
-    {"geopos", kTypes},
-    {"georadius", kTypes},
-    {"georadius_ro", kTypes},
-    {"georadiusbymember", kTypes},
-    {"georadiusbymember_ro", kTypes},
-    {"geosearch", kTypes},
-    {"geosearchstore", kTypes},
-    {"pfadd", kTypes},
-    {"pfcount", kTypes},
-    {"pfdebug", kTypes},
-    {"pfmerge", kTypes},
-    {"pfselftest", kTypes},
-    {"bitcount", kBits},
-    {"bitfield", kBits},
-    {"bitfield_ro", kBits},
-    {"bitop", kBits},
-    {"bitpos", kBits},
-    {"getbit", kBits},
-    {"setbit", kBits},
+    {"pfselftest", "a node does not run tests of itself"},
     {"eval", kScripts},
     {"eval_ro", kScripts},
     {"evalsha", kScripts},

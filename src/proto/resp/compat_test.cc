@@ -119,8 +119,8 @@ TEST(RespCompat, WhatIsNotDoneSaysWhy) {
         const auto* refused = std::get_if<CommandRefused>(&resolved);
         return refused ? refused->text : "";
     };
-    EXPECT_EQ(refusal({"GeoAdd", "a"}),
-              "ERR 'geoadd' is not supported: this data type is not stored so far; see "
+    EXPECT_EQ(refusal({"PfSelfTest", "a"}),
+              "ERR 'pfselftest' is not supported: a node does not run tests of itself; see "
               "docs/reference/redis.md");
     EXPECT_TRUE(
         refusal({"config", "REWRITE"}).starts_with("ERR 'config|rewrite' is not supported: "));

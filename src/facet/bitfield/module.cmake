@@ -1,0 +1,1 @@
+module(DEPS base core/store proto/resp facet/parse facet/bitmap TEST_DEPS facet/all)

@@ -1,0 +1,1 @@
+module(DEPS base core/store facet/string TEST_DEPS facet/all)
