@@ -257,8 +257,9 @@ def other_servers(w):
         transfer("import", file, [w.one], "--strict", code=5)
         same(content(w.one), {})
         equal(listed(transfer("import", file, [w.one], code=4)), [*more, "too high"])
-        equal(send(w.one, [("XPENDING", "stream", "group")])[0][:3], [2, b"1-1", b"1-2"], name)
-        equal(send(w.one, [("XLEN", "stream"), ("DEL", "stream")]), [2 + ("array" in more), 1])
+        asked = [("XPENDING", "stream", "group"), ("XLEN", "stream"), ("DEL", "stream")]
+        _, pending, length, _ = send(w.one, [("SELECT", 15), *asked])
+        equal((pending[:3], length), ([2, b"1-1", b"1-2"], 2 + (name == "redis-8.8")), name)
         equal(field_deadlines(w.one), 2 * [deadlines], name)
         same(content(w.one), w.small_content)
 

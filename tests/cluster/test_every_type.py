@@ -56,7 +56,7 @@ def test_every_registered_type_has_a_sample():
     assert names and names <= set(SAMPLES)
 
 
-@pytest.mark.cluster(options=["--balance", "off"])
+@pytest.mark.cluster(options=["--balance", "off", "--log-retained-bytes-max", "1MiB"])
 def test_copies_moves_snapshots_backups_and_files_keep_every_type(cluster, start_cluster, tmp_path):
     leader, heir = cluster.leader(), cluster.followers()[0]
     with leader.resp_client() as client:
@@ -71,9 +71,14 @@ def test_copies_moves_snapshots_backups_and_files_keep_every_type(cluster, start
             client.call("RESTORE", f"made:{name}", 0, payload, "REPLACE")
         assert content(leader) == content(leader, "made:") == wanted
 
-    for order in (["remove", "--force"], ["add"], ["transfer"]):
-        change_replica(cluster, heir, *order)
-    assert heir.metric("asterias_group_snapshots_installed_total") > 0
+    def gets_a_snapshot():
+        change_replica(cluster, heir, "remove", "--force")
+        send(leader.resp, 4 * [("SET", "filler", 2**20 * "x")])  # until the log is cut
+        change_replica(cluster, heir, "add")
+        return heir.metric("asterias_group_snapshots_installed_total")
+
+    poll(gets_a_snapshot, 120, "a snapshot")
+    change_replica(cluster, heir, "transfer")
     assert cluster.leader() is heir and content(heir) == wanted
 
     asterias(cluster, "keyspace", "create", "app", "--move")

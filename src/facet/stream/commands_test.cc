@@ -88,6 +88,7 @@ TEST_F(Streams, LargeTrimsAndGroupsGoByRanges) {
         say("XGROUP CREATE s " + string(group) + " 0");
         say("XREADGROUP GROUP " + string(group) + " c STREAMS s >");
     }
+    EXPECT_GT(call(split("MEMORY USAGE s")).integer, 40 * 2000 + 2 * 40 * int64_t{kEntries});
     EXPECT_EQ(say("XGROUP DESTROY s g"), "1");
     EXPECT_LE(store.last_writes, 3U);
     EXPECT_EQ(say("XGROUP DELCONSUMER s h c"), to_string(kEntries));

@@ -127,6 +127,23 @@ void ConsumerGroup::visit_all(Stream& stream, const std::function<bool(ConsumerG
     });
 }
 
+uint64_t ConsumerGroup::estimated_bytes(Layer& records, const Bytes& order_prefix) {
+    constexpr uint64_t kConsumerBytes = 64, kPendingBytes = 64;
+    const Bytes prefix = element_key(order_prefix, "g");
+    uint64_t bytes = 0;
+    for_each(records, prefix, after_prefix(prefix), [&](const Pair& pair) {
+        wire::Reader in(pair.value);
+        in.varint();  // number_
+        const IdSet pending(records, {}, in);
+        read_id(in);  // last_id
+        in.varint();  // entries_read
+        bytes += counted_bytes(pair.key.view(), pair.value.size()) + kConsumerBytes * in.varint() +
+                 kPendingBytes * pending.size();
+        return true;
+    });
+    return bytes;
+}
+
 Bytes ConsumerGroup::key_of(std::string_view kind, std::string_view rest) const {
     wire::Writer out(prefix_.size() + kind.size() + rest.size());
     return out.raw(prefix_.view()).raw(kind).raw(rest).take();

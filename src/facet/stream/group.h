@@ -66,6 +66,8 @@ public:
     static ConsumerGroup create(Stream& stream, const Bytes& name);
     // By name, until the visitor returns false.
     static void visit_all(Stream& stream, const std::function<bool(ConsumerGroup&)>& visitor);
+    // Of all groups under a stream's order_prefix(), by their counts.
+    static uint64_t estimated_bytes(Layer& records, const Bytes& order_prefix);
 
     const Bytes& name() const { return name_; }
     // The group has been given this entry, which follows last_id.

@@ -9,17 +9,11 @@ namespace {
 
 using Kind = rdb::StreamPart::Kind;
 
-// Groups are estimated by their counts.
+// `record` has only the beginning of its value.
 uint64_t stream_bytes(Run& run, const Record& record) {
-    constexpr uint64_t kGroupBytes = 48, kConsumerBytes = 64, kPendingBytes = 64;
-    uint64_t bytes = sampled_bytes(run, record, Space::Elements, fields_apart);
-    Stream stream(run, 0);
-    ConsumerGroup::visit_all(stream, [&bytes](const ConsumerGroup& group) {
-        bytes += kGroupBytes + group.name().size() + kConsumerBytes * group.consumers() +
-                 kPendingBytes * group.pending().size();
-        return true;
-    });
-    return bytes;
+    const Bytes order = element_prefix(Space::Order, run.keys[0], spread_id(record));
+    return sampled_bytes(run, record, Space::Elements, fields_apart) +
+           ConsumerGroup::estimated_bytes(run.elements, order);
 }
 
 void visit_stream(Run& run, const Record&, const rdb::Visitor& visitor) {

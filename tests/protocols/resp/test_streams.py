@@ -1,5 +1,6 @@
 """Streams: random commands and payloads beside a redis-server, waiting, full keyspaces, lost
-replies, and streams that are too large for one DUMP. $COMMANDS is the number of random commands."""
+replies, and streams that are too large for one DUMP. $COMMANDS sets how many are drawn."""
+import contextlib
 import os
 import random
 
@@ -7,7 +8,7 @@ import pytest
 from _cluster import HOST, run
 from _replies import Client
 from _resp import Error, encode
-from _tap import poll
+from _tap import Failure, poll
 from import_export import redis, send, transfer
 from redis_compat import Server
 
@@ -133,13 +134,26 @@ def test_entries_stay_pending_if_their_reply_is_lost_with_the_leader(cluster):
     """Each reply is too large for the session table, so a second delivery can only be an error."""
     leader, gateway = cluster.leader(), cluster.followers()[0]
     read = ("XREADGROUP", "GROUP", "g", "c", "COUNT", 1, "STREAMS", "s", ">")
-    jobs = [("XADD", "s", number, "job", 50_000 * "x") for number in range(1, 401)]
+    jobs = [("XADD", "s", number, "job", 2**20 * "x") for number in range(1, 25)]
     ids = send(gateway.resp, [("XGROUP", "CREATE", "s", "g", "$", "MKSTREAM"), *jobs])[1:]
+
+    def is_delivered():
+        (summary,) = send(leader.resp, [("XPENDING", "s", "g")])
+        return isinstance(summary, list) and summary[0] == len(ids)
+
     with gateway.resp_client(60) as client:
+        # The gateway is stopped while the leader answers more than a socket holds.
+        leader.stop()
         client.send(len(ids) * encode(*read))
-        replies = [client.reply()]
+        for _ in range(5):  # each takes a turn, so the reads have left by then
+            send(gateway.resp, [("PING",)])
+        gateway.stop()
+        leader.carry_on()
+        with contextlib.suppress(Failure):  # an election may have come first
+            poll(is_delivered, 10, "delivery")
         leader.kill()
-        replies += [client.reply() for _ in ids[1:]]
+        gateway.carry_on()
+        replies = [client.reply() for _ in ids]
     errors = [reply for reply in replies if isinstance(reply, Error)]
     received = [reply[0][1][0][0] for reply in replies if not isinstance(reply, Error)]
     assert {error.code for error in errors} <= {"UNKNOWN", "TRYAGAIN", "CLUSTERDOWN", "SKIPPED"}

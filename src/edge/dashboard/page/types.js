@@ -99,7 +99,8 @@ export const TYPES = {
     length: "XLEN",
     async page(run, key, last) {
       const entries = await run("XRANGE", key, `(${last}`, "+", "COUNT", String(PAGE));
-      const text = (fields) => pairs(fields).map((pair) => pair.map((one) => shown(one)).join(": "));
+      const text = (fields) =>
+        pairs(fields).map((pair) => pair.map((one) => shown(one)).join(": "));
       return [
         entries.length < PAGE ? "0" : entries.at(-1)[0],
         entries.map(([id, fields]) => [id, text(fields).join(", ")]),
