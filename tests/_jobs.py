@@ -4,13 +4,6 @@ import os
 import subprocess
 
 import rq
-import rq.job
-
-
-class Job(rq.job.Job):
-    """Keeps its result in its hash. By default rq uses a stream, which Asterias does not have."""
-
-    supports_redis_streams = False
 
 
 def divide(dividend, divisor):
@@ -21,7 +14,7 @@ def divide(dividend, divisor):
 @contextlib.contextmanager
 def worker(node):
     """The process of `rq worker`, connected to this node."""
-    command = ["/usr/bin/python3", "-B", "-m", "rq.cli", "worker", "--job-class", "_jobs.Job"]
+    command = ["/usr/bin/python3", "-B", "-m", "rq.cli", "worker"]
     command += ["--url", "redis://{}:{}".format(*node.resp)]
     with open(node.data + ".worker.log", "ab") as log:
         process = subprocess.Popen(command, stdout=log, stderr=log, cwd=os.path.dirname(__file__))

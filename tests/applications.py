@@ -40,7 +40,7 @@ def connect(node):
 def job_queue(steps, _, survivors):
     """two rq workers run each job once, and keep its result or its exception"""
     client = connect(survivors[0])
-    queue, jobs = rq.Queue(connection=client, job_class=_jobs.Job), []
+    queue, jobs = rq.Queue(connection=client), []
     with _jobs.worker(survivors[0]) as one, _jobs.worker(survivors[1]) as other:
         poll(lambda: rq.Worker.count(client) == 2, 60, "the workers register")
         for step in steps:
@@ -53,6 +53,8 @@ def job_queue(steps, _, survivors):
     equal(client.hgetall("runs"), {b"%d" % n: b"1" for n in range(len(jobs))}, "runs")
     jobs[0].refresh()
     expect("ZeroDivisionError" in jobs[0].exc_info, "the exception of the first job is lost")
+    queue.enqueue(_jobs.divide, 1, 1)
+    equal((queue.empty(), queue.count), (1, 0), "the script that empties a queue")
 
 
 def session_store(steps, leader, survivors):

@@ -24,6 +24,7 @@ HEAVY = {
     "openssl/": {"runtime/epoll", "client/tls", "tool/archive"},
     "curl/": {"client"},
     "zstd.h": {"tool/archive"},
+    "lua5.1/": {"facet/lua"},
     "nghttp2/": {"edge/etcd"},
     "google/": {"edge/etcd"},
     "grpcpp/": set(),

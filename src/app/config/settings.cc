@@ -44,6 +44,7 @@ const Row kRows[] = {
     {"Redis port", "maxclients", Kind::Number, 1, 1'000'000, "", kStart, "Client connections per shard; fewer if the process has too few file descriptors", AT(gateway.connections_max)},
     {"Redis port", "databases", Kind::Number, 1, 16, "", kStart, "Number of databases for SELECT, numbered from 0", AT(gateway.databases)},
     {"Redis port", "command-timeout", Kind::Time, 10, kHour, "", kRunning, "Time after which an unanswered command is answered with an error", AT(gateway.command_timeout)},
+    {"Redis port", "script-timeout", Kind::Time, 10, 60'000, "", kRunning, "Time after which a script of a client of this node is ended, with nothing done; keep it below command-timeout", AT(gateway.script_timeout)},
     {"Redis port", "auth-timeout", Kind::Time, 100, kHour, "", kRunning, "Time after which a connection that has not authenticated is closed, if users are configured", AT(gateway.auth_timeout)},
     {"Redis port", "key-bytes-max", Kind::Bytes, 1, kMiB, "", kStart, "Maximum size of a key; a larger one is refused", AT(gateway.key_bytes_max)},
     {"Redis port", "value-bytes-max", Kind::Bytes, kKiB, 16 * kMiB, "", kStart, "Maximum size of a value; a larger one is refused, and a request may have twice this size", AT(gateway.value_bytes_max)},

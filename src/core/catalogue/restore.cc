@@ -80,6 +80,8 @@ struct Restorer {
                 if (context.level < kv::Level::Overtaking) result->prefix.reset();
                 writes.push_back(
                     {kv::request_key(place.keyspace, item.key.view()), kv::encode(*result)});
+            } else if (item.space == kv::Space::Scripts) {
+                TRY(load_script(item));
             } else {
                 std::string key = boundary.restoring.collection;
                 if (key.empty()) return malformed();
@@ -88,6 +90,17 @@ struct Restorer {
             }
         }
         boundary.restoring.position += items.size();
+        return {};
+    }
+
+    // Only `default` stores scripts, so a restore under another name leaves them out.
+    Result<> load_script(const kv::Item& item) {
+        if (context.level < kv::Level::Feed)
+            return fail(Errc::Conflict,
+                        "the earlier version cannot read the scripts in this backup. Run asterias "
+                        "upgrade finalize first");
+        if (place.keyspace == kDefault)
+            writes.push_back({kv::script_key(place.keyspace, item.key.view()), item.value});
         return {};
     }
 

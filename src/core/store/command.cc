@@ -185,12 +185,15 @@ void encode(wire::Writer& out, const Reply& r) {
         case Reply::Kind::NilArray:
             break;
         case Reply::Kind::Integer:
+        case Reply::Kind::Boolean:
             out.varint(zigzag(r.integer));
             break;
         case Reply::Kind::Bulk:
         case Reply::Kind::Status:
         case Reply::Kind::Error:
         case Reply::Kind::Double:
+        case Reply::Kind::BigNumber:
+        case Reply::Kind::Verbatim:
             out.bytes(r.text);
             break;
         case Reply::Kind::Array:
@@ -216,13 +219,19 @@ Reply decode_reply(wire::Reader& in, int depth, size_t& items_left) {
         case Reply::Kind::NilArray:
             break;
         case Reply::Kind::Integer:
+        case Reply::Kind::Boolean:
             r.integer = unzigzag(in.varint());
             break;
         case Reply::Kind::Bulk:
         case Reply::Kind::Status:
         case Reply::Kind::Error:
         case Reply::Kind::Double:
+        case Reply::Kind::BigNumber:
             r.text = in.bytes();
+            break;
+        case Reply::Kind::Verbatim:
+            r.text = in.bytes();
+            if (r.text.size() < kVerbatimFormatBytes) in.set_failed();
             break;
         case Reply::Kind::Array:
         case Reply::Kind::Map:

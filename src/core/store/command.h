@@ -153,6 +153,8 @@ struct Command {
     }
 };
 
+inline constexpr size_t kVerbatimFormatBytes = 3;
+
 struct Reply {
     enum class Kind : uint8_t {
         Ok = 1,
@@ -168,7 +170,11 @@ struct Reply {
         Set = 10,
         NilArray = 12,  // the nil of a reply that is an array otherwise
         Pairs = 11,     // two items that belong together in turn: an array of arrays in RESP3
-        Named = 20,     // a name and its value in turn: a map in RESP3, an array of arrays in RESP2
+        // Only scripts make these.
+        Boolean = 13,    // as an integer
+        BigNumber = 14,  // as text
+        Verbatim = 15,   // the text begins with kVerbatimFormatBytes that name its format
+        Named = 20,  // a name and its value in turn: a map in RESP3, an array of arrays in RESP2
     };
     Kind kind = Kind::Nil;
     int64_t integer = 0;

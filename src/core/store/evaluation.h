@@ -20,6 +20,8 @@ struct Write {
     bool operator==(const Write&) const = default;
 };
 
+struct ScriptHost;
+
 struct Context {
     int64_t now_ms = 0;      // the leader's wall clock, decided here and never asked again
     HybridTime commit_time;  // label of the entry
@@ -30,6 +32,13 @@ struct Context {
     View* view = nullptr;
     uint64_t random = 0;  // a seed, for commands that choose
     Level level = kNewestLevel;
+    ScriptHost* scripts = nullptr;  // facet/script/host.h; nullptr: evaluate() makes one
+};
+
+// A message of a script, which the leader publishes when the writes are committed.
+struct Published {
+    bool to_shard_channel = false;
+    Bytes channel, payload;
 };
 
 struct Evaluation {
@@ -37,6 +46,13 @@ struct Evaluation {
     std::vector<Write> writes;  // empty: a pure read
     uint64_t work = 0;          // bytes that it touched, beside those of what it read and writes
     uint64_t expired = 0;       // keys that it found past their deadline
+    std::vector<Published> published{};
+    bool grows = false;  // a script has called a command that grows()
+};
+
+// Thrown to end the evaluation of a command with scripts. Nothing is written then.
+struct Aborted {
+    Reply error;
 };
 
 // What would need a newer level than that of the cluster.

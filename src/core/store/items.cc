@@ -12,7 +12,8 @@ constexpr size_t kKeyspaceEnd = 5;  // in an engine key
 bool is_well_formed(const Item& item) {
     if (item.key.empty() || item.value.empty()) return false;
     if (item.space == Space::Data) return item.key.size() >= 2 && decode_record(item.value);
-    return item.space == Space::Requests || std::ranges::count(element_spaces(), item.space);
+    return item.space == Space::Requests || item.space == Space::Scripts ||
+           std::ranges::count(element_spaces(), item.space);
 }
 
 bool is_loadable(const Record& record) {
@@ -29,7 +30,7 @@ bool is_loadable(const Record& record) {
 bool is_loadable(const Reply& reply) {
     using enum Reply::Kind;
     const std::string_view text = reply.text.view();
-    if (reply.kind == Status || reply.kind == Double)
+    if (reply.kind == Status || reply.kind == Double || reply.kind == BigNumber)
         return text.find_first_of("\r\n") == std::string_view::npos;
     if (reply.kind == Error) return !text.starts_with("MOVED");
     const bool has_pairs = reply.kind == Map || reply.kind == Pairs || reply.kind == Named;
@@ -80,7 +81,8 @@ void set_spread_id(Record& record, std::string_view id) {
 
 Result<Item> item_of(const Bytes& key, const Bytes& value) {
     const auto space = static_cast<Space>(key[0]);
-    if (space == Space::Requests) return Item{space, key.suffix(kKeyspaceEnd), value};
+    if (space == Space::Requests || space == Space::Scripts)
+        return Item{space, key.suffix(kKeyspaceEnd), value};
     if (space != Space::Data) return Item{space, key.suffix(kElementPrefixBytes), value};
     Record record = TRY(decode_record(value));
     record.commit_time = {};

@@ -3,7 +3,7 @@
 // equal content gives equal bytes, and a restore can put it into any group.
 //
 // The order: each key, followed by the elements of its collection; then the results of numbered
-// requests. Threading: values.
+// requests; then stored scripts and functions. Threading: values.
 #pragma once
 
 #include "core/store/command.h"

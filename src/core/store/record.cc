@@ -24,8 +24,8 @@ struct SpaceRow {
 constexpr SpaceRow kSpaces[] = {{Space::Counts, By::Database},   {Space::Data, By::Database},
                                 {Space::Elements, By::Database}, {Space::Garbage, By::Group},
                                 {Space::KeySample, By::Group},   {Space::Order, By::Database},
-                                {Space::Requests, By::Keyspace}, {Space::Tracked, By::Keyspace},
-                                {Space::Deadlines, By::Group}};
+                                {Space::Requests, By::Keyspace}, {Space::Scripts, By::Keyspace},
+                                {Space::Tracked, By::Keyspace},  {Space::Deadlines, By::Group}};
 
 Bytes make_key(Space space, uint64_t number, int number_bytes, std::string_view rest) {
     BytesBuilder out(1 + 8 + rest.size());
@@ -144,6 +144,9 @@ Bytes data_key(KeyspaceId keyspace, uint16_t database, std::string_view user_key
 }
 Bytes request_key(KeyspaceId keyspace, std::string_view client) {
     return make_key(Space::Requests, keyspace.value, 4, client);
+}
+Bytes script_key(KeyspaceId keyspace, std::string_view name) {
+    return make_key(Space::Scripts, keyspace.value, 4, name);
 }
 Bytes meta_key(GroupId group, std::string_view name) {
     return make_key(Space::Meta, group.value, 8, name);

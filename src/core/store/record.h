@@ -26,6 +26,7 @@ enum class Space : uint8_t {
     Meta = 'm',       // state of groups: applied index, session windows
     Order = 'o',      // members by their score, fields by their deadline, long values of lists
     Requests = 'r',   // results of ASTERIAS.REQUEST, one per client id
+    Scripts = 's',    // stored scripts and libraries of functions (facet/script/shelf.h)
     Tracked = 't',    // recent results for a keyspace that is being created (catalogue/results.h)
     Deadlines = 'x',  // keys by their deadline (deadlines.h)
 };
@@ -85,6 +86,7 @@ inline uint16_t database_of(const Bytes& key) {
     return static_cast<uint16_t>(key[5] << 8 | key[6]);
 }
 Bytes request_key(KeyspaceId keyspace, std::string_view client);
+Bytes script_key(KeyspaceId keyspace, std::string_view name);
 // What all keys of a group in one of the spaces that are laid out by groups begin with.
 Bytes group_prefix(Space space, GroupId group);
 // What a group has beside its Meta, by the table of spaces in record.cc: what all of it begins

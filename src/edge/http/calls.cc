@@ -141,7 +141,12 @@ void append(std::string& out, AsJson value) {
             return json::append(out, "OK");
         case Kind::Status:
         case Kind::Bulk:
+        case Kind::BigNumber:
             return json::append(out, json::Data{text.view()});
+        case Kind::Verbatim:
+            return json::append(out, json::Data{text.view().substr(kv::kVerbatimFormatBytes)});
+        case Kind::Boolean:
+            return json::append(out, integer != 0);
         case Kind::Integer:
             return json::append(out, json::Exact{integer});
         case Kind::Double:

@@ -27,6 +27,13 @@ void write_reply(resp::ReplyWriter& out, const kv::Reply& reply, Show show) {
             return out.null();
         case kv::Reply::Kind::Integer:
             return out.integer(reply.integer);
+        case kv::Reply::Kind::Boolean:
+            return out.boolean(reply.integer != 0);
+        case kv::Reply::Kind::BigNumber:
+            return out.big_number(reply.text.view());
+        case kv::Reply::Kind::Verbatim:
+            return out.verbatim(reply.text.view().substr(0, kv::kVerbatimFormatBytes),
+                                reply.text.suffix(kv::kVerbatimFormatBytes));
         case kv::Reply::Kind::Bulk:
             if (show == Show::Text) return out.verbatim("txt", reply.text);
             return out.bulk(reply.text);

@@ -68,7 +68,7 @@ bool Client::start(const resp::CommandSpec& spec, const resp::Request& request) 
 void Client::start_on_keys(const resp::CommandSpec& spec, const resp::Request& request,
                            kv::ClientRequest* identity) {
     if (gateway.command_budget.refuses()) return refuse_busy();
-    auto translated = kv::translate(spec, request, database, gateway.limits());
+    auto translated = kv::translate(spec, request, database, gateway.limits(user));
     if (auto* refused = std::get_if<Refused>(&translated)) return refuse(refused->text);
     auto& [command, show] = std::get<kv::Translated>(translated);
     if ((spec.id == resp::CommandId::Restore || spec.id == resp::CommandId::AsteriasXMerge) &&
@@ -107,16 +107,16 @@ void Client::execute(uint32_t tag, kv::Command&& command, size_t held) {
     gateway.reply_budget.asked();
     const bool info = command.op == kv::Op::Count && command.number == 1;
     const Duration most = gateway.options.command_timeout;
-    gateway.strategy.execute({std::move(command), execute::Bound::Linearizable,
-                              info ? std::min(most, kInfoPatience) : most, execute::StreamId(id)},
-                             [owner = gateway.anchor.weak(), client = anchor.weak(), tag,
-                              bytes](execute::Outcome&& outcome) {
-                                 if (!owner.get()) return;
-                                 owner.get()->command_budget.release(bytes);
-                                 owner.get()->reply_budget.answered(outcome.reply.content_bytes());
-                                 if (client.get())
-                                     client.get()->on_outcome(tag, std::move(outcome));
-                             });
+    gateway.script_sources.execute(
+        {std::move(command), execute::Bound::Linearizable,
+         info ? std::min(most, kInfoPatience) : most, execute::StreamId(id)},
+        [owner = gateway.anchor.weak(), client = anchor.weak(), tag,
+         bytes](execute::Outcome&& outcome) {
+            if (!owner.get()) return;
+            owner.get()->command_budget.release(bytes);
+            owner.get()->reply_budget.answered(outcome.reply.content_bytes());
+            if (client.get()) client.get()->on_outcome(tag, std::move(outcome));
+        });
 }
 
 }  // namespace asterias::edge

@@ -36,8 +36,9 @@ struct Context {
     port::Address redis_address{};  // which INFO and CLIENT LIST show
 
     Instant now() const { return shard.clock().now(); }
-    kv::TranslateLimits limits() const {
-        return {options.key_bytes_max, options.value_bytes_max, options.databases};
+    kv::TranslateLimits limits(const User& user) const {
+        return {options.key_bytes_max, options.value_bytes_max, options.databases,
+                static_cast<uint32_t>(options.script_timeout / milliseconds(1)), user.reads_only};
     }
     size_t argument_bytes_max() const {
         return std::max(options.key_bytes_max, options.value_bytes_max);

@@ -11,6 +11,7 @@
 #include "edge/shared/call.h"
 #include "edge/shared/client.h"
 #include "edge/shared/commands/info.h"
+#include "edge/shared/commands/script_sources.h"
 #include "edge/shared/commands/waiting.h"
 #include "edge/shared/records/monitor.h"
 
@@ -40,6 +41,7 @@ public:
     TurnBudget turn_budget;
     Pause pause{*this, turn_budget};
     Waiters waiters;
+    ScriptSources script_sources{*this};
     Monitors monitors{*this};
     Cursors cursors{about.node, shard.id(), options.cursors_max, options.cursors_bytes_max};
     std::map<uint64_t, Client*> clients;  // by id

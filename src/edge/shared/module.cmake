@@ -1,2 +1,3 @@
-module(DEPS base port core/store facet/all facet/stream proto/resp service/execute service/pubsub
+module(DEPS base port core/store facet/all facet/stream facet/lua facet/script proto/resp
+            service/execute service/pubsub
        TEST_DEPS runtime/sim)

@@ -14,8 +14,9 @@ bool writes(const resp::CommandSpec& spec) {
            spec.id == CommandId::SPublish || spec.id == CommandId::AsteriasRequest;
 }
 
+// The script of a user who may only read runs as one that may only read.
 bool needs_all_rights(const resp::CommandSpec& spec) {
-    return writes(spec) || spec.flags & resp::kAdmin;
+    return (writes(spec) && !spec.runs_script()) || spec.flags & resp::kAdmin;
 }
 
 // The commands that no script may run are those about a connection, and those of administrators.

@@ -16,6 +16,7 @@ namespace asterias::edge {
 // A gateway has a copy of its own.
 struct Live {
     Duration command_timeout = seconds(5);  // command-timeout
+    Duration script_timeout = seconds(1);   // script-timeout
     Duration auth_timeout = seconds(10);    // auth-timeout: who is no user for so long is closed
     uint32_t idle_timeout = 0;              // timeout: seconds without a command; 0: for ever
     // pubsub-unsent-bytes-max: unsent bytes at which who listens is cut off

@@ -73,8 +73,9 @@ public:
     Reply answer() {
         const bool stores = run_.keys.size() > 1;
         const Record* record = run_.live(0);
-        if (record && record->type == Type::Set && stores && !options_.sorts) {
-            options_.sorts = options_.alpha = true;  // a set has no order that could be stored
+        if (record && record->type == Type::Set && (stores || run_.context.scripts) &&
+            !options_.sorts) {
+            options_.sorts = options_.alpha = true;  // a set has no order that could be relied on
             options_.by = {};
         }
         if (record) collect(record->type);

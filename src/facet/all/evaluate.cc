@@ -10,7 +10,10 @@
 #include "core/store/calls.h"
 #include "core/store/run.h"
 #include "core/store/span.h"
+#include "facet/all/translate.h"
 #include "facet/keys/operations.h"
+#include "facet/script/call.h"
+#include "facet/script/host.h"
 #include "facet/string/operations.h"
 #include "facet/string/text.h"
 #include "facet/types/types.h"
@@ -93,7 +96,8 @@ View& view_of(const Context& context) {
     return context.view ? *context.view : none;
 }
 
-constexpr uint64_t kFlushWork = 16;  // of each key that a flush in a batch meets
+constexpr size_t kFlushesOfScriptMost = 4096;  // of ranges
+constexpr uint64_t kFlushWork = 16;            // of each key that a flush in a batch meets
 
 uint64_t work_of(const Allowance& left) {
     return (kLcsCellsMax - left.lcs_cells) * sizeof(uint32_t);
@@ -121,8 +125,8 @@ bool deletes(const Command& command) {
 
 // The commands of a batch: each is evaluated as if it were alone, against what the engine has under
 // the writes of those before it. The due work of a key is a step before them, so a single command
-// that meets it is evaluated here too.
-class BatchRun final : View {
+// that meets it is evaluated here too. So is a script, whose commands are steps like the others.
+class BatchRun final : View, Sequence {
 public:
     BatchRun(const Command& batch, const std::vector<Bytes>& keys,
              const std::vector<const Record*>& records, const Context& context)
@@ -131,11 +135,22 @@ public:
             state_[keys[i]].record = records[i];
     }
 
+    Evaluation run_with_scripts() {
+        std::optional<ScriptHost> own;
+        if (!context_.scripts) context_.scripts = &own.emplace();
+        context_.scripts->sequence = this;
+        try {
+            return run();
+        } catch (Aborted& aborted) {
+            return {std::move(aborted.error), {}};
+        }
+    }
+
     Evaluation run() {
         // DEL only has to know whether a field is left. The elements become garbage anyway.
         if (batch_.op == Op::Del) allowance_.fields = 0;
         for (const auto& [key, now] : state_)
-            if (has_fields_due(now.record, context_)) expire_fields_of(key);
+            if (has_fields_due(now.record, context_)) expire_fields_of(key, batch_);
         Evaluation out = batch_.op == Op::Batch ? in_turn() : concluded(one(batch_));
         out.expired = allowance_.expired;
         out.work = work_of(allowance_) + written_ + answered_ + flushed_over_ * kFlushWork;
@@ -148,23 +163,108 @@ private:
         if (key[0] != static_cast<uint8_t>(Space::Data)) return under_.get(key);
         if (const auto it = state_.find(key); it != state_.end() && it->second.written)
             return it->second.written->empty() ? std::nullopt : it->second.written;
-        const auto covers = [&key](const Write& w) { return w.key <= key && key < w.until; };
-        return std::ranges::any_of(flushed_, covers) ? std::nullopt : under_.get(key);
+        return is_under_flush(key) ? std::nullopt : under_.get(key);
     }
     std::vector<Pair> range(const Bytes& from, const Bytes& to, size_t limit,
                             Direction direction) override {
-        return under_.range(from, to, limit, direction);
+        if (from[0] != static_cast<uint8_t>(Space::Data))
+            return under_.range(from, to, limit, direction);
+        // Only a script reads a range of keys, upwards and within one database.
+        std::vector<Pair> found;
+        const bool is_flushed = is_under_flush(from);
+        for (Bytes first = from; found.size() < limit && first < to;) {
+            std::vector<Pair> stored;
+            if (!is_flushed) stored = under_.range(first, to, limit, direction);
+            const Bytes end = stored.size() < limit ? to : next_key(stored.back().key);
+            add_with_writes(stored, first, end, limit, found);
+            first = end;
+        }
+        return found;
+    }
+    // Adds the keys from `first` to before `end`, of which the view under this one has `stored`.
+    void add_with_writes(const std::vector<Pair>& stored, const Bytes& first, const Bytes& end,
+                         size_t limit, std::vector<Pair>& found) const {
+        auto old = stored.begin();
+        auto now = state_.lower_bound(first);
+        while (found.size() < limit) {
+            const bool has_now = now != state_.end() && now->first < end;
+            if (!has_now && old == stored.end()) return;
+            if (!has_now || (old != stored.end() && old->key < now->first)) {
+                found.push_back(*old++);
+                continue;
+            }
+            if (const auto& written = now->second.written) {
+                if (!written->empty()) found.push_back({now->first, *written});
+                old += old != stored.end() && old->key == now->first;
+            }
+            ++now;
+        }
+    }
+    bool is_under_flush(const Bytes& key) const {
+        const auto covers = [&key](const Write& w) { return w.key <= key && key < w.until; };
+        return std::ranges::any_of(flushed_, covers);
     }
     void expect(uint64_t bytes) override { under_.expect(bytes); }
     bool serves(std::string_view user_key) override { return under_.serves(user_key); }
 
+    // What a script calls.
+    Translation translate(const CommandWords& asked) override {
+        return kv::translate(asked.spec, asked.words, asked.database, asked.limits);
+    }
+    Reply run(const Translated& translated) override {
+        const Command& command = translated.command;
+        const size_t written_before = written_;
+        if (!is_blind(command)) read_unnamed_keys(command);
+        ++context_.random;
+        grows_ |= command.grows();
+        Reply reply = one(command);
+        expect(written_ - written_before);
+        check_script_limits();
+        return presented(std::move(reply), translated.show);
+    }
+    void publish(Published message) override {
+        written_ += sizeof message + message.channel.size() + message.payload.size();
+        published_.push_back(std::move(message));
+        check_script_limits();
+    }
+    Layer& records() override { return elements_; }
+
+    // The leader has looked up only the keys that a script names.
+    void read_unnamed_keys(const Command& command) {
+        std::vector<Bytes> keys;
+        append_keys(command, batch_.keyspace, keys);
+        for (const Bytes& key : keys) {
+            if (state_.contains(key)) continue;
+            const std::optional<Bytes> stored = get(key);
+            Now& now = state_[key];
+            read_ += key.size() + (stored ? stored->size() : 0);
+            if (!stored) continue;
+            auto record = decode_record(*stored);
+            CHECK(record.has_value(), "the record of a key can be decoded");
+            now.subkey = std::move(*record);
+            now.record = &now.subkey;
+            if (has_fields_due(now.record, context_)) expire_fields_of(key, command);
+        }
+    }
+
+    // A record that a script writes again and again counts once.
+    void check_script_limits() const {
+        constexpr uint16_t kCollectionsMost = 60'000;  // their ids have 16 bits for the number
+        if (written_ - overwritten_ > kEffectsBytesMax || allowance_.collections > kCollectionsMost)
+            throw Aborted{Reply::error(kEffectsTooLong)};
+        if (flushed_over_ > kFlushedOverMax || flushed_.size() > kFlushesOfScriptMost)
+            throw Aborted{Reply::error(kFlushedTooMuch)};
+        if (read_ + state_.size() * sizeof(Now) > lua::kScriptMemoryMax)
+            throw Aborted{Reply::error(lua::kOutOfMemory)};
+    }
+
     // A collection that contradicts itself can still be deleted. A step that throws has no effect.
-    void expire_fields_of(const Bytes& key) {
+    void expire_fields_of(const Bytes& key, const Command& before) {
         keys_ = {key};
         try {
             step(batch_, run_due);
         } catch (const std::exception&) {
-            if (!deletes(batch_)) throw;
+            if (!deletes(before)) throw;
         }
     }
 
@@ -177,7 +277,8 @@ private:
                 if (!same) return {Reply::nil(), {}};
                 continue;
             }
-            if (written_ > kEffectsBytesMax) return {Reply::error(kEffectsTooLong), {}};
+            if (written_ - overwritten_ > kEffectsBytesMax)
+                return {Reply::error(kEffectsTooLong), {}};
             if (flushed_over_ > kFlushedOverMax) return {Reply::error(kFlushedTooMuch), {}};
             answered_ += reply_size(reply);
             if (answered_ > kReplyBytesMax) return {Reply::error(kReplyTooLong), {}};
@@ -191,6 +292,8 @@ private:
         for (auto& [key, now] : state_)
             if (now.written) out.writes.push_back({key, std::move(*now.written)});
         elements_.move_to(out.writes);
+        out.published = std::move(published_);
+        out.grows = grows_;
         return out;
     }
 
@@ -200,7 +303,19 @@ private:
         std::optional<Bytes> written;  // encoded; empty: deleted
     };
 
+    // A script is no step itself: its error takes back none of the steps that it has made.
+    Reply script(const Command& command) {
+        const std::vector<Bytes> no_keys;
+        const std::vector<const Record*> no_records;
+        Run run(command, batch_.keyspace, no_keys, no_records, context_, allowance_, elements_);
+        is_in_script_ = true;
+        Reply reply = handle(run);
+        is_in_script_ = false;
+        return reply;
+    }
+
     Reply one(const Command& command) {
+        if (runs_script(command)) return script(command);
         keys_.clear();
         if (!is_blind(command)) append_keys(command, batch_.keyspace, keys_);
         return step(command, handle);
@@ -247,11 +362,12 @@ private:
             now.subkey = std::move(*record);
             now.record = &now.subkey;
         }
+        if (is_in_script_ && now.written) overwritten_ += write.key.size() + now.written->size();
         now.written = std::move(write.record);
     }
 
     const Command& batch_;
-    const Context& context_;
+    Context context_;
     View& under_;
     Allowance allowance_;
     std::map<Bytes, Now> state_;  // of records of keys, by engine key
@@ -260,6 +376,10 @@ private:
     std::vector<Bytes> keys_;
     std::vector<const Record*> records_;
     size_t written_ = 0, answered_ = 0, flushed_over_ = 0;
+    // Of scripts.
+    std::vector<Published> published_;
+    size_t read_ = 0, overwritten_ = 0;
+    bool is_in_script_ = false, grows_ = false;
 };
 
 // More bytes than any number has that INCR, or INCRBYFLOAT, takes.
@@ -286,6 +406,7 @@ size_t count_keys(const Command& command) {
 }  // namespace
 
 bool reads_whole_values(const Command& command) {
+    if (runs_script(command)) return true;
     switch (command.op) {
         case Op::Set:
             return command.flags & flag::kGet;
@@ -347,6 +468,8 @@ Evaluation evaluate(const Command& command, const std::vector<Bytes>& keys,
                     const std::vector<const Record*>& records, const Context& context) {
     CHECK(keys.size() == records.size(), "one record, or its absence, per key read");
     view_of(context).expect(work_of(command));
+    if (uses_scripts(command) && count_keys(command) <= kKeysMax)
+        return BatchRun(command, keys, records, context).run_with_scripts();
     if (command.op == Op::Batch) {
         if (count_keys(command) > kKeysMax) return {Reply::error(kTooManyKeys), {}};
         return BatchRun(command, keys, records, context).run();

@@ -75,12 +75,15 @@ inline std::string shown(const Reply& reply) {
         case Reply::Kind::NilArray:
             return "(nil)";
         case Reply::Kind::Integer:
+        case Reply::Kind::Boolean:
             return std::to_string(reply.integer);
         case Reply::Kind::Error:
             return "(error) " + reply.text.str();
         case Reply::Kind::Bulk:
         case Reply::Kind::Status:
         case Reply::Kind::Double:
+        case Reply::Kind::BigNumber:
+        case Reply::Kind::Verbatim:
             return reply.text.str();
         case Reply::Kind::Array:
         case Reply::Kind::Map:

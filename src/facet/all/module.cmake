@@ -6,5 +6,5 @@ list(TRANSFORM rows REPLACE "(.+)" "#include \"\\1\"\n")
 list(JOIN rows "" text)
 file(CONFIGURE OUTPUT ${GENERATED}/facet/all/gathered.def CONTENT "${text}")
 
-module(DEPS base core/store proto/resp facet/parse facet/types ${facets}
+module(DEPS base core/store proto/resp facet/parse facet/types facet/lua ${facets}
        TEST_DEPS wire core/collection)

@@ -34,6 +34,8 @@ struct Refused {
 struct TranslateLimits {
     size_t key_bytes_max, value_bytes_max;
     uint16_t databases;
+    uint32_t script_timeout_ms = 1000;
+    bool reads_only = false;  // the user, whose scripts then may only read
 };
 
 using Translation = std::variant<Translated, Refused>;

@@ -53,6 +53,7 @@ std::vector<std::string_view> categories(const CommandSpec& spec) {
         if (spec.group == CommandGroup::SortedSet) names.push_back("@sortedset");
         if (spec.group == CommandGroup::Stream) names.push_back("@stream");
         if (spec.group == CommandGroup::Connection || command) names.push_back("@connection");
+        if (spec.group == CommandGroup::Scripting) names.push_back("@scripting");
         if (spec.group == CommandGroup::Transactions) names.push_back("@transaction");
     }
     if (spec.flags & kPubSub) names.push_back("@pubsub");
@@ -154,7 +155,8 @@ void write_keys(ReplyWriter& out, const Request& request) {
         const auto* found = std::get_if<const CommandSpec*>(&resolved))
         spec = *found;
     if (!spec) return out.error("ERR Invalid command specified");
-    if ((spec->first_key == 0 && !spec->count_at && !spec->lists_streams()) ||
+    if ((spec->first_key == 0 && !spec->count_at && !spec->runs_script() &&
+         !spec->lists_streams()) ||
         spec->by == CommandClass::Message)
         return out.error("ERR The command has no key arguments");
     if (!spec->arity_fits(inner.size()))
@@ -218,6 +220,8 @@ std::string_view group_name(CommandGroup group) {
             return "list";
         case CommandGroup::PubSub:
             return "pubsub";
+        case CommandGroup::Scripting:
+            return "scripting";
         case CommandGroup::Server:
             return "server";
         case CommandGroup::Set:

@@ -232,6 +232,23 @@ void add_geo_targets(const CommandSpec& spec, const Request& request, std::vecto
     }
 }
 
+std::variant<std::vector<size_t>, CommandRefused> keys_of_script(const CommandSpec& spec,
+                                                                 const Request& request) {
+    constexpr size_t kFirst = 3;
+    const auto counted = integer_argument(request[kFirst - 1]);
+    if (const auto* error = std::get_if<ArgumentError>(&counted))
+        return CommandRefused{spec.name.starts_with("fcall") ? "ERR Bad number of keys provided"
+                                                             : error->text};
+    const int64_t count = std::get<int64_t>(counted);
+    if (count < 0) return CommandRefused{"ERR Number of keys can't be negative"};
+    if (static_cast<size_t>(count) > request.size() - kFirst)
+        return CommandRefused{"ERR Number of keys can't be greater than number of args"};
+    std::vector<size_t> keys(static_cast<size_t>(count));
+    for (size_t i = 0; i < keys.size(); ++i)
+        keys[i] = kFirst + i;
+    return keys;
+}
+
 // The keys behind STORE. That word may also be the argument of another option.
 void add_sort_targets(const Request& request, std::vector<size_t>& keys) {
     for (size_t i = 2; i + 1 < request.size(); ++i) {
@@ -262,6 +279,7 @@ std::variant<std::vector<size_t>, CommandRefused> listed_streams(const Request& 
 std::variant<std::vector<size_t>, CommandRefused> key_positions(const CommandSpec& spec,
                                                                 const Request& request) {
     if (spec.lists_streams()) return listed_streams(request);
+    if (spec.runs_script()) return keys_of_script(spec, request);
     std::vector<size_t> keys;
     const auto n = static_cast<int64_t>(request.size());
     const int64_t last = spec.last_key < 0 ? n + spec.last_key : spec.last_key;

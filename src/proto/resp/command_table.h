@@ -144,6 +144,7 @@ enum class CommandGroup : uint8_t {
     HyperLogLog,
     List,
     PubSub,
+    Scripting,
     Server,
     Set,
     SortedSet,
@@ -185,6 +186,10 @@ struct CommandSpec {
     constexpr bool arity_fits(size_t arguments) const {
         const auto n = static_cast<int64_t>(arguments);
         return arity >= 0 ? n == arity : n >= -arity;
+    }
+    // EVAL and its like, whose third word counts the keys behind it.
+    constexpr bool runs_script() const {
+        return group == CommandGroup::Scripting && flags & kMovableKeys;
     }
     // "config|get" -> "get"; "get" -> "get".
     constexpr std::string_view short_name() const { return name.substr(name.find('|') + 1); }

@@ -6,7 +6,7 @@
 namespace asterias::resp {
 namespace {
 
-constexpr std::string_view kScripts = "there are no scripts and no functions";
+constexpr std::string_view kScripts = "there is no debugger for scripts";
 constexpr std::string_view kUnsupportedSlots =
     "there are no hash slots, and every node accepts commands on every key";
 constexpr std::string_view kSentinel =
@@ -28,29 +28,7 @@ constexpr std::string_view kShutdown = "a node is stopped with SIGTERM, not by c
 
 constexpr UnsupportedCommand kUnsupportedTable[] = {
     {"pfselftest", "a node does not run tests of itself"},
-    {"eval", kScripts},
-    {"eval_ro", kScripts},
-    {"evalsha", kScripts},
-    {"evalsha_ro", kScripts},
-    {"fcall", kScripts},
-    {"fcall_ro", kScripts},
-    {"function", kScripts},
-    {"function|delete", kScripts},
-    {"function|dump", kScripts},
-    {"function|flush", kScripts},
-    {"function|help", kScripts},
-    {"function|kill", kScripts},
-    {"function|list", kScripts},
-    {"function|load", kScripts},
-    {"function|restore", kScripts},
-    {"function|stats", kScripts},
-    {"script", kScripts},
     {"script|debug", kScripts},
-    {"script|exists", kScripts},
-    {"script|flush", kScripts},
-    {"script|help", kScripts},
-    {"script|kill", kScripts},
-    {"script|load", kScripts},
     {"asking", kUnsupportedSlots},
     {"cluster", kUnsupportedSlots},
     {"cluster|addslots", kUnsupportedSlots},

@@ -104,6 +104,7 @@ private:
     EpollShard(Common& common, ShardId id, Poller poller, Fd wake);
 
     WallTime wall() const override { return wall_now(); }
+    Stopwatch stopwatch() const override { return monotonic_now; }
     uint64_t next() override;
     void on_ready(uint32_t events) override;
 

@@ -83,6 +83,8 @@ public:
     //
     // Threading: everything runs on one shard. `done` may call execute().
     virtual void execute(Request request, Completion done) = 0;
+    // True if the command would go to the keyspace `default` at once. So does one without keys.
+    virtual bool goes_to_default(const kv::Command&) const { return true; }
     // The number of unanswered commands that have waited for some time because there is no leader,
     // or because it does not respond. This is a hint that no replies to them are near. Cheap.
     virtual size_t stranded() const { return 0; }

@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <set>
 
-#include "base/check.h"
 #include "base/mutant.h"
 #include "core/catalogue/boundary.h"
 #include "core/store/span.h"
@@ -66,10 +65,19 @@ Router::Wanted Router::look_at(const kv::Command& command) const {
         wanted.crosses |= catalogue_.keyspaces.size() > 1;
         wanted.keyspace = &catalogue_.keyspaces.front();
     }
-    CHECK(wanted.keyspace, "a command names its keys, or means all");
+    // A script need not name a key.
+    if (!wanted.keyspace) wanted.keyspace = &catalogue_.keyspaces.front();
     // Where keys are that wait is not known yet.
     wanted.crosses &= !wanted.waits;
     return wanted;
+}
+
+bool Router::goes_to_default(const kv::Command& command) const {
+    bool has_keys = false;
+    command.for_each_key([&has_keys](const Bytes&) { has_keys = true; });
+    if (!has_keys) return true;
+    const Wanted wanted = look_at(command);
+    return !wanted.waits && wanted.keyspace == &catalogue_.keyspaces.front();
 }
 
 std::string Router::why_it_crosses(const kv::Command& command) const {

@@ -75,6 +75,7 @@ public:
     ~Router() override;
 
     void execute(execute::Request request, execute::Completion done) override;
+    bool goes_to_default(const kv::Command& command) const override;
     size_t stranded() const override { return stranded_; }
     bool crowded() const override;
     // To that group, whichever keys it names; `request.command.keyspace` is filled in already. No

@@ -156,6 +156,9 @@ kv::Reply run_local(Client& client, const resp::CommandSpec& spec, const resp::R
         case CommandId::Command:
             return from_table(
                 [&](auto& writer) { resp::write_command_reply(writer, spec, request); });
+        case CommandId::Function:
+        case CommandId::Script:
+            return help_of(spec.container);
         case CommandId::Memory:
             return memory(gateway, spec);
         case CommandId::Object:

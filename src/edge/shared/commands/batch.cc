@@ -124,7 +124,7 @@ std::variant<Batch::Prepared, Refused> Batch::prepare(Client& client, std::vecto
             batch.parts_.emplace_back(std::move(part));
             continue;
         }
-        auto translated = translate_part(part, database, gateway.limits());
+        auto translated = translate_part(part, database, gateway.limits(client.user));
         if (auto* refused = std::get_if<Refused>(&translated)) {
             batch.parts_.emplace_back(NotRun{std::move(refused->text), part.spec});
             continue;

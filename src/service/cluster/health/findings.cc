@@ -66,6 +66,12 @@ public:
                 "writes are refused, because the keyspace has reached its maximum size",
                 "Delete keys, or run asterias keyspace set with a larger --bytes-max, or with "
                 "--evict.");
+        if (g.script_timed_out)
+            say(g.group, Severity::Warning,
+                "a script was ended at script-timeout in the last five minutes, and other commands "
+                "waited for it",
+                "Find the script with SLOWLOG GET on the node of its client. Let it do less at a "
+                "time, or raise script-timeout.");
         if (!g.stopped && !g.damage.empty()) damaged(g);
         if (g.stopped)
             stopped(g);

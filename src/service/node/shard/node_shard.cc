@@ -42,7 +42,7 @@ NodeShard::NodeShard(port::Shard& shard, const Identity& identity, CataloguePtr 
       peers_(context_, catalogue_),
       raft_(context_, catalogue_, replicas_),
       commands_(context_, catalogue_, replicas_, peers_),
-      host_(context_, catalogue_, replicas_, raft_, commands_),
+      host_(context_, catalogue_, replicas_, raft_, commands_, messages_),
       replicas_(context_, catalogue_, host_),
       router_(shard, identity.node, routes_of(*catalogue_.known()),
               members_of(identity.founding, *catalogue_.known()), commands_, options.router,

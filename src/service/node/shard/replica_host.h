@@ -4,6 +4,7 @@
 
 #include "service/node/shard/command_traffic.h"
 #include "service/node/shard/raft_traffic.h"
+#include "service/pubsub/messages.h"
 
 namespace asterias::node {
 
@@ -11,12 +12,13 @@ class ReplicaHost final : public replica::Host {
 public:
     // The arguments outlive this object.
     ReplicaHost(const ShardContext& context, CatalogueFollower& catalogue, ReplicaSet& replicas,
-                RaftTraffic& raft, CommandTraffic& commands)
+                RaftTraffic& raft, CommandTraffic& commands, pubsub::Messages& messages)
         : self_(context.identity.node),
           catalogue_(catalogue),
           replicas_(replicas),
           raft_(raft),
           commands_(commands),
+          messages_(messages),
           copy_rate_(context.options.balance.rate) {}
 
     void set_copy_rate(uint64_t rate) { copy_rate_ = rate; }
@@ -45,6 +47,15 @@ private:
     void on_watched(GroupId, const Bytes& record, LogIndex) override {
         catalogue_.on_record(record);
     }
+    static pubsub::Kind kind_of(const kv::Published& message) {
+        return message.to_shard_channel ? pubsub::Kind::Shard : pubsub::Kind::Channel;
+    }
+    void publish(const kv::Published& message) override {
+        messages_.publish({kind_of(message), message.channel, message.payload}, [](uint64_t) {});
+    }
+    uint64_t count_listeners(const kv::Published& message) const override {
+        return messages_.listeners(kind_of(message), message.channel.view());
+    }
     NodeId self() const override { return self_; }
     uint64_t copy_rate() const override { return copy_rate_; }
     kv::Level level() const override { return catalogue_.known()->level; }
@@ -59,6 +70,7 @@ private:
     ReplicaSet& replicas_;
     RaftTraffic& raft_;
     CommandTraffic& commands_;
+    pubsub::Messages& messages_;
     uint64_t copy_rate_;
 };
 

@@ -21,6 +21,8 @@ bool is_record(std::string_view key) {
     return space == kv::Space::Data || space == kv::Space::Requests;
 }
 
+bool is_script(std::string_view key) { return key[0] == static_cast<char>(kv::Space::Scripts); }
+
 Bytes in_space(kv::Space space, std::string_view rest) {
     return Bytes::copy(static_cast<char>(space) + std::string(rest));
 }
@@ -163,7 +165,7 @@ void Overlay::put(std::span<const kv::Write> writes, LogIndex index) {
         const auto first = write++;
         const std::string_view key = first->key.view();
         if (key[0] == static_cast<char>(kv::Space::Garbage)) forget_collection(first->key);
-        if (!is_record(key) && !kv::is_element(key)) continue;
+        if (!is_record(key) && !kv::is_element(key) && !is_script(key)) continue;
         if (!first->until.empty()) {
             remove_range(*first, index);
             continue;
@@ -191,8 +193,9 @@ void Overlay::put(std::span<const kv::Write> writes, LogIndex index) {
 
 void Overlay::remove_range(const kv::Write& write, LogIndex index) {
     const Bytes &from = write.key, &to = write.until;
-    if (kv::is_element(from.view())) {
-        if (from.size() <= kv::kDataPrefixBytes) return elements_.forget(from, to, kStepsMost);
+    if (!is_record(from.view())) {
+        if (from.size() <= kv::kDataPrefixBytes && !is_script(from.view()))
+            return elements_.forget(from, to, kStepsMost);
         elements_.put_nothing(from, to, index);
         unwritten_.push_back({index, from, to});
         return;

@@ -1,5 +1,5 @@
 // service/replica/cache/overlay.h: what a leader knows of its group's state without asking the
-// engine: records of keys, results of requests, and elements of collections.
+// engine: records of keys, results of requests, elements of collections, and stored scripts.
 //
 // 1. Every write that the leader proposes goes through it, so what it has is never out of date.
 // 2. A write stays at least until the engine has it. While the engine takes none, that also holds

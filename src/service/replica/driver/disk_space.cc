@@ -57,6 +57,7 @@ bool DiskSpace::refuses(const Incoming& request, const Round& round) const {
 // Once it is known what it puts into the log: a new deadline brings a large value with it.
 bool DiskSpace::refuses(const Incoming& request, const kv::Evaluation& evaluation,
                         size_t entry_bytes) const {
+    if (evaluation.grows) return true;
     size_t stored = 0;
     for (const kv::Write& write : evaluation.writes)
         stored += write.record.size();

@@ -8,6 +8,7 @@
 #include "base/metrics.h"
 #include "core/catalogue/catalogue.h"
 #include "core/session/session.h"
+#include "core/store/evaluation.h"
 #include "journal/journal.h"
 #include "port/engine.h"
 #include "port/shard.h"
@@ -82,6 +83,9 @@ public:
     // Asks for run() at the end of this turn; once until that run() begins.
     virtual void wake(GroupId group) = 0;
     virtual NodeId self() const = 0;
+    // The messages of scripts. Must not call the replica.
+    virtual void publish(const kv::Published&) {}
+    virtual uint64_t count_listeners(const kv::Published&) const { return 0; }
     // Bytes per second at which a new copy is filled, or 0 for no limit.
     virtual uint64_t copy_rate() const { return 0; }
     // What the catalogue says, as far as it is known here.

@@ -270,6 +270,7 @@ Status Replica::status() const {
                  applier_->is_witness()};
     s.commands = evaluator_->evaluated();
     s.over_quota = evaluator_->quota().is_full();
+    s.script_timed_out = evaluator_->scripting().has_timed_out();
     s.bytes = evaluator_->quota().bytes();
     s.restoring = applier_->boundary().restoring.label;
     if (!group_->core) s.raft.membership = applier_->applied().membership;

@@ -58,7 +58,8 @@ struct Status {
     // the others lost, it could not bring that one up to date (rule 46).
     bool tail_dropped = false;
     bool over_quota = false;  // it leads, and refuses writes because its keyspace is too large
-    std::string restoring{};  // the label of an unfinished restore
+    bool script_timed_out = false;    // in the last minutes, while it led
+    std::string restoring{};          // the label of an unfinished restore
     std::optional<uint64_t> bytes{};  // of its keyspace, if it leads and has counted them
     uint64_t commands = 0;            // that this node has evaluated for the group
 };

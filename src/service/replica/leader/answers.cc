@@ -65,8 +65,11 @@ void Answers::answer_committed(LogIndex applied) {
     for (auto& p : proposed_) {
         if (p.index > commit) break;
         if (std::exchange(p.answered, true)) continue;
-        for (auto& w : p.writes)
+        for (auto& w : p.writes) {
+            for (const kv::Published& message : std::exchange(w.published, {}))
+                group_.parts.host.publish(message);
             group_.answer(w.origin, group_.done(w.reply, p.index));
+        }
     }
     while (!proposed_.empty() && proposed_.front().answered && proposed_.front().index <= applied) {
         if (!overtaken_.empty())

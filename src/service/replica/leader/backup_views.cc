@@ -26,6 +26,7 @@ public:
         TRY(read_elements(view));
         TRY(read_keys(view, kv::data_prefix(keyspace_)));
         TRY(read_keys(view, kv::request_key(keyspace_, "")));
+        TRY(read_keys(view, kv::script_key(keyspace_, "")));
         return full() ? wire::Writer().bytes(next_key_).bytes(next_element_).take() : Bytes();
     }
     Bytes take_items() { return items_.take(); }

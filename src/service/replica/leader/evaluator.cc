@@ -9,6 +9,7 @@
 #include "core/store/items.h"
 #include "core/store/request_result.h"
 #include "facet/all/evaluate.h"
+#include "facet/script/call.h"
 #include "service/execute/execute.h"
 #include "service/execute/fingerprint.h"
 #include "service/replica/leader/deadline_index.h"
@@ -102,7 +103,10 @@ size_t logged_bytes(const std::vector<kv::Write>& writes) {
 // What it adds to an entry at most: its effects, its session's head, and the answer that the
 // session table keeps.
 size_t logged_bytes(const kv::Evaluation& evaluation) {
-    return logged_bytes(evaluation.writes) + 64 +
+    size_t published = 0;  // they are held as long as the entry
+    for (const kv::Published& message : evaluation.published)
+        published += sizeof message + message.channel.size() + message.payload.size();
+    return logged_bytes(evaluation.writes) + 64 + published +
            std::min(kv::kStoredReplyBytesMax, evaluation.reply.content_bytes());
 }
 
@@ -117,7 +121,9 @@ Evaluator::Evaluator(Group& group, Applier& applier, const DiskSpace& space)
       answers_(group),
       queue_(group, applier, space, answers_),
       lookups_(group, overlay_, queue_.all()),
-      offload_(group, overlay_, answers_, std::bind_front(&Queue::answer_expired, &queue_)),
+      scripting_(group),
+      offload_(group, overlay_, answers_, scripting_,
+               std::bind_front(&Queue::answer_expired, &queue_)),
       quota_(group, overlay_),
       removals_(group, applier, quota_,
                 [this](const Bytes& key) {
@@ -156,6 +162,8 @@ void Evaluator::lose_leadership() {
     answers_.lose(lost);
     spans_.lose(lost);
     offload_.lose(lost);
+    scripting_.lose();
+    unnamed_writer_.reset();
     queue_.lose();
     lookups_.lose();
     applier_.drop_overlay();
@@ -272,7 +280,7 @@ void Evaluator::give_up(const Round& round) {
 void Evaluator::log_removals(Round& round) {
     // The records of the command at the head of the queue stay as they were read.
     const std::vector<Bytes>& held = lookups_.head().keys;
-    if (held.size() > kHeldKeysMax) return;
+    if (held.size() > kHeldKeysMax || !unnamed_writer_.expired()) return;
     for (size_t n = 0; n < kRemovalsMax && round.bytes < kRemovalBytesMax &&
                        round.work < kRoundWorkMax / 2 && !removals_.empty();
          ++n) {
@@ -483,7 +491,7 @@ Evaluator::Step Evaluator::settle(Incoming& request, kv::Evaluation evaluation, 
     const NewCollections fresh(group_.id(),
                                request.work ? request.work->context.revision : round.revision());
     Weight weight = quota_.weigh(evaluation.writes, fresh, round.work);
-    const Quota::Verdict verdict = quota_.judge(request.command, weight);
+    const Quota::Verdict verdict = quota_.judge(request.command, evaluation, weight);
     if (verdict == Quota::Verdict::Refused) {
         evaluation = {keyspace_full(group_), {}};
         weight = {};
@@ -539,6 +547,8 @@ kv::Evaluation Evaluator::evaluate_head(Incoming& request,
             return catalogue::evaluate(bounds(), command, place, context).evaluation;
         return kv::evaluate(command, lookups_.head().keys, records, context);
     };
+    const Scripting::OnLoop scripts(scripting_, command, bounds(), round.work);
+    context.scripts = scripts.host();
     kv::Evaluation evaluation = evaluate_trapped(std::cref(evaluate), context.level);
     round.work += evaluation.work + view.work();
     stands_on = std::max(stands_on, view.stands_on());
@@ -569,11 +579,13 @@ Evaluator::Step Evaluator::evaluate_elsewhere(Incoming& request, std::vector<kv:
     // It cannot be told afterwards whether the keys that a command does not name have changed.
     const bool exclusive = !may_be_overtaken(request) || request.spoiled >= kSpoiledMax ||
                            (!reads && kv::reads_unnamed_keys(request.command));
-    if (offload_.has_thread(is_long)) {
+    const bool needs_long_thread = is_long || kv::uses_scripts(request.command);
+    if (offload_.has_thread(needs_long_thread)) {
         auto work = std::make_shared<Work>(request.command, lookups_.head(), std::move(records),
                                            context_of(request, round), overlay_,
                                            served_keys(request.command), is_long);
         work->context.random = group_.parts.shard.entropy().next();
+        work->scripts = scripting_.lend(request.command, bounds(), false);
         if (reads) {
             evaluated_.add();
             const LogIndex newest = round.effects.writes.empty() ? round.index.prev() : round.index;
@@ -584,10 +596,11 @@ Evaluator::Step Evaluator::evaluate_elsewhere(Incoming& request, std::vector<kv:
         }
         ++round.commands;  // the revision is that of the work
         request.work = work;
+        if (kv::reads_unnamed_keys(request.command)) unnamed_writer_ = work;
         offload_.evaluate(std::move(work));
     }
     if (exclusive) lookups_.look_ahead();
-    const Need thread = is_long ? Need::LongThread : Need::Thread;
+    const Need thread = needs_long_thread ? Need::LongThread : Need::Thread;
     queue_.hold(exclusive, request.work ? Need::Nothing : thread);
     return Step::InLane;
 }
@@ -655,7 +668,8 @@ void Evaluator::log_write(const Incoming& request, kv::Evaluation evaluation, Ne
     }
     round.write_bytes += evaluation.reply.content_bytes();
     round.writes.push_back({request.origin, request.session, request.sequence,
-                            std::move(evaluation.reply), overtaken});
+                            std::move(evaluation.reply), overtaken,
+                            std::move(evaluation.published)});
 }
 
 }  // namespace asterias::replica

@@ -17,6 +17,7 @@ public:
     Answers& answers() { return answers_; }
     Spans& spans() { return spans_; }
     Removals& removals() { return removals_; }
+    const Scripting& scripting() const { return scripting_; }
     const Quota& quota() const { return quota_; }
 
     void evaluate_queue();
@@ -75,12 +76,16 @@ private:
     Answers answers_;
     Queue queue_;
     Lookups lookups_;
+    Scripting scripting_;
     Offload offload_;
     Quota quota_;
     Removals removals_;
     Spans spans_;
     catalogue::Boundary proposed_bounds_;
     LogIndex bounds_since_;  // the entry that has them, or 0 if this leader proposed none
+    // A write on another thread that may use keys which it does not name. While it is under way no
+    // key is removed, or it could write back a record whose elements have become garbage.
+    std::weak_ptr<Work> unnamed_writer_;
     kv::Deletions deletions_;
     Term deletions_of_;      // the leadership that they were begun in
     size_t full_at_ = 0;     // if not 0, the head waits until fewer bytes are proposed

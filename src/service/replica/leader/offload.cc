@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "core/store/well_formed.h"
 #include "facet/all/evaluate.h"
+#include "facet/script/call.h"
 
 namespace asterias::replica {
 namespace {
@@ -40,7 +41,7 @@ Work::Work(kv::Command evaluated, const Head& head, std::vector<kv::Record> foun
       deletions(*of_round.deletions),
       frozen(freeze_for(*this, overlay, takes_long)),
       served(std::move(served_keys)),
-      is_long(takes_long) {
+      is_long(takes_long || kv::uses_scripts(command)) {
     for (size_t i = 0; i < records.size(); ++i)
         present.push_back(head.found[i].value.has_value());
 }
@@ -49,6 +50,8 @@ void Work::evaluate(port::EngineSnapshot& engine) {
     FrozenView elements(frozen, engine, {context.group, context.revision}, served);
     context.view = &elements;
     context.deletions = &deletions;
+    context.scripts = scripts.get();
+    if (scripts && scripts->clock) scripts->began_at = scripts->clock();
     std::vector<const kv::Record*> found(records.size());
     for (size_t i = 0; i < records.size(); ++i)
         if (present[i]) found[i] = &records[i];
@@ -112,6 +115,7 @@ port::Task<> Offload::run(std::shared_ptr<Work> work, uint64_t read) {
     if (work->damage && !group_.stopped())
         group_.stop("the engine cannot read a collection", *work->damage);
     if (group_.stopped()) co_return;
+    if (work->scripts) scripting_.take_back(*work->scripts, true);
     overlay_.adopt(std::exchange(work->frozen, {}));
     work->is_done = true;
     group_.wake();

@@ -11,6 +11,7 @@
 
 #include "service/replica/leader/answers.h"
 #include "service/replica/leader/lookups.h"
+#include "service/replica/leader/scripting.h"
 #include "service/replica/leader/views.h"
 
 namespace asterias::replica {
@@ -41,7 +42,8 @@ struct Work {
     kv::Deletions deletions;
     Overlay::Frozen frozen;
     ServedKeys served;
-    const bool is_long;  // as in kv::MustWait
+    const bool is_long;  // as in kv::MustWait, or it has a script, which may become long
+    std::unique_ptr<kv::ScriptHost> scripts;  // lent by Scripting
     std::shared_ptr<port::EngineSnapshot> view;
     kv::Evaluation evaluation;
     std::optional<Error> damage;
@@ -52,10 +54,12 @@ struct Work {
 
 class Offload {
 public:
-    Offload(Group& group, Overlay& overlay, Answers& answers, AnswerExpired answer_expired)
+    Offload(Group& group, Overlay& overlay, Answers& answers, Scripting& scripting,
+            AnswerExpired answer_expired)
         : group_(group),
           overlay_(overlay),
           answers_(answers),
+          scripting_(scripting),
           answer_expired_(std::move(answer_expired)) {}
 
     // The two calls below require this. The group is woken when it becomes true again.
@@ -78,6 +82,7 @@ private:
     Group& group_;
     Overlay& overlay_;
     Answers& answers_;
+    Scripting& scripting_;
     const AnswerExpired answer_expired_;
     std::map<uint64_t, LongRead> long_reads_;
     uint64_t next_read_ = 1;

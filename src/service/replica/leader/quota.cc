@@ -61,8 +61,10 @@ void Quota::note(Weight weight) {
     meter_.note(std::move(weight));
 }
 
-Quota::Verdict Quota::judge(const kv::Command& command, const Weight& weight) {
-    if (!meter_.is_started() || weight.growth <= 0 || command.for_group() || !command.grows())
+Quota::Verdict Quota::judge(const kv::Command& command, const kv::Evaluation& evaluation,
+                            const Weight& weight) {
+    if (!meter_.is_started() || weight.growth <= 0 || command.for_group() ||
+        !(command.grows() || evaluation.grows))
         return Verdict::Taken;
     const Verdict verdict = verdict_of(weight);
     if (verdict != Verdict::Waits) return verdict;

@@ -39,7 +39,8 @@ public:
     bool take_news();
 
     enum class Verdict : uint8_t { Taken, Waits, Refused };
-    Verdict judge(const kv::Command& command, const Weight& weight);
+    Verdict judge(const kv::Command& command, const kv::Evaluation& evaluation,
+                  const Weight& weight);
     // A command that was told to wait may get another verdict now.
     bool has_changed() const { return state() != waited_in_ || group_.now() >= retry_at_; }
     // A key is to be evicted now.

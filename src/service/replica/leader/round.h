@@ -15,6 +15,7 @@ struct PendingWrite {
     uint64_t sequence;
     kv::Reply reply;
     bool overtaken = false;  // higher numbers of its session may stand before it
+    std::vector<kv::Published> published{};
 };
 struct PendingRead {
     Origin origin;

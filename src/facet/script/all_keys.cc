@@ -1,0 +1,138 @@
+// DBSIZE, KEYS, RANDOMKEY and SCAN in a script. They see the keys of its keyspace, with its writes.
+#include <charconv>
+
+#include "base/glob.h"
+#include "base/hash.h"
+#include "base/prng.h"
+#include "core/store/span.h"
+#include "facet/script/script_run.h"
+
+namespace asterias::kv {
+namespace {
+
+constexpr size_t kKeysInStep = 128;
+constexpr uint64_t kKeyWork = 256;
+constexpr std::string_view kLostPlace =
+    "ERR this cursor is unknown: a script takes only cursors that scripts have received, until the "
+    "leader changes. Start again with cursor 0";
+
+struct Walk {
+    std::string_view pattern = "*";
+    Bytes from{};             // a user key
+    size_t most = SIZE_MAX;   // keys to look at
+    std::string_view type{};  // or empty for all
+};
+
+// Calls `take` with each key that is wanted. Returns the user key to go on with, unless it is done.
+template <typename Take>
+std::optional<Bytes> walk_keys(ScriptRun& script, Walk walk, Take take) {
+    // On the loop, a range does not show the keys that the engine has not received yet.
+    if (script.host.is_on_loop) throw MustWait{};
+    Sequence& sequence = *script.host.sequence;
+    const Glob pattern(walk.pattern);
+    const std::string_view fixed = walk.pattern.substr(0, walk.pattern.find_first_of("*?[\\"));
+    const Bytes end = after_prefix(data_key(script.keyspace, script.database, fixed));
+    Bytes from = data_key(script.keyspace, script.database, std::max(fixed, walk.from.view()));
+    while (from < end) {
+        if (walk.most == 0) return from.suffix(kDataPrefixBytes);
+        const size_t wanted = std::min(walk.most, kKeysInStep);
+        const std::vector<Pair> found = sequence.records().range(from, end, wanted, Direction::Up);
+        for (const auto& [engine_key, record] : found) {
+            const Bytes key = engine_key.suffix(kDataPrefixBytes);
+            uint64_t steps = 0;
+            const bool matches = pattern.matches(key.view(), steps);
+            script.spend(kKeyWork + 4 * steps);
+            if (!matches || !sequence.records().serves(key.view())) continue;
+            // A key that is past a deadline is deleted, so that no later leader shows it.
+            if (const int64_t due = due_of(record.view()); due && due <= script.context.now_ms)
+                if (!sequence.run({{.op = Op::Exists, .database = script.database, .keys = {key}}})
+                         .integer)
+                    continue;
+            if (walk.type.empty() ||
+                resp::equals_ignoring_case(walk.type, name_of(type_of(record.view()))))
+                take(key);
+        }
+        if (found.size() < wanted) break;
+        walk.most -= wanted;
+        from = next_key(found.back().key);
+    }
+    return std::nullopt;
+}
+
+std::pair<Reply, std::optional<Bytes>> list_keys(ScriptRun& script, const Walk& walk) {
+    if (walk.pattern.size() > kGlobBytesMax) return {Reply::error(kGlobTooLong), {}};
+    Reply keys = Reply::list();
+    size_t bytes = 0;
+    auto next = walk_keys(script, walk, [&](const Bytes& key) {
+        bytes += sizeof(Reply) + key.size();
+        if (bytes > kSpanReplyBytesMax) throw Aborted{Reply::error(kSpanReplyTooLong)};
+        keys.items.push_back(Reply::bulk(Bytes::copy(key.view())));
+    });
+    return {std::move(keys), std::move(next)};
+}
+
+// It has at most 14 digits, which Lua prints exactly.
+uint64_t cursor_of(const Bytes& place) { return stable_hash(place.view()) >> 18 | 1; }
+
+std::optional<Bytes> take_place(ScriptHost& host, uint64_t cursor) {
+    if (cursor == 0) return Bytes();
+    if (const auto own = host.places.find(cursor); own != host.places.end()) {
+        constexpr size_t kPlacesMost = 16;  // a script may use a cursor twice
+        Bytes place = own->second;
+        if (host.places.size() > kPlacesMost) host.places.erase(own);
+        return place;
+    }
+    if (!host.known_places || !host.known_places->contains(cursor)) return std::nullopt;
+    return host.known_places->at(cursor);
+}
+
+Reply scan_keys(ScriptRun& script, const resp::Request& words) {
+    uint64_t cursor = 0;
+    const std::string_view digits = words[1].view();
+    const auto [end, error] = std::from_chars(digits.begin(), digits.end(), cursor);
+    if (error != std::errc() || end != digits.end()) return Reply::error("ERR invalid cursor");
+    Walk walk{.most = 10};
+    for (size_t i = 2; i < words.size(); i += 2) {
+        if (i + 1 == words.size()) return Reply::error(kSyntaxError);
+        const Bytes& value = words[i + 1];
+        if (int64_t count = 0; is_word(words[i], "count")) {
+            if (!parse_integer(value.view(), count)) return Reply::error(kNotInteger);
+            if (count < 1) return Reply::error(kSyntaxError);
+            walk.most = std::min(static_cast<size_t>(count), kScanCountMax);
+        } else if (is_word(words[i], "match")) {
+            walk.pattern = value.view();
+        } else if (is_word(words[i], "type")) {
+            walk.type = value.view();
+        } else {
+            return Reply::error(kSyntaxError);
+        }
+    }
+    auto place = take_place(script.host, cursor);
+    if (!place) return Reply::error(kLostPlace);
+    walk.from = std::move(*place);
+    auto [keys, next] = list_keys(script, walk);
+    if (keys.kind == Reply::Kind::Error) return std::move(keys);
+    cursor = next ? cursor_of(*next) : 0;
+    if (next) script.host.places[cursor] = std::move(*next);
+    Reply reply = Reply::list();
+    reply.items.push_back(Reply::bulk(Bytes::copy(std::to_string(cursor))));
+    reply.items.push_back(std::move(keys));
+    return reply;
+}
+
+}  // namespace
+
+Reply read_all_keys(ScriptRun& script, const resp::CommandSpec& spec, const resp::Request& words) {
+    if (spec.id == resp::CommandId::Scan) return scan_keys(script, words);
+    if (spec.id == resp::CommandId::Keys)
+        return list_keys(script, {.pattern = words[1].view()}).first;
+    Prng random(script.seed());
+    uint64_t count = 0;
+    Reply chosen = Reply::nil();
+    walk_keys(script, {}, [&](const Bytes& key) {
+        if (random.below(++count) == 0) chosen = Reply::bulk(key);
+    });
+    return spec.id == resp::CommandId::DbSize ? Reply::number(static_cast<int64_t>(count)) : chosen;
+}
+
+}  // namespace asterias::kv

@@ -1,0 +1,34 @@
+// facet/script/budget.h: the part of lua::Host that every use of Lua has. It moves long work off
+// the event loop, and ends it at script-timeout. All scripts of a transaction share that time.
+#pragma once
+
+#include "core/store/run.h"
+#include "facet/script/host.h"
+
+namespace asterias::kv {
+
+// It runs no commands, which is enough to compile a script or to load a library.
+class TimedHost : public lua::Host {
+public:
+    // `activity` names what has timed out. Requires: the first value of the command is its terms.
+    TimedHost(const Run& run, std::string_view activity);
+    virtual ~TimedHost() = default;
+
+    // Throws MustWait and Aborted.
+    void spend(uint64_t work) final;
+    Reply call(const resp::Request& words) override;
+    std::optional<bool> may_call(const resp::Request&) override { return false; }
+    void log(bool is_warning, std::string_view text) final;
+    uint64_t seed() final { return context.random + host.work; }
+
+    lua::Interpreter& interpreter(bool reads_only) const;
+
+    const Context& context;
+    ScriptHost& host;
+    const TranslateLimits limits;
+
+private:
+    const std::string_view activity_;
+};
+
+}  // namespace asterias::kv

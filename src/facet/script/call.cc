@@ -1,0 +1,77 @@
+#include "facet/script/call.h"
+
+#include "base/check.h"
+#include "facet/lua/interpreter.h"
+
+namespace asterias::kv {
+namespace {
+
+Bytes terms_of(const TranslateLimits& limits) {
+    wire::Writer out(24);
+    out.varint(limits.key_bytes_max).varint(limits.value_bytes_max).u16(limits.databases);
+    return out.u32(limits.script_timeout_ms).u8(limits.reads_only).take();
+}
+
+Command command_of_row(resp::CommandId id, std::vector<Bytes> values) {
+    return {.op = Op::Call, .number = resp::command_spec(id).call, .values = std::move(values)};
+}
+
+}  // namespace
+
+TranslateLimits decode_terms(const Bytes& terms) {
+    wire::Reader in(terms);
+    const TranslateLimits limits{std::min<size_t>(in.varint(), kEffectsBytesMax),
+                                 std::min<size_t>(in.varint(), kValueBytesMax), in.u16(), in.u32(),
+                                 in.u8() != 0};
+    CHECK(in.ok(), "a gateway sends its limits with a script");
+    return limits;
+}
+
+Translation parse_script_call(const CommandWords& asked) {
+    auto found = resp::key_positions(asked.spec, asked.words);
+    if (auto* refused = std::get_if<resp::CommandRefused>(&found))
+        return Refused{std::move(refused->text)};
+    constexpr size_t kFirstKey = 3;
+    const size_t keys = std::get<std::vector<size_t>>(found).size();
+    Translated made = asked.on_keys(Op::Call, kFirstKey, keys);
+    Command& command = made.command;
+    // The form that only reads has the next number.
+    command.number = asked.spec.call + (asked.limits.reads_only && asked.spec.flags & resp::kWrite);
+    if (asked.words[1].size() > kScriptBytesMax) return Refused{std::string(kScriptTooLong)};
+    command.values.reserve(asked.words.size() - keys);
+    command.values.push_back(terms_of(asked.limits));
+    command.values.emplace_back();
+    const bool has_text = named_by(command) == NamedBy::Text;
+    command.values.push_back(has_text ? asked.words[1]
+                                      : Bytes::copy(lua::lower_case(asked.words[1].view())));
+    for (const Bytes& argument : asked.words.arguments().subspan(kFirstKey + keys))
+        command.values.push_back(argument);
+    return made;
+}
+
+Translation parse_load(const CommandWords& asked) {
+    Translation made = as_call(asked);
+    std::get<Translated>(made).command.values[kScriptTerms] = terms_of(asked.limits);
+    return made;
+}
+
+Command ask_for_source(const Command& call) {
+    using enum resp::CommandId;
+    return command_of_row(named_by(call) == NamedBy::Function ? FunctionShow : ScriptShow,
+                          {Bytes::literal("show"), call.values[kScriptName]});
+}
+
+Bytes attachment_of(const Reply& source) {
+    wire::Writer out(source.content_bytes());
+    encode(out, source);
+    return out.take();
+}
+
+Command remember_script(const Command& call) {
+    Command load = command_of_row(resp::CommandId::ScriptLoad,
+                                  {call.values[kScriptTerms], call.values[kScriptName]});
+    load.number2 = kOnlyRemember;
+    return load;
+}
+
+}  // namespace asterias::kv

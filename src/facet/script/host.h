@@ -1,0 +1,62 @@
+// facet/script/host.h: what a leader gives to the evaluation of a command with scripts, and what it
+// learns from it. Threading: the thread of that evaluation.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+
+#include "base/time.h"
+#include "facet/lua/interpreter.h"
+#include "facet/parse/request.h"
+
+namespace asterias::kv {
+
+// A script that only reads never sees the variables of a library that one with more rights has set.
+struct Interpreters {
+    lua::Interpreter writing, reading;
+};
+
+// The commands of one evaluation, each of which sees the writes of those before it.
+class Sequence {
+public:
+    virtual Translation translate(const CommandWords& asked) = 0;
+    // Throws Aborted if the evaluation exceeds a limit.
+    virtual Reply run(const Translated& translated) = 0;
+    virtual void publish(Published message) = 0;
+    // The state with all writes so far. What is put into it stays, whatever the reply is.
+    virtual Layer& records() = 0;
+
+protected:
+    ~Sequence() = default;
+};
+
+// The user key at which a SCAN of a script goes on, by its cursor.
+using ScanPlaces = std::map<uint64_t, Bytes>;
+
+struct ScriptHost {
+    std::shared_ptr<Interpreters> interpreters{};  // made when they are needed
+    // Null if time stands still during an evaluation. Then only counted work ends a script.
+    Instant (*clock)() = nullptr;
+    Instant made_at{}, began_at{};  // by that clock: this object, and the evaluation
+    int64_t made_at_micros = 0;     // wall time
+    bool is_on_loop = false;
+    bool stores_sources = true;   // the keyspace is `default`
+    bool serves_all_keys = true;  // there is no other keyspace
+    std::function<uint64_t(const Published&)> count_listeners{};
+    std::shared_ptr<const ScanPlaces> known_places{};
+
+    Sequence* sequence = nullptr;  // set by evaluate()
+    uint64_t work = 0;
+    bool timed_out = false;
+    struct LogLine {
+        bool is_warning;
+        std::string text;
+    };
+    std::vector<LogLine> lines{};
+    ScanPlaces places{};  // of the cursors that were given out and not used
+
+    Duration since(Instant earlier) const { return clock ? clock() - earlier : Duration(); }
+};
+
+}  // namespace asterias::kv

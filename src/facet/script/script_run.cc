@@ -1,0 +1,154 @@
+#include "facet/script/script_run.h"
+
+#include "facet/script/shebang.h"
+#include "facet/stream/blocking.h"
+
+namespace asterias::kv {
+namespace {
+
+using resp::CommandId;
+
+constexpr std::string_view kNotFromScript = "ERR This Redis command is not allowed from script";
+constexpr size_t kScriptChannelBytesMost = 1024;  // as for PUBLISH of a client
+
+bool is_publish(const resp::CommandSpec& spec) {
+    return spec.id == CommandId::Publish || spec.id == CommandId::SPublish;
+}
+
+bool changes_something(const resp::CommandSpec& spec) {
+    return spec.flags & resp::kWrite || is_publish(spec);
+}
+
+Reply why_unresolved(const resp::Request& words) {
+    if (resp::find_unsupported(words[0].view())) return Reply::error(kNotFromScript);
+    const resp::CommandSpec* spec = resp::find_command(words[0].view());
+    if (spec && words.size() > 1 && !resp::subcommands(*spec).empty())
+        spec = resp::find_command(std::string(spec->name) + '|' + excerpt_of(words[1].view()));
+    return Reply::error(spec ? "ERR Wrong number of args calling Redis command from script"
+                             : "ERR Unknown Redis command called from script");
+}
+
+[[noreturn]] void refuse_foreign_key(const Bytes& key) {
+    std::string shown = excerpt_of(key.view());
+    std::ranges::replace_if(shown, [](char c) { return c < ' ' || c == 0x7f; }, '?');
+    throw Aborted{
+        error_of("CROSSKEYSPACE nothing was done: the script uses the key '" + shown +
+                 "' of another keyspace. A script runs in the keyspace of its KEYS, or in "
+                 "default if it has none")};
+}
+
+}  // namespace
+
+Reply ScriptRun::call(const resp::Request& words) {
+    const auto resolved = resp::resolve_command(words);
+    const auto* found = std::get_if<const resp::CommandSpec*>(&resolved);
+    if (!found) return why_unresolved(words);
+    const resp::CommandSpec& spec = **found;
+    if (spec.flags & resp::kNoScript) return Reply::error(kNotFromScript);
+    if (reads_only && changes_something(spec))
+        return limits.reads_only
+                   ? error_of("NOPERM this user has no permissions to run the '" +
+                              std::string(spec.name) + "' command")
+                   : Reply::error("ERR Write commands are not allowed from read-only scripts.");
+    constexpr uint64_t kCallWork = 512, kWordWork = 128;
+    spend(kCallWork + kWordWork * words.size());
+    return spec.by == resp::CommandClass::Keyed ? call_on_keys(spec, words)
+                                                : call_other(spec, words);
+}
+
+std::optional<bool> ScriptRun::may_call(const resp::Request& words) {
+    const resp::CommandSpec* spec = resp::find_command(words[0].view());
+    if (!spec) return std::nullopt;
+    const auto resolved = resp::resolve_command(words);
+    if (const auto* found = std::get_if<const resp::CommandSpec*>(&resolved)) spec = *found;
+    return !limits.reads_only || !(changes_something(*spec) || spec->flags & resp::kAdmin);
+}
+
+// A command that would wait answers as it does in a transaction.
+Reply ScriptRun::call_on_keys(const resp::CommandSpec& spec, const resp::Request& words) {
+    Sequence& sequence = *host.sequence;
+    const Translation translated = sequence.translate({spec, words, database, limits});
+    if (const auto* refused = std::get_if<Refused>(&translated)) return error_of(refused->text);
+    const Command& command = std::get<Translated>(translated).command;
+    if (spec.lists_streams() && stream_timeout(command))
+        return error_of("ERR " + std::string(spec.name) +
+                        " command is not allowed with BLOCK option from scripts");
+    for (const Bytes& key : command.keys)
+        if (!sequence.records().serves(key.view())) refuse_foreign_key(key);
+    return sequence.run(std::get<Translated>(translated));
+}
+
+Reply ScriptRun::call_other(const resp::CommandSpec& spec, const resp::Request& words) {
+    switch (spec.id) {
+        case CommandId::Ping:
+            if (words.size() > 2) return error_of(resp::wrong_arity(spec));
+            return words.size() == 1 ? Reply::status("PONG") : Reply::bulk(words[1]);
+        case CommandId::Echo:
+            return Reply::bulk(words[1]);
+        case CommandId::Info:
+            return Reply::bulk(
+                Bytes::copy("# Server\r\nredis_version:" + std::string(lua::kRedisVersion) +
+                            "\r\nredis_mode:standalone\r\n"));
+        case CommandId::Time:
+            return time();
+        case CommandId::Select:
+            return select(words[1]);
+        case CommandId::Publish:
+        case CommandId::SPublish:
+            return publish(spec, words);
+        case CommandId::FlushAll:
+        case CommandId::FlushDb:
+            return flush(spec, words);
+        case CommandId::DbSize:
+        case CommandId::Keys:
+        case CommandId::RandomKey:
+        case CommandId::Scan:
+            return read_all_keys(*this, spec, words);
+        default:
+            return Reply::error(kNotFromScript);
+    }
+}
+
+Reply ScriptRun::flush(const resp::CommandSpec& spec, const resp::Request& words) {
+    if (words.size() > 2 ||
+        (words.size() == 2 && !is_word(words[1], "sync") && !is_word(words[1], "async")))
+        return Reply::error(kSyntaxError);
+    if (!host.serves_all_keys)
+        throw Aborted{Reply::error(
+            "CROSSKEYSPACE nothing was done: a script can flush only while there is a single "
+            "keyspace; send the flush as a command of its own")};
+    return host.sequence->run(
+        {{.op = Op::Flush, .database = database, .number = spec.id == CommandId::FlushAll}});
+}
+
+Reply ScriptRun::publish(const resp::CommandSpec& spec, const resp::Request& words) {
+    if (words[1].size() > kScriptChannelBytesMost)
+        return Reply::error(
+            "ERR the name of the channel is longer than 1024 bytes (channel-bytes-max)");
+    if (words[2].size() > limits.value_bytes_max)
+        return error_of("ERR value is longer than value-bytes-max (" +
+                        std::to_string(limits.value_bytes_max) + " bytes)");
+    Published message{spec.id == CommandId::SPublish, words[1], words[2]};
+    const uint64_t listeners = host.count_listeners ? host.count_listeners(message) : 0;
+    host.sequence->publish(std::move(message));
+    return Reply::number(static_cast<int64_t>(listeners));
+}
+
+Reply ScriptRun::select(const Bytes& number) {
+    const auto parsed = resp::database_argument(number, limits.databases);
+    if (const auto* error = std::get_if<resp::ArgumentError>(&parsed)) return error_of(error->text);
+    database = static_cast<uint16_t>(std::get<int64_t>(parsed));
+    return Reply::ok();
+}
+
+// As in Redis, TIME goes on during a script, but keys expire by the time at which it began.
+Reply ScriptRun::time() const {
+    const int64_t micros = std::max(host.made_at_micros, context.now_ms * 1000) +
+                           host.since(host.made_at) / microseconds(1);
+    Reply reply = Reply::list();
+    for (const int64_t part : {micros / 1'000'000, micros % 1'000'000})
+        reply.items.push_back(Reply::bulk(Bytes::copy(std::to_string(part))));
+    return reply;
+}
+
+}  // namespace asterias::kv

@@ -1,0 +1,93 @@
+#include "service/replica/leader/scripting.h"
+
+#include "facet/script/call.h"
+
+namespace asterias::replica {
+namespace {
+
+constexpr size_t kIdleInterpretersMost = 3;  // one for the loop, and one for each long command
+constexpr size_t kScriptCursorsMax = 256;    // script-cursors-max
+constexpr size_t kCountedChannelsMost = 64;
+constexpr size_t kScriptLogLinesMax = 100;  // script-log-lines-max, in a second
+constexpr Duration kTimeoutRemembered = seconds(300);
+
+}  // namespace
+
+std::unique_ptr<kv::ScriptHost> Scripting::lend(const kv::Command& command,
+                                                const catalogue::Boundary& bounds, bool on_loop) {
+    if (!kv::uses_scripts(command)) return nullptr;
+    auto host = std::make_unique<kv::ScriptHost>();
+    if (!idle_.empty()) {
+        host->interpreters = std::move(idle_.back());
+        idle_.pop_back();
+    }
+    const port::Clock& clock = group_.parts.shard.clock();
+    host->clock = clock.stopwatch();
+    if (host->clock) host->made_at = host->began_at = host->clock();
+    host->made_at_micros = clock.wall().micros;
+    host->is_on_loop = on_loop;
+    host->stores_sources = group_.keyspace == catalogue::kDefault;
+    const auto known = group_.parts.host.known_catalogue();
+    host->serves_all_keys = host->stores_sources && bounds.fenced.empty() &&
+                            bounds.tracked.empty() && (!known || known->keyspaces.size() == 1);
+    host->known_places = places_;
+    if (!on_loop) {
+        host->count_listeners = [counted = listeners_](const kv::Published& message) {
+            const auto found = counted.find(message.channel);
+            return found == counted.end() ? 0 : found->second;
+        };
+        return host;
+    }
+    listeners_.clear();
+    host->count_listeners = [this](const kv::Published& message) {
+        const uint64_t count = group_.parts.host.count_listeners(message);
+        if (listeners_.size() < kCountedChannelsMost) listeners_[message.channel] = count;
+        return count;
+    };
+    return host;
+}
+
+void Scripting::take_back(kv::ScriptHost& host, bool is_done) {
+    if (host.interpreters && idle_.size() < kIdleInterpretersMost)
+        idle_.push_back(std::move(host.interpreters));
+    if (!is_done) return;
+    if (!host.lines.empty()) write_log(host);
+    if (!host.places.empty()) remember_places(host.places);
+    if (!host.timed_out) return;
+    timeouts_.add();
+    timed_out_at_ = group_.now();
+}
+
+void Scripting::write_log(const kv::ScriptHost& host) {
+    if (group_.now() - logged_since_ >= seconds(1)) {
+        logged_since_ = group_.now();
+        logged_ = 0;
+    }
+    for (const auto& [is_warning, text] : host.lines) {
+        if (++logged_ > kScriptLogLinesMax) return;
+        const std::string line = "group " + to_string(group_.id()) + ": a script logs: " + text;
+        is_warning ? group_.log.warn(line) : group_.log.info(line);
+    }
+}
+
+// Evaluations on other threads may be reading the present map.
+void Scripting::remember_places(const kv::ScanPlaces& places) {
+    kv::ScanPlaces next = places_ ? *places_ : kv::ScanPlaces();
+    for (const auto& place : places)
+        if (next.insert(place).second) cursors_.push_back(place.first);
+    for (; cursors_.size() > kScriptCursorsMax; cursors_.pop_front())
+        next.erase(cursors_.front());
+    places_ = std::make_shared<const kv::ScanPlaces>(std::move(next));
+}
+
+void Scripting::lose() {
+    idle_.clear();
+    places_ = nullptr;
+    cursors_.clear();
+}
+
+bool Scripting::has_timed_out() const {
+    return timed_out_at_ && group_.now() - *timed_out_at_ < kTimeoutRemembered;
+}
+
+}  // namespace asterias::replica

@@ -1,0 +1,222 @@
+"""Scripts and functions in a cluster: where they are stored, what bounds them, and what they may
+do. test_lua_libraries.py compares the language with that of Redis."""
+import concurrent.futures
+import hashlib
+import threading
+
+import pytest
+import redis
+from _cluster import run
+from _resp import Error
+from _tap import poll
+from doors_locked import hashed
+from import_export import send
+
+COUNT = "return redis.call('incr', KEYS[1])"
+FILL = "local s = 'x' while true do s = s .. s end"
+TIMEOUTS = "asterias_group_script_timeouts_total"
+
+
+def digest(script):
+    return hashlib.sha1(script.encode()).hexdigest()
+
+
+def library(result):
+    return f"#!lua name=lib\nredis.register_function('f', function(keys) return {result} end)"
+
+
+def asterias(cluster, *words):
+    done = run(*words, "--node", "{}:{}".format(*cluster.running()[0].resp))
+    assert done.returncode == 0, done.stderr + done.stdout
+
+
+def expect_loaded(node):
+    for key in ("n", "app:n"):
+        calls = [("DEL", key), ("EVALSHA", digest(COUNT), 1, key), ("FCALL", "f", 1, key)]
+        assert send(node.resp, calls)[1:] == [1, key.encode()], f"{node}, {key}"
+
+
+@pytest.mark.cluster(keyspaces=["app"], options=["--balance", "off"])
+def test_what_is_loaded_outlives_flushes_restarts_and_a_restore(cluster, start_cluster, tmp_path):
+    loads = [("SCRIPT", "LOAD", COUNT), ("FUNCTION", "LOAD", library("keys[1]")), ("FLUSHALL",)]
+    assert send(cluster.nodes[0].resp, loads) == [digest(COUNT).encode(), b"lib", "OK"]
+    for node in cluster.nodes:
+        expect_loaded(node)
+
+    with cluster.leader().resp_client() as client:
+        for number in range(1100):  # so that the log is shortened
+            client.call("SET", "filler", number)
+    heir = cluster.followers()[0]
+    words = ["--keyspace", "default", "--node", heir.status()["node"]]
+    words += ["--node-address", "{}:{}".format(*cluster.nodes[0].http)]
+    for order in (["remove", "--force"], ["add"], ["transfer"]):
+        poll(lambda: run("replica", *order, *words).returncode == 0, 60, order[0])
+    assert cluster.leader() is heir and heir.metric("asterias_group_snapshots_installed_total")
+    expect_loaded(heir)
+
+    for node in cluster.nodes:
+        node.kill()
+    for node in cluster.nodes:
+        node.start()
+    cluster.wait_ready()
+    expect_loaded(cluster.nodes[1])
+
+    target = start_cluster(nodes=1)
+    asterias(cluster, "backup", tmp_path / "backup")
+    asterias(target, "restore", tmp_path / "backup")
+    expect_loaded(target.nodes[0])
+
+
+@pytest.mark.cluster(keyspaces=["app"])
+def test_a_script_runs_in_the_keyspace_of_its_keys(cluster):
+    one, other = cluster.nodes[0].resp, cluster.nodes[1].resp
+    call, by_digest = ("FCALL", "f", 1, "app:k"), ("EVALSHA", digest(COUNT), 1, "app:n")
+    pipeline = [("SCRIPT", "LOAD", COUNT), by_digest, ("INCR", "app:n"), by_digest]
+    for version in range(3):
+        pipeline += [("FUNCTION", "LOAD", "REPLACE", library(version)), call, call]
+    assert send(one, pipeline)[1:] == [1, 2, 3, b"lib", 0, 0, b"lib", 1, 1, b"lib", 2, 2]
+    assert send(other, [("MULTI",), by_digest, call, ("EXEC",)])[-1] == [4, 2]
+
+    unnamed = "redis.call('incr', 'app:unnamed') return redis.call('incr', ARGV[1])"
+    done, crossing, count = send(
+        one,
+        [("EVAL", unnamed, 1, "app:k", "app:j"), ("EVAL", unnamed, 1, "app:k", "outside")]
+        + [("GET", "app:unnamed")],
+    )
+    assert (done, crossing.code, count) == (1, "CROSSKEYSPACE", b"1")
+    assert "'outside'" in str(crossing)
+    poll(lambda: send(other, [("SCRIPT", "EXISTS", digest(unnamed))]) == [[1]], 10, "EVAL stores")
+
+    send(one, [("SCRIPT", "FLUSH")])
+    poll(lambda: "NOSCRIPT" in str(send(other, [by_digest])[0]), 10, "the flush reaches all nodes")
+
+
+@pytest.mark.cluster(options=["--script-timeout", "300ms", "--balance", "off"])
+def test_a_script_that_never_ends_leaves_nothing_and_causes_no_election(cluster):
+    leader, groups = cluster.leader(), cluster.groups()
+    endless = [
+        "while true do pcall(function() while true do end end) end",
+        "return ('a'):rep(200):find(('a*'):rep(30) .. 'b')",
+        "local a = ('\\0'):rep(200000) local b = a .. 'b' while a < b do end",
+    ]
+    with cluster.followers()[0].resp_client() as client:
+        for script in endless:
+            with pytest.raises(Error, match="script-timeout"):
+                client.call("EVAL", f"redis.call('set', 'left', 1) {script}", 0)
+        client.call("CONFIG", "SET", "script-timeout", "4s")
+        with pytest.raises(Error, match="script-memory-max"):
+            client.call("EVAL", f"redis.call('set', 'left', 1) {FILL}", 0)
+        assert client.call("GET", "left") is None
+        deep = client.call("EVAL", "redis.call('set', 'k', 1) return {{{{{{{{1}}}}}}}}", 0)
+        assert deep == [[[[[[[[1]]]]]]]]
+        with pytest.raises(Error, match="^ERR MOVED"):
+            client.call("EVAL", "return {err = 'MOVED to another keyspace'}", 0)
+    cluster.expect_serving()
+    assert cluster.groups() == groups and leader.metric(TIMEOUTS) == len(endless)
+    why = run("why", "--node-address", "{}:{}".format(*leader.http))
+    assert "a script was ended at script-timeout" in why.stdout
+
+
+@pytest.mark.cluster(nodes=1, options=["--script-timeout", "4s"])
+def test_a_long_script_sees_recent_writes_and_keeps_a_key_that_expires_meanwhile(cluster):
+    node = cluster.nodes[0]
+    fill = ("HSET", "h", *(word for number in range(300) for word in (number, number)))
+    slow = """local function now() local t = redis.call('time') return t[1] * 1e3 + t[2] / 1e3 end
+        local kept, began = redis.call('persist', 'h'), now()
+        while now() < began + 1200 do end
+        return {kept, redis.call('keys', '*')}"""
+    replies = send(node.resp, [fill, ("PEXPIRE", "h", 600), ("SET", "new", 1), ("EVAL", slow, 0)])
+    assert replies[-1] in ([1, [b"h", b"new"]], [0, [b"new"]])  # the second on a very slow machine
+    assert len(send(node.resp, [("HKEYS", "h")])[0]) == 300 * replies[-1][0]
+    assert not node.metric(TIMEOUTS)
+    assert node.metric("asterias_group_background_commands_total") > 0
+
+
+@pytest.mark.cluster(nodes=1)
+def test_a_cursor_of_a_script_is_good_for_the_next_one(cluster):
+    with cluster.nodes[0].resp_client() as client:
+        keys = {b"k%d" % number for number in range(50)}
+        client.call("MSET", *(word for key in keys for word in (key, 1)))
+        cursor, found = 0, []
+        while cursor != b"0":
+            cursor, some = client.call("EVAL_RO", "return redis.call('scan', ARGV[1])", 0, cursor)
+            found += some
+        assert found == sorted(keys)
+
+
+def test_a_message_is_published_once_and_only_with_the_writes(cluster):
+    script = "redis.log(redis.LOG_WARNING, 'said', ARGV[1]) redis.call('publish', 'news', ARGV[1]) "
+    script += "for _ = 1, tonumber(ARGV[2]) do end"
+    sender, hearer = cluster.followers()
+    with hearer.resp_client() as listener, sender.resp_client() as client:
+        listener.call("SUBSCRIBE", "news")
+        client.call("EVAL", script, 0, "moved off the loop", 1_000_000)
+        client.call("CONFIG", "SET", "script-timeout", "50ms")
+        with pytest.raises(Error, match="script-timeout"):
+            client.call("EVAL", script, 0, "never", 1e18)
+        assert client.call("EVAL", "return redis.call('publish', 'news', 'last')", 0) == 1
+        assert [listener.reply()[2], listener.reply()[2]] == [b"moved off the loop", b"last"]
+    poll(lambda: "said never" in cluster.leader().log(), 10, "the line in the log")
+    assert cluster.leader().log().count("said moved off the loop") == 1
+
+
+def test_rights_and_limits_hold_inside_a_script(start_cluster, tmp_path):
+    config = tmp_path / "node.toml"
+    users = hashed("default", "all") + hashed("reader", "some")
+    config.write_text(f'read-only-users = "reader"\nvalue-bytes-max = "2KiB"\n[users]\n{users}')
+    cluster = start_cluster(nodes=1, keyspaces=["small"])
+    node = cluster.nodes[0]
+    asterias(cluster, "keyspace", "set", "small", "--bytes-max", "1MiB")
+    node.kill()
+    node.options += ["--config", str(config)]
+    node.start()
+    client = redis.Redis(*node.resp, password="all")
+    reader = redis.Redis(*node.resp, username="reader", password="some")
+
+    def serves():
+        try:
+            return client.set("k", "v") and client.set("small:k", "v")
+        except redis.RedisError:
+            return False
+
+    poll(serves, 30, "the restart")
+    assert reader.eval("return redis.call('get', 'k')", 0) == b"v"
+    for words in (("EVAL", "redis.call('del', 'k')", 0), ("SCRIPT", "FLUSH")):
+        with pytest.raises(redis.exceptions.NoPermissionError):
+            reader.execute_command(*words)
+    with pytest.raises(redis.ResponseError, match="value-bytes-max"):
+        client.eval("redis.call('set', 'k', ('x'):rep(3000))", 0)
+
+    fill = "for i = 1, 50 do redis.call('set', KEYS[1] .. i, ('x'):rep(2000)) end"
+    with pytest.raises(redis.ResponseError, match="OOM .* keyspace small"):
+        for number in range(20):
+            client.eval(fill, 1, f"small:{number}:")
+    assert not client.exists(f"small:{number}:1")
+    assert client.eval("return redis.call('del', KEYS[1])", 1, "small:0:1") == 1
+
+
+def test_a_lock_of_redis_py_excludes_while_the_leader_is_killed(cluster):
+    leader, survivors, killed = cluster.leader(), cluster.followers(), threading.Event()
+
+    def work(node):
+        client, done, left = redis.Redis(*node.resp, socket_timeout=60), 0, 10
+        while left:
+            left -= killed.is_set()
+            with client.lock("lock", timeout=60, sleep=0.005) as lock:
+                count = int(client.get("count") or 0)
+                assert lock.extend(1)
+                client.set("count", count + 1)
+            done += 1
+        return done
+
+    def counted():
+        return int(send(survivors[0].resp, [("GET", "count")])[0] or 0)
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        runs = [pool.submit(work, node) for node in survivors]
+        try:
+            poll(lambda: counted() >= 10 or any(one.done() for one in runs), 60, "the start")
+            leader.kill()
+        finally:
+            killed.set()
+    assert sum(one.result() for one in runs) == counted()
