@@ -27,6 +27,7 @@ FILLED = {
     "list": ["rpush", "k", "1", "2"],
     "set": ["sadd", "k", "1", "2"],
     "sorted-set": ["zadd", "k", "1", "1", "2.5", "b"],
+    "stream": ["xgroup", "create", "k", "1", "0", "mkstream"],
 }
 TEXTS = [b"<script>alert(1)</script>", b"\"'\\\r\n\t\0%+?#/ ", "Ключ 鍵 🔑\u2028".encode()]
 TEXTS += [bytes(range(256)), b"\xed\xa0\x80", b'{"base64":"AA=="}', b"base64", b"007"]

@@ -38,7 +38,7 @@ STEPS = {
         ZRANGE {key} 0 9; ZREVRANGE {key} 0 9; ZADD {brief} {new} m{new}; PEXPIRE {brief} 2000""",
     "streams": """XADD {key} MAXLEN {size} {new} job {value}
         XREADGROUP GROUP g c{turn} COUNT 1 STREAMS {key} >; XAUTOCLAIM {key} g other 0 0 COUNT 1
-        XACK {key} g {middle}; XDEL {key} {middle}; XPENDING {key} g; XPENDING {key} g - + 10
+        XACK {key} g {middle}; XDEL {key} {middle}-{turn}; XPENDING {key} g; XPENDING {key} g - + 10
         XRANGE {key} - + COUNT 10; XREVRANGE {key} + - COUNT 10; XREAD STREAMS {key} {new}
         XADD {brief} MAXLEN ~ 10 * job {value}; PEXPIRE {brief} 2000""",
 }

@@ -1,0 +1,23 @@
+# The jobs of a Sidekiq worker; run as a program, their producer. job_queues.py says what both do.
+require "sidekiq"
+
+class Count
+  include Sidekiq::Worker
+
+  def perform(number)
+    Sidekiq.redis { |redis| redis.hincrby("runs:sidekiq", number, 1) }
+  end
+end
+
+redis = {url: "redis://127.0.0.1:#{ENV.fetch("QUEUE_PORT")}", timeout: 10, reconnect_attempts: 0}
+Sidekiq.configure_client { |config| config.redis = redis.dup }
+Sidekiq.configure_server { |config| config.redis = redis.dup }
+
+if $PROGRAM_NAME == __FILE__
+  $stdout.sync = true
+  $stdin.each_line do |line|
+    number = Integer(line)
+    (number % 10).zero? ? Count.perform_in(1, number) : Count.perform_async(number)
+    puts number
+  end
+end
