@@ -153,7 +153,7 @@ TEST_F(Spans, WhatIsNoScanIsRefusedAsByRedis) {
               "-ERR value is not an integer or out of range\r\n-ERR syntax error\r\n"
               "-ERR syntax error\r\n");
     EXPECT_TRUE(say("SCAN 77\r\n").starts_with("-ERR this cursor no longer exists"));
-    say("SCAN 0 TYPE stream\r\n");
+    say("SCAN 0 TYPE nosuch\r\n");
     EXPECT_EQ(sent().number2, 1);
 }
 
