@@ -114,13 +114,18 @@ Result<resp::Value> RespClient::call(const Command& command) {
     return std::move(answers->front());
 }
 
-Result<std::vector<resp::Value>> RespClient::call_all(const std::vector<Command>& commands) {
+std::string request_text(const std::vector<RespClient::Command>& commands) {
     std::string request;
     for (const auto& command : commands) {
         request += "*" + std::to_string(command.size()) + "\r\n";
         for (const auto& word : command)
             request += "$" + std::to_string(word.size()) + "\r\n" + word + "\r\n";
     }
+    return request;
+}
+
+Result<std::vector<resp::Value>> RespClient::call_all(const std::vector<Command>& commands) {
+    const std::string request = request_text(commands);
     if (auto written = socket_.write(request); !written) return std::unexpected(written.error());
     std::vector<resp::Value> answers;
     while (answers.size() < commands.size())

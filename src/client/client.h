@@ -77,6 +77,9 @@ private:
     size_t parsed_ = 0;  // bytes of it
 };
 
+// The commands as a client sends them.
+std::string request_text(const std::vector<RespClient::Command>& commands);
+
 struct HttpAnswer {
     int code = 0;
     std::string body;

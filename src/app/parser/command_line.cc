@@ -166,6 +166,29 @@ void declare_link(CLI::App& command, TransferOptions& options) {
     declare_door(command, options.access);
 }
 
+void declare_source(CLI::App& command, SourceOptions& source) {
+    const char* const group = "Redis that runs";
+    AccessOptions& access = source.access;
+    command
+        .add_flag("--follow", source.follows,
+                  "Make the cluster equal to Redis, and apply its writes until Ctrl-C or SIGTERM; "
+                  "a restart resumes")
+        ->group(group);
+    const auto add = [&](const char* name, std::string& value, const char* help) {
+        command.add_option(name, value, help)->group(group);
+    };
+    add("--source-password-file", access.password_file,
+        "File whose first line is the password of Redis; by default, ASTERIAS_SOURCE_PASSWORD is "
+        "used");
+    add("--source-tls-ca", access.tls_ca, "As --tls-ca, for Redis");
+    add("--source-tls-name", access.tls_name, "As --tls-name, for Redis");
+    add("--source-tls-cert", access.tls_cert, "As --tls-cert, for Redis");
+    add("--source-tls-key", access.tls_key, "As --tls-key, for Redis");
+    command
+        .add_flag("--source-tls-no-verify", access.tls_no_verify, "As --tls-no-verify, for Redis")
+        ->group(group);
+}
+
 void UserCommands::declare_transfers(CLI::App& app) {
     const auto add = [&](const char* name, const char* what) {
         auto* command = app.add_subcommand(name, what);
@@ -185,16 +208,22 @@ void UserCommands::declare_transfers(CLI::App& app) {
         return command;
     };
     auto* command =
-        add("import", "Write the keys of an RDB file of Redis or Valkey into the cluster");
+        add("import", "Write the keys of a Redis or Valkey, or of its RDB file, into the cluster");
+    command->get_option("file")->description(
+        "RDB file, or a Redis that runs: redis://[USER@]HOST[:PORT], or rediss:// for TLS");
+    declare_source(*command, source_);
     command->add_flag("--replace", transfer_.replace,
-                      "Overwrite keys that exist; by default, they are kept");
+                      "Overwrite keys that exist; by default, they are kept. With --follow, "
+                      "delete all keys of the cluster first");
     command->add_flag("--strict", transfer_.strict,
                       "Write nothing unless everything in the file can be imported");
     command->footer(
         "Exit code 2: the file is damaged or truncated, and nothing was written.\n"
         "Exit code 4: the listed keys were not imported, and all others were.\n"
+        "With --follow: it was stopped before it had caught up.\n"
         "Exit code 5: --strict has found such keys, or the cluster refuses to write.\n"
-        "Example: asterias import dump.rdb --node 10.0.0.1:6379,10.0.0.2:6379");
+        "Example: asterias import dump.rdb --node 10.0.0.1:6379,10.0.0.2:6379\n"
+        "Example: asterias import redis://10.0.0.9:6379 --follow");
     command = add("export", "Write all keys of the cluster into an RDB file, while it serves");
     command->add_flag("--replace", transfer_.replace,
                       "If the file exists, replace it when the new one is complete");
@@ -362,6 +391,8 @@ int UserCommands::run_help(const CLI::App& app) const {
 
 std::optional<int> UserCommands::run(const CLI::App& app) const {
     if (asked_ == "kv") return run_kv(kv_);
+    if (asked_ == "import" && (source_.follows || is_redis_url(transfer_.file)))
+        return run_import_from_redis(transfer_, source_);
     if (asked_ == "import") return run_import(transfer_);
     if (asked_ == "export") return run_export(transfer_);
     if (asked_ == "bench") return run_bench(bench_);

@@ -10,6 +10,7 @@
 #include "app/cli/commands.h"
 #include "app/cli/lab.h"
 #include "tool/bench/bench.h"
+#include "tool/follow/follow.h"
 #include "tool/transfer/transfer.h"
 
 namespace CLI {
@@ -37,6 +38,7 @@ private:
     std::string asked_;
     KvOptions kv_;
     TransferOptions transfer_;
+    SourceOptions source_;
     BenchOptions bench_;
     TopOptions top_;
     LabOptions lab_;

@@ -68,7 +68,12 @@ edge::About Gateways::about(ShardId shard) {
         std::string out = "asterias_http_port:" + std::to_string(port) + "\r\n";
         for (const auto& [group, leader] : member.status().leaders)
             out += "asterias_group_" + to_string(group) + "_leader:" + to_string(leader) + "\r\n";
-        return out;
+        std::string names;
+        const auto known = member.known_catalogue();
+        for (const catalogue::Keyspace& keyspace : known->keyspaces)
+            if (keyspace.id != catalogue::kDefault)
+                names += (names.empty() ? "" : ",") + keyspace.name;
+        return out + "asterias_keyspaces:" + names + "\r\n";
     };
     about.find_cursor = std::bind_front(&Gateways::find_cursor, this, shard);
     about.other_gateways = [this, shard](const std::function<void(edge::Gateway&)>& what) {

@@ -93,7 +93,7 @@ inline constexpr TestRow kTestRows[] = {
 inline Command CallBench::command_of(const std::vector<std::string>& words) {
     std::string name = words[0];
     for (char& c : name)
-        c = static_cast<char>(c + 32);
+        if (c >= 'A' && c <= 'Z') c = static_cast<char>(c + 32);
     for (const TestRow& row : kTestRows) {
         if (row.name != name || row.number == 0) continue;
         Command command = Store::make(Op::Call, {}, {}, 0, row.number);

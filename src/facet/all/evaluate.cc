@@ -270,8 +270,11 @@ private:
 
     Evaluation in_turn() {
         Reply replies = Reply::list();
+        bool errors_are_fatal = false;
         for (const auto& command : batch_.batch) {
             Reply reply = one(command);
+            errors_are_fatal |= makes_errors_fatal(command);
+            if (errors_are_fatal && reply.kind == Reply::Kind::Error) return {std::move(reply), {}};
             if (command.op == Op::IfVersion) {
                 const bool same = reply.items[0].integer == command.number;
                 if (!same) return {Reply::nil(), {}};

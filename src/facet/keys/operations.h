@@ -17,5 +17,9 @@ Reply rename(Run& run);
 Reply copy(Run& run);
 Reply object(Run& run);
 Reply version(Run& run);
+// expect.cc
+// From this command on, an error ends its batch, which has no effect then.
+bool makes_errors_fatal(const Command& command);
+inline constexpr std::string_view kUnexpected = "ERR the key does not hold the expected value";
 
 }  // namespace asterias::kv

@@ -2,6 +2,8 @@
 //
 // A key that exists is compared with that of the file, and is a problem only if they differ. So a
 // write whose reply was lost can be sent again, and so can the whole file.
+#include "tool/rdb/import.h"
+
 #include <bit>
 #include <filesystem>
 
@@ -25,10 +27,6 @@ constexpr size_t kImportKeysAtOnce = 2000, kBytesAtOnce = 1024 * 1024, kElements
 constexpr uint64_t kSampledKeys = 100;
 
 bool ignore(const rdb::Element&) { return true; }
-
-rdb::FileReader reader_of(const TransferFile& file) {
-    return rdb::FileReader(rdb::Input(file.source(0, file.size()), kImportStringBytesMax));
-}
 
 // Equal for equal values, in whatever order their fields or members come.
 class Digest {
@@ -60,32 +58,6 @@ private:
     int64_t deadline_ms_;
     uint64_t count_ = 0, sum_ = 0;
 };
-
-// Why a key or an element cannot be taken, or nullptr.
-const char* obstacle(const rdb::Key& key, const Link::Cluster& cluster) {
-    if (key.type == Type::Array) return "arrays are not supported";
-    if (key.type == Type::Module) return "values of modules are not supported";
-    if (key.database >= cluster.databases) return "the cluster has fewer databases";
-    return key.name.size() > cluster.key_bytes_max ? "the key is longer than key-bytes-max"
-                                                   : nullptr;
-}
-
-constexpr const char* kValueTooLong = "a value is longer than value-bytes-max";
-
-const char* obstacle(Type type, const rdb::Element& element, const Link::Cluster& cluster) {
-    // The entry of a stream travels as one argument, inside a payload.
-    constexpr size_t kPayloadBytes = 256;
-    if (type == Type::Stream && !element.value.empty()) {
-        if (!kv::fits_an_entry(element.value))
-            return "an entry is longer than stream-entry-bytes-max";
-        if (element.value.size() + kPayloadBytes > cluster.value_bytes_max)
-            return "an entry is longer than value-bytes-max";
-    }
-    if (element.name.size() > kv::kKeyBytesMax)
-        return "a field or member is longer than member-bytes-max";
-    const size_t longest = std::max(element.name.size(), element.value.size());
-    return longest > cluster.value_bytes_max ? kValueTooLong : nullptr;
-}
 
 struct Counts {
     uint64_t read = 0;  // keys of the file, whatever became of them
@@ -177,7 +149,10 @@ Result<Counts> Import::run(const Counts& earlier) {
     }
     TRY(flush());
     for (const auto& library : reader_.rest().libraries)
-        TRY(ledger_.add({{}, {}, "functions are not supported: " + library}));
+        TRY(ledger_.add(
+            {{},
+             {},
+             "functions are not supported: " + cut(library.substr(0, library.find('\n')), 200)}));
     if (reader_.rest().has_tail)
         TRY(ledger_.add({{},
                          {},
@@ -336,11 +311,6 @@ Summary summary_of(const Counts& counts, uint64_t problems) {
                           .add("expired", counts.expired)};
 }
 
-Result<TransferFile> scratch_file() {
-    std::error_code ignored;  // the working directory is used then
-    return TransferFile::temporary(std::filesystem::temp_directory_path(ignored) / "asterias");
-}
-
 // The file may be in a directory that cannot be written.
 Result<TransferFile> state_file(const std::string& path, const Caller& caller) {
     auto file = TransferFile::to_write(path + ".import-state");
@@ -357,16 +327,16 @@ Result<int> refuse_strictly(const Caller& caller, Ledger& found) {
     return kRefused;
 }
 
-Result<int> import_file(const TransferOptions& options, const Caller& caller) {
-    const auto file = TRY(TransferFile::to_read(options.file));
-    auto link = Link::open(options, caller);
-    if (!link) return link.error();
+// `open_state` gives the file for the checkpoints.
+Result<int> import_opened(const TransferFile& file, Link& link, const TransferOptions& options,
+                          const Caller& caller,
+                          const std::function<Result<TransferFile>()>& open_state) {
     const auto rest = TRY(check(file, options.file));
     for (const auto& name : rest.modules)
         caller.tell("the module " + name +
                     " has data in the file that belongs to no key; it is left out");
-    auto state = TRY(state_file(options.file, caller));
-    Ledger ledger(std::move(state), link->cluster().id + " " + std::to_string(rest.checksum) +
+    auto state = TRY(open_state());
+    Ledger ledger(std::move(state), link.cluster().id + " " + std::to_string(rest.checksum) +
                                         (options.replace ? " replace" : ""));
     Counts earlier;
     if (auto saved = TRY(ledger.begin(options.resume))) {
@@ -376,7 +346,7 @@ Result<int> import_file(const TransferOptions& options, const Caller& caller) {
     // A replica may keep the file of its primary as its base, and only the name shows that.
     const bool is_base = rest.is_base || options.file.ends_with(".base.rdb");
     const auto pass = [&](Import::Mode mode, Ledger& into) {
-        return Import(file, *link, into, {mode, options.replace, rest.checksum, is_base})
+        return Import(file, link, into, {mode, options.replace, rest.checksum, is_base})
             .run(earlier);
     };
     if (options.strict) {
@@ -395,7 +365,52 @@ Result<int> import_file(const TransferOptions& options, const Caller& caller) {
     return ledger.problems() ? kCheckFailed : kDone;
 }
 
+Result<int> import_file(const TransferOptions& options, const Caller& caller) {
+    const auto file = TRY(TransferFile::to_read(options.file));
+    auto link = Link::open(options, caller);
+    if (!link) return link.error();
+    return import_opened(file, *link, options, caller,
+                         [&] { return state_file(options.file, caller); });
+}
+
 }  // namespace
+
+rdb::FileReader reader_of(const TransferFile& file) {
+    return rdb::FileReader(rdb::Input(file.source(0, file.size()), kImportStringBytesMax));
+}
+
+const char* obstacle(const rdb::Key& key, const Link::Cluster& cluster) {
+    if (key.type == Type::Array) return "arrays are not supported";
+    if (key.type == Type::Module) return "values of modules are not supported";
+    if (key.database >= cluster.databases) return "the cluster has fewer databases";
+    return key.name.size() > cluster.key_bytes_max ? "the key is longer than key-bytes-max"
+                                                   : nullptr;
+}
+
+const char* obstacle(Type type, const rdb::Element& element, const Link::Cluster& cluster) {
+    // The entry of a stream travels as one argument, inside a payload.
+    constexpr size_t kPayloadBytes = 256;
+    if (type == Type::Stream && !element.value.empty()) {
+        if (!kv::fits_an_entry(element.value))
+            return "an entry is longer than stream-entry-bytes-max";
+        if (element.value.size() + kPayloadBytes > cluster.value_bytes_max)
+            return "an entry is longer than value-bytes-max";
+    }
+    if (element.name.size() > kv::kKeyBytesMax)
+        return "a field or member is longer than member-bytes-max";
+    const size_t longest = std::max(element.name.size(), element.value.size());
+    return longest > cluster.value_bytes_max ? kValueTooLong : nullptr;
+}
+
+Result<TransferFile> scratch_file() {
+    std::error_code ignored;  // the working directory is used then
+    return TransferFile::temporary(std::filesystem::temp_directory_path(ignored) / "asterias");
+}
+
+Result<int> import_fetched(const TransferFile& file, Link& link, const TransferOptions& options,
+                           const Caller& caller) {
+    return import_opened(file, link, options, caller, scratch_file);
+}
 
 int run_import(const TransferOptions& options) {
     const Caller caller{"import", "--node", options.json};

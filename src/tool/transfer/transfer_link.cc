@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <random>
+#include <ranges>
 #include <span>
 #include <thread>
 
@@ -30,6 +31,13 @@ uint64_t number_at(const resp::Value& reply, size_t item) {
 std::unexpected<Error> refusal(const resp::Value& reply) {
     return fail(Errc::Conflict, reply.is_error() ? "the cluster refused: " + reply.text.str()
                                                  : "unexpected reply: " + reply.describe());
+}
+
+std::string_view info_field(std::string_view info, std::string_view name) {
+    const size_t at = info.find("\n" + std::string(name) + ":");
+    if (at == info.npos) return {};
+    info.remove_prefix(at + name.size() + 2);
+    return info.substr(0, info.find('\r'));
 }
 
 bool is_lost_cursor(const resp::Value& reply) {
@@ -66,7 +74,7 @@ Result<> Link::learn() {
     if (id.empty())
         return fail(Errc::InvalidArgument,
                     "this server is not a node of Asterias; name one with --node. "
-                    "To fetch the file of a Redis, use redis-cli --rdb FILE");
+                    "To copy a Redis, use asterias import redis://HOST:PORT");
     // The state of an interrupted transfer contains the id in this form.
     cluster_ = {.id = "asterias_cluster:" + id,
                 .databases = number_at(replies[1], 1),
@@ -75,6 +83,10 @@ Result<> Link::learn() {
                 .opened_ms = static_cast<int64_t>(number_at(replies[4], 0) * 1000 +
                                                   number_at(replies[4], 1) / 1000)};
     if (cluster_.databases == 0) return refusal(replies[1]);
+    for (const auto name :
+         std::views::split(info_field(replies[0].text.view(), "asterias_keyspaces"), ','))
+        cluster_.keyspaces.emplace_back(name.begin(), name.end());
+    std::ranges::sort(cluster_.keyspaces);
     opened_ = Clock::now();
     return {};
 }
@@ -120,7 +132,11 @@ Result<std::vector<resp::Value>> Link::ask_all(std::vector<Command> commands, si
                     std::ranges::move(std::span(sent).subspan(i * width, width),
                                       std::back_inserter(commands));
                 } else {
-                    answers[groups[i]] = std::move(own.back());
+                    const bool is_aborted =
+                        own.back().is_error() && own.back().text.view().starts_with("EXECABORT");
+                    answers[groups[i]] =
+                        std::move(is_aborted ? *std::ranges::find_if(own, &resp::Value::is_error)
+                                             : own.back());
                 }
             }
             if (open.size() < groups.size()) succeeded = Clock::now();

@@ -16,7 +16,8 @@ public:
     struct Cluster {
         std::string id;
         uint64_t databases = 0, key_bytes_max = 0, value_bytes_max = 0;
-        int64_t opened_ms = 0;  // its time when the link was opened
+        int64_t opened_ms = 0;                 // its time when the link was opened
+        std::vector<std::string> keyspaces{};  // their names without `default`, ascending
     };
 
     // Error: the exit code; the reason is printed already.
@@ -31,6 +32,7 @@ public:
 
     // For commands that may be repeated, in any order. They come in groups of `width`, such as a
     // transaction. Returns the last reply of each group, which may be an error that will stay.
+    // In place of EXECABORT it returns the error that has caused it.
     Result<std::vector<resp::Value>> ask_all(std::vector<Command> commands, size_t width = 1);
     Result<resp::Value> ask(Command command);
     // As ask(), but an error reply is Conflict.
@@ -59,6 +61,8 @@ private:
 
 // Conflict, with the text of an error reply.
 std::unexpected<Error> refusal(const resp::Value& reply);
+// The value of a field in a reply of INFO, or an empty text.
+std::string_view info_field(std::string_view info, std::string_view name);
 // The reply says that a SCAN must start again.
 bool is_lost_cursor(const resp::Value& reply);
 // Whether a Link gave up on a command whose last reply had the code CLUSTERDOWN.

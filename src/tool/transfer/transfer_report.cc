@@ -25,17 +25,25 @@ Progress::~Progress() {
 }
 
 void Progress::show(uint64_t done, uint64_t keys) {
+    if (is_due()) draw(done, total_, keys_text(keys));
+}
+
+bool Progress::is_due() {
     const auto now = std::chrono::steady_clock::now();
-    if (now < next_) return;
+    if (now < next_) return false;
     next_ = now + (terminal_ ? kBetweenBars : kBetweenLines);
+    return true;
+}
+
+void Progress::draw(uint64_t done, uint64_t total, const std::string& text) {
     std::string line = std::string(doing_) + ": ";
-    if (total_ > 0) {
-        const uint64_t percent = std::min(done, total_) * 100 / total_;
+    if (total > 0) {
+        const uint64_t percent = std::min(done, total) * 100 / total;
         const size_t filled = percent * kBarColumns / 100;
         line += "[" + std::string(filled, '#') + std::string(kBarColumns - filled, '.') + "] " +
                 std::to_string(percent) + " %, ";
     }
-    line += keys_text(keys);
+    line += text;
     // A message that interrupts the bar begins at the left edge.
     write_controls(stderr, terminal_ ? kEraseLine + line + "\r" : line + "\n");
 }

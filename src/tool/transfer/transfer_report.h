@@ -18,6 +18,9 @@ public:
     Progress(const Progress&) = delete;
     ~Progress();
     void show(uint64_t done, uint64_t keys);
+    // For another total or text: draw() whenever is_due() says so.
+    bool is_due();
+    void draw(uint64_t done, uint64_t total, const std::string& text);
 
 private:
     const char* const doing_;

@@ -98,7 +98,7 @@ void FileReader::read_opcode(Opcode opcode, Key& key) {
         case Opcode::Functions: {
             std::string code;
             in_.string(code);
-            rest_.libraries.push_back(code.substr(0, std::min<size_t>(code.find('\n'), 200)));
+            rest_.libraries.push_back(std::move(code));
             return;
         }
         default:
@@ -113,9 +113,12 @@ void FileReader::read_opcode(Opcode opcode, Key& key) {
 void FileReader::read_property() {
     std::string name, value;
     in_.string(name);
-    if (name != "aof-base") return in_.skip_string();
+    if (name != "aof-base" && name != "repl-stream-db") return in_.skip_string();
     in_.string(value);
-    rest_.is_base = value == "1";
+    if (name == "aof-base")
+        rest_.is_base = value == "1";
+    else
+        std::from_chars(value.data(), value.data() + value.size(), rest_.stream_database);
 }
 
 void FileReader::skip_extra() {

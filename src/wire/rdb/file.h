@@ -26,11 +26,12 @@ class FileReader {
 public:
     // What the file has beside keys.
     struct Rest {
-        std::vector<std::string> libraries;  // of functions: the first line of each
+        std::vector<std::string> libraries;  // of functions: the code of each
         std::set<std::string> modules;       // that have stored data which belongs to no key
         uint64_t checksum = 0;               // as computed
         bool has_tail = false;               // further data follows the checksum
         bool is_base = false;                // of an append-only directory, by its own account
+        uint64_t stream_database = 0;        // that the writes behind a snapshot have selected
     };
 
     explicit FileReader(Input in);

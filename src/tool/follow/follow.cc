@@ -1,0 +1,77 @@
+#include "tool/follow/follow.h"
+
+#include <csignal>
+
+#include "client/console/version.h"
+#include "tool/follow/follower.h"
+#include "tool/follow/source_dump.h"
+#include "tool/rdb/import.h"
+
+namespace asterias::app {
+namespace {
+
+using namespace follow;
+
+volatile std::sig_atomic_t stop_asked = 0;
+
+// A second signal ends the process at once, which loses nothing.
+void catch_first_stop_signal() {
+    struct sigaction action{};
+    action.sa_handler = [](int) {
+        stop_asked = 1;
+        std::signal(SIGINT, SIG_DFL);
+        std::signal(SIGTERM, SIG_DFL);
+    };
+    action.sa_flags = SA_RESTART;
+    for (const int signal : {SIGINT, SIGTERM})
+        ::sigaction(signal, &action, nullptr);
+}
+
+Result<TransferFile> one_snapshot(Source& source, const Caller& caller) {
+    const StopAsked never = [] { return false; };
+    const auto replication = TRY(Replication::open(source, {}, never));
+    if (replication->answer().kind == psync::Answer::Kind::Snapshot)
+        return replication->receive_snapshot();
+    caller.tell(scan_warning(replication->answer_line()));
+    return scan_all(source, never);
+}
+
+Result<int> import_from_redis(TransferOptions options, const SourceOptions& asked,
+                              const Caller& caller) {
+    auto source = TRY(Source::make(options.file, asked.access, caller));
+    auto link = Link::open(options, caller);
+    if (!link) return link.error();
+    if (TRY(source.cluster_id()) == link->cluster().id)
+        return fail(Errc::InvalidArgument,
+                    source.name() + " is a node of the cluster itself; name the Redis to copy");
+    if (!asked.follows) {
+        const auto snapshot = TRY(one_snapshot(source, caller));
+        options.file = "the snapshot of " + source.name();
+        return import_fetched(snapshot, *link, options, caller);
+    }
+    catch_first_stop_signal();
+    auto scratch = TRY(scratch_file());
+    Ledger no_problems(std::move(scratch), "");
+    Follower follower(source, *link, options, caller, [] { return stop_asked != 0; });
+    const Follower::Ending ending = TRY(follower.run());
+    TRY(print_result(caller, no_problems, ending.summary));
+    return ending.is_complete ? kDone : kCheckFailed;
+}
+
+}  // namespace
+
+bool is_redis_url(std::string_view text) {
+    return text.starts_with("redis://") || text.starts_with("rediss://");
+}
+
+int run_import_from_redis(const TransferOptions& options, const SourceOptions& source) {
+    const Caller caller{"import", "--node", options.json};
+    if (!is_redis_url(options.file))
+        return caller.fail(kUsage, "--follow needs a Redis that runs, as redis://HOST:PORT");
+    auto code = import_from_redis(options, source, caller);
+    if (!code && code.error().code == kSourceLost)
+        return caller.fail(kUnreachable, code.error().context);
+    return code ? *code : print_error(caller, code.error());
+}
+
+}  // namespace asterias::app

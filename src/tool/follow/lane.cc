@@ -1,0 +1,203 @@
+#include "tool/follow/lane.h"
+
+#include <algorithm>
+
+#include "client/console/text.h"
+#include "facet/keys/operations.h"
+
+namespace asterias::app::follow {
+namespace {
+
+using Commands = std::vector<Link::Command>;
+
+// An importer that was killed may have left a transaction under way.
+constexpr int kTakeOverAttempts = 5;
+
+bool contains_any(std::string_view text, std::initializer_list<std::string_view> parts) {
+    return std::ranges::any_of(parts,
+                               [text](std::string_view part) { return text.contains(part); });
+}
+
+// The command is too large, or its key has expired here. Its result can be stored all the same.
+bool is_cured_by_a_copy(std::string_view error) {
+    return contains_any(
+        error, {"(effects-", "(reply-bytes-max", "(keys-max", "transaction-bytes-max",
+                "(sort-bytes-max", "(bitop-bytes-max", "must be in the keyspace", "no such key",
+                "NOGROUP", "index out of range", "key to exist"});
+}
+
+// The place nearest to the middle that is not within a transaction of Redis, or else the middle.
+size_t cut_of(std::span<const Step> steps) {
+    const size_t middle = steps.size() / 2;
+    for (size_t distance = 0; middle + distance < steps.size(); ++distance) {
+        if (!steps[middle + distance].is_joined) return middle + distance;
+        if (distance < middle && !steps[middle - distance].is_joined) return middle - distance;
+    }
+    return middle;
+}
+
+std::unexpected<Error> outdated(const std::string& key) {
+    return fail(Errc::Conflict, "the key " + key +
+                                    " was changed: another import has taken over, or a client has "
+                                    "deleted the key or its keyspace");
+}
+
+}  // namespace
+
+std::unexpected<Error> stopped_at(const Link::Cluster& cluster, const std::string& name,
+                                  std::string_view key, const std::string& reason) {
+    return fail(Errc::Conflict,
+                "stopped at the command " + cut(shown(name), 100) +
+                    (key.empty() ? "" : " on the key " + cut(shown(key), 200)) + ": " +
+                    shown(reason) +
+                    "\nA restart tries this command again. To copy Redis anew instead, delete the "
+                    "key " +
+                    std::string(kMarkKey) + " in the database " +
+                    std::to_string(cluster.databases - 1) + ", and restart with --replace.");
+}
+
+Lane::Lane(Link& link, const Caller& caller, const std::string& prefix, uint64_t run)
+    : link_(link),
+      caller_(caller),
+      key_(prefix + std::string(kMarkKey)),
+      run_(run),
+      doubts_(key_ + "-doubts") {}
+
+bool Lane::owns(const KeyName& name) const {
+    return name.database == home() && (name.key == key_ || name.key == doubts_.hash());
+}
+
+Result<std::string> Lane::read_mark() {
+    link_.select(home());
+    const auto reply = TRY(link_.demand({"GET", key_}));
+    return reply.text.str();
+}
+
+Result<> Lane::read_doubts() {
+    std::string cursor = "0";
+    do {
+        const auto page = TRY(link_.demand({"HSCAN", doubts_.hash(), cursor, "COUNT", "200"}));
+        if (page.items.size() != 2) return refusal(page);
+        cursor = page.items[0].text.str();
+        const auto& notes = page.items[1].items;
+        for (size_t i = 0; i + 1 < notes.size(); i += 2)
+            doubts_.restore(notes[i].text.str(), notes[i + 1].text.view());
+    } while (cursor != "0");
+    return {};
+}
+
+Result<bool> Lane::take_over() {
+    for (int attempt = 0; attempt < kTakeOverAttempts; ++attempt) {
+        stored_ = TRY(read_mark());
+        const auto found = Mark::parse(stored_);
+        if (!found) return false;
+        const Outcome outcome = TRY(transact({}, *found));
+        if (outcome.is_outdated) continue;
+        if (!outcome.error.empty())
+            return fail(Errc::Conflict, "the cluster refused: " + outcome.error);
+        TRY(read_doubts());
+        return true;
+    }
+    return fail(Errc::Conflict, "another import is writing to this cluster; stop it first");
+}
+
+Result<> Lane::start_anew(Mark mark) {
+    const Step forget[] = {{.database = home(), .words = {"DEL", doubts_.hash()}}};
+    doubts_ = Doubts(doubts_.hash());
+    const Outcome outcome = TRY(transact(forget, std::move(mark)));
+    if (outcome.is_outdated) return outdated(key_);
+    if (outcome.error.empty()) return {};
+    return fail(Errc::Conflict, "the cluster refused: " + outcome.error);
+}
+
+// The mark is written last, so that it outlasts a FLUSHALL among the steps. The connection is in
+// the same database afterwards, whether or not the transaction ran.
+Result<Lane::Outcome> Lane::transact(std::span<const Step> steps, Mark next) {
+    Commands commands = {{"MULTI"}, {"ASTERIAS.EXPECT", key_, stored_}};
+    uint64_t selected = home();
+    const auto select = [&](uint64_t database) {
+        if (std::exchange(selected, database) != database)
+            commands.push_back({"SELECT", std::to_string(database)});
+    };
+    std::vector<size_t> probe_replies;
+    probe_replies.reserve(steps.size());
+    for (const Step& step : steps) {
+        next.done = std::max(next.done, step.at);
+        if (!step.words.empty()) select(step.database);
+        probe_replies.push_back(commands.size() - 1);
+        if (step.probe) commands.push_back(step.probe->words);
+        if (!step.words.empty()) commands.push_back(step.words);
+    }
+    select(home());
+    for (const Step& step : steps)
+        doubts_.note(step, commands);
+    doubts_.tidy(commands);
+    next.run = run_;
+    next.serial = ++serial_;
+    std::string text = next.text();
+    commands.push_back({"SET", key_, text});
+    commands.push_back({"EXEC"});
+    link_.select(home());
+    const size_t width = commands.size();
+    const auto replies = TRY(link_.ask_all(std::move(commands), width));
+    const resp::Value& reply = replies[0];
+    if (reply.is_error()) {
+        if (reply.text.view() != kv::kUnexpected) return Outcome{.error = reply.text.str()};
+        // An attempt whose reply was lost may have written this very mark.
+        if (TRY(read_mark()) != text) return Outcome{.is_outdated = true};
+    } else if (reply.items.size() != width - 2) {
+        return refusal(reply);
+    }
+    for (const resp::Value& item : reply.items)
+        if (item.is_error()) return refusal(item);
+    stored_ = std::move(text);
+    mark_ = std::move(next);
+    doubts_.tidied();
+    for (size_t i = 0; i < steps.size(); ++i)
+        doubts_.judge(steps[i], steps[i].probe && !reply.is_error() &&
+                                    reply.items[probe_replies[i]].integer >= steps[i].probe->least);
+    return Outcome();
+}
+
+Result<> Lane::commit(std::span<const Step> steps, const Bookmark& resume) {
+    if (steps.size() > kFollowStepsMax) return commit_halves(steps, resume);
+    Mark next = mark_;
+    next.resume = resume;
+    const Outcome outcome = TRY(transact(steps, std::move(next)));
+    if (outcome.is_outdated) return outdated(key_);
+    if (outcome.error.empty()) return {};
+    if (outcome.error.starts_with("CROSSKEYSPACE"))
+        return fail(
+            Errc::Conflict,
+            "a keyspace was created meanwhile. Repeat the command, which copies Redis anew");
+    if (steps.size() > 1) return commit_halves(steps, resume);
+    if (steps.empty() || steps[0].words.empty())
+        return fail(Errc::Conflict, "the cluster refused: " + outcome.error);
+    return copy_instead(steps[0], resume, outcome.error);
+}
+
+Result<> Lane::commit_halves(std::span<const Step> steps, const Bookmark& resume) {
+    const size_t cut = cut_of(steps);
+    if (steps[cut].is_joined && !std::exchange(has_told_of_halves_, true))
+        caller_.tell(
+            "a transaction of Redis is applied in parts, since the cluster refuses it whole");
+    const Bookmark unchanged = mark_.resume;
+    TRY(commit(steps.first(cut), unchanged));
+    return commit(steps.subspan(cut), resume);
+}
+
+// On a key that is in doubt already, any error may come of its wrong value.
+Result<> Lane::copy_instead(const Step& step, const Bookmark& resume, const std::string& error) {
+    const bool is_curable = is_cured_by_a_copy(error) || doubts_.has_any_of(step.read) ||
+                            doubts_.has_any_of(step.written);
+    const std::string key = step.written.empty() ? "" : step.written[0].key;
+    if (step.at == Position())
+        return fail(Errc::Conflict, "the cluster refused " + step.words[0] + " " +
+                                        cut(shown(key), 200) + ": " + error);
+    if (!is_curable || step.written.empty())
+        return stopped_at(link_.cluster(), step.words[0], key, error);
+    const Step doubt[] = {{.at = step.at, .lane = step.lane, .written = step.written}};
+    return commit(doubt, resume);
+}
+
+}  // namespace asterias::app::follow

@@ -1,0 +1,180 @@
+#include "tool/follow/relay.h"
+
+#include "client/console/text.h"
+#include "tool/follow/snapshot.h"
+#include "tool/follow/source_dump.h"
+
+namespace asterias::app::follow {
+namespace {
+
+using Clock = Spool::Clock;
+
+// A round ends at these sizes. Within a transaction of Redis it goes on to the larger ones.
+constexpr size_t kRoundSteps = 1000, kRoundBytes = 1024 * 1024;
+constexpr size_t kRoundStepsMost = 100'000, kRoundBytesMost = 64 * 1024 * 1024;
+constexpr Duration kRoundPatience = milliseconds(50), kBetweenSettlements = milliseconds(200);
+constexpr size_t kSettledAtOnce = 500;
+// For the doubts that arise while a drain settles the earlier ones.
+constexpr size_t kSpareSettlements = 10;
+
+bool never_stops() { return false; }
+
+}  // namespace
+
+Relay::Relay(Source& source, Replication& replication, Target& target, const Caller& caller,
+             RelayCounts& counts)
+    : source_(source),
+      replication_(replication),
+      target_(target),
+      caller_(caller),
+      counts_(counts),
+      read_(target.resume()),
+      planner_(target.link().cluster(), read_.database),
+      level_at_(read_.offset),
+      progress_("following", 0) {}
+
+// Redis may be gone for good, so what has arrived from it is applied in any case.
+Result<Relay::Drained> Relay::run(const StopAsked& stop_asked) {
+    const Result<> followed = follow(stop_asked);
+    auto drained = followed ? drain() : std::unexpected(followed.error());
+    if (!drained && drained.error().code == kSourceLost) TRY(reach_received());
+    return drained;
+}
+
+Result<> Relay::follow(const StopAsked& stop_asked) {
+    for (Clock::time_point due; !stop_asked();) {
+        TRY(round(UINT64_MAX));
+        if (Clock::now() < due && target_.doubt_count() < kSettledAtOnce) continue;
+        TRY(settle_doubts());
+        TRY(target_.tidy());
+        due = Clock::now() + kBetweenSettlements;
+    }
+    return {};
+}
+
+Result<Relay::Drained> Relay::drain() {
+    TRY(reach_present());
+    const uint64_t writes = counts_.writes;
+    TRY(reach_present());
+    for (size_t left = target_.doubt_count() / kSettledAtOnce + kSpareSettlements; left > 0; --left)
+        TRY(settle_doubts());
+    TRY(target_.tidy());
+    return Drained{target_.doubt_count(), counts_.writes > writes};
+}
+
+// A user of Redis that may only replicate cannot ask for the offset. What has arrived counts then.
+Result<> Relay::reach_present() {
+    const auto offset = TRY(source_.offset());
+    if (offset) return reach(*offset);
+    TRY(round(UINT64_MAX));
+    return reach_received();
+}
+
+Result<> Relay::reach_received() {
+    return reach(read_.offset + replication_.lag_behind(read_.offset).bytes);
+}
+
+Result<> Relay::reach(uint64_t offset) {
+    while (read_.offset < offset)
+        TRY(round(offset));
+    return {};
+}
+
+// If the connection is lost within a transaction, the next connection reads the round again.
+Result<> Relay::round(uint64_t until) {
+    for (Duration patience = kRoundPatience;; patience = {}) {
+        const bool may_end = !planner_.is_in_transaction();
+        if (batch_.steps.size() >= (may_end ? kRoundSteps : kRoundStepsMost) ||
+            batch_.bytes >= (may_end ? kRoundBytes : kRoundBytesMost) || read_.offset >= until)
+            break;
+        auto command = replication_.next(may_end ? patience : kRoundPatience);
+        if (!command && may_end) TRY(apply());
+        if (!command) return std::unexpected(std::move(command.error()));
+        if (!*command && may_end) break;
+        if (*command) TRY(take(std::move(**command)));
+    }
+    TRY(apply());
+    show_progress();
+    return {};
+}
+
+Result<> Relay::take(psync::Command command) {
+    const uint64_t end = command.end;
+    Plan plan = planner_.plan(std::move(command));
+    const bool is_alone = plan.kind != Plan::Kind::Steps;
+    if (is_alone) {
+        TRY(apply());
+        TRY(perform_alone(plan));
+    } else if (!plan.reason.empty() && told_.insert(plan.name).second) {
+        caller_.tell("the keys of a " + plan.name +
+                     " are copied from Redis instead: " + plan.reason);
+    }
+    counts_.writes += is_alone || !plan.steps.empty();
+    batch_.bytes += std::min<uint64_t>(end - read_.offset, kRoundBytesMost);
+    std::ranges::move(plan.steps, std::back_inserter(batch_.steps));
+    read_.offset = end;
+    read_.database = planner_.database();
+    return is_alone ? apply() : Result<>();
+}
+
+// The cluster stores its position before and after such a command, and nothing in between. So a
+// restart may repeat the command, which does no harm.
+Result<> Relay::perform_alone(const Plan& plan) {
+    Link& link = target_.link();
+    if (plan.kind == Plan::Kind::Flush) return target_.flush(plan.database, never_stops);
+    if (plan.kind == Plan::Kind::Refused)
+        return stopped_at(link.cluster(), plan.name, "", plan.reason);
+    const auto reply = TRY(link.ask(plan.words));
+    if (!reply.is_error() || reply.text.view().ends_with("Library not found")) return {};
+    return stopped_at(link.cluster(), plan.name, "", reply.text.str());
+}
+
+Result<> Relay::apply() {
+    TRY(target_.apply(std::exchange(batch_, {}).steps, read_));
+    replication_.acknowledge(read_.offset);
+    return {};
+}
+
+// The values are of one offset, and are written when the cluster has reached exactly that offset.
+Result<> Relay::settle_doubts() {
+    const std::vector<KeyName> names = target_.some_doubts(kSettledAtOnce);
+    if (names.empty()) return {};
+    auto dumped = dump_at_once(source_, names);
+    if (!dumped && dumped.error().code == Errc::Conflict)
+        dumped.error().context += "\nThe key " + cut(shown(names[0].key), 200) +
+                                  " must be copied again. Allow MULTI, EXEC, INFO, TIME, SELECT, "
+                                  "DUMP and PEXPIRETIME in Redis, and restart.";
+    const Moment moment = TRY(std::move(dumped));
+    if (moment.history != read_.history || moment.offset < read_.offset)
+        return source_.lost("its replication ID has changed");
+    TRY(check_snapshot(moment.file, target_.link(),
+                       [](const KeyName&, uint64_t) { return Result<>(); }));
+    TRY(reach(moment.offset));
+    std::set<KeyName> absent(names.begin(), names.end());
+    TRY(load_snapshot(moment.file, target_, [&absent](const KeyName& name, uint64_t) -> Result<> {
+        absent.erase(name);
+        return {};
+    }));
+    std::vector<Step> deletions;
+    deletions.reserve(absent.size());
+    for (const KeyName& name : absent)
+        deletions.push_back(step_on(target_.link().cluster(), name, {"DEL", name.key}));
+    TRY(target_.apply(std::move(deletions), read_));
+    for (const KeyName& name : names)
+        target_.resolve(name);
+    counts_.copied_again += names.size();
+    return {};
+}
+
+void Relay::show_progress() {
+    const Spool::Lag lag = replication_.lag_behind(read_.offset);
+    if (lag.bytes == 0) level_at_ = read_.offset;
+    if (!progress_.is_due()) return;
+    const uint64_t done = 1 + read_.offset - level_at_;
+    std::string text = count_text(counts_.writes, "write") + ", lag " + size_text(lag.bytes) +
+                       ", " + std::to_string(lag.time / milliseconds(1)) + " ms";
+    if (const size_t doubts = target_.doubt_count()) text += ", " + keys_text(doubts) + " to copy";
+    progress_.draw(done, done + lag.bytes, text);
+}
+
+}  // namespace asterias::app::follow

@@ -1,0 +1,143 @@
+#include "tool/follow/source.h"
+
+#include <charconv>
+
+#include "client/console/text.h"
+#include "client/endpoints.h"
+#include "client/login.h"
+#include "proto/psync/handshake.h"
+#include "tool/transfer/transfer_link.h"
+
+namespace asterias::app::follow {
+namespace {
+
+constexpr Duration kSourceEntryTime = seconds(5);
+
+std::string percent_decoded(std::string_view text) {
+    std::string plain;
+    for (size_t i = 0; i < text.size(); ++i) {
+        auto byte = static_cast<uint8_t>(text[i]);
+        if (uint8_t coded = 0; byte == '%' && i + 2 < text.size()) {
+            const char* const end = text.data() + i + 3;
+            if (std::from_chars(end - 2, end, coded, 16).ptr == end) {
+                byte = coded;
+                i += 2;
+            }
+        }
+        plain += static_cast<char>(byte);
+    }
+    return plain;
+}
+
+}  // namespace
+
+Result<RedisUrl> RedisUrl::parse(std::string_view text) {
+    RedisUrl url{.tls = text.starts_with("rediss://")};
+    text.remove_prefix(std::min(text.size(), text.find("://") + 3));
+    if (const size_t at = text.rfind('@'); at != text.npos) {
+        const size_t colon = std::min(text.find(':'), at);
+        url.user = percent_decoded(text.substr(0, colon));
+        if (colon < at) url.password = percent_decoded(text.substr(colon + 1, at - colon - 1));
+        text.remove_prefix(at + 1);
+    }
+    if (text.ends_with('/')) text.remove_suffix(1);
+    if (text.find_first_of("/?") != text.npos)
+        return fail(Errc::InvalidArgument,
+                    "all databases of Redis are copied; end its URL behind the port");
+    const bool has_port = text.contains(':') && !text.ends_with(']');
+    auto address = port::Address::parse(std::string(text) + (has_port ? "" : ":6379"));
+    if (!address || address->host.empty() || address->port == 0)
+        return fail(Errc::InvalidArgument, "the URL of Redis is not redis://[USER@]HOST[:PORT]");
+    url.address = std::move(*address);
+    return url;
+}
+
+Result<Source> Source::make(std::string_view url, AccessOptions options, const Caller& caller) {
+    auto parsed = TRY(RedisUrl::parse(url));
+    options.tls = parsed.tls;
+    if (!parsed.user.empty()) options.user = parsed.user;
+    auto access = TRY(access_of(options, {"--source-", "ASTERIAS_SOURCE_PASSWORD"}));
+    if (!parsed.password.empty()) {
+        caller.tell(
+            "other users of this machine can see the password in the URL; prefer "
+            "ASTERIAS_SOURCE_PASSWORD or --source-password-file");
+        access.password = parsed.password;
+    }
+    if (access.password.empty() && access.user != "default")
+        return fail(Errc::InvalidArgument,
+                    "the user of Redis needs a password: set ASTERIAS_SOURCE_PASSWORD, or use "
+                    "--source-password-file FILE");
+    return Source(std::move(parsed.address), std::move(access));
+}
+
+std::unexpected<Error> Source::lost(const std::string& why) const {
+    return fail(kSourceLost, "Redis at " + (why.starts_with(name()) ? why : name() + ": " + why));
+}
+
+std::unexpected<Error> Source::refused(std::string_view reply) const {
+    const auto answer = psync::parse_answer("-" + std::string(reply));
+    if (answer->kind == psync::Answer::Kind::NotYet) return lost(shown(reply));
+    std::string text = "Redis at " + name() + " refused: " + shown(reply);
+    if (reply.starts_with("NOAUTH") || reply.starts_with("WRONGPASS"))
+        text +=
+            "\nSet ASTERIAS_SOURCE_PASSWORD, or use --source-password-file FILE. Name a user as "
+            "redis://USER@HOST:PORT.";
+    return fail(Errc::Conflict, std::move(text));
+}
+
+// Redis 5 knows no users.
+std::optional<Source::Command> Source::login() const {
+    if (access_.password.empty()) return std::nullopt;
+    if (access_.user == "default") return Command{"AUTH", access_.password};
+    return Command{"AUTH", access_.user, access_.password};
+}
+
+Result<Socket> Source::connect() const {
+    auto socket = Socket::connect(address_, kSourceEntryTime, access_.tls);
+    if (!socket) return lost(socket.error().context);
+    return socket;
+}
+
+Result<> Source::enter() {
+    auto client = RespClient::connect(address_, kSourceEntryTime, {.tls = access_.tls});
+    if (!client) return lost(client.error().context);
+    const auto reply = client->call(login().value_or(Command{"PING"}));
+    if (!reply)
+        return lost(reply.error().context +
+                    (access_.tls ? "" : " (if it uses TLS, use rediss://)"));
+    if (reply->is_error() && !reply->text.view().starts_with("NOPERM"))
+        return refused(reply->text.view());
+    client->set_timeout(kSourceSilenceMost);
+    client_ = std::move(*client);
+    return {};
+}
+
+// Redis may have closed a connection that was idle, so a new one gets a second chance.
+Result<std::vector<resp::Value>> Source::ask_all(const std::vector<Command>& commands) {
+    while (true) {
+        const bool is_new = !client_;
+        if (is_new) TRY(enter());
+        auto replies = client_->call_all(commands);
+        if (replies) return replies;
+        client_.reset();
+        if (is_new) return lost(replies.error().context);
+    }
+}
+
+Result<resp::Value> Source::demand(const Command& command) {
+    auto replies = TRY(ask_all({command}));
+    if (replies[0].is_error()) return refused(replies[0].text.view());
+    return std::move(replies[0]);
+}
+
+Result<std::optional<uint64_t>> Source::offset() {
+    const auto replies = TRY(ask_all({Command{"INFO", "replication"}}));
+    return psync::parse_count(info_field(replies[0].text.view(), "master_repl_offset"));
+}
+
+Result<std::string> Source::cluster_id() {
+    const auto replies = TRY(ask_all({Command{"INFO", "replication"}}));
+    return "asterias_cluster:" + cluster_in_info(replies[0].text.view());
+}
+
+}  // namespace asterias::app::follow

@@ -1,0 +1,166 @@
+#include "tool/follow/source_dump.h"
+
+#include <ranges>
+
+#include "client/console/text.h"
+#include "proto/psync/handshake.h"
+#include "tool/rdb/import.h"
+#include "tool/transfer/transfer_report.h"
+#include "wire/rdb/output.h"
+
+namespace asterias::app::follow {
+namespace {
+
+using Command = Source::Command;
+
+constexpr size_t kFooterBytes = 10;  // of a payload: its version and checksum
+constexpr const char* kScannedAtOnce = "200";
+
+// Asks for keys, and appends their values to a file.
+class Dumper {
+public:
+    static Result<Dumper> make(Source& source) {
+        const auto replies = TRY(source.ask_all({Command{"PEXPIRETIME", "asterias-follow"}}));
+        auto file = TRY(scratch_file());
+        rdb::write_header(file.tail(), rdb::kRedis5);
+        return Dumper(source, std::move(file), !replies[0].is_error());
+    }
+
+    // Three commands for each key, whose replies add() takes.
+    void ask(const KeyName& name, std::vector<Command>& commands) const {
+        commands.push_back({"SELECT", std::to_string(name.database)});
+        commands.push_back({"DUMP", name.key});
+        commands.push_back({tells_deadlines_ ? "PEXPIRETIME" : "PTTL", name.key});
+    }
+
+    // `replies` begins with that of TIME.
+    Result<> add(std::span<const KeyName> names, std::span<const resp::Value> replies) {
+        for (const resp::Value& reply : replies)
+            if (reply.is_error()) return source_.refused(reply.text.view());
+        if (replies.size() != 1 + 3 * names.size() || replies[0].items.size() != 2)
+            return source_.refused("its replies do not match the commands");
+        const auto time = [&](size_t i) {
+            return psync::parse_count(replies[0].items[i].text.view()).value_or(0);
+        };
+        const uint64_t from_ms = tells_deadlines_ ? 0 : time(0) * 1000 + time(1) / 1000;
+        for (size_t i = 0; i < names.size(); ++i) {
+            const std::string_view payload = replies[2 + 3 * i].text.view();
+            const int64_t deadline = replies[3 + 3 * i].integer;
+            if (payload.size() <= kFooterBytes || deadline < -1) continue;
+            rdb::write_database(file_.tail(), names[i].database);
+            rdb::write_key(file_.tail(), names[i].key, static_cast<rdb::Encoding>(payload[0]),
+                           deadline < 0 ? 0 : static_cast<int64_t>(from_ms + deadline));
+            TRY(add_payload(payload.substr(1)));
+        }
+        return {};
+    }
+
+    // Requires: it has a footer.
+    Result<> add_payload(std::string_view payload) {
+        const size_t end = payload.size() - kFooterBytes;
+        version_ = std::max<uint16_t>(version_, static_cast<uint8_t>(payload[end]));
+        file_.tail().raw(payload.substr(0, end));
+        return file_.spill();
+    }
+
+    Result<TransferFile> finish() {
+        file_.tail().u8(std::to_underlying(rdb::Opcode::End)).u64(0);
+        wire::Writer header;
+        rdb::write_header(header, version_);
+        TRY(file_.overwrite(0, header.view()));
+        return std::move(file_);
+    }
+
+private:
+    Dumper(Source& source, TransferFile file, bool tells_deadlines)
+        : source_(source), file_(std::move(file)), tells_deadlines_(tells_deadlines) {}
+
+    Source& source_;
+    TransferFile file_;
+    const bool tells_deadlines_;  // Redis 7 does
+    uint16_t version_ = rdb::kRedis5;
+};
+
+// From lines such as "db0:keys=5,expires=0": the numbers of the databases and of their keys.
+std::map<uint64_t, uint64_t> databases_in(std::string_view info) {
+    std::map<uint64_t, uint64_t> keys;
+    constexpr std::string_view kKeys = ":keys=";
+    for (const auto part : std::views::split(info, '\n')) {
+        const std::string_view line(part);
+        const size_t at = line.find(kKeys);
+        if (!line.starts_with("db") || at == line.npos) continue;
+        const std::string_view rest = line.substr(at + kKeys.size());
+        if (const auto database = psync::parse_count(line.substr(2, at - 2)))
+            keys[*database] = psync::parse_count(rest.substr(0, rest.find(','))).value_or(0);
+    }
+    return keys;
+}
+
+// Returns the keys of one page, and moves the cursor.
+Result<std::vector<KeyName>> scan_page(Source& source, uint64_t database, std::string& cursor) {
+    const auto replies = TRY(source.ask_all(
+        {Command{"SELECT", std::to_string(database)}, {"SCAN", cursor, "COUNT", kScannedAtOnce}}));
+    const resp::Value& page = replies[0].is_error() ? replies[0] : replies[1];
+    if (page.items.size() != 2) return source.refused(page.text.view());
+    cursor = page.items[0].text.str();
+    std::vector<KeyName> names;
+    names.reserve(page.items[1].items.size());
+    for (const resp::Value& key : page.items[1].items)
+        names.push_back({database, key.text.str()});
+    return names;
+}
+
+}  // namespace
+
+std::string scan_warning(std::string_view refusal) {
+    return "Redis refuses replication (" + cut(shown(refusal), 200) +
+           "), so its keys are copied once, by SCAN. Writes made meanwhile may be missing";
+}
+
+Result<TransferFile> scan_all(Source& source, const StopAsked& stop_asked) {
+    auto dumper = TRY(Dumper::make(source));
+    const auto info = TRY(source.demand({"INFO", "keyspace"}));
+    const auto databases = databases_in(info.text.view());
+    uint64_t total = 0, done = 0;
+    for (const auto& [database, keys] : databases)
+        total += keys;
+    Progress progress("scanning", total);
+    for (const auto& [database, keys] : databases) {
+        std::string cursor = "0";
+        do {
+            if (stop_asked()) return fail(Errc::Cancelled, "stopped");
+            const auto names = TRY(scan_page(source, database, cursor));
+            std::vector<Command> commands = {{"TIME"}};
+            for (const KeyName& name : names)
+                dumper.ask(name, commands);
+            const auto replies = TRY(source.ask_all(commands));
+            TRY(dumper.add(names, replies));
+            done += names.size();
+            progress.show(done, done);
+        } while (cursor != "0");
+    }
+    const auto functions = TRY(source.ask_all({Command{"FUNCTION", "DUMP"}}));
+    const std::string_view payload = functions[0].text.view();
+    if (!functions[0].is_error() && payload.size() > kFooterBytes) TRY(dumper.add_payload(payload));
+    return dumper.finish();
+}
+
+Result<Moment> dump_at_once(Source& source, std::span<const KeyName> keys) {
+    auto dumper = TRY(Dumper::make(source));
+    std::vector<Command> commands = {{"MULTI"}, {"INFO", "replication"}, {"TIME"}};
+    for (const KeyName& name : keys)
+        dumper.ask(name, commands);
+    commands.push_back({"EXEC"});
+    const auto replies = TRY(source.ask_all(commands));
+    for (const resp::Value& reply : replies)
+        if (reply.is_error()) return source.refused(reply.text.view());
+    const std::span<const resp::Value> results = replies.back().items;
+    if (results.empty()) return source.refused("its transaction has no replies");
+    TRY(dumper.add(keys, results.subspan(1)));
+    const std::string_view info = results[0].text.view();
+    auto file = TRY(dumper.finish());
+    return Moment{std::move(file), std::string(info_field(info, "master_replid")),
+                  psync::parse_count(info_field(info, "master_repl_offset")).value_or(0)};
+}
+
+}  // namespace asterias::app::follow

@@ -1,0 +1,25 @@
+// tool/follow/source_dump.h: RDB files that are made of the DUMP of keys, for a Redis that
+// refuses PSYNC and for keys in doubt. The files are temporary, and have no checksum.
+// Errors: those of Source. Threading: one thread.
+#pragma once
+
+#include <span>
+
+#include "tool/follow/source.h"
+#include "tool/rdb/export_names.h"
+
+namespace asterias::app::follow {
+
+// All keys and functions, each as of its own moment. A key may occur twice.
+Result<TransferFile> scan_all(Source& source, const StopAsked& stop_asked);
+// What the user is told before that. `refusal` is the answer to PSYNC.
+std::string scan_warning(std::string_view refusal);
+
+struct Moment {
+    TransferFile file;    // those of the keys that exist
+    std::string history;  // the replication ID, or empty if Redis does not tell it
+    uint64_t offset = 0;
+};
+Result<Moment> dump_at_once(Source& source, std::span<const KeyName> keys);
+
+}  // namespace asterias::app::follow

@@ -1,0 +1,199 @@
+#include "tool/follow/steps.h"
+
+#include <algorithm>
+
+#include "core/catalogue/boundary.h"
+#include "facet/all/translate.h"
+
+namespace asterias::app::follow {
+namespace {
+
+using Words = Link::Command;
+
+constexpr size_t kRequestWordsMost = 1024 * 1024;
+
+std::string in_upper_case(std::string text) {
+    for (char& c : text)
+        if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
+    return text;
+}
+
+bool is_among(std::string_view name, std::initializer_list<std::string_view> names) {
+    return std::ranges::find(names, name) != names.end();
+}
+
+Plan refused_plan(std::string reason) {
+    return {.kind = Plan::Kind::Refused, .reason = std::move(reason)};
+}
+
+// A library that is there already is replaced, so the command may be repeated.
+Plan plan_functions(Words words) {
+    const std::string verb = words.size() > 1 ? in_upper_case(words[1]) : "";
+    if (verb == "LOAD" && words.size() == 3) words.insert(words.begin() + 2, "REPLACE");
+    if (verb == "RESTORE" && words.size() >= 3 && in_upper_case(words.back()) != "FLUSH") {
+        words.resize(3);
+        words.emplace_back("REPLACE");
+    }
+    return {.kind = Plan::Kind::Functions, .words = std::move(words)};
+}
+
+// DEL and MSET may have any number of keys in any keyspaces. `width` words belong to each key.
+Plan plan_each_key(const Link::Cluster& cluster, uint64_t database, Words words, size_t width) {
+    Plan plan;
+    for (size_t i = 1; i + width <= words.size(); i += width) {
+        if (words[i].size() > cluster.key_bytes_max)
+            return refused_plan("a key is longer than key-bytes-max");
+        Step& step = plan.steps.emplace_back(Step{.lane = lane_of(cluster, words[i]),
+                                                  .database = database,
+                                                  .words = {width == 1 ? "DEL" : "SET", words[i]},
+                                                  .written = {{database, words[i]}}});
+        if (width == 2) step.words.push_back(std::move(words[i + 1]));
+    }
+    return plan;
+}
+
+// Sorts the keys of a command into those that it only reads and those that it writes. If values
+// flow from one key to another, it adds a probe for the origin.
+void assign_keys(const std::string& name, std::vector<KeyName> keys, Step& step) {
+    const auto database_at = [&step](size_t i) {
+        return psync::parse_count(step.words[i]).value_or(step.database);
+    };
+    if (name == "MOVE") keys.push_back({database_at(2), keys[0].key});
+    for (size_t i = 3; name == "COPY" && i + 1 < step.words.size(); ++i)
+        if (in_upper_case(step.words[i]) == "DB") keys[1].database = database_at(i + 1);
+    step.written = keys;
+    if (is_among(name, {"PEXPIREAT", "PERSIST", "EXPIRE", "PEXPIRE", "EXPIREAT", "GETEX"}))
+        step.probe = {{"PEXPIRETIME", keys[0].key}, 0};
+    if (keys.size() < 2) return;
+    if (name.ends_with("STORE") || is_among(name, {"BITOP", "PFMERGE"})) {
+        step.read.assign(keys.begin() + 1, keys.end());
+        step.written.resize(1);
+    } else {
+        step.read = {keys[0]};
+        if (is_among(name, {"COPY", "SORT", "GEORADIUS", "GEORADIUSBYMEMBER"}))
+            step.written = {keys.back()};
+    }
+    step.probe = {{"EXISTS"}, std::ssize(step.read)};
+    for (const KeyName& origin : step.read)
+        step.probe->words.push_back(origin.key);
+}
+
+Plan plan_copies(const Link::Cluster& cluster, const Step& step, std::string reason) {
+    Plan plan{.reason = std::move(reason)};
+    for (const KeyName& name : step.written)
+        plan.steps.push_back({.lane = lane_of(cluster, name.key), .written = {name}});
+    return plan;
+}
+
+// Redis has sent the SET, so its condition was met there. The key may have expired here.
+void drop_conditions(Words& set) {
+    const auto is_condition = [](const std::string& word) {
+        return is_among(in_upper_case(word), {"NX", "XX", "GET"});
+    };
+    set.erase(std::remove_if(set.begin() + 3, set.end(), is_condition), set.end());
+}
+
+Plan plan_write(const Link::Cluster& cluster, const std::string& name, Step step, bool is_whole) {
+    resp::Request request;
+    for (const std::string& word : step.words)
+        request.push_back(Bytes::copy(word));
+    const auto resolved = resp::resolve_command(request);
+    if (const auto* no = std::get_if<resp::CommandRefused>(&resolved))
+        return refused_plan(no->text);
+    const resp::CommandSpec& spec = *std::get<const resp::CommandSpec*>(resolved);
+    const auto positions = resp::key_positions(spec, request);
+    if (const auto* no = std::get_if<resp::CommandRefused>(&positions))
+        return refused_plan(no->text);
+    std::vector<KeyName> keys;
+    for (const size_t i : std::get<std::vector<size_t>>(positions))
+        keys.push_back({step.database, step.words[i]});
+    if (spec.by != resp::CommandClass::Keyed) return refused_plan("it is no command on keys");
+    step.lane = keys.empty() ? 0 : lane_of(cluster, keys[0].key);
+    const bool spans_lanes = std::ranges::any_of(
+        keys, [&](const KeyName& one) { return lane_of(cluster, one.key) != step.lane; });
+    assign_keys(name, std::move(keys), step);
+    if (step.written.empty() && !is_whole) return refused_plan("it is too large");
+    if (spans_lanes) return plan_copies(cluster, step, "its keys are in several keyspaces");
+    if (!is_whole || step.words.size() > kRequestWordsMost ||
+        request.content_bytes() > cluster.value_bytes_max + cluster.key_bytes_max)
+        return plan_copies(cluster, step, "it is too large");
+    // What a node refuses before it asks the leader would not undo the rest of a transaction.
+    const kv::TranslateLimits limits{cluster.key_bytes_max, cluster.value_bytes_max,
+                                     static_cast<uint16_t>(cluster.databases)};
+    const auto translated =
+        kv::translate(spec, request, static_cast<uint16_t>(step.database), limits);
+    if (const auto* no = std::get_if<kv::Refused>(&translated))
+        return name == "RESTORE" ? plan_copies(cluster, step, no->text) : refused_plan(no->text);
+    if (name == "SET") drop_conditions(step.words);
+    Plan plan;
+    plan.steps.push_back(std::move(step));
+    return plan;
+}
+
+}  // namespace
+
+size_t lane_of(const Link::Cluster& cluster, std::string_view key) {
+    const auto prefix = catalogue::prefix_of(key);
+    if (!prefix) return 0;
+    const auto& names = cluster.keyspaces;
+    const auto found = std::lower_bound(names.begin(), names.end(), *prefix);
+    return found != names.end() && *found == *prefix ? 1 + (found - names.begin()) : 0;
+}
+
+size_t Step::bytes() const {
+    size_t sum = 0;
+    for (const std::string& word : words)
+        sum += word.size();
+    for (const KeyName& name : written)
+        sum += name.key.size();
+    return sum;
+}
+
+Plan Planner::plan(psync::Command command) {
+    const uint64_t offset = command.end;
+    const std::string name = in_upper_case(command.words[0]);
+    Plan plan = plan_named(name, std::move(command));
+    plan.name = name;
+    for (size_t part = 0; part < plan.steps.size(); ++part) {
+        plan.steps[part].at = {offset, part};
+        plan.steps[part].is_joined = part > 0 || has_step_in_transaction_;
+    }
+    has_step_in_transaction_ =
+        is_in_transaction_ && (has_step_in_transaction_ || !plan.steps.empty());
+    return plan;
+}
+
+Plan Planner::plan_named(const std::string& name, psync::Command command) {
+    Words& words = command.words;
+    // Messages are no data, and PFCOUNT only refreshes a cache.
+    if (is_among(name, {"PING", "REPLCONF", "PUBLISH", "SPUBLISH", "PFCOUNT"})) return {};
+    if (name == "MULTI" || name == "EXEC") {
+        is_in_transaction_ = name == "MULTI";
+        return {};
+    }
+    if (name == "SELECT") {
+        const auto number = psync::parse_count(words.back());
+        if (!number) return refused_plan("it names no database");
+        database_ = *number;
+        return {};
+    }
+    if (name == "FUNCTION" || name == "SCRIPT")
+        return command.is_whole ? plan_functions(std::move(words))
+                                : refused_plan("it is too large");
+    const bool has_database = database_ < cluster_.databases;
+    if (name == "FLUSHALL") return {.kind = Plan::Kind::Flush};
+    if (name == "FLUSHDB")
+        return has_database ? Plan{.kind = Plan::Kind::Flush, .database = database_} : Plan();
+    if (!has_database)
+        return refused_plan("it is for the database " + std::to_string(database_) +
+                            ", and the cluster has fewer (databases)");
+    const bool deletes = name == "DEL" || name == "UNLINK";
+    if (deletes || name == "MSET" || name == "MSETNX")
+        return command.is_whole
+                   ? plan_each_key(cluster_, database_, std::move(words), deletes ? 1 : 2)
+                   : refused_plan("a value is longer than value-bytes-max");
+    return plan_write(cluster_, name, {.database = database_, .words = std::move(words)},
+                      command.is_whole);
+}
+
+}  // namespace asterias::app::follow

@@ -1,0 +1,151 @@
+#include "tool/follow/target.h"
+
+#include <algorithm>
+#include <random>
+
+#include "wire/rdb/format.h"
+
+namespace asterias::app::follow {
+
+Step step_on(const Link::Cluster& cluster, const KeyName& name, Link::Command words) {
+    return {.lane = lane_of(cluster, name.key),
+            .database = name.database,
+            .words = std::move(words),
+            .written = {name}};
+}
+
+Target::Target(Link& link, const Caller& caller) : link_(link) {
+    std::random_device random;
+    const uint64_t run = uint64_t{random()} << 32 | random();
+    lanes_.emplace_back(link, caller, "", run);
+    for (const std::string& name : link.cluster().keyspaces)
+        lanes_.emplace_back(link, caller, name + ":", run);
+}
+
+uint64_t Target::layout() const {
+    uint64_t checksum = 0;
+    for (const std::string& name : link_.cluster().keyspaces)
+        checksum = rdb::crc64(name + ":", checksum);
+    return checksum;
+}
+
+Result<std::string> Target::take_over() {
+    has_all_marks_ = true;
+    for (Lane& lane : lanes_)
+        if (!TRY(lane.take_over())) has_all_marks_ = false;
+    return lanes_[0].mark().source;
+}
+
+Bookmark Target::resume() const {
+    const Mark& mark = lanes_[0].mark();
+    return has_all_marks_ && mark.layout == layout() ? mark.resume : Bookmark();
+}
+
+bool Target::is_ahead() const {
+    return std::ranges::any_of(lanes_, [offset = resume().offset](const Lane& lane) {
+        return lane.mark().done.offset > offset;
+    });
+}
+
+Result<std::vector<KeyName>> Target::scan(uint64_t database, std::optional<std::string>& cursor) {
+    link_.select(database);
+    const auto page = TRY(link_.ask({"SCAN", *cursor, "COUNT", "1000"}));
+    std::vector<KeyName> names;
+    if (is_lost_cursor(page)) {
+        cursor = "0";
+        return names;
+    }
+    if (page.items.size() != 2) return refusal(page);
+    cursor = page.items[0].text.str();
+    if (cursor == "0") cursor.reset();
+    for (const resp::Value& key : page.items[1].items) {
+        KeyName name{database, key.text.str()};
+        if (!lanes_[lane_of(link_.cluster(), name.key)].owns(name))
+            names.push_back(std::move(name));
+    }
+    return names;
+}
+
+Result<bool> Target::has_keys() {
+    for (uint64_t database = 0; database < link_.cluster().databases; ++database)
+        for (std::optional<std::string> cursor = "0"; cursor;)
+            if (const auto names = TRY(scan(database, cursor)); !names.empty()) return true;
+    return false;
+}
+
+// The keyspace `default` comes first: once it has no history, no other mark counts.
+Result<> Target::start_anew(const std::string& source, const StopAsked& stop_asked) {
+    for (Lane& lane : lanes_)
+        TRY(lane.start_anew({.layout = layout(), .source = source}));
+    has_all_marks_ = true;
+    return flush(std::nullopt, stop_asked);
+}
+
+// The keyspace `default` comes last, since its mark speaks for all.
+Result<> Target::apply(std::vector<Step> steps, const Bookmark& resume) {
+    std::map<size_t, std::vector<Step>> by_lane;
+    for (Step& step : steps)
+        if (step.at == Position() || step.at > lanes_[step.lane].mark().done)
+            by_lane[step.lane].push_back(std::move(step));
+    for (const auto& [lane, own] : by_lane)
+        if (lane != 0) TRY(lanes_[lane].commit(own, {}));
+    if (by_lane[0].empty() && resume == lanes_[0].mark().resume) return {};
+    return lanes_[0].commit(by_lane[0], resume);
+}
+
+// A flush of Asterias cannot be part of a transaction if there are several keyspaces. Outside of
+// one it would delete the marks, and a delayed copy of it could delete later writes.
+Result<> Target::flush(std::optional<uint64_t> database, const StopAsked& stop_asked) {
+    const uint64_t databases = link_.cluster().databases;
+    if (lanes_.size() == 1 && database != databases - 1)
+        return apply(
+            {{.database = database.value_or(0), .words = {database ? "FLUSHDB" : "FLUSHALL"}}},
+            resume());
+    if (database) return sweep(*database, stop_asked);
+    for (uint64_t each = 0; each < databases; ++each)
+        TRY(sweep(each, stop_asked));
+    return {};
+}
+
+Result<> Target::sweep(uint64_t database, const StopAsked& stop_asked) {
+    for (std::optional<std::string> cursor = "0"; cursor;) {
+        if (stop_asked()) return fail(Errc::Cancelled, "stopped");
+        const auto names = TRY(scan(database, cursor));
+        std::vector<Step> steps;
+        steps.reserve(names.size());
+        for (const KeyName& name : names)
+            steps.push_back(step_on(link_.cluster(), name, {"DEL", name.key}));
+        TRY(apply(std::move(steps), resume()));
+    }
+    return {};
+}
+
+size_t Target::doubt_count() const {
+    size_t count = 0;
+    for (const Lane& lane : lanes_)
+        count += lane.doubts().open().size();
+    return count;
+}
+
+std::vector<KeyName> Target::some_doubts(size_t most) const {
+    std::vector<KeyName> names;
+    for (const Lane& lane : lanes_)
+        for (const auto& [name, notes] : lane.doubts().open()) {
+            if (names.size() == most) return names;
+            names.push_back(name);
+        }
+    return names;
+}
+
+void Target::resolve(const KeyName& name) {
+    lanes_[lane_of(link_.cluster(), name.key)].doubts().resolve(name);
+}
+
+Result<> Target::tidy() {
+    for (Lane& lane : lanes_)
+        while (!lane.doubts().is_tidy())
+            TRY(lane.commit({}, Bookmark(lane.mark().resume)));
+    return {};
+}
+
+}  // namespace asterias::app::follow

@@ -1,0 +1,391 @@
+"""asterias import redis://HOST:PORT, with and without --follow, from a real redis-server."""
+import contextlib
+import json
+import os
+import random
+import signal
+import subprocess
+import threading
+
+import pytest
+from _cluster import ASTERIAS, HOST, free_ports, run
+from _resp import Error, Resp
+from _tap import poll
+from import_export import LARGE, SAMPLE, fill, relay, send
+
+ONE_NODE = pytest.mark.cluster(nodes=1)
+ONE_NODE_TWO_KEYSPACES = pytest.mark.cluster(nodes=1, keyspaces=["cart"])
+DATABASES = (0, 1, 15)
+
+
+def call(address, *words):
+    reply = send(address, [words])[0]
+    assert not isinstance(reply, Error), reply
+    return reply
+
+
+def stream_of(ask, key):
+    """Without times, and without `entries-read`, which Redis 7.0 does not replicate."""
+    groups = [dict(zip(group[::2], group[1::2])) for group in ask("XINFO", "GROUPS", key)]
+    pending = [ask("XPENDING", key, group[b"name"], "-", "+", 10**6) for group in groups]
+    return (
+        ask("XRANGE", key, "-", "+"),
+        [(group[b"name"], group[b"last-delivered-id"]) for group in groups],
+        [[(entry, owner, count) for entry, owner, _, count in rows] for rows in pending],
+    )
+
+
+def content(address):
+    """{(database, key): (deadline, value)}, without the position of the importer."""
+    found = {}
+    for database in DATABASES:
+
+        def ask_all(commands, database=database):
+            return send(address, [("SELECT", database), *commands])[1:]
+
+        keys = [key for key in ask_all([("KEYS", "*")])[0] if not key.endswith(b"asterias-follow")]
+        kinds = ask_all(("TYPE", key) for key in keys)
+        reads = {"string": ["GET"], "list": ["LRANGE", 0, -1], "set": ["SMEMBERS"]}
+        reads |= {"hash": ["HGETALL"], "zset": ["ZRANGE", 0, -1, "WITHSCORES"], "stream": ["XLEN"]}
+        values = ask_all((reads[kind][0], key, *reads[kind][1:]) for key, kind in zip(keys, kinds))
+        deadlines = ask_all(("PEXPIRETIME", key) for key in keys)
+        for key, kind, value, deadline in zip(keys, kinds, values, deadlines):
+            if kind == "stream":
+                value = stream_of(lambda *words: ask_all([words])[0], key)
+            elif kind == "zset":
+                value = value[::2], [*map(float, value[1::2])]
+            elif kind in ("set", "hash"):
+                value = sorted(zip(value[::2], value[1::2]) if kind == "hash" else value)
+            found[database, key] = deadline, value
+    return found
+
+
+def assert_equal_content(cluster, redis):
+    ours, theirs = content(cluster.running()[0].resp), content(redis)
+    assert [key for key in {*ours, *theirs} if ours.get(key) != theirs.get(key)] == []
+
+
+@pytest.fixture(name="start_redis")
+def fixture_start_redis(tmp_path):
+    """A function that starts a redis-server with these options, and returns its address."""
+    processes = []
+
+    def listens(address):
+        with contextlib.suppress(OSError), Resp(address):
+            return True
+        return False
+
+    def start(*options):
+        address = HOST, free_ports(1)[0]
+        words = ["--bind", HOST, "--port", address[1], "--save", "", "--dir", tmp_path]
+        words += ["--dbfilename", f"{address[1]}.rdb", "--repl-diskless-sync-delay", 0]
+        words += ["--repl-backlog-size", "64mb", "--hz", 100, *options]
+        command = ["redis-server", *map(str, words)]
+        processes.append(subprocess.Popen(command, stdout=subprocess.DEVNULL))
+        poll(lambda: listens(address), 30, "redis-server")
+        return address
+
+    yield start
+    for process in processes:
+        process.kill()
+        process.wait()
+
+
+@pytest.fixture(name="redis")
+def fixture_redis(start_redis):
+    return start_redis()
+
+
+def url_of(address):
+    return "redis://{}:{}".format(*address)
+
+
+class Importer:
+    """One run of `asterias import --follow`."""
+
+    def __init__(self, log, words):
+        self.log = log
+        with log.open("w") as errors:
+            self.process = subprocess.Popen(words, stdout=subprocess.PIPE, stderr=errors)
+
+    def await_text(self, text, times=1):
+        def said():
+            ended = self.process.poll() is not None
+            found = self.log.read_text().count(text) >= times
+            assert found or not ended, self.log.read_text()
+            return found
+
+        poll(said, 60, text)
+        return self
+
+    def following(self):
+        return self.await_text("following the writes")
+
+    def result(self, code=0):
+        output = self.process.communicate(timeout=120)[0]
+        assert self.process.returncode == code, (self.log.read_text(), output)
+        return json.loads(output) | {"log": self.log.read_text()}
+
+    def stop(self, code=0):
+        self.process.send_signal(signal.SIGTERM)
+        return self.result(code)
+
+    def kill(self):
+        assert self.process.poll() is None, self.log.read_text()
+        self.process.kill()
+        self.process.communicate()
+
+
+@pytest.fixture(name="follow")
+def fixture_follow(cluster, tmp_path):
+    """A function that starts an Importer into the cluster."""
+    started = []
+
+    def start(source, *options, before=()):
+        nodes = ",".join([*("{}:{}".format(*address) for address in before), cluster.endpoints()])
+        url = source if isinstance(source, str) else url_of(source)
+        words = [ASTERIAS, "import", url, "--follow", "--json", "--node", nodes, *map(str, options)]
+        started.append(Importer(tmp_path / f"import-{len(started)}.log", words))
+        return started[-1]
+
+    yield start
+    for importer in started:
+        if importer.process.returncode is None:
+            importer.process.kill()
+            importer.process.communicate()
+
+
+def drawn_writes(prng):
+    """Commands that mostly give another result if they are repeated or left out."""
+
+    def key(kind):
+        return f"{prng.choice(['', 'cart:'])}{kind}{prng.randrange(3)}"
+
+    n, stream, session = prng.randrange(50), key("stream"), key("session")
+    counter = "cart:" * prng.randrange(2) + "paired"
+    script = "redis.call('rpush', KEYS[1], redis.call('incr', KEYS[2]))"
+    return prng.choice(
+        [
+            [("SELECT", prng.choice(DATABASES))],
+            [("INCR", key("count")), ("APPEND", key("text"), n), ("INCRBYFLOAT", key("real"), 0.5)],
+            [("RPUSH", key("list"), n, n), ("LMOVE", key("list"), key("list"), "LEFT", "RIGHT")],
+            [("SADD", key("set"), n, -n), ("SPOP", key("set")), ("HINCRBY", key("hash"), n, 1)],
+            [("ZINCRBY", key("zset"), n, n % 7), ("GEOADD", key("geo"), n, n, n % 9)],
+            [("SUNIONSTORE", key("set"), key("set"), key("set")), ("MOVE", key("count"), 1)],
+            [("BITFIELD", key("bits"), "INCRBY", "u9", n * 5000, 1), ("PFADD", key("hll"), n)],
+            [("MSET", key("text"), n, key("count"), n), ("DEL", key("hash"), key("zset"))],
+            [("MULTI",), ("INCR", counter), ("RPUSH", key("list"), n), ("DECR", "debt"), ("EXEC",)],
+            [("EVAL", script, 2, key("list"), key("count")), ("PUBLISH", "news", n)],
+            [("XADD", stream, "MAXLEN", "~", 30, "*", n, n), ("XGROUP", "CREATE", stream, "g", 0)],
+            [("XREADGROUP", "GROUP", "g", n % 3, "COUNT", 2, "STREAMS", stream, ">")],
+            [("XAUTOCLAIM", stream, "g", n % 3, 0, 0, "COUNT", 1), ("XTRIM", stream, "MAXLEN", 20)],
+            [("RPUSH", session, n), ("PEXPIRE", session, 1 + 10 * n)],
+            [("PERSIST", session), ("SET", key("lock"), n, "NX", "PX", 1 + n)],
+        ]
+    )
+
+
+class Writer(threading.Thread):
+    """Writes to Redis for as long as the context lasts."""
+
+    def __init__(self, address, seed):
+        super().__init__()
+        self.address, self.prng = address, random.Random(seed)
+        self.ended = threading.Event()
+        self.rounds = 0
+
+    def __enter__(self):
+        self.start()
+        return self
+
+    def __exit__(self, *_):
+        self.ended.set()
+        self.join()
+
+    def run(self):
+        with Resp(self.address) as client:
+            while not self.ended.wait(0.003):  # the pace of the writes
+                for words in drawn_writes(self.prng):
+                    with contextlib.suppress(Error):
+                        client.call(*words)
+                self.rounds += 1
+
+    def go_on(self):
+        goal = self.rounds + 50 + self.prng.randrange(50)
+        poll(lambda: self.rounds >= goal, 60, "writes")
+
+
+def outlive_short_deadlines(redis):
+    def any_short():
+        now = int(call(redis, "TIME")[0]) * 1000
+        with contextlib.suppress(KeyError):  # a key has expired while it was read
+            return any(-1 != deadline < now + 10**6 for deadline, _ in content(redis).values())
+        return True
+
+    poll(lambda: not any_short(), 30, "the end of keys with short deadlines")
+
+
+@pytest.mark.cluster(keyspaces=["cart"])
+def test_a_redis_under_writes_is_moved_while_importer_and_leaders_are_killed(
+    cluster, redis, follow, seed
+):
+    fill(redis, LARGE[:5] + SAMPLE)
+    with Writer(redis, seed) as writer:
+        writer.go_on()
+        importer = follow(redis).following()
+        for keyspace in ("cart", "default"):
+            writer.go_on()
+            leader = cluster.leader(keyspace)
+            leader.kill()
+            writer.go_on()
+            leader.start()
+            cluster.wait_ready()
+            importer.kill()
+            writer.go_on()
+            importer = follow(redis).await_text("resuming at")
+        call(redis, "CLIENT", "KILL", "TYPE", "replica")
+        importer.await_text("resuming at", 2)
+        writer.go_on()
+    outlive_short_deadlines(redis)
+    result = importer.stop()
+    assert (result["caught_up"], result["still_written"], result["copies"]) == (True, False, 0)
+    assert "sync_full:1\r" in call(redis, "INFO", "stats").decode()
+    assert_equal_content(cluster, redis)
+
+
+@ONE_NODE
+def test_a_transaction_whose_reply_is_lost_takes_effect_once(cluster, redis, follow):
+    with relay(cluster.nodes[0].resp, b"INCR", 1) as door:
+        importer = follow(redis, before=[door]).following()
+        call(redis, "INCR", "n")
+        importer.await_text("trying again")
+    assert importer.stop()["writes"] == 1
+    assert call(cluster.nodes[0].resp, "GET", "n") == b"1"
+
+
+@ONE_NODE_TWO_KEYSPACES
+def test_without_the_backlog_it_copies_anew_and_deleted_keys_go(cluster, start_redis, follow):
+    redis = start_redis("--repl-backlog-size", "16kb", "--repl-diskless-sync", "no")
+    fill(redis, SAMPLE)
+    follow(redis).following().stop()
+    send(redis, [("DEL", "text", "cart:list"), *50 * [("APPEND", "filler", 5000 * "x")]])
+    result = follow(redis).following().stop()
+    assert result["copies"] == 1 and "copied anew" in result["log"]
+    assert_equal_content(cluster, redis)
+
+
+@ONE_NODE
+def test_a_key_that_redis_has_renewed_outlives_its_old_deadline(cluster, redis, follow):
+    node = cluster.nodes[0].resp
+    importer = follow(redis).following()
+    keys = ("kept", "renewed", "renamed")
+    send(redis, [words for k in keys for words in (("RPUSH", k, 1), ("PEXPIRE", k, 2000))])
+    importer.stop()
+    changes = [("PERSIST", "kept"), ("RPUSH", "renewed", 2), ("EXPIRE", "renewed", 9000)]
+    send(redis, [*changes, ("RENAME", "renamed", "other"), ("PERSIST", "other")])
+    poll(lambda: call(node, "EXISTS", *keys) == 0, 30, "the old deadlines")
+    assert follow(redis).following().stop()["copies"] == 0
+    assert_equal_content(cluster, redis)
+
+
+@pytest.mark.parametrize("keyspaces", [[], ["cart"]], ids=["one keyspace", "two keyspaces"])
+def test_flushes_keep_the_position(start_cluster, redis, tmp_path, keyspaces):
+    cluster = start_cluster(nodes=1, keyspaces=keyspaces)
+    words = [ASTERIAS, "import", url_of(redis), "--follow", "--json", "--node", cluster.endpoints()]
+    writes = [w for n in DATABASES for w in (("SELECT", n), ("INCR", "a"), ("INCR", "cart:a"))]
+    for number, flush in enumerate([("FLUSHALL",), ("FLUSHDB",), ("FLUSHDB", "ASYNC")]):
+        importer = Importer(tmp_path / "log", words)
+        try:
+            importer.following()
+            select = ("SELECT", DATABASES[number])
+            send(redis, [*writes, ("MULTI",), select, flush, ("INCR", "after"), ("EXEC",)])
+            assert importer.stop()["copies"] == (number == 0)
+        finally:
+            importer.process.kill()
+        assert_equal_content(cluster, redis)
+
+
+@ONE_NODE
+def test_what_is_too_large_for_one_command_does_not_stop_it(cluster, redis, follow):
+    importer = follow(redis).following()
+    call(redis, "PUBLISH", "news", 17 * 2**20 * b"x")
+    call(redis, "EVAL", "for i = 1, 10001 do redis.call('incr', 'n') end", 0)
+    call(redis, "RPUSH", "long", *17 * [2**20 * b"x"])
+    log = importer.stop()["log"]
+    assert "applied in parts" in log and "RPUSH are copied" in log
+    assert_equal_content(cluster, redis)
+
+
+@ONE_NODE
+@pytest.mark.parametrize("refused", [("SWAPDB", 0, 1), ("SETBIT", "bits", 2**27, 1)])
+def test_a_refused_command_stops_every_run_by_name(cluster, redis, follow, refused):
+    importer = follow(redis).following()
+    send(redis, [("INCR", "before"), refused, ("INCR", "after")])
+    assert f"stopped at the command {refused[0]}" in importer.result(5)["error"]
+    assert f"stopped at the command {refused[0]}" in follow(redis).result(5)["error"]
+    assert call(cluster.nodes[0].resp, "MGET", "before", "after") == [b"1", None]
+
+
+@ONE_NODE
+def test_other_keys_are_deleted_only_with_replace(cluster, start_redis, follow):
+    node, first, second = cluster.nodes[0].resp, start_redis(), start_redis()
+    call(node, "SET", "ours", 1)
+    call(first, "SET", "first", 1)
+    assert "--replace" in follow(first).result(5)["error"]
+    assert call(node, "EXISTS", "ours") == 1
+    earlier = follow(first, "--replace").following()
+    assert "holds a copy of" in follow(second).result(5)["error"]
+    assert_equal_content(cluster, first)
+    call(first, "SET", "late", 1)
+    assert "taken over" in earlier.result(5)["error"]
+
+
+@ONE_NODE
+def test_a_replica_of_redis_is_followed_in_the_database_that_its_stream_has_selected(
+    cluster, start_redis, follow
+):
+    primary = start_redis()
+    replica = start_redis("--replicaof", *primary)
+    with Resp(primary) as client:
+        client.call("SELECT", 1)
+        poll(lambda: client.call("INCR", "n") and client.call("WAIT", 1, 100), 30, "the replica")
+        importer = follow(replica).following()
+        client.call("INCR", "n")
+        assert client.call("WAIT", 1, 9000) == 1
+    importer.stop()
+    assert_equal_content(cluster, primary)
+
+
+@ONE_NODE
+@pytest.mark.parametrize("follows", [[], ["--follow"]], ids=["once", "follow"])
+def test_scan_stands_in_for_a_refused_psync(cluster, start_redis, follows):
+    redis = start_redis("--rename-command", "PSYNC", "")
+    fill(redis, [*SAMPLE, ("XADD", "stream", "*", "a", "b")])
+    done = run("import", url_of(redis), "--node", cluster.endpoints(), *follows)
+    assert done.returncode == 0, done.stderr
+    assert "Writes made meanwhile may be missing" in done.stderr
+    assert_equal_content(cluster, redis)
+
+
+@ONE_NODE
+def test_a_redis_with_tls_and_users_is_copied_once(cluster, start_redis, pki):
+    port = free_ports(1)[0]
+    options = ["--tls-port", port, "--tls-ca-cert-file", pki / "ca.crt"]
+    options += ["--tls-cert-file", pki / "localhost.crt", "--tls-key-file", pki / "localhost.key"]
+    redis = start_redis(*options, "--user", "ann", "on", ">secret", "+psync", "+replconf")
+    fill(redis, SAMPLE)
+    words = ["import", f"rediss://ann@{HOST}:{port}", "--node", cluster.endpoints()]
+    words += ["--source-tls-ca", pki / "ca.crt", "--source-tls-name", "localhost"]
+    words += ["--source-tls-cert", pki / "client.crt", "--source-tls-key", pki / "client.key"]
+    wrong = run(*words, env={**os.environ, "ASTERIAS_SOURCE_PASSWORD": "wrong"})
+    assert wrong.returncode == 5 and "WRONGPASS" in wrong.stderr
+    done = run(*words, env={**os.environ, "ASTERIAS_SOURCE_PASSWORD": "secret"})
+    assert (done.returncode, done.stderr) == (0, "")
+    assert_equal_content(cluster, redis)
+
+
+@ONE_NODE
+def test_a_wrong_source_is_named_at_once(cluster, follow):
+    assert "redis://" in follow("dump.rdb").result(2)["error"]
+    assert "cluster itself" in follow(cluster.nodes[0].resp).result(2)["error"]
+    assert "Redis at" in follow((HOST, free_ports(1)[0])).result(3)["error"]
