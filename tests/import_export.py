@@ -246,17 +246,17 @@ def field_deadlines(address):
 
 def other_servers(w):
     """files of Redis 6, Redis 8 and Valkey are imported, and what is not taken is listed"""
-    library = "functions are not supported: #!lua name=lib"
     for name, more, deadlines in (
         ("redis-6.2", [], [-1, -1, -1]),
-        ("redis-8.8", ["array", library, "module"], [-1, FAR, FAR + 7]),
-        ("valkey-9.1", [library], [-1, FAR, FAR + 7]),
+        ("redis-8.8", ["array", "module"], [-1, FAR, FAR + 7]),
+        ("valkey-9.1", [], [-1, FAR, FAR + 7]),
     ):
         file = shutil.copy(ROOT / f"src/wire/rdb/testdata/{name}.rdb", w.directory)
         fill(w.one, [])
         transfer("import", file, [w.one], "--strict", code=5)
         same(content(w.one), {})
         equal(listed(transfer("import", file, [w.one], code=4)), [*more, "too high"])
+        equal(len(send(w.one, [("FUNCTION", "LIST")])[0]), int(name != "redis-6.2"), "libraries")
         asked = [("XPENDING", "stream", "group"), ("XLEN", "stream"), ("DEL", "stream")]
         _, pending, length, _ = send(w.one, [("SELECT", 15), *asked])
         equal((pending[:3], length), ([2, b"1-1", b"1-2"], 2 + (name == "redis-8.8")), name)

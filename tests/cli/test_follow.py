@@ -16,6 +16,7 @@ from import_export import LARGE, SAMPLE, fill, relay, send
 ONE_NODE = pytest.mark.cluster(nodes=1)
 ONE_NODE_TWO_KEYSPACES = pytest.mark.cluster(nodes=1, keyspaces=["cart"])
 DATABASES = (0, 1, 15)
+LIBRARY = "#!lua name={0}\nredis.register_function('{0}', function() return '{0}' end)"
 
 
 def call(address, *words):
@@ -324,6 +325,28 @@ def test_a_refused_command_stops_every_run_by_name(cluster, redis, follow, refus
     assert f"stopped at the command {refused[0]}" in importer.result(5)["error"]
     assert f"stopped at the command {refused[0]}" in follow(redis).result(5)["error"]
     assert call(cluster.nodes[0].resp, "MGET", "before", "after") == [b"1", None]
+
+
+@ONE_NODE
+def test_functions_are_copied_and_followed(cluster, redis, follow):
+    node = cluster.nodes[0].resp
+    send(redis, [("FUNCTION", "LOAD", LIBRARY.format(name)) for name in ("old", "gone")])
+    importer = follow(redis).following()
+    send(redis, [("FUNCTION", "LOAD", LIBRARY.format("new")), ("FUNCTION", "DELETE", "gone")])
+    importer.stop()
+    replies = send(node, [("FCALL", name, 0) for name in ("old", "new", "gone")])
+    assert replies[:2] == [b"old", b"new"] and isinstance(replies[2], Error)
+
+
+@ONE_NODE
+@pytest.mark.parametrize("options", [[], ["--rename-command", "PSYNC", ""]], ids=["psync", "scan"])
+def test_a_library_with_other_code_is_kept_unless_it_is_replaced(cluster, start_redis, options):
+    node, redis = cluster.nodes[0].resp, start_redis(*options)
+    call(node, "FUNCTION", "LOAD", LIBRARY.format("lib").replace("return 'lib'", "return 1"))
+    call(redis, "FUNCTION", "LOAD", LIBRARY.format("lib"))
+    for more, code, answer in (([], 4, 1), (["--replace"], 0, b"lib"), ([], 0, b"lib")):
+        done = run("import", url_of(redis), "--node", cluster.endpoints(), *more)
+        assert (done.returncode, call(node, "FCALL", "lib", 0)) == (code, answer), done
 
 
 @ONE_NODE

@@ -14,7 +14,7 @@ namespace asterias::app::follow {
 
 // In the last database; other keyspaces than `default` put their name and a colon before it.
 inline constexpr std::string_view kMarkKey = "asterias-follow";
-// Of one transaction. A step takes up to four of transaction-commands-max.
+// Of one transaction, in which a step may become four commands.
 inline constexpr size_t kFollowStepsMax = 2000;
 
 class Lane {

@@ -96,6 +96,7 @@ private:
     Result<> skip(uint64_t keys);
     Result<> take(const rdb::Key& key);
     Result<> take_value(const rdb::Key& key);
+    Result<> take_library(const std::string& code);
     Result<> write(ImportedValue& value, Queued queued);
     Result<> flush();
     Result<> compare();
@@ -149,10 +150,7 @@ Result<Counts> Import::run(const Counts& earlier) {
     }
     TRY(flush());
     for (const auto& library : reader_.rest().libraries)
-        TRY(ledger_.add(
-            {{},
-             {},
-             "functions are not supported: " + cut(library.substr(0, library.find('\n')), 200)}));
+        TRY(take_library(library));
     if (reader_.rest().has_tail)
         TRY(ledger_.add({{},
                          {},
@@ -206,6 +204,29 @@ Result<> Import::take_value(const rdb::Key& key) {
     if (digest.count() > 0) return write(value, {key.name, digest});
     ++counts_.expired;
     return {};
+}
+
+// Like a key, a library that exists is a problem only if it differs.
+Result<> Import::take_library(const std::string& code) {
+    const std::string head = code.substr(0, code.find('\n'));  // #!lua name=NAME
+    const auto problem = [&](const std::string& reason) {
+        return ledger_.add({{}, {}, "the library " + cut(head, 200) + " " + reason});
+    };
+    const size_t from = std::min(head.find("name="), head.size());
+    const std::string named = head.substr(from, head.find_first_of(" \t\r", from) - from);
+    const auto stored = TRY(link_.ask({"FUNCTION", "LIST", "WITHCODE"}));
+    for (const resp::Value& library : stored.items) {
+        if (library.items.size() < 2) return refusal(stored);
+        if (library.items.back().text.view() == code) return {};
+        if (!plan_.replace && named == "name=" + library.items[1].text.str())
+            return problem("exists with other code; --replace overwrites it");
+    }
+    if (code.empty()) return problem("is longer than import-string-bytes-max");
+    if (code.size() > link_.cluster().value_bytes_max)
+        return problem("is longer than value-bytes-max");
+    if (plan_.mode == Mode::Trial) return {};
+    const auto reply = TRY(link_.ask({"FUNCTION", "LOAD", "REPLACE", code}));
+    return reply.is_error() ? problem("is refused: " + reply.text.str()) : Result<>();
 }
 
 Result<> Import::write(ImportedValue& value, Queued queued) {
