@@ -12,6 +12,7 @@
 #include "runtime/epoll/net.h"
 #include "runtime/epoll/shard.h"
 #include "runtime/epoll/tls/tls.h"
+#include "runtime/epoll/workers.h"
 
 namespace asterias::runtime {
 namespace {
@@ -64,7 +65,7 @@ public:
             watched_.push_back({shard.get(), "a sync on the disk thread",
                                 StallWatch(shard->epoll_disk().sync_flag())});
         }
-        thread_ = std::thread([this] { run(); });
+        thread_ = start_helper([this] { run(); });
     }
     ~Watchdog() {
         {
@@ -83,9 +84,6 @@ private:
     };
 
     void run() {
-        sigset_t all;
-        ::sigfillset(&all);
-        ::pthread_sigmask(SIG_BLOCK, &all, nullptr);
         ::pthread_setname_np(::pthread_self(), "ast-watchdog");
         std::unique_lock lock(mutex_);
         while (!wake_.wait_for(lock, kWatchTick, [this] { return stopping_; }))

@@ -9,8 +9,23 @@
 
 namespace asterias::runtime {
 
+// A thread inherits the mask. If it set its own, a signal could reach it before that.
+std::thread start_helper(std::function<void()> work) {
+    struct AllBlocked {
+        AllBlocked() {
+            sigset_t all;
+            ::sigfillset(&all);
+            ::pthread_sigmask(SIG_BLOCK, &all, &before);
+        }
+        AllBlocked(const AllBlocked&) = delete;
+        ~AllBlocked() { ::pthread_sigmask(SIG_SETMASK, &before, nullptr); }
+        sigset_t before{};
+    } const blocked;
+    return std::thread(std::move(work));
+}
+
 Workers::Workers(const char* name, size_t threads) : name_(name), most_(threads) {
-    threads_.emplace_back([this] { work(); });
+    threads_.push_back(start_helper([this] { work(); }));
 }
 
 void Workers::push(Job job) {
@@ -20,17 +35,13 @@ void Workers::push(Job job) {
     ready_.notify_one();
     if (idle_ >= jobs_.size() || threads_.size() == most_) return;
     try {
-        threads_.emplace_back([this] { work(); });
+        threads_.push_back(start_helper([this] { work(); }));
     } catch (const std::system_error&) {
         // No more threads for this process: those that it has do the work.
     }
 }
 
 void Workers::work() {
-    // Signals are for shard 0 (signalfd) or for the default action, never for a helper thread.
-    sigset_t all;
-    ::sigfillset(&all);
-    ::pthread_sigmask(SIG_BLOCK, &all, nullptr);
     ::pthread_setname_np(::pthread_self(), name_);
     std::unique_lock lock(mutex_);
     for (;;) {

@@ -18,6 +18,9 @@ namespace asterias::runtime {
 
 class EpollShard;
 
+// A thread that takes no signals. These are for shard 0 (signalfd), or for the default action.
+std::thread start_helper(std::function<void()> work);
+
 class Workers {
 public:
     using Job = std::move_only_function<void()>;
