@@ -27,6 +27,7 @@ import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path[:0] = [os.path.join(ROOT, "bench"), os.path.join(ROOT, "tests")]
+import changes  # noqa: E402
 import data_types  # noqa: E402
 import default_tests  # noqa: E402
 import doors  # noqa: E402
@@ -284,6 +285,9 @@ class Groups(Bench):
     def group_types(self):
         data_types.types(self)
 
+    def group_changes(self):
+        changes.changes(self)
+
     def group_large(self):
         data_types.large(self)
 
@@ -305,7 +309,7 @@ class Groups(Bench):
 
 GROUPS = (
     "etcd replicated pipeline hotkey single leader failover idle floor sim build test"
-    " tls connections http sizes cold habits types large redis-benchmark"
+    " tls connections http sizes cold habits types large changes redis-benchmark"
 ).split()
 ON_REQUEST = ["run-tests"]
 

@@ -38,6 +38,8 @@ constexpr Planted kPlanted[] = {
     {"replica_overlay_survives_leadership", "hunt"},
     {"replica_purge_early", "hunt"},
     {"replica_stream_overtaken", "lanes"},
+    {"replica_feed_ahead_of_engine", "feed"},
+    {"feed_ignores_gap", "feed"},
     {"replica_flush_not_applied", "spans"},
     {"replica_flush_not_hidden", "spans"},
     {"replica_span_before_own_writes", "spans"},
@@ -163,10 +165,26 @@ std::string caught_by(std::string_view failure) {
 
 // Without a bug planted nothing may be caught, or the hunt would prove nothing.
 bool control(size_t jobs) {
-    for (const char* name :
-         {"clocks", "hashes", "hunt", "joint", "keyspaces", "keyspaces_all_keys", "keyspaces_drops",
-          "lanes", "members", "queues", "reads", "rollbacks", "rot_votes", "snapshots", "spans",
-          "swarm", "votes", "wire", "witness"}) {
+    for (const char* name : {"clocks",
+                             "feed",
+                             "hashes",
+                             "hunt",
+                             "joint",
+                             "keyspaces",
+                             "keyspaces_all_keys",
+                             "keyspaces_drops",
+                             "lanes",
+                             "members",
+                             "queues",
+                             "reads",
+                             "rollbacks",
+                             "rot_votes",
+                             "snapshots",
+                             "spans",
+                             "swarm",
+                             "votes",
+                             "wire",
+                             "witness"}) {
         const Scenario scenario = load(name);
         bool clean = true;
         in_processes(

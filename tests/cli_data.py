@@ -168,7 +168,7 @@ def watch(cluster):
             return tuple(event.get(name) for name in ("event", "key", "value"))
 
         head = json.loads(process.stdout.readline())
-        equal((head["by"], head["interval_ms"], head["prefix"]), ("polling", 20, True))
+        equal((head["by"], head["interval_ms"], head["prefix"]), ("feed", 20, True))
         equal(next_event(), ("is", "seen:1", "one"))
         kv(cluster, "put", "seen:2", "two")
         equal(next_event(), ("put", "seen:2", "two"))
@@ -185,7 +185,6 @@ def watch(cluster):
     cluster.wait_ready()
     text = run("kv", "watch", *doors(cluster.nodes), "seen:3", "--seconds", "0.1", "--interval", 50)
     equal((text.returncode, text.stdout), (DONE, "is seen:3\tv\n"))
-    expect("is missed" in text.stderr, text.stderr)
 
 
 def refusals(cluster):

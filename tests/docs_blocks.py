@@ -53,7 +53,7 @@ UNTIL_SECONDS_MAX = 30
 PORTS = (*range(6379, 6384), *range(8079, 8085), *range(7400, 7405))
 SESSIONS = (
     ("README.md", "docs/guide/quickstart.md"),
-    ("README.md", "docs/guide/clients.md", "docs/guide/http.md"),
+    ("README.md", "docs/guide/clients.md", "docs/guide/http.md", "docs/guide/feed.md"),
     ("docs/operate/deploy.md", "docs/operate/scale.md", "docs/operate/recover.md"),
 )
 RUN = ("sh", "console", "python")

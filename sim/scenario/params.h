@@ -51,6 +51,7 @@ void visit_params(WorldSpec& w, Visitor& v) {
     v.choice("core", w.core, kCores);
     v.count("keyspaces", w.keyspaces, 0, 64);
     v.choice("roster", w.roster, kRosters);
+    v.count("consumers", w.consumers, 0, 64);
 }
 
 template <typename Visitor>

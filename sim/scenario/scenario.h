@@ -55,6 +55,7 @@ struct WorldSpec {
     // fixed: all nodes found the cluster, and no balancer runs; changing: one node founds it, and
     // an operator adds and removes nodes (sim/world/node_operator.h)
     std::string roster = "fixed";
+    Counts consumers{0, 0};  // of the feed (sim/world/consumer.h); per seed
 
     bool operator==(const WorldSpec&) const = default;
 };

@@ -8,12 +8,11 @@
 
 #include <gtest/gtest.h>
 
-#include "port/sync.h"
-#include "proto/resp/reply_parser.h"
 #include "runtime/sim/test_support.h"
 #include "sim/scenario/params.h"
 #include "sim/world/cluster.h"
 #include "sim/world/raft_process.h"
+#include "sim/world/talker.h"
 
 namespace asterias::sim {
 namespace {
@@ -34,83 +33,21 @@ struct Seen {
     bool late = false;  // the faults are over
 };
 
-// Talks to one node at a time, as a client that comes back does.
-class Talker : public port::ConnectionHandler {
+class Party : public Talker {
 public:
-    Talker(port::Shard& shard, std::vector<port::Address> doors, Seen& seen, Prng prng)
-        : shard_(shard), doors_(std::move(doors)), seen_(seen), prng_(prng), scope_(shard) {
-        scope_.spawn("talker", run());
-    }
+    Party(port::Shard& shard, std::vector<port::Address> doors, Seen& seen, Prng prng)
+        : Talker(shard, std::move(doors), seen.breaches, prng), seen_(seen) {}
 
 protected:
-    virtual void begin() = 0;  // a connection
-    virtual void step() {}
-    virtual void take(const resp::Value& value) = 0;
-    void say(const std::string& text) {
-        shard_.post([this, text] {
-            if (connection_) connection_->out().append(text);
-        });
-    }
-
-    port::Shard& shard_;
-    std::vector<port::Address> doors_;
     Seen& seen_;
-    Prng prng_;
-    uint64_t connections_ = 0;
-
-private:
-    port::Task<> run() {
-        while (true) {
-            co_await port::sleep(shard_, milliseconds(static_cast<int64_t>(prng_.between(5, 40))));
-            // A node that crashed says no word of it.
-            const bool silent = heard_ + seconds(2) < shard_.clock().now();
-            if (broken_ || (connection_ && silent)) connection_.reset();
-            if (connection_) {
-                step();
-                continue;
-            }
-            const auto& door = doors_[prng_.below(doors_.size())];
-            auto made = co_await shard_.net().connect(door, "", milliseconds(500));
-            if (!made) continue;
-            connection_ = std::move(*made);
-            parser_ = resp::ReplyParser();
-            broken_ = false;
-            heard_ = shard_.clock().now();
-            ++connections_;
-            connection_->start(*this);
-            begin();
-        }
-    }
-    port::Consumed on_data(const Bytes& available) override {
-        size_t at = 0;
-        heard_ = shard_.clock().now();
-        while (true) {
-            auto outcome = parser_.next(available, at);
-            if (const auto* value = std::get_if<resp::Value>(&outcome)) {
-                take(*value);
-                continue;
-            }
-            if (std::holds_alternative<resp::ProtocolError>(outcome))
-                seen_.breaches.emplace_back("bytes that are no RESP");
-            return {at, 0};
-        }
-    }
-    void on_end_of_stream() override { broken_ = true; }
-    void on_closed(const Error&) override { broken_ = true; }
-
-    std::unique_ptr<port::Connection> connection_;
-    resp::ReplyParser parser_;
-    bool broken_ = false;
-    Instant heard_;
-    port::Scope scope_;
 };
 
 // Writes a key and tells of it in one go. A message is "publisher:connection:number".
-class Publisher : public Talker {
+class Publisher : public Party {
 public:
     Publisher(port::Shard& shard, std::vector<port::Address> doors, Seen& seen, Prng prng,
               std::string name)
-        : Talker(shard, std::move(doors), seen, prng), name_(std::move(name)) {}
+        : Party(shard, std::move(doors), seen, prng), name_(std::move(name)) {}
 
 private:
     void begin() override { asked_.clear(); }
@@ -133,9 +70,9 @@ private:
     std::deque<std::string> asked_;
 };
 
-class Subscriber : public Talker {
+class Subscriber : public Party {
 public:
-    using Talker::Talker;
+    using Party::Party;
     uint64_t late() const { return late_; }
 
 private:

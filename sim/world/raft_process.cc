@@ -129,6 +129,7 @@ void RaftProcess::open_door(size_t i) {
     about.version = "sim";
     about.node = node_->identity().node.value;
     about.messages = &member.messages();
+    about.feed = &member.feed().channel();
     gateways_[i] = std::make_unique<edge::Gateway>(member.shard(), node_->strategy(ShardId(i)),
                                                    std::move(about), options, registry_, log_);
     // The workloads use only the Redis door; the others take any free port.
@@ -360,6 +361,20 @@ void RaftProcess::change_keyspace(bool create, bool force, std::string name, uin
     order.force = force;
     birth_.shards[0]->post([this, order = std::move(order), done = std::move(done)]() mutable {
         scope_->spawn("sim.keyspace", keyspace_task(std::move(order), std::move(done)));
+    });
+}
+
+// For as long as possible, because wall clocks may jump.
+void RaftProcess::keep_histories() {
+    birth_.shards[0]->post([this] {
+        for (const auto& keyspace : node_->member(ShardId(0)).known_catalogue()->keyspaces) {
+            if (keyspace.settings.history_ms) continue;
+            node::KeyspaceChange order;
+            order.what = node::KeyspaceChange::What::Set;
+            order.name = keyspace.name;
+            order.history_ms = uint64_t{1} << 60;
+            return scope_->spawn("sim.history", keyspace_task(order, [](const std::string&) {}));
+        }
     });
 }
 

@@ -27,6 +27,7 @@ public:
     void operate(const Operation& operation, std::function<void(std::string)> done) override;
     void change_keyspace(bool create, bool force, std::string name, uint32_t copies,
                          std::function<void(std::string)> done) override;
+    void keep_histories() override;
     void change_node(const NodeWish& wish, std::function<void(std::string)> done) override;
     std::map<std::string, uint64_t> counted() const override;
     std::string describe() const override;

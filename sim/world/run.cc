@@ -8,6 +8,7 @@
 #include "sim/check/checks.h"
 #include "sim/scenario/params.h"
 #include "sim/world/client.h"
+#include "sim/world/consumer.h"
 #include "sim/world/node_operator.h"
 #include "sim/world/raft_process.h"
 
@@ -90,6 +91,7 @@ private:
             return failed("birth: the cluster did not come up: " + cluster_.settled(all)),
                    std::nullopt;
         start_clients();
+        start_consumers();
         cluster_.say("faults begin");
         begin_ = cluster_.now();
         cluster_.begin_faults(schedule);
@@ -131,6 +133,9 @@ private:
         start_readers(schedule);
         if (!within(bound, idle)) return failed("final reads: " + first_busy());
         std::string missing;
+        for (const auto& consumer : consumers_)
+            if (!within(bound, [&] { return (missing = consumer.lock()->missing()).empty(); }))
+                return failed(missing);
         const auto settled = [&] { return (missing = cluster_.settled(schedule.core)).empty(); };
         if (!within(bound, settled)) return failed("" + missing);
         if (operator_ && !operator_->waits_for().empty()) return failed(operator_->waits_for());
@@ -280,6 +285,29 @@ private:
         }
     }
 
+    void start_consumers() {
+        if (profile_.world.consumers.low == 0) return;
+        std::vector<port::Address> all;
+        for (const auto& machine : cluster_.machines())
+            all.push_back(machine->door);
+        World& world = cluster_.world();
+        for (uint64_t i = 1; i <= profile_.world.consumers.low; ++i) {
+            const NodeIndex node =
+                world.add_node("f" + std::to_string(i), {.authenticated = false});
+            world.boot(node, [&, prng = cluster_.prng().split()](const auto& shards) {
+                auto consumer = std::make_shared<Consumer>(*shards[0], all, seen_, prng);
+                consumers_.push_back(consumer);
+                return consumer;
+            });
+        }
+        cluster_.after_each_look([this, next = Duration()]() mutable {
+            Process* process = cluster_.process(cluster_.prng().below(cluster_.machines().size()));
+            if (cluster_.now() < next || !process || !process->ready()) return;
+            next = cluster_.now() + milliseconds(200);
+            process->keep_histories();
+        });
+    }
+
     // Every key that may have been written, once more, through every node.
     void start_readers(const Schedule& schedule) {
         const auto keys = written_keys(seen_.recorder.history());
@@ -358,6 +386,7 @@ private:
     Cluster cluster_;
     std::optional<NodeOperator> operator_;
     std::vector<std::weak_ptr<Client>> clients_;
+    std::vector<std::weak_ptr<Consumer>> consumers_;
 };
 
 }  // namespace

@@ -163,3 +163,22 @@ await claim("text stays text: markup, other scripts, CRLF, binary and 1 MB", asy
   assert.equal(await content.getByText(MARKUP).count(), 2);
   await noMarkup();
 });
+
+await claim("the feed shows changes as text, and renews the open key", async () => {
+  await redis("SET", "fed:1", "old");
+  await search("fed:*");
+  await open("fed:1");
+  await press("Follow changes");
+  await see("Waiting for a change", card("Changes"));
+  await redis("SET", "other", "unseen");
+  await redis("SET", "fed:1", MARKUP);
+  await see(MARKUP, card("Changes"));
+  await see(MARKUP, content);
+  await redis("PEXPIRE", "fed:1", 1);
+  await see("expired", card("Changes"));
+  await see("The key is gone", content);
+  assert.equal(await card("Changes").getByText("unseen").count(), 0);
+  await noMarkup();
+  await audit();
+  await press("Stop");
+});

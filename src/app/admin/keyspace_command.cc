@@ -5,6 +5,8 @@
 #include "app/admin/invocation.h"
 #include "app/config/settings.h"
 #include "core/catalogue/restore.h"
+#include "core/feed/history.h"
+#include "proto/resp/arguments.h"
 #include "service/cluster/services.h"
 
 namespace asterias::app {
@@ -33,7 +35,29 @@ Result<std::vector<NodeId>> nodes_in(const std::string& numbers) {
 
 bool sets_nothing(const Arguments& arguments) {
     return arguments.op() == "set" && !arguments.has("bytes_max") && !arguments.has("evict") &&
-           !arguments.has("copies");
+           !arguments.has("copies") && !arguments.has("history") && !arguments.has("history_bytes");
+}
+
+Result<void> add_history(const Arguments& arguments, node::KeyspaceChange& change) {
+    const auto &least = feed::kLeastRetention, &most = feed::kMostRetention;
+    if (std::string text = arguments.text("history"); !text.empty()) {
+        if (resp::equals_ignoring_case("off", text)) text = "0";
+        const bool usual = resp::equals_ignoring_case("on", text);
+        const auto millis = usual ? feed::kDefaultRetention.millis : config::millis_of(text);
+        if (!millis || (*millis && *millis < least.millis) || *millis > most.millis)
+            return invalid("history: takes on, off, or a time from " +
+                           config::text_of_time(least.millis) + " to " +
+                           config::text_of_time(most.millis) + " such as 10min or 48h, not '" +
+                           text + "'");
+        change.history_ms = millis;
+    }
+    if (const std::string text = arguments.text("history_bytes"); !text.empty()) {
+        change.history_bytes = whole_number(text);
+        if (change.history_bytes < least.bytes || change.history_bytes > most.bytes)
+            return invalid("history_bytes: takes " + config::text_of_bytes(least.bytes) + " to " +
+                           config::text_of_bytes(most.bytes) + ", not " + text + " bytes");
+    }
+    return {};
 }
 
 Result<node::KeyspaceChange> keyspace_change_of(const Arguments& arguments) {
@@ -56,8 +80,9 @@ Result<node::KeyspaceChange> keyspace_change_of(const Arguments& arguments) {
         if (text != "0" && text != "1") return invalid("evict: must be 0 or 1, not '" + text + "'");
         change.evict = text == "1";
     }
+    TRY(add_history(arguments, change));
     if (sets_nothing(arguments))
-        return invalid("there is nothing to set: copies, bytes_max and evict are missing");
+        return invalid("there is nothing to set: copies, bytes_max, evict and history are missing");
     change.on = TRY(nodes_in(arguments.text("on")));
     change.auto_copies = arguments.text("copies") == "auto";
     if (const std::string text = arguments.text("copies"); !text.empty() && !change.auto_copies) {
@@ -93,6 +118,10 @@ void print_keyspace(const KeyspaceList::Keyspace& k) {
         std::printf(
             "  At most %s. Beyond that, %s.\n", config::text_of_bytes(k.bytes_max).c_str(),
             k.evict ? "the keys that were used longest ago are deleted" : "writes are refused");
+    if (k.history_ms)
+        std::printf("  The feed keeps its changes for %s, and %s of them at most.\n",
+                    config::text_of_time(k.history_ms).c_str(),
+                    config::text_of_bytes(k.history_bytes).c_str());
     if (!k.now) return;
     const auto& group = *k.now;
     if (!group) {
@@ -119,7 +148,8 @@ public:
         const Caller& caller = call_.caller;
         const std::string see = ". To see the progress, run asterias keyspace list";
         if (sets_nothing(call_.arguments))
-            return caller.fail(kUsage, "give --copies, --bytes-max, --evict or --no-evict");
+            return caller.fail(kUsage,
+                               "give --copies, --bytes-max, --evict, --no-evict or --history");
         if (const auto learnt = call_.learn_nodes(); !learnt) return learnt.error();
         const auto answer = call_.submit();
         if (!answer)
@@ -227,7 +257,14 @@ AdminCommand keyspace_command() {
         {.name = "evict",
          .type = Type::Switch,
          .help = "Beyond the maximum, delete the keys that were used longest ago instead",
-         .off_help = "Beyond the maximum, refuse writes again"}};
+         .off_help = "Beyond the maximum, refuse writes again"},
+        {.name = "history",
+         .help =
+             "How long the feed keeps the changes of its keys: a time such as 1h, on for 10min, "
+             "or off"},
+        {.name = "history_bytes",
+         .type = Type::Size,
+         .help = "Maximum size of these changes; 64MiB unless set"}};
     return {
         .name = "keyspace",
         .help = "List, create and drop keyspaces while the cluster serves",
@@ -251,7 +288,7 @@ AdminCommand keyspace_command() {
                 "drop",
                 "Drop a keyspace and return its prefix to `default`; refused while it holds keys",
                 "cart", std::move(drop)),
-            keyspace_change("set", "Change the number of copies of a keyspace, or limit its size",
+            keyspace_change("set", "Change the copies, the size limit or the history of a keyspace",
                             "cart --bytes-max 2GiB --evict", std::move(set))}};
 }
 

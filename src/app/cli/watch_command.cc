@@ -1,5 +1,7 @@
-// asterias kv watch: what changes of a key, or under a prefix. The cluster tells nobody of changes
-// of keys, so this looks at an interval and compares; it says so.
+// asterias kv watch: what changes of a key, or under a prefix. It takes a cursor of the feed, reads
+// the keys, and follows the feed. After a gap it reads the keys again and prints the differences.
+// If the cluster has no feed yet, it does only that, at an interval.
+#include <algorithm>
 #include <chrono>
 #include <cstdio>
 #include <ctime>
@@ -20,6 +22,14 @@ using Seen = std::map<std::string, std::string>;
 constexpr size_t kKeysMost = 10'000;
 // That nobody answers, until the watching ends.
 constexpr std::chrono::seconds kWatchSilence{20};
+constexpr std::chrono::milliseconds kWatchRetry{50};
+
+// Of a map, which RESP2 sends as an array. Null if there is none of that name.
+const resp::Value* member(const resp::Value& map, std::string_view name) {
+    for (size_t i = 0; i + 1 < map.items.size(); i += 2)
+        if (map.items[i].text.view() == name) return &map.items[i + 1];
+    return nullptr;
+}
 
 std::string time_now() {
     timespec now;
@@ -39,36 +49,142 @@ public:
 
     int run() {
         if (auto client = doors_.enter(); !client) return client.error();
-        auto first = look();
+        begun_ = SteadyClock::now();
+        auto first = begin_anew();
         if (!first) return caller_.fail(first.error(), trouble_);
         say_how();
-        for (const auto& [key, value] : *first)
+        seen_ = std::move(*first);
+        for (const auto& [key, value] : seen_)
             say("is", key, &value);
-        Seen seen = std::move(*first);
-        const auto begun = SteadyClock::now();
-        auto heard = begun;
-        while (!enough(begun)) {
+        auto heard = begun_ = SteadyClock::now();
+        while (!enough()) {
             if (std::fflush(stdout) != 0) return kFailed;  // whoever read it is gone
-            std::this_thread::sleep_for(std::chrono::milliseconds(options_.interval_ms));
-            auto now = look();
-            if (now) {
+            if (polls_)
+                std::this_thread::sleep_for(std::chrono::milliseconds(options_.interval_ms));
+            const auto done = cursor_.empty() ? read_again() : follow();
+            if (done) {
                 heard = SteadyClock::now();
-                compare(seen, *now);
-                seen = std::move(*now);
-            } else if (now.error() == kRefused || SteadyClock::now() - heard > kWatchSilence) {
-                return caller_.fail(now.error(), trouble_);
-            } else if (std::exchange(told_, trouble_) != trouble_) {
-                caller_.tell(trouble_ + "; trying again");
+            } else if (done.error() == kRefused || SteadyClock::now() - heard > kWatchSilence) {
+                return caller_.fail(done.error(), trouble_);
+            } else {
+                if (std::exchange(told_, trouble_) != trouble_)
+                    caller_.tell(trouble_ + "; trying again");
+                std::this_thread::sleep_for(kWatchRetry);
             }
         }
         return kDone;
     }
 
 private:
-    bool enough(SteadyClock::time_point begun) const {
-        if (options_.count && changes_ >= options_.count) return true;
-        return options_.seconds > 0 &&
-               SteadyClock::now() - begun >= std::chrono::duration<double>(options_.seconds);
+    using Done = std::expected<void, int>;
+
+    double seconds_left() const {
+        const std::chrono::duration<double> spent = SteadyClock::now() - begun_;
+        return options_.seconds > 0 ? options_.seconds - spent.count() : 1e9;
+    }
+    bool has_count() const { return options_.count && changes_ >= options_.count; }
+    bool enough() const { return has_count() || seconds_left() <= 0; }
+
+    // An error of the server is a value.
+    std::expected<resp::Value, int> ask(const RespClient::Command& command) {
+        if (!client_) {
+            auto entered = doors_.enter(true);
+            if (!entered) {
+                trouble_ = "no node could be reached";
+                return std::unexpected(entered.error());
+            }
+            client_ = std::move(*entered);
+        }
+        auto answer = client_->call(command);
+        if (answer) return std::move(*answer);
+        trouble_ = answer.error().context;
+        client_.reset();
+        doors_.pass_on();
+        return std::unexpected(kUnreachable);
+    }
+
+    std::unexpected<int> refused(const resp::Value& error) {
+        trouble_ = error.text.str();
+        return std::unexpected(exit_code_of(error));
+    }
+
+    std::expected<resp::Value, int> ask_feed() {
+        const auto wait = static_cast<int>(std::clamp(seconds_left() * 1000, 1.0, 1000.0));
+        return ask({"ASTERIAS.FEED", options_.prefix ? "PREFIX" : "KEY", options_.key, "CURSOR",
+                    cursor_, "BLOCK", std::to_string(wait)});
+    }
+
+    // An earlier version refuses the command, and so does this one until the upgrade is finalized.
+    Done take_cursor() {
+        if (polls_) return {};
+        const auto page = ask_feed();
+        if (!page) return std::unexpected(page.error());
+        polls_ = page->is_error() && page->text.view().starts_with("ERR");
+        if (page->is_error() && !polls_) return refused(*page);
+        if (!polls_) cursor_ = member(*page, "cursor")->text.str();
+        return {};
+    }
+
+    // The cursor comes first, so that no change falls between the two.
+    std::expected<Seen, int> begin_anew() {
+        if (const Done taken = take_cursor(); !taken) return std::unexpected(taken.error());
+        return look();
+    }
+
+    Done read_again() {
+        auto now = begin_anew();
+        if (!now) {
+            cursor_.clear();
+            return std::unexpected(now.error());
+        }
+        for (const auto& [key, value] : Seen(seen_))
+            if (!now->contains(key)) change(key, std::nullopt);
+        for (auto& [key, value] : *now)
+            change(key, std::move(value));
+        return {};
+    }
+
+    Done follow() {
+        const auto page = ask_feed();
+        if (!page) return std::unexpected(page.error());
+        if (page->is_error()) {
+            if (!page->text.view().starts_with("COMPACTED")) return refused(*page);
+            caller_.tell("some changes were missed, so the keys are read again");
+            cursor_.clear();
+            return {};
+        }
+        for (const resp::Value& event : member(*page, "events")->items) {
+            if (const Done taken = take(event); !taken) return taken;
+            cursor_ = member(event, "cursor")->text.str();
+        }
+        cursor_ = member(*page, "cursor")->text.str();
+        return {};
+    }
+
+    Done take(const resp::Value& event) {
+        const resp::Value *key = member(event, "key"), *type = member(event, "type");
+        if (!key) {
+            for (const auto& [flushed, value] : Seen(seen_))
+                change(flushed, std::nullopt);
+        } else if (const resp::Value* value = member(event, "value")) {
+            change(key->text.str(), value->text.str());
+        } else if (!type || type->text.view() != "string") {
+            change(key->text.str(), type ? std::optional(std::string(kNoString)) : std::nullopt);
+        } else {
+            // The feed leaves out a long value. If the key has changed again, an event follows.
+            const auto now = ask({"MGET", key->text.str()});
+            if (!now) return std::unexpected(now.error());
+            if (now->is_error()) return refused(*now);
+            if (!now->items[0].is_null()) change(key->text.str(), now->items[0].text.str());
+        }
+        return {};
+    }
+
+    void change(const std::string& key, std::optional<std::string> value) {
+        const auto known = seen_.find(key);
+        if (has_count() || (known == seen_.end() ? !value : known->second == value)) return;
+        say(value ? "put" : "del", key, value ? &*value : nullptr);
+        value ? void(seen_[key] = std::move(*value)) : void(seen_.erase(known));
     }
 
     std::expected<Seen, int> look() {
@@ -84,50 +200,27 @@ private:
                 for (const auto& [key, value] : *page)
                     found.emplace(key, *value);
                 if (found.size() <= kKeysMost) continue;
-                trouble_ = "more than " + std::to_string(kKeysMost) +
-                           " keys have this prefix, and each poll reads them all. Use a longer one";
+                trouble_ =
+                    "more than " + std::to_string(kKeysMost) +
+                    " keys have this prefix, and the command reads them all. Use a longer one";
                 return std::unexpected(kRefused);
             }
             return found;
         }
-        if (!client_) {
-            auto entered = doors_.enter(true);
-            if (!entered) {
-                trouble_ = "no node could be reached";
-                return std::unexpected(entered.error());
-            }
-            client_ = std::move(*entered);
-        }
-        const auto answer = client_->call({"GET", options_.key});
-        if (!answer) {
-            trouble_ = answer.error().context;
-            client_.reset();
-            doors_.pass_on();
-            return std::unexpected(kUnreachable);
-        }
-        if (answer->is_error()) {
-            trouble_ = answer->text.str();
-            return std::unexpected(exit_code_of(*answer));
-        }
+        const auto answer = ask({"GET", options_.key});
+        if (!answer) return std::unexpected(answer.error());
+        if (answer->is_error()) return refused(*answer);
         if (!answer->is_null()) found.emplace(options_.key, answer->text.str());
         return found;
-    }
-
-    void compare(const Seen& before, const Seen& now) {
-        for (const auto& [key, value] : before)
-            if (!now.contains(key)) say("del", key, nullptr);
-        for (const auto& [key, value] : now)
-            if (const auto it = before.find(key); it == before.end() || it->second != value)
-                say("put", key, &value);
     }
 
     void say_how() const {
         if (options_.json)
             print_json(bytes_field("watching", options_.key)
                            .add("prefix", options_.prefix)
-                           .add("by", "polling")
+                           .add("by", polls_ ? "polling" : "feed")
                            .add("interval_ms", options_.interval_ms));
-        else
+        else if (polls_)
             caller_.tell("polling every " + std::to_string(options_.interval_ms) +
                          " ms; a value that changes and changes back between two polls is missed");
     }
@@ -149,6 +242,10 @@ private:
     const Caller& caller_;
     RedisDoors doors_;
     std::optional<RespClient> client_;
+    Seen seen_;
+    std::string cursor_;  // empty: the keys have to be read
+    bool polls_ = false;
+    SteadyClock::time_point begun_;
     uint64_t changes_ = 0;
     std::string trouble_, told_;
 };

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "app/config/nearest.h"
+#include "edge/shared/feed/notifications.h"
 
 namespace asterias::config {
 namespace {
@@ -61,6 +62,8 @@ const Row kRows[] = {
     {"Redis port", "slowlog-log-slower-than", Kind::Signed, ~uint64_t{0}, kMost, "", kRunning, "Duration in microseconds from which SLOWLOG records a command, 0 for all commands, or -1 for none", AT(gateway.slowlog_slower_than)},
     {"Redis port", "slowlog-max-len", Kind::Number, 0, 10'000, "", kRunning, "Number of entries that SLOWLOG keeps", AT(gateway.slowlog_max_len)},
     {"Redis port", "latency-monitor-threshold", Kind::Number, 0, kMost, "", kRunning, "Duration in milliseconds from which LATENCY records a command, or 0 for none", AT(gateway.latency_threshold)},
+    {"Redis port", "notify-keyspace-events", Kind::Text, 0, 0, "", kRunning, "Keyspace notifications that the subscribers of this node receive, as letters of `AKEg$lshzxet` like in Redis", AT(gateway.notify_keyspace_events), edge::event_letters},
+    {"Redis port", "tracking-table-max-keys", Kind::Number, 0, kMost, "", kRunning, "Keys that CLIENT TRACKING remembers per shard, or 0 for no limit; beyond it, keys are invalidated early", AT(gateway.tracked_keys_max)},
     {"Redis port", "enable-debug-command", Kind::Choice, 0, 0, "no|local|yes", kStart, "Connections that may pause themselves with DEBUG SLEEP: none, only those over loopback (local), or all", AT(enable_debug_command)},
 
     {"TLS", "tls-cert", Kind::Text, 0, 0, "", kLive, "Certificate with its chain (PEM file); the Redis port then accepts only TLS, and the HTTP port also TLS", AT(tls_cert)},
@@ -226,6 +229,14 @@ std::optional<uint64_t> bytes_of(std::string_view text) {
     return value;
 }
 
+std::string text_of_time(uint64_t millis) { return number_text(Kind::Time, millis); }
+
+std::optional<uint64_t> millis_of(std::string_view text) {
+    uint64_t value = 0;
+    if (!parse_number(Kind::Time, text, value)) return std::nullopt;
+    return value;
+}
+
 const Row* find_row(std::string_view name) {
     for (const Row& row : kRows)
         if (name == row.name) return &row;
@@ -275,7 +286,8 @@ Result<void> set(const Row& row, Settings& settings, std::string_view asked) {
     };
     uint64_t number = 0;
     const bool word = row.kind == Kind::Choice || row.kind == Kind::Flag;
-    const std::string text = word ? lower(asked) : std::string(asked);
+    std::string text = word ? lower(asked) : std::string(asked);
+    if (row.normalise) text = TRY(row.normalise(text));
     if (row.kind == Kind::Choice && !is_choice(row, text)) return refuse();
     if (row.kind == Kind::Flag && text != "true" && text != "false") return refuse();
     if (row.kind == Kind::Number || row.kind == Kind::Bytes || row.kind == Kind::Time)

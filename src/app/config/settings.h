@@ -74,6 +74,8 @@ struct Row {
     Change change;
     const char* what;  // a line
     Field field;
+    // Text: checks a value, and returns its usual form. Errors: InvalidArgument.
+    Result<std::string> (*normalise)(std::string_view) = nullptr;
 };
 
 std::span<const Row> rows();
@@ -90,6 +92,9 @@ std::string range_of(const Row& row);
 // "2GiB", "512 mb", "1.5g" or a number of bytes. nullopt: it is none of these.
 std::optional<uint64_t> bytes_of(std::string_view text);
 std::string text_of_bytes(uint64_t bytes);
+// "10min", "24 hours" or "0". nullopt: it is none of these.
+std::optional<uint64_t> millis_of(std::string_view text);
+std::string text_of_time(uint64_t millis);
 
 // Sets the field of `row` from `text`: a number, with a unit where there is one (64MiB, 300ms), a
 // name. Errors: InvalidArgument; the text says what would be right, not which row it was.

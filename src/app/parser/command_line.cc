@@ -144,7 +144,8 @@ void UserCommands::declare_kv(CLI::App& app) {
     op->add_option("key", kv_.key, "Key to watch")->required();
     op->add_flag("--prefix", kv_.prefix,
                  "Watch all keys that begin with this text, at most 10,000");
-    op->add_option("--interval", kv_.interval_ms, "Milliseconds between two polls")
+    op->add_option("--interval", kv_.interval_ms,
+                   "Milliseconds between two polls, until an upgrade is finalized")
         ->capture_default_str()
         ->check(CLI::Range(10u, 3'600'000u));
     op->add_option("--count", kv_.count, "Number of changes after which the command ends")
@@ -152,9 +153,9 @@ void UserCommands::declare_kv(CLI::App& app) {
     op->add_option("--seconds", kv_.seconds, "Seconds after which the command ends")
         ->check(seconds_from(0.001, 1e10));
     op->footer(
-        "The command polls the keys and compares them, because the cluster does not report "
-        "changes of\nkeys. It misses a value that changes and changes back between two polls. "
-        "--json prints one\nobject per line.\nExample: asterias kv watch cart: --prefix");
+        "The command follows the feed. If it has missed changes, it reads the keys again and\n"
+        "prints the differences. --json prints one object per line.\n"
+        "Example: asterias kv watch cart: --prefix");
 }
 
 void declare_link(CLI::App& command, TransferOptions& options) {

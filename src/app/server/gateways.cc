@@ -47,6 +47,7 @@ edge::About Gateways::about(ShardId shard) {
     about.cluster = to_string(node.identity().founding.cluster);
     about.incarnation = to_string(node.identity().founding.cluster_incarnation);
     about.messages = &member.messages();
+    about.feed = &member.feed().channel();
     // A node of the first release cannot read a command with a trace.
     about.carries_traces = [&member] {
         return member.known_catalogue()->level >= kv::Level::Collections;

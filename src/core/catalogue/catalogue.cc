@@ -134,11 +134,12 @@ Result<Catalogue> with(const Catalogue& catalogue, const Wish& wish) {
 Result<Catalogue> with(const Catalogue& catalogue, std::string_view name, Settings settings) {
     const Keyspace* there = catalogue.find(name);
     if (!there) return fail(Errc::NotFound, "there is no keyspace " + std::string(name));
-    if (catalogue.level < kv::Level::Collections)
-        return fail(Errc::Conflict,
-                    "this cluster was upgraded, and the earlier version does not know settings of "
-                    "keyspaces. Run asterias upgrade finalize first; after that, the earlier "
-                    "version can no longer be started");
+    if (catalogue.level < (settings.history_ms ? kv::Level::Feed : kv::Level::Collections))
+        return fail(
+            Errc::Conflict,
+            "this cluster was upgraded, and the earlier version does not know these settings "
+            "of keyspaces. Run asterias upgrade finalize first; after that, the earlier "
+            "version can no longer be started");
     Catalogue next = changed(catalogue);
     in(next, there->id).settings = std::move(settings);
     return next;

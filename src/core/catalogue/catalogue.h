@@ -57,6 +57,8 @@ struct Settings {
     bool evict = false;
     // Only while it is created: the label of the restore that it waits for (restore.h).
     std::string restore{};
+    // How long and how many events are kept for the feed. With 0 milliseconds, none are.
+    uint64_t history_ms = 0, history_bytes = 0;
     bool operator==(const Settings&) const = default;
 };
 

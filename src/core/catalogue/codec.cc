@@ -9,7 +9,7 @@ namespace {
 // be started again. Format 2 has no address book.
 constexpr uint8_t kFirstFormat = 1, kCodecFormat = 3;
 // Tagged fields of a keyspace, and of the catalogue.
-constexpr uint32_t kBytesMax = 1, kEvict = 2, kRestore = 8;
+constexpr uint32_t kBytesMax = 1, kEvict = 2, kRestore = 8, kHistoryMs = 9, kHistoryBytes = 10;
 constexpr uint32_t kLevel = 1;
 constexpr uint8_t kMove = 1, kForce = 2, kServed = 4, kChosen = 8, kPinned = 16;
 
@@ -36,6 +36,8 @@ Bytes encode(const Settings& settings) {
     if (settings.bytes_max) wire::field(out, kBytesMax, settings.bytes_max);
     if (settings.evict) wire::field(out, kEvict, uint64_t{1});
     if (!settings.restore.empty()) wire::field(out, kRestore, settings.restore);
+    if (settings.history_ms) wire::field(out, kHistoryMs, settings.history_ms);
+    if (settings.history_bytes) wire::field(out, kHistoryBytes, settings.history_bytes);
     return out.take();
 }
 
@@ -49,6 +51,10 @@ bool read_settings(wire::Reader& reader, Settings& settings) {
             settings.evict = fields.number() == 1;
         else if (fields.id() == kRestore)
             settings.restore = fields.body().str();
+        else if (fields.id() == kHistoryMs)
+            settings.history_ms = fields.number();
+        else if (fields.id() == kHistoryBytes)
+            settings.history_bytes = fields.number();
         else
             return false;
     }

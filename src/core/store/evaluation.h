@@ -22,6 +22,14 @@ struct Write {
 
 struct ScriptHost;
 
+// One thing that a command did to a key, as Redis' keyspace notifications name it.
+struct Notice {
+    Bytes key;              // engine key
+    std::string_view name;  // lives for ever; empty if the write is no event
+    char family = 0;        // its letter in notify-keyspace-events
+    bool operator==(const Notice&) const = default;
+};
+
 struct Context {
     int64_t now_ms = 0;      // the leader's wall clock, decided here and never asked again
     HybridTime commit_time;  // label of the entry
@@ -33,6 +41,7 @@ struct Context {
     uint64_t random = 0;  // a seed, for commands that choose
     Level level = kNewestLevel;
     ScriptHost* scripts = nullptr;  // facet/script/host.h; nullptr: evaluate() makes one
+    bool wants_notices = false;
 };
 
 // A message of a script, which the leader publishes when the writes are committed.
@@ -47,7 +56,8 @@ struct Evaluation {
     uint64_t work = 0;          // bytes that it touched, beside those of what it read and writes
     uint64_t expired = 0;       // keys that it found past their deadline
     std::vector<Published> published{};
-    bool grows = false;  // a script has called a command that grows()
+    bool grows = false;             // a script has called a command that grows()
+    std::vector<Notice> notices{};  // in order, if the context wants them
 };
 
 // Thrown to end the evaluation of a command with scripts. Nothing is written then.

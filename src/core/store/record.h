@@ -22,6 +22,7 @@ enum class Space : uint8_t {
     Data = 'd',       // newest versions
     Elements = 'e',   // of collections that are too large for the record of their key
     Garbage = 'g',    // collections whose key is gone: their elements are being deleted
+    History = 'h',    // recent events, for the feed (core/feed/history.h)
     KeySample = 'k',  // a sample of the keys, to count them (key_counter.h)
     Meta = 'm',       // state of groups: applied index, session windows
     Order = 'o',      // members by their score, fields by their deadline, long values of lists

@@ -105,6 +105,7 @@ std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, Options options) {
     add("/v1/kv", "GET, PUT, DELETE", list_or_serve_key);
     add("/v1/kv/", "GET, PUT, DELETE", list_or_serve_key);
     add("/v1/kv/*", "GET, PUT, DELETE", serve_key);
+    add("/v1/feed", "GET", serve_feed);
     door->add({"/v1/whoami", "GET", Rule::Data, show_user});
     door->add({"/v1/openapi.json", "GET", Rule::File,
                [&gateway, paths = std::move(paths), page = Response()](Request&) mutable {

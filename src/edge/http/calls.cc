@@ -21,17 +21,9 @@ constexpr size_t kIdempotencyKeyMax = 256;  // idempotency-key-bytes-max
 
 int status_of(std::string_view error) {
     static constexpr std::pair<std::string_view, int> kStatus[] = {
-        {"NOPERM ", 403},
-        {"WRONGTYPE ", 409},
-        {"BUSYKEY ", 409},
-        {"UNBLOCKED ", 409},
-        {"REUSED ", 422},
-        {"TRYAGAIN ", 503},
-        {"CLUSTERDOWN ", 503},
-        {"LOADING ", 503},
-        {"UNKNOWN ", 504},
-        {"OOM ", 507},
-        {"ERR value is longer ", 413},
+        {"NOPERM ", 403},    {"WRONGTYPE ", 409}, {"BUSYKEY ", 409},  {"UNBLOCKED ", 409},
+        {"COMPACTED ", 410}, {"REUSED ", 422},    {"TRYAGAIN ", 503}, {"CLUSTERDOWN ", 503},
+        {"LOADING ", 503},   {"UNKNOWN ", 504},   {"OOM ", 507},      {"ERR value is longer ", 413},
     };
     for (const auto& [start, status] : kStatus)
         if (error.starts_with(start)) return status;
@@ -181,6 +173,12 @@ port::Task<edge::Answer> Calls::run(Request& request, edge::Call call) {
     edge::Answer answer = co_await answered;
     if (span) tracer_.end(*span, answer);
     co_return std::move(answer);
+}
+
+std::string json_of(const kv::Reply& reply) {
+    std::string text;
+    append(text, AsJson{reply});
+    return text;
 }
 
 bool writes(const edge::Call& call) { return has_command(call, edge::writes); }

@@ -20,6 +20,7 @@ public:
     port::Task<edge::Answer> run(Request& request, edge::Call call);
     // A part of each ETag, because another cluster counts the same versions.
     const std::string& cluster() const { return cluster_; }
+    edge::Gateway& gateway() const { return gateway_; }
 
 private:
     edge::Gateway& gateway_;
@@ -32,11 +33,13 @@ std::optional<Response> check_query(const Request& request,
                                     std::initializer_list<std::string_view> known);
 bool writes(const edge::Call& call);
 
+std::string json_of(const kv::Reply& reply);
 // The result with leader, term and revision, or the problem.
 Response response_of(const edge::Answer& answer, bool transaction = false);
 
-// The handlers of keys.cc. Both arguments outlive the task.
+// The handlers of keys.cc and feed.cc. Both arguments outlive the task.
 port::Task<Response> serve_key(Calls& calls, Request& request);
 port::Task<Response> list_keys(Calls& calls, Request& request);
+port::Task<Response> serve_feed(Calls& calls, Request& request);
 
 }  // namespace asterias::edge_http

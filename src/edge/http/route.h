@@ -3,6 +3,7 @@
 
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 
 #include "edge/shared/guard.h"
@@ -26,13 +27,33 @@ struct Request : http::Head {
     std::move_only_function<void()> give_up;
 };
 
+// The connection of an event stream.
+class Viewer {
+public:
+    virtual size_t unsent() const = 0;
+    // These two may end the connection, which destroys the source later.
+    virtual void send_event(const Bytes& text) = 0;
+    virtual void finish() = 0;
+
+protected:
+    ~Viewer() = default;
+};
+
+// Makes the events of one connection, which owns it.
+class EventSource {
+public:
+    virtual ~EventSource() = default;
+    virtual void start(Viewer& viewer) = 0;
+};
+
 struct Response {
     int code = 200;
     std::string_view type;  // a literal
     Bytes body;
     std::string headers;       // further lines, each with its CR LF
     bool took_effect = false;  // so a shortage of memory must not turn it into TRYAGAIN
-    bool stream = false;       // the connection then receives the events of its door
+    bool stream = false;       // the connection then receives the events of `source`,
+    std::shared_ptr<EventSource> source{};  // or else those of its door
 };
 
 Response json_response(std::string json, int code = 200);

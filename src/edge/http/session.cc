@@ -196,6 +196,12 @@ void Session::answer(const Response& response) {
     request_.body = {};
     if (streams) {
         enter(Stage::Streaming);
+        if ((source_ = response.source)) {
+            const bool old_version = request_.old_version;
+            request_ = {};  // a stream may last for long
+            request_.old_version = old_version;
+            return source_->start(*this);
+        }
         return door_.events.add(id_, [this](const Bytes& text) { send_event(text); });
     }
     request_ = {};

@@ -11,7 +11,7 @@ namespace asterias::edge_http {
 
 struct DoorParts;
 
-class Session final : private port::ConnectionHandler {
+class Session final : private port::ConnectionHandler, private Viewer {
 public:
     Session(DoorParts& door, uint64_t id, std::unique_ptr<port::Connection> connection,
             bool encrypted);
@@ -20,7 +20,7 @@ public:
     // It owes nothing, and may be destroyed.
     bool idle() const { return stage_ == Stage::Head && connection_->unsent() == 0; }
     // Takes no more requests, and ends when it has answered the present one.
-    void finish();
+    void finish() override;
     bool finishing() const { return closing_ && stage_ != Stage::Streaming; }
 
 private:
@@ -47,7 +47,8 @@ private:
     port::Task<> handle();
     void refuse(const Response& response);
     void answer(const Response& response);
-    void send_event(const Bytes& text);
+    size_t unsent() const override { return connection_->unsent(); }
+    void send_event(const Bytes& text) override;
     void watch_output();
     void enter(Stage stage);
     void expect_rest();
@@ -66,6 +67,7 @@ private:
     const Route* route_ = nullptr;
     size_t body_bytes_ = 0, unread_bytes_ = 0;  // charged to the door
     Instant progress_;                          // when the client last read something
+    std::shared_ptr<EventSource> source_;
     edge::Timer timer_;
     edge::Anchor<Session> anchor_{*this};
 };

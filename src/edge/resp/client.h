@@ -8,6 +8,7 @@
 #include "edge/resp/parts.h"
 #include "edge/resp/refusals.h"
 #include "edge/resp/replies.h"
+#include "edge/resp/tracker.h"
 
 namespace asterias::edge_resp {
 
@@ -48,6 +49,7 @@ public:
     Pushes pushes{*this};
     Refusals refusals{*this};
     Intake intake{door, *this};
+    std::unique_ptr<Tracker> tracker;  // null unless CLIENT TRACKING is on
     Anchor<Client> as_connection{*this};
 };
 

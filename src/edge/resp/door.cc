@@ -103,6 +103,7 @@ port::Task<> Door::close() {
 }
 
 void Door::tune() {
+    parts_->tracking.trim();
     if (parts_->options.idle_timeout > 0 && !idle_timer_.running())
         idle_timer_.start(kIdleLook, [this] { end_idle(); });
 }

@@ -99,6 +99,7 @@ void Replies::send(kv::Command&& command, Show show, size_t held,
     Slot& slot = add();
     slot.show = show;
     slot.pending = std::move(pending);
+    if (client_.tracker) client_.tracker->note_reads(command);
     client_.execute(static_cast<uint32_t>(next_ - 1), std::move(command),
                     held + slot.noted.note_bytes);
 }
@@ -170,6 +171,7 @@ void Replies::write_ready() {
             client_.notes.answered(slot.noted, slot.reply.kind == kv::Reply::Kind::Error);
         slots_.pop_front();
         if (++first_ == next_) client_.refusals.on_all_answered(next_);
+        if (client_.tracker) client_.tracker->write_due();
     }
     if (Pending* front = front_pending()) front->on_front();
     Intake& intake = client_.intake;

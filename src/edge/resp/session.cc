@@ -126,7 +126,12 @@ void Session::reject(const resp::Request& request, std::string_view text) {
 void Session::perform(const resp::CommandSpec& spec, resp::Request&& request) {
     notes.begin(spec, request);
     const uint64_t errors = gateway.recorder.errors();
+    // CLIENT CACHING applies to the next command, or to all of a transaction.
+    const bool caches = tracker && spec.id == CommandId::ClientCaching &&
+                        Tracker::answer(*this, spec, request).kind == kv::Reply::Kind::Ok;
     dispatch(spec, std::move(request));
+    if (tracker && (caches || (!transaction_.open() && spec.container != CommandId::Client)))
+        tracker->set_caching(caches);
     notes.end(gateway.recorder.errors() != errors);
 }
 
@@ -141,6 +146,7 @@ void Session::dispatch(const resp::CommandSpec& spec, resp::Request&& request) {
     if (spec.by == CommandClass::Message) return subscriber_.run(spec, std::move(request));
     if (Authenticator::asks_password(spec, request)) return authenticator_.auth(spec, request);
     if (spec.id == CommandId::ClientReply) return set_reply_mode(request[2]);
+    if (spec.id == CommandId::ClientTracking) return Tracker::configure(*this, request);
     if (edge::is_sleep(spec, request)) return sleep(edge::sleep_of(spec, request));
     // RESET ends CLIENT REPLY OFF, and is answered. After CLIENT REPLY SKIP it is not answered.
     if (spec.id == CommandId::Reset && mode.off()) mode.turn_on();
@@ -199,6 +205,10 @@ void Session::write_local(const resp::CommandSpec& spec, const resp::Request& re
                 return out.simple("RESET");
             case CommandId::Hello:
                 return authenticator_.hello(request, out);
+            case CommandId::ClientCaching:
+            case CommandId::ClientGetRedir:
+            case CommandId::ClientTrackingInfo:
+                return write_reply(out, Tracker::answer(*this, spec, request), Show::AsIs);
             case CommandId::Monitor:
                 out.ok();
                 return monitor();
@@ -233,15 +243,13 @@ void Session::run_part(const Queued& part, resp::ReplyWriter& out, bool silent) 
 // A client that has closed only its own side still receives its replies. But a command that waits
 // for the end of a pause is dropped, as in Redis, because the client may have sent it elsewhere
 // meanwhile.
-void Session::on_end_of_stream() {
-    stop_reading();
-    unblock(*this, false);
-}
+void Session::on_end_of_stream() { stop_reading(); }
 
 void Session::stop_reading() {
     postponed.give_up();
     intake.release(Hold::Pause);
     finish();
+    unblock(*this, false);
 }
 
 void Session::on_end() {
@@ -258,6 +266,7 @@ void Session::reset() {
     name.clear();
     mode.turn_on();
     subscriber_.leave_all();
+    tracker.reset();
     gateway.monitors.remove(*this);
     authenticator_.reset();
     transaction_.discard();
@@ -270,7 +279,7 @@ bool Session::idle() const {
 
 Session::Details Session::details() const {
     using enum pubsub::Kind;
-    return {
+    Details details{
         .protocol = static_cast<int>(version),
         .subscriptions = {subscriber_.count(Channel), subscriber_.count(Pattern),
                           subscriber_.count(Shard)},
@@ -280,6 +289,8 @@ Session::Details Session::details() const {
         .request_bytes = intake.claim().held,
         .reply_bytes = replies.held_bytes(),
         .unsent_bytes = connection->unsent()};
+    if (tracker) tracker->describe(details);
+    return details;
 }
 
 }  // namespace asterias::edge_resp

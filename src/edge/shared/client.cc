@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "edge/shared/feed/feed_command.h"
 #include "edge/shared/gateway.h"
 #include "facet/stream/blocking.h"
 
@@ -26,7 +27,7 @@ Client::~Client() {
 void Client::end() {
     if (std::exchange(ended, true)) return;
     postponed.give_up();
-    drop_wait(*this);
+    if (wait) wait->drop();
     gateway.monitors.remove(*this);
     on_end();
 }
@@ -57,6 +58,8 @@ bool Client::start(const resp::CommandSpec& spec, const resp::Request& request) 
         run_span(*this, spec, request);
     else if (spec.id == resp::CommandId::AsteriasRequest)
         start_numbered(request);
+    else if (spec.id == resp::CommandId::AsteriasFeed)
+        read_feed(*this, request);
     else if (spec.id == resp::CommandId::Info && Info::tells_keyspaces(request) &&
              !gateway.command_budget.full())
         run_info(*this, request);

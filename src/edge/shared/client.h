@@ -28,7 +28,18 @@ public:
     std::optional<Instant> restarted;  // the time before this does not count for the slow log
 };
 
-class Wait;
+// A command that waits for a change of keys.
+class Blocked {
+public:
+    // Its client has ended.
+    virtual void drop() = 0;
+    // Ends it with this reply, or with that of a time-out. Returns false if that is not possible
+    // now. May destroy this object.
+    virtual bool unblock(std::optional<kv::Reply> reply) = 0;
+
+protected:
+    ~Blocked() = default;
+};
 
 class Client {
 public:
@@ -39,6 +50,8 @@ public:
         std::optional<size_t> queued;  // commands, if a transaction is open
         size_t queued_bytes = 0, query_bytes = 0;
         size_t request_bytes = 0, reply_bytes = 0, unsent_bytes = 0;
+        std::string_view tracking_flags{};
+        int64_t redirect = -1;
 
         bool subscribed() const { return subscriptions != Details().subscriptions; }
     };
@@ -102,8 +115,8 @@ public:
     const Instant began;
     Instant active = began;  // when the last command came
     const resp::CommandSpec* last_command = nullptr;
-    size_t share = 0;      // of TurnBudget: what it may still spend in this turn
-    Wait* wait = nullptr;  // its blocking command
+    size_t share = 0;  // of TurnBudget: what it may still spend in this turn
+    Blocked* wait = nullptr;
     Notes notes;
     Postponed postponed{*this};
     Anchor<Client> anchor{*this};

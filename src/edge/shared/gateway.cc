@@ -42,6 +42,7 @@ Gateway::Gateway(port::Shard& home, execute::Strategy& store, About node, Option
     : Context{*this, home, store, std::move(node), settings, figures, parent} {
     shard.add_turn_hook(port::TurnPhase::Work, *this);
     recorder.tune();
+    notifications.tune();
 }
 
 Gateway::~Gateway() { shard.remove_turn_hook(*this); }
@@ -80,6 +81,7 @@ void Gateway::drain() {
 void Gateway::tune(const Live& live) {
     static_cast<Live&>(options) = live;
     recorder.tune();
+    notifications.tune();
     if (on_tuned) on_tuned();
 }
 

@@ -13,6 +13,9 @@
 #include "edge/shared/commands/info.h"
 #include "edge/shared/commands/script_sources.h"
 #include "edge/shared/commands/waiting.h"
+#include "edge/shared/feed/notifications.h"
+#include "edge/shared/feed/readers.h"
+#include "edge/shared/feed/waiters.h"
 #include "edge/shared/records/monitor.h"
 
 namespace asterias::edge {
@@ -40,8 +43,13 @@ public:
     ReplyBudget reply_budget{*this};
     TurnBudget turn_budget;
     Pause pause{*this, turn_budget};
-    Waiters waiters;
     ScriptSources script_sources{*this};
+    Waiters waiters{*this};
+    Readers readers{*this};
+    Notifications notifications{*this};
+    struct {
+        size_t clients = 0, keys = 0, items = 0, prefixes = 0;
+    } tracking;  // for INFO; the Redis door counts them
     Monitors monitors{*this};
     Cursors cursors{about.node, shard.id(), options.cursors_max, options.cursors_bytes_max};
     std::map<uint64_t, Client*> clients;  // by id

@@ -62,6 +62,7 @@ struct FakeMessages : pubsub::Messages {
     std::optional<uint64_t> publish(pubsub::Message m, Later<uint64_t> later) override {
         return now_or(std::move(later), give_all(m));
     }
+    void announce(pubsub::Message m) override { give_all(m); }
     std::optional<Names> names(pubsub::Kind kind, std::string_view pattern,
                                Later<Names> later) override {
         Names found;

@@ -1,3 +1,3 @@
 module(DEPS base port core/store facet/all facet/stream facet/lua facet/script proto/resp
-            service/execute service/pubsub
+            service/execute service/pubsub core/feed service/feed
        TEST_DEPS runtime/sim)

@@ -11,6 +11,10 @@
 #include "port/engine.h"
 #include "service/pubsub/messages.h"
 
+namespace asterias::feed {
+class Channel;
+}  // namespace asterias::feed
+
 namespace asterias::edge {
 
 inline constexpr std::string_view kRedisVersion = "7.0.15";  // whose commands these are
@@ -69,6 +73,7 @@ struct About {
     const Counter* expired = nullptr;          // keys that the groups led here found expired
     const Counter* evicted = nullptr;          // keys that they deleted to save space
     pubsub::Messages* messages = nullptr;      // of this shard; null: none are carried
+    feed::Channel* feed = nullptr;             // of this shard; null: no changes are reported
     // The place of a cursor that another gateway gave, wherever that is. `found` is called once, on
     // this shard, never inside. Errors: NotFound (it is lost), Unavailable. Empty: nobody knows.
     using Found = std::move_only_function<void(Result<Cursors::Place>)>;

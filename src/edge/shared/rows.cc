@@ -23,7 +23,8 @@ bool needs_all_rights(const resp::CommandSpec& spec) {
 bool needs_connection(const resp::CommandSpec& spec) {
     if (spec.id == CommandId::Select || spec.id == CommandId::Monitor) return true;
     const bool stored = spec.by == resp::CommandClass::Keyed || spec.by == resp::CommandClass::Span;
-    if (stored || spec.id == CommandId::AsteriasRequest) return false;
+    if (stored || spec.id == CommandId::AsteriasRequest || spec.id == CommandId::AsteriasFeed)
+        return false;
     return spec.flags & resp::kNoScript && !(spec.flags & resp::kAdmin);
 }
 

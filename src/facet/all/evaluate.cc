@@ -10,6 +10,7 @@
 #include "core/store/calls.h"
 #include "core/store/run.h"
 #include "core/store/span.h"
+#include "facet/all/notices.h"
 #include "facet/all/translate.h"
 #include "facet/keys/operations.h"
 #include "facet/script/call.h"
@@ -297,6 +298,7 @@ private:
         elements_.move_to(out.writes);
         out.published = std::move(published_);
         out.grows = grows_;
+        out.notices = std::move(notices_);
         return out;
     }
 
@@ -332,6 +334,7 @@ private:
         Run run(command, batch_.keyspace, keys_, records_, context_, allowance_, elements);
         Reply reply = function(run);
         run.finish(reply);
+        function == run_due ? add_due_notices(run, notices_) : add_notices(run, notices_);
         written_ += elements.bytes();
         elements.move_to(elements_);
         for (auto& write : run.writes) {
@@ -376,6 +379,7 @@ private:
     std::map<Bytes, Now> state_;  // of records of keys, by engine key
     Layer elements_;
     std::vector<Write> flushed_;
+    std::vector<Notice> notices_;
     std::vector<Bytes> keys_;
     std::vector<const Record*> records_;
     size_t written_ = 0, answered_ = 0, flushed_over_ = 0;
@@ -486,8 +490,11 @@ Evaluation evaluate(const Command& command, const std::vector<Bytes>& keys,
     Run run(command, command.keyspace, keys, records, context, allowance, elements);
     Reply reply = handle(run);
     run.finish(reply);
+    Evaluation evaluation{std::move(reply), {}, work_of(allowance), allowance.expired};
+    add_notices(run, evaluation.notices);
     elements.move_to(run.writes);
-    return {std::move(reply), std::move(run.writes), work_of(allowance), allowance.expired};
+    evaluation.writes = std::move(run.writes);
+    return evaluation;
 }
 
 }  // namespace asterias::kv

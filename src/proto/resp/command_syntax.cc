@@ -17,11 +17,16 @@ struct Syntax {
 };
 constexpr Syntax kSyntaxes[] = {
     {CommandId::AsteriasBackup, "keyspace generation step view [cursor...]"},
+    {CommandId::AsteriasFeed,
+     "key-or-prefix-or-keyspace text [CURSOR cursor] [COUNT count] [BLOCK milliseconds]"},
     {CommandId::AsteriasRequest, "client sequence command [argument...]"},
     {CommandId::AsteriasRestore, "keyspace generation step..."},
     {CommandId::ClientKill, "address-or-filter [value...]"},
     {CommandId::ClientList, "[TYPE client-type] [ID client-id]"},
     {CommandId::ClientNoEvict, "on-or-off"},
+    {CommandId::ClientCaching, "yes-or-no"},
+    {CommandId::ClientTracking,
+     "on-or-off [REDIRECT id] [PREFIX prefix...] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]"},
     {CommandId::ClientPause, "timeout [WRITE|ALL]"},
     {CommandId::ClientReply, "on-off-or-skip"},
     {CommandId::Auth, "[username] password"},

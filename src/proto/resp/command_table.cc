@@ -32,11 +32,14 @@ constexpr uint32_t kEarly = kSession | kFast | kNoAuth | kAllowBusy;
 // clang-format off
 constexpr std::array<CommandSpec, kCommandCount> kListed = {{
     {AsteriasBackup, "asterias.backup", -5, kReadOnly | kNoScript | kDangerous, 0, 0, 0, kServer, kSpan, "Reads a frozen view of a keyspace; only for the command asterias backup", AsteriasBackup},
+    {AsteriasFeed, "asterias.feed", -3, kReadOnly | kNoScript | kBlocking, 0, 0, 0, kServer, kLocal, "Returns the changes of a key, a prefix or a keyspace since a cursor, and can wait for them", AsteriasFeed},
     {AsteriasRequest, "asterias.request", -4, kNoScript | kFast, 0, 0, 0, kConn, kLocal, "Runs a command with a client ID and a sequence number, so that a repeated request takes effect only once", AsteriasRequest},
     {AsteriasRestore, "asterias.restore", -4, kWrite | kAdmin | kNoScript, 0, 0, 0, kServer, kSpan, "Fills a keyspace from a backup; only for the command asterias restore", AsteriasRestore},
     {Auth, "auth", -2, kEarly, 0, 0, 0, kConn, kLocal, "Authenticates the connection with a user name and a password, or with a password alone", Auth},
     {Client, "client", -2, 0, 0, 0, 0, kConn, kLocal, "Groups commands about client connections", Client},
+    {ClientCaching, "client|caching", 3, kSession, 0, 0, 0, kConn, kLocal, "Says whether the keys of the next command are tracked, in the modes OPTIN and OPTOUT", Client},
     {ClientGetName, "client|getname", 2, kSession, 0, 0, 0, kConn, kLocal, "Returns the name given to this connection, if it has one", Client},
+    {ClientGetRedir, "client|getredir", 2, kSession, 0, 0, 0, kConn, kLocal, "Returns the ID of the connection that receives the invalidations of this one", Client},
     {ClientHelp, "client|help", 2, kAlways, 0, 0, 0, kConn, kLocal, "Lists the subcommands", Client},
     {ClientId, "client|id", 2, kSession, 0, 0, 0, kConn, kLocal, "Returns the ID of this connection, which is unique only on its shard", Client},
     {ClientInfo, "client|info", 2, kSession, 0, 0, 0, kConn, kLocal, "Describes this connection in the format of CLIENT LIST", Client},
@@ -47,6 +50,8 @@ constexpr std::array<CommandSpec, kCommandCount> kListed = {{
     {ClientReply, "client|reply", 3, kSession, 0, 0, 0, kConn, kLocal, "Turns the replies to this connection on or off, or skips the next one", Client},
     {ClientSetInfo, "client|setinfo", 4, kSession, 0, 0, 0, kConn, kLocal, "Accepts the name or version of the client library, but does not store it", Client},
     {ClientSetName, "client|setname", 3, kSession, 0, 0, 0, kConn, kLocal, "Gives this connection a name", Client},
+    {ClientTracking, "client|tracking", -3, kSession, 0, 0, 0, kConn, kLocal, "Turns on or off the invalidations for a cache in the client", Client},
+    {ClientTrackingInfo, "client|trackinginfo", 2, kSession, 0, 0, 0, kConn, kLocal, "Returns the options of CLIENT TRACKING for this connection", Client},
     {ClientUnblock, "client|unblock", -3, kAdmin | kSession, 0, 0, 0, kConn, kLocal, "Ends the wait of another client on the shard of this connection, such as that of BLPOP", Client},
     {ClientUnpause, "client|unpause", 2, kAdmin | kSession, 0, 0, 0, kConn, kLocal, "Ends the effect of CLIENT PAUSE on this node", Client},
     {Command, "command", -1, kAlways, 0, 0, 0, kServer, kLocal, "Returns the arity, flags and key positions of all commands", Command},

@@ -18,11 +18,14 @@ namespace asterias::resp {
 
 enum class CommandId : uint16_t {
     AsteriasBackup,
+    AsteriasFeed,
     AsteriasRequest,
     AsteriasRestore,
     Auth,
     Client,
+    ClientCaching,
     ClientGetName,
+    ClientGetRedir,
     ClientHelp,
     ClientId,
     ClientInfo,
@@ -33,6 +36,8 @@ enum class CommandId : uint16_t {
     ClientReply,
     ClientSetInfo,
     ClientSetName,
+    ClientTracking,
+    ClientTrackingInfo,
     ClientUnblock,
     ClientUnpause,
     Command,

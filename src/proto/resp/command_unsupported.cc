@@ -19,7 +19,6 @@ constexpr std::string_view kUsers =
 constexpr std::string_view kModules = "there are no modules";
 constexpr std::string_view kSwap =
     "databases cannot be swapped, because each stored key contains the number of its database";
-constexpr std::string_view kTracking = "the node does not track which keys a client caches";
 constexpr std::string_view kAllocator = "clients have no access to the memory allocator";
 constexpr std::string_view kKeyFlags = "use COMMAND GETKEYS, which returns the keys without flags";
 constexpr std::string_view kRewrite =
@@ -117,10 +116,6 @@ constexpr UnsupportedCommand kUnsupportedTable[] = {
     {"module|loadex", kModules},
     {"module|unload", kModules},
     {"swapdb", kSwap},
-    {"client|caching", kTracking},
-    {"client|getredir", kTracking},
-    {"client|tracking", kTracking},
-    {"client|trackinginfo", kTracking},
     {"memory|malloc-stats", kAllocator},
     {"memory|purge", kAllocator},
     {"command|getkeysandflags", kKeyFlags},

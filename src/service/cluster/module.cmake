@@ -1,3 +1,3 @@
 module(COLD
        DEPS base wire wire/json wire/admin port core/raft core/store core/catalogue core/placement
-            service/rpc service/replica service/node/identity service/node/shard)
+            core/feed service/rpc service/replica service/node/identity service/node/shard)

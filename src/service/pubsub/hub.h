@@ -65,6 +65,7 @@ public:
                     const std::vector<std::string>& names, port::Callback known) override;
     void unsubscribe(uint64_t id, Kind kind, std::string_view name) override;
     std::optional<uint64_t> publish(Message message, Later<uint64_t> later) override;
+    void announce(Message message) override;
     std::optional<Names> names(Kind kind, std::string_view pattern, Later<Names> later) override;
     size_t name_count(Kind kind) const override { return table(kind).size(); }
     uint64_t listeners(Kind kind, std::string_view name) const override;
@@ -109,7 +110,7 @@ private:
     };
     // A message on its way through the names.
     struct Walk {
-        enum class Came : uint8_t { Published, FromNode, FromShard };
+        enum class Came : uint8_t { Published, FromNode, FromShard, Announced };
         Came came;
         Carried carried;
         Later<uint64_t> later{};
@@ -119,6 +120,7 @@ private:
         std::set<NodeId> nodes{};
         std::set<ShardId> shards{};
 
+        bool stays_here() const { return came == Came::FromShard || came == Came::Announced; }
         size_t bytes() const;
         void answer() {
             if (later) later(count);

@@ -60,6 +60,9 @@ public:
     // nodes as far as they are connected and have told.
     virtual std::optional<uint64_t> publish(Message message, Later<uint64_t> later) = 0;
 
+    // Only to the listeners of this shard.
+    virtual void announce(Message message) = 0;
+
     // Of all nodes, as publish() counts, those that match. Ascending.
     using Names = std::vector<Bytes>;
     virtual std::optional<Names> names(Kind kind, std::string_view pattern, Later<Names> later) = 0;

@@ -55,6 +55,10 @@ std::optional<uint64_t> Hub::publish(Message message, Later<uint64_t> later) {
     return {};
 }
 
+void Hub::announce(Message message) {
+    take({Walk::Came::Announced, {self(), options_.incarnation, {0, std::move(message)}}});
+}
+
 std::optional<Messages::Names> Hub::names(Kind kind, std::string_view pattern, Later<Names> later) {
     Listing listing{kind, Glob(pattern)};
     if (waiting_.empty() && go_on(listing)) return std::move(listing.found);
@@ -125,7 +129,8 @@ bool Hub::go_on(Walk& walk) {
     if (steps_left_ == 0) return false;
     const Message& message = walk.carried.message.message;
     if (!std::exchange(walk.begun, true)) {
-        walk.heard_here = walk.came == Walk::Came::Published || is_new(walk.carried);
+        walk.heard_here = walk.came == Walk::Came::Published ||
+                          walk.came == Walk::Came::Announced || is_new(walk.carried);
         spend(kStepsOfName);
         const auto it = table(message.kind).find(message.channel.view());
         if (it != table(message.kind).end()) meet(walk, it->second, nullptr);
@@ -148,7 +153,7 @@ bool Hub::compare(Walk& walk) {
         uint64_t steps = kStepsOfName + beginning.common;
         if (beginning.fits) {
             // A shard that passed it here has looked after the others.
-            const bool wanted = walk.came != Walk::Came::FromShard || !entry.here.empty();
+            const bool wanted = !walk.stays_here() || !entry.here.empty();
             if (wanted && !entry.glob) steps += entry.glob.emplace(pattern).bytes();
             if (wanted && entry.glob->matches(channel, steps)) meet(walk, entry, &pattern);
             ++it;
@@ -161,7 +166,7 @@ bool Hub::compare(Walk& walk) {
 }
 
 void Hub::meet(Walk& walk, Name& entry, const std::string* pattern) {
-    if (walk.came != Walk::Came::FromShard)
+    if (!walk.stays_here())
         for (const auto& [source, count] : entry.elsewhere) {
             if (source.node == options_.self)
                 walk.shards.insert(source.shard);

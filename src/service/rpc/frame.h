@@ -35,8 +35,9 @@ enum class FrameType : uint16_t {
     Snapshot = 8,  // a piece of a group's state, or the question how far it got
     SnapshotReply = 9,
     Pubsub = 10,  // messages of clients, and who wants which
+    Feed = 11,    // the subscription channel; only from kv::Level::Feed on
 };
-inline constexpr uint16_t kLastFrameType = 10;
+inline constexpr uint16_t kLastFrameType = 11;
 
 // Heartbeats never wait behind commands, commands never behind snapshots. Relay: commands to a node
 // that is only reached through another one.

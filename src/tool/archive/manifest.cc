@@ -7,7 +7,8 @@
 
 namespace asterias::archive {
 namespace {
-constexpr uint8_t kFormat = 1;
+// The second is written only if a keyspace has a history, so that earlier versions read the rest.
+constexpr uint8_t kFormat = 1, kHistoryFormat = 2;
 
 template <typename T>
 uint64_t sum(const std::vector<T>& all, uint64_t T::* field) {
@@ -17,9 +18,13 @@ uint64_t sum(const std::vector<T>& all, uint64_t T::* field) {
     return total;
 }
 
-Keyspace read_keyspace(wire::Reader& in) {
+Keyspace read_keyspace(wire::Reader& in, uint8_t format) {
     Keyspace keyspace{in.bytes().str(), in.varint(), in.varint(), in.u8() != 0,
                       in.varint(),      in.varint(), in.varint(), in.varint()};
+    if (format == kHistoryFormat) {
+        keyspace.history_ms = in.varint();
+        keyspace.history_bytes = in.varint();
+    }
     for (uint64_t n = in.varint(); n > 0 && in.ok(); --n) {
         Chunk& chunk = keyspace.chunks.emplace_back();
         std::ranges::copy(in.raw(chunk.digest.size()).span(), chunk.digest.begin());
@@ -45,14 +50,18 @@ uint64_t Manifest::bytes() const { return sum(keyspaces, &Keyspace::bytes); }
 
 Bytes encode(const Manifest& manifest) {
     wire::Writer out;
-    out.u8(kFormat).bytes(manifest.id).bytes(manifest.cluster).bytes(manifest.version);
+    const bool has_history = sum(manifest.keyspaces, &Keyspace::history_ms) > 0;
+    out.u8(has_history ? kHistoryFormat : kFormat);
+    out.bytes(manifest.id).bytes(manifest.cluster).bytes(manifest.version);
     out.varint(manifest.began_ms).varint(manifest.settings.size());
     for (const auto& [name, value] : manifest.settings)
         out.bytes(name).bytes(value);
     out.varint(manifest.keyspaces.size());
     for (const Keyspace& k : manifest.keyspaces) {
         out.bytes(k.name).varint(k.copies).varint(k.bytes_max).u8(k.evict).varint(k.index);
-        out.varint(k.databases).varint(k.keys).varint(k.bytes).varint(k.chunks.size());
+        out.varint(k.databases).varint(k.keys).varint(k.bytes);
+        if (has_history) out.varint(k.history_ms).varint(k.history_bytes);
+        out.varint(k.chunks.size());
         for (const Chunk& chunk : k.chunks) {
             for (const uint8_t byte : chunk.digest)
                 out.u8(byte);
@@ -66,14 +75,15 @@ Bytes encode(const Manifest& manifest) {
 
 Result<Manifest> decode_manifest(const Bytes& bytes) {
     wire::Reader in(bytes);
-    if (const uint8_t format = in.u8(); in.ok() && format != kFormat)
+    const uint8_t format = in.u8();
+    if (in.ok() && format != kFormat && format != kHistoryFormat)
         return fail(Errc::Unsupported, "it has format " + std::to_string(format) +
                                            "; use a newer version of asterias");
     Manifest manifest{in.bytes().str(), in.bytes().str(), in.bytes().str(), in.varint()};
     for (uint64_t n = in.varint(); n > 0 && in.ok(); --n)
         manifest.settings.insert({in.bytes().str(), in.bytes().str()});
     for (uint64_t n = in.varint(); n > 0 && in.ok(); --n)
-        manifest.keyspaces.push_back(read_keyspace(in));
+        manifest.keyspaces.push_back(read_keyspace(in, format));
     while (in.ok() && !in.at_end())
         manifest.left_out.push_back(in.bytes().str());
     if (!in.ok() || manifest.keyspaces.empty() || manifest.keyspaces.front().name != "default")

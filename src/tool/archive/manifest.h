@@ -31,6 +31,7 @@ struct Keyspace {
     uint64_t index = 0;      // of the last log entry that it includes
     uint64_t databases = 0;  // one more than the highest database that has a key
     uint64_t keys = 0, bytes = 0;
+    uint64_t history_ms = 0, history_bytes = 0;  // the setting; the events are not saved
     std::vector<Chunk> chunks{};
     bool operator==(const Keyspace&) const = default;
 

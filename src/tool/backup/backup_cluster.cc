@@ -90,7 +90,12 @@ Result<std::vector<LiveKeyspace>> BackupCluster::keyspaces() {
     std::vector<LiveKeyspace> all;
     for (const json::Value& one : page.array("keyspaces")) {
         const uint64_t copies = one.boolean("copies_chosen") ? one.number("copies") : 0;
-        all.push_back({{one.string("name"), copies, one.number("bytes_max"), one.boolean("evict")},
+        all.push_back({{.name = one.string("name"),
+                        .copies = copies,
+                        .bytes_max = one.number("bytes_max"),
+                        .evict = one.boolean("evict"),
+                        .history_ms = one.number("history_ms"),
+                        .history_bytes = one.number("history_bytes")},
                        one.string("id"),
                        page.string("generation"),
                        one.string("state"),

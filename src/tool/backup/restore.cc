@@ -263,6 +263,10 @@ private:
                 TRY(set(
                     "the size limit of " + part.name,
                     fmt::format("{}&bytes_max={}&evict={:d}", path, saved.bytes_max, saved.evict)));
+            if (saved.history_ms && !now.history_ms)
+                TRY(set("the history of " + part.name,
+                        fmt::format("{}&history={}ms&history_bytes={}", path, saved.history_ms,
+                                    saved.history_bytes)));
             const uint64_t copies = part.copies(nodes);
             if (copies < saved.copies)
                 note(fmt::format("keyspace {} had {} copies, but this cluster has only {}",

@@ -15,10 +15,11 @@ struct KeyspaceList {
         std::vector<uint64_t> founded_on;
         uint64_t bytes_max = 0;
         bool evict = false, copies_chosen = false, pinned = false;
+        uint64_t history_ms = 0, history_bytes = 0;
         // Only if one keyspace was asked for: the report of its leader, or why there is none.
         std::optional<std::expected<GroupMembers, std::string>> now{};
         JSON_FIELDS(name, id, group, state, settled, copies, founded_on, bytes_max, evict,
-                    copies_chosen, pinned, now)
+                    copies_chosen, pinned, history_ms, history_bytes, now)
     };
     // A recent change that was accepted, and refused later.
     struct Refusal {

@@ -1,6 +1,7 @@
 // The data browser: keys on the left, the value of one of them on the right.
 import { runIn } from "./api.js";
 import { bytesOf, identity, isPlain, shown } from "./bytes.js";
+import { changesCard } from "./changes.js";
 import { h, redraw } from "./dom.js";
 import { addRow, createKey, editRow, removeKey, removeRow, setExpiry } from "./editors.js";
 import { count, millis, plural, several } from "./format.js";
@@ -194,6 +195,11 @@ function valueParts() {
   ];
 }
 
+function reloadIfChanged(events) {
+  const concerns = ({ key }) => key === undefined || identity(key) === identity(item.key);
+  return item && wanted === item && events.some(concerns) && reload();
+}
+
 export function dataPage() {
   const create = () => createKey(list.db, (key) => Promise.all([search(), open(key)]));
   return [
@@ -211,5 +217,6 @@ export function dataPage() {
         valueParts(),
       ),
     ),
+    changesCard(list, reloadIfChanged),
   ];
 }

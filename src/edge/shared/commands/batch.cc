@@ -73,7 +73,8 @@ std::optional<std::string> Queue::refusal(const resp::CommandSpec& spec,
     if (const auto wrong = check_names(spec, request); !wrong.empty()) return std::string(wrong);
     const bool reads_all = spec.by == CommandClass::Span && !(spec.flags & resp::kWrite);
     if (reads_all || spec.id == CommandId::AsteriasRequest ||
-        spec.id == CommandId::AsteriasRestore || spec.id == CommandId::ClientReply)
+        spec.id == CommandId::AsteriasRestore || spec.id == CommandId::AsteriasFeed ||
+        spec.id == CommandId::ClientReply || spec.id == CommandId::ClientTracking)
         return "ERR '" + std::string(spec.name) + "' cannot be used inside MULTI";
     return std::nullopt;
 }

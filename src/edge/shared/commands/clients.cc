@@ -95,6 +95,7 @@ std::string describe(const Client& client) {
     if (client.monitoring) flags += "O";
     if (details.queued) flags += "x";
     if (client.postponed.waits() || client.wait) flags += "b";
+    flags += details.tracking_flags;
     if (client.ending) flags += "c";
     const std::string unsent = std::to_string(details.unsent_bytes);
     return "id=" + std::to_string(client.id) + " addr=" + client.peer().address +
@@ -108,8 +109,8 @@ std::string describe(const Client& client) {
            " rbs=0 rbp=0 obl=" + unsent + " oll=0 omem=" + unsent + " tot-mem=" + unsent +
            " events=r cmd=" +
            std::string(client.last_command ? client.last_command->name : "NULL") +
-           " user=" + client.user.name + " redir=-1 resp=" + std::to_string(details.protocol) +
-           "\n";
+           " user=" + client.user.name + " redir=" + std::to_string(details.redirect) +
+           " resp=" + std::to_string(details.protocol) + "\n";
 }
 
 bool fits(const Client& client, const Filter& filter) {

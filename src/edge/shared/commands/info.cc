@@ -117,7 +117,7 @@ std::string Info::info_clients() const {
            line("maxclients",
                 uint64_t{gateway_.options.connections_max} * gateway_.shard.shard_count()) +
            line("blocked_clients", static_cast<uint64_t>(gateway_.metrics.blocked.value())) +
-           line("tracking_clients", uint64_t{0});
+           line("tracking_clients", gateway_.self.tracking.clients);
 }
 
 std::string Info::info_memory(const Process& p) const {
@@ -151,6 +151,10 @@ std::string Info::info_stats(const Records& records) const {
         out += line("pubsub_channels", messages->name_count(pubsub::Kind::Channel)) +
                line("pubsub_patterns", messages->name_count(pubsub::Kind::Pattern)) +
                line("pubsubshard_channels", messages->name_count(pubsub::Kind::Shard));
+    const auto& tracking = gateway_.self.tracking;
+    out += line("tracking_total_keys", tracking.keys) +
+           line("tracking_total_items", tracking.items) +
+           line("tracking_total_prefixes", tracking.prefixes);
     return out + line("total_error_replies", records.errors());
 }
 

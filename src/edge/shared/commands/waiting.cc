@@ -12,10 +12,8 @@ namespace asterias::edge {
 
 namespace {
 
-constexpr Duration kFirstPause = milliseconds(5), kLongestPause = milliseconds(100);
-
-// A command that receives an element calls so many others. With two, a burst of elements reaches
-// all clients in few round trips, and a single element costs two commands in vain.
+// A command that receives an element calls so many others, unless the key is known to be empty.
+// With two, a burst of elements reaches all clients in few round trips.
 constexpr size_t kCalledBehind = 2;
 constexpr std::string_view kUnblocked = "UNBLOCKED client unblocked via CLIENT UNBLOCK";
 
@@ -46,197 +44,146 @@ std::optional<Duration> timeout_of(const resp::CommandSpec& spec, const kv::Comm
     return microseconds(static_cast<int64_t>(std::ceil(std::min(seconds, kLongestWait) * 1e6)));
 }
 
-}  // namespace
+std::vector<Awaited> awaited_by(const resp::CommandSpec& spec, const kv::Command& command) {
+    const kv::Type type = spec.lists_streams()          ? kv::Type::Stream
+                          : spec.name.starts_with("bz") ? kv::Type::SortedSet
+                                                        : kv::Type::List;
+    std::optional<Bytes> group;
+    if (spec.id == resp::CommandId::XReadGroup) group = command.values[kv::kReadGroup].compact();
+    std::vector<Awaited> keys;
+    for (const Bytes& key : std::span(command.keys).first(moves(spec) ? 1 : command.keys.size()))
+        keys.push_back({command.database, type, key.compact(), group});
+    return keys;
+}
 
-class Wait final : public Steps {
+class Wait final : public Steps, private Blocked, private Waiter {
 public:
-    enum class State : uint8_t {
-        New,      // earlier commands of its connection are unanswered
-        Running,  // the command is on its way
-        Resting,  // until the timer ends, or it is called
-        Looking,  // the question whether a key exists is on its way
-        Called,   // the same, and the command runs whatever the answer is
-    };
-
     Wait(Client& client, const resp::CommandSpec& spec, kv::Command command)
         : gateway_(client.gateway),
           client_(client),
           spec_(spec),
           command_(std::move(command)),
+          keys_(awaited_by(spec, command_)),
           timer_(gateway_.shard) {
         client.wait = this;
     }
-    ~Wait() override { leave(); }
+    ~Wait() override { leave(0); }
 
-    void begin() override { run(); }
-    bool take(kv::Reply& reply, const execute::Listing*) override {
-        if (state_ == State::Running ? ran(reply) : looked(reply)) return false;
-        leave();
-        return true;
+    void begin() override {
+        if (client_.wait) ticket_ = gateway_.waiters.add(keys_, *this);
+        run();
     }
+    bool take(kv::Reply& reply, const execute::Listing*) override;
     bool blocks() const override { return true; }
 
-    State state() const { return state_; }
-    uint16_t database() const { return command_.database; }
-    bool for_sorted_set() const { return spec_.name.starts_with("bz"); }
-    std::span<const Bytes> keys() const {
-        return {command_.keys.data(), moves(spec_) ? 1 : command_.keys.size()};
-    }
-    // False if its client is about to go, or it was unblocked.
-    bool wants_element() const { return !client_.ended && !client_.ending && !ended_by_; }
-    void call() { state_ == State::Resting ? run() : void(state_ = State::Called); }
-    void leave();
-    // Returns false if the command itself is on its way. May destroy this object.
-    bool end_with(kv::Reply reply);
-
 private:
+    enum class State : uint8_t {
+        New,      // earlier commands of its connection are unanswered
+        Running,  // the command is on its way
+        Called,   // the same, and it runs again if it finds nothing
+        Resting,
+    };
+
+    void drop() override { leave(state_ == State::Resting ? 0 : 1); }
+    bool unblock(std::optional<kv::Reply> reply) override;
+    bool wants_change() const override { return !client_.ended && !client_.ending && !ended_by_; }
+    bool is_resting() const override { return state_ == State::Resting; }
+    void call() override {
+        other_types_ = 0;
+        is_resting() ? run() : void(state_ = State::Called);
+    }
+
     void run();
-    void look();
-    // These return true if it goes on waiting; else `reply` is for the client.
-    bool ran(kv::Reply& reply);
-    bool looked(kv::Reply& reply);
-    bool rest(kv::Reply& reply);
-    bool overdue() const { return deadline_ && gateway_.now() >= *deadline_; }
-    // The time of waiting does not count for the slow log.
-    void restart_clock() { restarted = gateway_.now(); }
+    bool found_nothing(kv::Reply& reply);
+    void begin_to_wait();
+    // Calls so many of the commands behind it.
+    void leave(size_t called);
 
     Gateway& gateway_;
     Client& client_;
     const resp::CommandSpec& spec_;
     kv::Command command_;
+    const std::vector<Awaited> keys_;
     State state_ = State::New;
-    uint64_t ticket_ = 0;  // of Waiters, or 0 while it is in no queue
-    std::optional<Instant> deadline_;
-    Duration pause_ = kFirstPause;
+    uint64_t ticket_ = 0;     // of Waiters, or 0 while it is in no queue
+    bool waits_ = false;      // its first try has found nothing
+    size_t other_types_ = 0;  // keys that it has passed over since it was called
     Timer timer_;
-    std::optional<kv::Reply> ended_by_;  // CLIENT UNBLOCK, while it was looking
+    std::optional<kv::Reply> ended_by_;  // the time-out, or CLIENT UNBLOCK
 };
 
+// The time of waiting does not count for the slow log.
 void Wait::run() {
-    timer_.cancel();
-    if (std::exchange(state_, State::Running) != State::New) restart_clock();
+    if (std::exchange(state_, State::Running) != State::New) restarted = gateway_.now();
     client_.ask(tag, kv::Command(command_), 0);
 }
 
-void Wait::look() {
-    if (spec_.lists_streams()) return run();  // a stream exists whether it has news or not
-    state_ = State::Looking;
-    kv::Command question;
-    question.op = kv::Op::Exists;
-    question.database = command_.database;
-    question.keys = command_.keys;
-    question.keys.resize(keys().size());
-    client_.ask(tag, std::move(question), 0);
+// A key of another type is an error for a command that comes, and none for one that waits. The next
+// key has its turn, or this one would hide it.
+bool Wait::found_nothing(kv::Reply& reply) {
+    if (spec_.lists_streams()) return kv::must_wait_for_stream(command_, reply);
+    if (!waits_ || !is_wrong_type(reply) || moves(spec_)) return is_nothing(reply);
+    std::ranges::rotate(command_.keys, command_.keys.begin() + 1);
+    if (++other_types_ < command_.keys.size()) state_ = State::Called;
+    return true;
 }
 
-bool Wait::ran(kv::Reply& reply) {
-    if (spec_.lists_streams()) return kv::must_wait_for_stream(command_, reply) && rest(reply);
-    if (is_nothing(reply)) return rest(reply);
-    if (!ticket_) return false;
-    // A key of another type is an error for a command that comes, and none for one that waits. The
-    // next key has its turn, or this one would hide it.
-    if (is_wrong_type(reply) && !moves(spec_)) {
-        std::ranges::rotate(command_.keys, command_.keys.begin() + 1);
-        return rest(reply);
+bool Wait::take(kv::Reply& reply, const execute::Listing*) {
+    if (!is_resting() && !found_nothing(reply)) {
+        leave(waits_ || state_ == State::Called ? kCalledBehind : 0);
+        return true;
     }
-    if (reply.kind != kv::Reply::Kind::Error) gateway_.waiters.call(*this, kCalledBehind);
+    if (!wants_change()) {
+        reply = ended_by_.value_or(kv::Reply::nil_array());
+        restarted = gateway_.now();
+        leave(state_ == State::Called);
+        return true;
+    }
+    const bool called = std::exchange(state_, State::Resting) == State::Called;
+    if (!waits_) begin_to_wait();
+    if (called && is_resting()) run();
     return false;
 }
 
-bool Wait::looked(kv::Reply& reply) {
-    const bool there = reply.kind == kv::Reply::Kind::Integer && reply.integer > 0;
-    if (wants_element() && (state_ == State::Called || (there && overdue()))) {
-        run();
-        return true;
-    }
-    if (!rest(reply)) return false;
-    if (there) gateway_.waiters.call(*this, 1);
-    return true;
+void Wait::begin_to_wait() {
+    waits_ = true;
+    gateway_.command_budget.charge(execute::bytes_of(command_));
+    gateway_.metrics.blocked.add(1);
+    if (const auto most = timeout_of(spec_, command_))
+        timer_.start(*most, [this] { unblock(std::nullopt); });
+    gateway_.waiters.watch(keys_);
 }
 
-bool Wait::rest(kv::Reply& reply) {
-    reply = ended_by_.value_or(kv::Reply::nil_array());
-    restart_clock();
-    if (!wants_element() || overdue()) return false;
-    if (!ticket_) {
-        if (const auto most = timeout_of(spec_, command_)) deadline_ = gateway_.now() + *most;
-        ticket_ = gateway_.waiters.add(*this);
-        gateway_.command_budget.charge(execute::bytes_of(command_));
-        gateway_.metrics.blocked.add(1);
-    }
-    state_ = State::Resting;
-    timer_.start(deadline_ ? std::min(pause_, *deadline_ - gateway_.now()) : pause_,
-                 [this] { look(); });
-    pause_ = std::min(pause_ * 2, kLongestPause);
-    return true;
-}
-
-void Wait::leave() {
+void Wait::leave(size_t called) {
     if (client_.wait == this) client_.wait = nullptr;
     if (!ticket_) return;
     timer_.cancel();
-    gateway_.waiters.remove(*this, std::exchange(ticket_, 0));
+    gateway_.waiters.remove(keys_, std::exchange(ticket_, 0));
+    if (called > 0) gateway_.waiters.call(keys_, called);
+    if (!waits_) return;
     gateway_.command_budget.release(execute::bytes_of(command_));
     gateway_.metrics.blocked.add(-1);
 }
 
-bool Wait::end_with(kv::Reply reply) {
-    if (!ticket_ || state_ == State::Running) return false;
-    ended_by_ = std::move(reply);
-    // As if a look had found nothing.
-    if (state_ == State::Resting) client_.on_outcome(tag, {kv::Reply::number(0)});
+// A try that is on its way may still find an element. Then that element is the reply.
+bool Wait::unblock(std::optional<kv::Reply> reply) {
+    if (!waits_ || ended_by_) return false;
+    ended_by_ = std::move(reply).value_or(kv::Reply::nil_array());
+    if (is_resting()) client_.on_outcome(tag, {});
     return true;
 }
 
-std::vector<Waiters::Queue> Waiters::queues_of(const Wait& wait) {
-    std::vector<Queue> queues;
-    for (const Bytes& key : wait.keys())
-        queues.emplace_back(wait.database(), wait.for_sorted_set(), key);
-    return queues;
-}
-
-uint64_t Waiters::add(Wait& wait) {
-    ++tickets_;
-    for (const Queue& queue : queues_of(wait))
-        waiting_[{queue, tickets_}] = &wait;
-    return tickets_;
-}
-
-void Waiters::remove(const Wait& wait, uint64_t ticket) {
-    for (const Queue& queue : queues_of(wait))
-        waiting_.erase({queue, ticket});
-}
-
-void Waiters::call(const Wait& wait, size_t count) {
-    std::map<uint64_t, Wait*> called;  // by ticket
-    for (const Queue& queue : queues_of(wait)) {
-        auto it = waiting_.lower_bound({queue, 0});
-        for (size_t left = count; left > 0 && it != waiting_.end() && it->first.first == queue;
-             ++it) {
-            Wait* next = it->second;
-            if (next->state() == Wait::State::Running || !next->wants_element()) continue;
-            called.emplace(it->first.second, next);
-            // One that is looking runs later, and must not be overtaken.
-            left = next->state() == Wait::State::Resting ? left - 1 : 0;
-        }
-    }
-    for (const auto& [ticket, next] : called)
-        next->call();
-}
+}  // namespace
 
 void wait_for(Client& client, const resp::CommandSpec& spec, kv::Command command) {
     if (spec.lists_streams()) kv::begin_stream_wait(command);
     client.begin(std::make_unique<Wait>(client, spec, std::move(command)), Show::AsIs);
 }
 
-void drop_wait(Client& client) {
-    if (client.wait) client.wait->leave();
-}
-
 bool unblock(Client& client, bool with_error) {
-    Wait* wait = client.wait;
-    return wait &&
-           wait->end_with(with_error ? kv::Reply::error(kUnblocked) : kv::Reply::nil_array());
+    if (!client.wait) return false;
+    return client.wait->unblock(with_error ? std::optional(kv::Reply::error(kUnblocked))
+                                           : std::nullopt);
 }
 
 }  // namespace asterias::edge

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/catalogue/restore.h"
+#include "core/feed/history.h"
 
 namespace asterias::node {
 namespace {
@@ -32,7 +33,9 @@ admin::KeyspaceList keyspace_list(const Catalogue& known, const std::string& nam
                                   .bytes_max = k.settings.bytes_max,
                                   .evict = k.settings.evict,
                                   .copies_chosen = k.copies_chosen,
-                                  .pinned = k.pinned});
+                                  .pinned = k.pinned,
+                                  .history_ms = k.settings.history_ms,
+                                  .history_bytes = k.settings.history_bytes});
     }
     for (const auto& refusal : known.refusals)
         if (name.empty() || refusal.name == name)
@@ -52,6 +55,13 @@ Result<Catalogue> settings_of(const KeyspaceChange& change, const Catalogue& now
         return fail(Errc::InvalidArgument,
                     "without a limit no keys are evicted. Set one with --bytes-max, for example "
                     "--bytes-max 2GiB");
+    if (change.history_ms || change.history_bytes) {
+        const feed::Retention old =
+            settings.history_ms ? feed::Retention{settings.history_ms, settings.history_bytes}
+                                : feed::kDefaultRetention;
+        settings.history_ms = change.history_ms.value_or(old.millis);
+        settings.history_bytes = settings.history_ms ? change.history_bytes.value_or(old.bytes) : 0;
+    }
     Catalogue next = TRY(catalogue::with(now, change.name, settings));
     if (!change.copies && !change.auto_copies) return next;
     return with_copies(next, change.name, change.copies);

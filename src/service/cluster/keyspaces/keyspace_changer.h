@@ -23,6 +23,7 @@ struct KeyspaceChange {
     // Set; those that are absent stay as they are.
     std::optional<uint64_t> bytes_max{};
     std::optional<bool> evict{};
+    std::optional<uint64_t> history_ms{}, history_bytes{};
     bool auto_copies = false;  // their number follows the number of nodes again
     std::string restore{};     // Create: the label of a restore that it waits for
     bool operator==(const KeyspaceChange&) const = default;

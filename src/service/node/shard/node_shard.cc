@@ -42,7 +42,8 @@ NodeShard::NodeShard(port::Shard& shard, const Identity& identity, CataloguePtr 
       peers_(context_, catalogue_),
       raft_(context_, catalogue_, replicas_),
       commands_(context_, catalogue_, replicas_, peers_),
-      host_(context_, catalogue_, replicas_, raft_, commands_, messages_),
+      feed_(context_, catalogue_, replicas_, peers_),
+      host_(context_, catalogue_, replicas_, raft_, commands_, messages_, feed_),
       replicas_(context_, catalogue_, host_),
       router_(shard, identity.node, routes_of(*catalogue_.known()),
               members_of(identity.founding, *catalogue_.known()), commands_, options.router,
@@ -97,19 +98,23 @@ ShardStatus NodeShard::status() const {
 
 void NodeShard::on_turn_end() {
     if (context_.closing) return;
-    // The router first: what it hands to a local replica is evaluated in this very turn end.
+    // A subscription leaves before the commands of its turn, and events come before answers.
+    if (feed_.has_work()) feed_.channel().flush();
+    // What the router hands to a local replica is evaluated in this very turn end.
     commands_.run_router();
     if (replicas_.any_woken()) replicas_.run_woken();
     raft_.flush();
+    feed_.deliver();
     commands_.flush();
     messages_.flush();
     // Answers may have woken the router, too.
-    if (replicas_.any_woken() || commands_.router_awake()) shard_.post([] {});
+    if (replicas_.any_woken() || commands_.router_awake() || feed_.has_work()) shard_.post([] {});
 }
 
 void NodeShard::tick() {
     replicas_.tick();
     router_.tick();
+    feed_.channel().tick();
     messages_.tick();
     peers_.relay_around_silent();
     if (!better_leaders_.empty()) replicas_.hand_over(better_leaders_);
@@ -126,6 +131,7 @@ void NodeShard::on_catalogue(bool newer) {
         for (const auto& [group, replica] : replicas_.all())
             if (const NodeId leader = replica->status().raft.leader)
                 router_.on_leader(group, leader);
+        feed_.follow_catalogue();
         if (started_) peers_.follow_catalogue();
         if (started_ && shard_.id() == ShardId(0)) context_.node.on_catalogue();
     }
@@ -153,6 +159,8 @@ void NodeShard::on_frame(const rpc::Peer& from, rpc::Frame frame) {
         case rpc::FrameType::Pubsub:
             if (!messages_.receive(from, frame.body)) context_.bad_bodies.add();
             return;
+        case rpc::FrameType::Feed:
+            return feed_.receive(from, frame.body);
         case rpc::FrameType::Hello:
         case rpc::FrameType::CallReply:
         case rpc::FrameType::Alive:
@@ -180,6 +188,7 @@ void NodeShard::on_peer_down(const rpc::Peer& peer, bool outgoing) {
         peers_.on_disconnected(peer.node);
         messages_.node_down(peer.node);
         router_.on_peer_down(peer.node);
+        feed_.channel().on_peer_down(peer.node);
     }
     if (!outgoing && peer.lane == rpc::Lane::Normal) messages_.source_down(peer);
     for (const auto& member : context_.shards) {

@@ -30,6 +30,7 @@ public:
     Peers& peers() { return peers_; }
     RaftTraffic& raft() { return raft_; }
     CommandTraffic& commands() { return commands_; }
+    FeedTraffic& feed() { return feed_; }
     router::Router& router() { return router_; }
     rpc::Endpoint& endpoint() { return endpoint_; }
     pubsub::Hub& messages() { return messages_; }
@@ -74,6 +75,7 @@ private:
     Peers peers_;
     RaftTraffic raft_;
     CommandTraffic commands_;
+    FeedTraffic feed_;
     ReplicaHost host_;
     ReplicaSet replicas_;
     router::Router router_;

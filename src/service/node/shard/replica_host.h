@@ -3,6 +3,7 @@
 #pragma once
 
 #include "service/node/shard/command_traffic.h"
+#include "service/node/shard/feed_traffic.h"
 #include "service/node/shard/raft_traffic.h"
 #include "service/pubsub/messages.h"
 
@@ -12,13 +13,15 @@ class ReplicaHost final : public replica::Host {
 public:
     // The arguments outlive this object.
     ReplicaHost(const ShardContext& context, CatalogueFollower& catalogue, ReplicaSet& replicas,
-                RaftTraffic& raft, CommandTraffic& commands, pubsub::Messages& messages)
+                RaftTraffic& raft, CommandTraffic& commands, pubsub::Messages& messages,
+                FeedTraffic& feed)
         : self_(context.identity.node),
           catalogue_(catalogue),
           replicas_(replicas),
           raft_(raft),
           commands_(commands),
           messages_(messages),
+          feed_(feed),
           copy_rate_(context.options.balance.rate) {}
 
     void set_copy_rate(uint64_t rate) { copy_rate_ = rate; }
@@ -38,6 +41,9 @@ private:
     }
     bool has_room(const replica::Origin& origin) const override {
         return commands_.has_room(origin);
+    }
+    void send_feed(const replica::Origin& to, const feed::Message& message) override {
+        feed_.reply(to, message);
     }
     void on_leader(GroupId group, NodeId leader, Term) override {
         commands_.on_leader(group, leader);
@@ -71,6 +77,7 @@ private:
     RaftTraffic& raft_;
     CommandTraffic& commands_;
     pubsub::Messages& messages_;
+    FeedTraffic& feed_;
     uint64_t copy_rate_;
 };
 

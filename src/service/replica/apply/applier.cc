@@ -37,6 +37,8 @@ port::Task<Result<void>> Applier::load(bool born) {
     if (!sessions) co_return std::unexpected(sessions.error());
     auto boundary = co_await load_boundary(group_.parts.engine, group_.parts.shard, group_.id());
     if (!boundary) co_return std::unexpected(boundary.error());
+    auto history = co_await history_.load(group_.parts.engine, group_.parts.shard, applied_.index);
+    if (!history) co_return history;
     sessions_ = std::move(*sessions);
     boundary_ = std::move(*boundary);
     co_return co_await indexes_.load(born);
@@ -220,6 +222,8 @@ void Applier::apply_effects(const wire::Entry& entry) {
         const auto space = static_cast<kv::Space>(write.key[0]);
         if (space == kv::Space::Data || space == kv::Space::Deadlines) indexes_.note(write);
         if (space == kv::Space::Deadlines) continue;
+        if (space == kv::Space::Data) history_.note_change(entry.index);
+        if (space == kv::Space::History) history_.note(write);
         if (space == kv::Space::Garbage) collector_.note();
         if (space == kv::Space::Elements) collector_.note_element(write.key, write.record.size());
         if (write.key == boundary_key_) {

@@ -16,6 +16,7 @@
 #include "service/replica/cache/overlay.h"
 #include "service/replica/cleanup/garbage_collector.h"
 #include "service/replica/driver/group.h"
+#include "service/replica/feed/applied_history.h"
 
 namespace asterias::replica {
 
@@ -33,6 +34,7 @@ public:
     const session::Table& sessions() const { return sessions_; }
     const catalogue::Boundary& boundary() const { return boundary_; }
     const kv::KeyCounter& key_counter() const { return indexes_.key_counter(); }
+    const AppliedHistory& history() const { return history_; }
     Overlay& overlay() { return overlay_; }
     bool is_witness() const;
 
@@ -105,6 +107,7 @@ private:
     uint64_t applied_bytes_ = 0;
     session::Table sessions_;
     catalogue::Boundary boundary_;
+    AppliedHistory history_{group_.id()};
     Overlay overlay_;
     Indexes indexes_;
     GarbageCollector collector_;

@@ -125,8 +125,11 @@ Removal Removals::front() {
         removal.writes.push_back({key, {}});
         return removal;
     };
-    if (const auto* next = victim())
-        return whole(next->first, next->second.deadline_entry, next->second.collection);
+    if (const auto* next = victim()) {
+        Removal removal = whole(next->first, next->second.deadline_entry, next->second.collection);
+        removal.evicts = true;
+        return removal;
+    }
     if (!expiry_scanner_.front()) return {*results_.front(), {{*results_.front(), {}}}};
     const auto& [key, due] = *expiry_scanner_.front();
     if (due.expired) return whole(key, due.entry, due.collection);

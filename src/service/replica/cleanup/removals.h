@@ -17,6 +17,7 @@ struct Removal {
     Bytes key;  // of the record
     std::vector<kv::Write> writes;
     int64_t fields_due_ms = 0;  // if not 0: the key stays, and a command has to expire its fields
+    bool evicts = false;
 };
 
 class Removals {

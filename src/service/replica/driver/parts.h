@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/metrics.h"
 #include "core/catalogue/catalogue.h"
+#include "core/feed/messages.h"
 #include "core/session/session.h"
 #include "core/store/evaluation.h"
 #include "journal/journal.h"
@@ -23,9 +24,9 @@ struct Work;
 
 // Whom to answer.
 struct Origin {
-    ShardId shard;      // of this node, where `link` lives or the router asked
-    uint64_t link = 0;  // rpc link, or 0: this node's own router
-    uint64_t ticket = 0;
+    ShardId shard;        // of this node, where `link` lives or the router asked
+    uint64_t link = 0;    // rpc link, or 0: this node's own router
+    uint64_t ticket = 0;  // of a subscription: the shard of its gateway
     uint64_t epoch = 0;
 };
 
@@ -71,6 +72,8 @@ public:
     virtual void answer(GroupId group, const Origin& origin, Answer answer) = 0;
     // False: what was answered there lately has not been taken yet, and no more should be made.
     virtual bool has_room(const Origin& origin) const = 0;
+    // To a gateway's subscription channel. May be lost. Must not call the replica.
+    virtual void send_feed(const Origin& /*to*/, const feed::Message& /*message*/) {}
     // False: no way there now; nothing was sent. May be lost anyway.
     virtual bool send_snapshot(NodeId to, const SnapshotMessage& message) = 0;
     virtual void send_snapshot_reply(NodeId to, const SnapshotReply& reply) = 0;

@@ -22,7 +22,8 @@ Replica::Replica(const Parts& parts, KeyspaceId keyspace, raft::Config config, A
           [this](int64_t at_ms) { evaluator_->removals().note_deadline(at_ms); })),
       stored_log_(std::make_unique<StoredLog>(*group_, *applier_)),
       space_(std::make_unique<DiskSpace>(*group_, *applier_)),
-      evaluator_(std::make_unique<Evaluator>(*group_, *applier_, *space_)),
+      publisher_(std::make_unique<Publisher>(*group_, *applier_)),
+      evaluator_(std::make_unique<Evaluator>(*group_, *applier_, *space_, *publisher_)),
       outgoing_(std::make_unique<OutgoingSnapshots>(*group_, *applier_)),
       installer_(
           std::make_unique<Installer>(*group_, *applier_, *stored_log_, [this] { drain(); })),
@@ -43,6 +44,10 @@ bool Replica::wants_run() const { return group_->is_awake(); }
 LogIndex Replica::in_engine() const { return applier_->in_engine(); }
 
 void Replica::submit(Incoming request) { evaluator_->queue().submit(std::move(request)); }
+
+void Replica::receive_feed(NodeId node, const Origin& from, feed::Message message) {
+    publisher_->receive(node, from, std::move(message));
+}
 
 void Replica::receive_snapshot(NodeId from, SnapshotMessage message) {
     installer_->receive_snapshot(from, std::move(message));
@@ -90,6 +95,7 @@ void Replica::tick() {
     if (applier_->tick(evaluator_->removals().is_due())) evaluator_->removals().search();
     space_->look_at_space();
     evaluator_->tick();
+    publisher_->tick();
     if (group_->core->has_output() || applier_->waiting() || evaluator_->has_work()) group_->wake();
 }
 
@@ -112,6 +118,7 @@ void Replica::run() {
     drain();
     evaluator_->spans().start();
     if (group_->stopped()) return;
+    publisher_->run();
     if (applier_->end_turn()) evaluator_->removals().search();
     if (applier_->wants_turn()) group_->wake();
 }
@@ -173,6 +180,7 @@ void Replica::note_role(const raft::RoleChange& change) {
     if (group_->leading &&
         (change.role != raft::Role::Leader || change.term != group_->term_seen)) {
         evaluator_->lose_leadership();
+        publisher_->lose();
         outgoing_->end("this node lost its leadership");
     }
     group_->leading = change.role == raft::Role::Leader;
@@ -233,6 +241,7 @@ std::string Replica::describe_loss(const raft::Forgotten& lost) const {
 
 void Replica::halted() {
     if (group_->core) evaluator_->lose_leadership();
+    publisher_->lose();
     outgoing_->end("the group is stopped on this node");
     installer_->drop_snapshot();
 }

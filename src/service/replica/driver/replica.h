@@ -32,6 +32,7 @@ class Evaluator;
 class Group;
 class Installer;
 class OutgoingSnapshots;
+class Publisher;
 class StoredLog;
 
 struct Status {
@@ -94,6 +95,8 @@ public:
     void superseded();
     // From a peer. Entries are verified here; a message with a damaged one is dropped whole.
     void receive(NodeId from, const raft::Message& message);
+    // From the subscription channel of a gateway on `node`.
+    void receive_feed(NodeId node, const Origin& from, feed::Message message);
     void receive_snapshot(NodeId from, SnapshotMessage message);
     void receive_snapshot_reply(const SnapshotReply& reply);
     // As raft::Core has them; what a change comes to is in status().raft.membership.
@@ -136,6 +139,7 @@ private:
     const std::unique_ptr<Applier> applier_;
     const std::unique_ptr<StoredLog> stored_log_;
     const std::unique_ptr<DiskSpace> space_;
+    const std::unique_ptr<Publisher> publisher_;
     const std::unique_ptr<Evaluator> evaluator_;
     const std::unique_ptr<OutgoingSnapshots> outgoing_;
     const std::unique_ptr<Installer> installer_;

@@ -34,6 +34,14 @@ constexpr uint8_t kSpoiledMax = 2;  // evaluations in vain, before nothing may o
 // The labels of entries rise, unless they are so far ahead of the leader's clock.
 constexpr uint64_t kLabelAheadMax = uint64_t{60'000'000} << 12;
 
+constexpr feed::Cause kEvicted{"evicted", 'e'}, kExpired{"expired", 'x'};
+
+// Of the writes that no notice explains.
+feed::Cause cause_of(const kv::Command& command) {
+    if (command.op == kv::Op::Boundary) return {"moved"};
+    return {command.op == kv::Op::Restore ? "backup" : "write"};
+}
+
 // Whether the session table would keep it, by its size. Most are far below the limit, and not
 // encoded to know that.
 bool is_small(const kv::Reply& reply) {
@@ -112,7 +120,7 @@ size_t logged_bytes(const kv::Evaluation& evaluation) {
 
 }  // namespace
 
-Evaluator::Evaluator(Group& group, Applier& applier, const DiskSpace& space)
+Evaluator::Evaluator(Group& group, Applier& applier, const DiskSpace& space, Publisher& publisher)
     : group_(group),
       applier_(applier),
       space_(space),
@@ -130,7 +138,8 @@ Evaluator::Evaluator(Group& group, Applier& applier, const DiskSpace& space)
                     return overlay_.is_unwritten(key) || bounds().restoring ||
                            bounds().fences(key.view().substr(kv::kDataPrefixBytes));
                 }),
-      spans_(group, applier, removals_, std::bind_front(&Queue::answer_expired, &queue_)) {}
+      spans_(group, applier, removals_, std::bind_front(&Queue::answer_expired, &queue_)),
+      recorder_(group, applier, publisher) {}
 
 void Evaluator::answer(const raft::Output& output) {
     const auto held = [this] { return answers_.reply_bytes() + answers_.proposed_bytes(); };
@@ -152,7 +161,11 @@ void Evaluator::tick() {
     if (pruned != Queue::Pruned::Nothing) lookups_.look_ahead_anew();
     if (pruned == Queue::Pruned::Head) lookups_.advance();
     recall();
-    if (group_.core->ready_to_lead() && quota_.is_behind(bounds())) group_.wake();
+    if (group_.core->ready_to_lead()) {
+        recorder_.follow_catalogue();
+        if (quota_.is_behind(bounds()) || (recorder_.is_due() && !space_.journal_full()))
+            group_.wake();
+    }
     spans_.start();
     spans_.backup_views().expire();
 }
@@ -168,6 +181,7 @@ void Evaluator::lose_leadership() {
     lookups_.lose();
     applier_.drop_overlay();
     quota_.lose();
+    recorder_.lose();
     last_label_ = {};
     next_revision_ = {};
     full_at_ = 0;
@@ -221,7 +235,9 @@ void Evaluator::evaluate_queue() {
     // While the head's keys are on their way from disk, only what has expired is deleted.
     const bool waits_for_disk = lookups_.is_fetching();
     if (waits_for_disk) lookups_.look_ahead();
-    const bool has_chores = !removals_.empty() || quota_.has_news() || quota_.is_behind(bounds());
+    recorder_.follow_catalogue();
+    const bool has_chores =
+        !removals_.empty() || quota_.has_news() || quota_.is_behind(bounds()) || recorder_.is_due();
     if (((queue_.empty() || waits_for_disk) && !has_chores) || !may_evaluate()) return;
     Round round = begin_round();
     const auto replies_full = [&] {
@@ -286,7 +302,10 @@ void Evaluator::log_removals(Round& round) {
          ++n) {
         Removal removal = removals_.front();
         if (std::ranges::find(held, removal.key) != held.end()) return;
-        const size_t logged = logged_bytes(removal.writes);
+        feed::Events events;
+        if (recorder_.is_wanted())
+            events = feed::describe(removal.writes, {}, removal.evicts ? kEvicted : kExpired);
+        const size_t logged = logged_bytes(removal.writes) + recorder_.logged_bytes(events);
         round.full = !has_room(logged, round) ||
                      (space_.full() && !space_.journal_has(round.bytes + logged));
         if (round.full) return;
@@ -297,6 +316,7 @@ void Evaluator::log_removals(Round& round) {
             continue;
         }
         quota_.note(quota_.weigh(removal.writes, {}, round.work));
+        Recorder::add(std::move(events), {}, round);
         log_effects(removal.writes, {}, round);
     }
 }
@@ -306,7 +326,8 @@ void Evaluator::conclude(Round& round) {
         const uint64_t context = answers_.hold_reads(std::move(round.reads), round.read_bytes);
         if (!round.spans.empty()) spans_.hold(context, std::move(round.spans));
     }
-    const bool has_news = quota_.take_news() && !space_.full();
+    const bool has_news =
+        (quota_.take_news() && !space_.full()) || (recorder_.is_due() && !space_.journal_full());
     const bool lacks_revisions = round.commands >= kv::kRevisionsMax / 2;
     if (!round.effects.writes.empty() || !round.effects.sessions.empty() ||
         ((has_news || lacks_revisions) && has_room(0, round)))
@@ -325,6 +346,7 @@ void Evaluator::propose(Round& round) {
             round.effects.writes.push_back(std::move(*size));
         }
     }
+    recorder_.conclude(round);
     Bytes payload = session::encode(round.effects);
     CHECK(payload.size() <= round.bytes + kEntryHeadBytes, "what is counted is no less than it is");
     answers_.hold_writes(round, payload.size());
@@ -365,7 +387,9 @@ bool Evaluator::answer_of_client(const kv::Command& command, const Bytes& stored
 bool Evaluator::has_room(size_t bytes, const Round& round) const {
     const size_t uncommitted = group_.core->uncommitted_bytes();
     const size_t others = std::max(answers_.proposed_bytes(), uncommitted) + round.bytes;
-    return others == 0 || others + bytes + kEntryHeadBytes <= group_.config.uncommitted_bytes_max;
+    const size_t history = recorder_.may_write() ? feed::kHistoryOverheadBytes : 0;
+    return others == 0 ||
+           others + bytes + history + kEntryHeadBytes <= group_.config.uncommitted_bytes_max;
 }
 
 // At its place in the queue: what comes behind it does not wait for it.
@@ -496,7 +520,10 @@ Evaluator::Step Evaluator::settle(Incoming& request, kv::Evaluation evaluation, 
         evaluation = {keyspace_full(group_), {}};
         weight = {};
     }
-    const size_t bytes = logged_bytes(evaluation);
+    feed::Events events;
+    if (recorder_.is_wanted())
+        events = feed::describe(evaluation.writes, evaluation.notices, cause_of(request.command));
+    const size_t bytes = logged_bytes(evaluation) + recorder_.logged_bytes(events);
     if (space_.full() && space_.refuses(request, evaluation, round.bytes + bytes)) {
         queue_.decline(request, Answer::Kind::Full);
         return Step::Done;
@@ -511,6 +538,8 @@ Evaluator::Step Evaluator::settle(Incoming& request, kv::Evaluation evaluation, 
     }
     round.bytes += bytes;
     quota_.note(std::move(weight));
+    Recorder::add(std::move(events), {request.session.node, request.session.shard, request.stream},
+                  round);
     log_write(request, std::move(evaluation), fresh, round);
     return Step::Done;
 }
@@ -522,6 +551,7 @@ kv::Context Evaluator::context_of(const Incoming& request, const Round& round) c
                         group_.id()};
     // The host reads a watched record as it is stored, so it must not lie in pieces.
     context.level = group_.parts.watched.empty() ? group_.parts.host.level() : kv::Level::Strings;
+    context.wants_notices = recorder_.is_wanted();
     return context;
 }
 
@@ -584,6 +614,7 @@ Evaluator::Step Evaluator::evaluate_elsewhere(Incoming& request, std::vector<kv:
         auto work = std::make_shared<Work>(request.command, lookups_.head(), std::move(records),
                                            context_of(request, round), overlay_,
                                            served_keys(request.command), is_long);
+        work->context.wants_notices = true;  // a stream may open meanwhile
         work->context.random = group_.parts.shard.entropy().next();
         work->scripts = scripting_.lend(request.command, bounds(), false);
         if (reads) {

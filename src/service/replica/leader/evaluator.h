@@ -3,6 +3,7 @@
 // Each round becomes one Effects entry. All that it holds is void when the leadership is lost.
 #pragma once
 
+#include "service/replica/feed/recorder.h"
 #include "service/replica/leader/offload.h"
 #include "service/replica/leader/queue.h"
 #include "service/replica/leader/spans.h"
@@ -11,7 +12,7 @@ namespace asterias::replica {
 
 class Evaluator {
 public:
-    Evaluator(Group& group, Applier& applier, const DiskSpace& space);
+    Evaluator(Group& group, Applier& applier, const DiskSpace& space, Publisher& publisher);
 
     Queue& queue() { return queue_; }
     Answers& answers() { return answers_; }
@@ -81,6 +82,7 @@ private:
     Quota quota_;
     Removals removals_;
     Spans spans_;
+    Recorder recorder_;
     catalogue::Boundary proposed_bounds_;
     LogIndex bounds_since_;  // the entry that has them, or 0 if this leader proposed none
     // A write on another thread that may use keys which it does not name. While it is under way no

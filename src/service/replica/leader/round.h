@@ -4,6 +4,7 @@
 #include <functional>
 #include <vector>
 
+#include "core/feed/event.h"
 #include "core/session/effects.h"
 #include "service/replica/driver/parts.h"
 
@@ -33,6 +34,7 @@ struct Round {  // one evaluation of the queue; becomes one entry
     std::vector<PendingWrite> writes;
     std::vector<PendingRead> reads;
     std::vector<PendingSpan> spans;
+    feed::Events events;
     LogIndex index;                          // of the entry
     uint64_t commands = 0;                   // that write
     size_t bytes = 0;                        // the entry is no larger

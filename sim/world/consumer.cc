@@ -1,0 +1,77 @@
+#include "sim/world/consumer.h"
+
+namespace asterias::sim {
+namespace {
+
+constexpr double kLeaves = 0.03;  // after a page
+
+bool is_counter(std::string_view key) { return key.contains("counter"); }
+
+// Of a map in RESP2, or an empty text.
+std::string text_named(const resp::Value& map, std::string_view name) {
+    for (size_t i = 0; i + 1 < map.items.size(); i += 2)
+        if (map.items[i].text.view() == name) return map.items[i + 1].text.str();
+    return {};
+}
+
+}  // namespace
+
+void Consumer::ask() {
+    asks_ = true;
+    say("ASTERIAS.FEED PREFIX '' CURSOR '" + cursor_ + "' BLOCK 500 COUNT " +
+        std::to_string(prng_.chance(0.5) ? prng_.between(1, 8) : 1000) + "\r\n");
+}
+
+void Consumer::step() {
+    if (!asks_ && !has_failed_) ask();
+}
+
+void Consumer::take(const resp::Value& page) {
+    asks_ = false;
+    if (has_failed_) return;
+    if (page.is_error()) {
+        has_failed_ = !page.text.view().starts_with("CLUSTERDOWN");
+        if (has_failed_) breaches_.push_back("a consumer of the feed receives " + page.describe());
+        return hang_up();
+    }
+    if (cursor_.empty()) {
+        if (page.items[3].integer == 0) return;  // no history yet
+        began_ = seen_.now();
+    }
+    for (const resp::Value& event : page.items[5].items) {
+        take_event(event);
+        // It may go on from the middle of a page.
+        cursor_ = text_named(event, "cursor");
+        if (prng_.chance(kLeaves / 10)) return hang_up();
+    }
+    cursor_ = text_named(page, "cursor");
+    if (prng_.chance(kLeaves)) hang_up();
+}
+
+void Consumer::take_event(const resp::Value& event) {
+    const std::string key = text_named(event, "key");
+    if (!is_counter(key) || has_failed_) return;
+    const uint64_t value = std::stoull(text_named(event, "value"));
+    auto& values = values_[key];
+    has_failed_ = !values.empty() && value <= *values.rbegin();
+    if (has_failed_)
+        breaches_.push_back("the feed has " + key + " = " + std::to_string(value) + " behind " +
+                            std::to_string(*values.rbegin()));
+    values.insert(value);
+}
+
+// A named request that is repeated may have taken effect at its first attempt.
+std::string Consumer::missing() const {
+    if (cursor_.empty()) return "a consumer of the feed has no cursor";
+    for (const Op& op : merge_requests(seen_.recorder.history())) {
+        if (op.kind != OpKind::Incr || op.outcome != Outcome::Ok || op.invoked <= began_ ||
+            !is_counter(op.keys[0]))
+            continue;
+        const auto found = values_.find(op.keys[0]);
+        if (found == values_.end() || !found->second.contains(std::stoull(*op.results[0])))
+            return "the feed lacks " + print(op);
+    }
+    return {};
+}
+
+}  // namespace asterias::sim

@@ -1,0 +1,47 @@
+// sim/world/talker.h: a client that talks RESP to one node at a time, and goes to another one when
+// its connection breaks or stays silent.
+#pragma once
+
+#include <vector>
+
+#include "base/prng.h"
+#include "port/net.h"
+#include "port/scope.h"
+#include "port/shard.h"
+#include "proto/resp/reply_parser.h"
+
+namespace asterias::sim {
+
+class Talker : private port::ConnectionHandler {
+public:
+    // `breaches` outlives it.
+    Talker(port::Shard& shard, std::vector<port::Address> doors, std::vector<std::string>& breaches,
+           Prng prng);
+
+protected:
+    virtual void begin() = 0;  // a connection
+    virtual void step() {}
+    virtual void take(const resp::Value& value) = 0;
+    void say(const std::string& text);
+    void hang_up() { broken_ = true; }
+
+    std::vector<std::string>& breaches_;
+    Prng prng_;
+    uint64_t connections_ = 0;
+
+private:
+    port::Task<> run();
+    port::Consumed on_data(const Bytes& available) override;
+    void on_end_of_stream() override { hang_up(); }
+    void on_closed(const Error&) override { hang_up(); }
+
+    port::Shard& shard_;
+    const std::vector<port::Address> doors_;
+    std::unique_ptr<port::Connection> connection_;
+    resp::ReplyParser parser_;
+    bool broken_ = false;
+    Instant heard_;
+    port::Scope scope_;
+};
+
+}  // namespace asterias::sim

@@ -1,0 +1,27 @@
+// core/feed/describe.h: the events of one command, made of its writes and its notices.
+// 1. Each key whose record is written has exactly one event Put or Delete, unless all its notices
+//    have an empty name.
+// 2. A flush comes first, as it does among the writes.
+// 3. The events take kCommandEventsBytesMax at most. If the keys alone take more, there is one Overflow.
+#pragma once
+
+#include "core/feed/event.h"
+#include "core/store/evaluation.h"
+
+namespace asterias::feed {
+
+inline constexpr size_t kValueBytesMax = 4 * 1024;                 // feed-value-bytes-max
+inline constexpr size_t kCommandEventsBytesMax = 8 * 1024 * 1024;  // feed-command-bytes-max
+
+// Why a key was written, if no notice says so. `name` lives for ever.
+struct Cause {
+    std::string_view name;
+    char family = 0;
+};
+
+// Leaves the place and the author of the events empty.
+Events describe(const std::vector<kv::Write>& writes, const std::vector<kv::Notice>& notices,
+                Cause otherwise);
+size_t bytes_of(const Events& events);
+
+}  // namespace asterias::feed

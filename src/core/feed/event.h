@@ -1,0 +1,75 @@
+// core/feed/event.h: one change of a key, as waits, client caches, keyspace notifications and the
+// feed receive it (docs/internals/formats/feed.md).
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "core/store/record.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
+
+namespace asterias::feed {
+
+// The place of an event in the log of its group. All replicas agree on it.
+struct Position {
+    LogIndex entry;
+    uint64_t ordinal = 0;  // among the events of the entry
+    auto operator<=>(const Position&) const = default;
+
+    static Position behind(LogIndex last) { return {last.next(), 0}; }
+    Position next() const { return {entry, ordinal + 1}; }
+};
+
+// What a command has left of a key. Only one event of a command and key is Put or Delete.
+enum class Change : uint8_t {
+    Step = 0,  // a step on the way there, which only keyspace notifications show
+    Put = 1,
+    Delete = 2,
+    Flush = 3,     // all keys of a database are gone
+    Overflow = 4,  // the command changed too many keys to name them
+};
+
+// The connection that sent a command. All parts are 0 for the leader's own commands.
+struct Author {
+    NodeId node;
+    ShardId shard;
+    uint64_t stream = 0;  // as in replica::Forwarded
+    bool operator==(const Author&) const = default;
+};
+
+inline constexpr uint16_t kAllDatabases = UINT16_MAX;
+
+struct Event {
+    Position at;
+    uint16_t command = 0;  // among the commands of the entry
+    Change change = Change::Step;
+    char family = 0;  // the letter of notify-keyspace-events, or 0 if Redis has no such event
+    kv::Type type = kv::Type::String;  // of a Put
+    uint16_t database = 0;
+    int64_t expiry_ms = 0;  // of a Put, or 0 for never
+    Author author;
+    Bytes cause;  // Redis' name of the event, such as "set", "lpop" or "expired"
+    Bytes key;
+    std::optional<Bytes> value;  // of a Put of a short string
+    bool operator==(const Event&) const = default;
+
+    // The same for all events of a transaction or script, and rising in the order of the log.
+    kv::Revision revision() const { return kv::revision_of(at.entry, command); }
+    bool names_key() const { return change != Change::Flush && change != Change::Overflow; }
+    // No less than write_event() writes.
+    size_t bytes() const { return 80 + cause.size() + key.size() + (value ? value->size() : 0); }
+    // A copy that does not keep a large frame or entry in memory.
+    Event compact() const;
+};
+using Events = std::vector<Event>;
+
+void write_position(wire::Writer& out, Position position);
+void write_event(wire::Writer& out, const Event& event);
+// The reader turns failed on bad bytes.
+Position read_position(wire::Reader& in);
+Event read_event(wire::Reader& in);
+// Reads to the end of the reader.
+Events read_events(wire::Reader& in);
+
+}  // namespace asterias::feed

@@ -1,0 +1,160 @@
+// /v1/feed: the changes of a key, a prefix or a keyspace, as one page or as server-sent events.
+// The first page of both is a call of ASTERIAS.FEED, so a wrong cursor has an HTTP status. A stream
+// then takes over the reader of that page.
+#include "edge/http/calls.h"
+#include "edge/http/events.h"
+
+namespace asterias::edge_http {
+namespace {
+
+constexpr uint64_t kFeedWaitSecondsMax = 3600;  // feed-wait-max
+constexpr size_t kStreamUnsentGoal = 32 * 1024;
+constexpr int kStreamStallSecondsMax = 10;  // feed-stall-max
+constexpr Duration kStreamBeat = seconds(15), kStreamFirstLook = milliseconds(1),
+                   kStreamLongestLook = milliseconds(250);
+constexpr std::string_view kTooSlow =
+    "SLOW this client has read nothing for 10 s while changes were waiting (feed-stall-max); "
+    "connect again with the last cursor";
+
+// The cursor is the last member of an event.
+std::string change_text(const kv::Reply& event) {
+    return "id: " + event.items.back().text.str() + "\n" + event_text("change", json_of(event));
+}
+
+class FeedStream final : public EventSource {
+public:
+    FeedStream(edge::Gateway& gateway, std::unique_ptr<feed::Reader> reader,
+               const std::string& first)
+        : gateway_(gateway),
+          reader_(std::move(reader)),
+          first_(Bytes::copy(first)),
+          timer_(gateway.shard) {}
+
+    void start(Viewer& viewer) override {
+        viewer_ = &viewer;
+        viewer.send_event(std::exchange(first_, {}));
+        reader_->on_news = [this] {
+            if (std::exchange(is_idle_, false)) timer_.start({}, [this] { send(); });
+        };
+        progress_ = gateway_.now();
+        send();
+    }
+
+private:
+    void send() {
+        const Instant now = gateway_.now();
+        const size_t unsent = viewer_->unsent();
+        if (unsent < unsent_ || unsent < kStreamUnsentGoal) progress_ = now;
+        std::string text;
+        while (reader_->has_next() && unsent + text.size() < kStreamUnsentGoal)
+            text += change_text(gateway_.readers.take_event(*reader_));
+        if (!text.empty()) viewer_->send_event(Bytes::copy(text));
+        unsent_ = viewer_->unsent();
+        if (const auto gap = reader_->gap()) return end(edge::Readers::error_of(*gap));
+        if (now - progress_ > seconds(kStreamStallSecondsMax)) return end(kTooSlow);
+        is_idle_ = !reader_->has_next();
+        if (is_idle_) return timer_.start(kStreamBeat, [this] { beat(); });
+        const Duration rest = std::clamp(now - progress_, kStreamFirstLook, kStreamLongestLook);
+        timer_.start(text.empty() ? rest : Duration(), [this] { send(); });
+    }
+
+    // Proxies close a stream that is silent. An id without data moves only the client's cursor.
+    void beat() {
+        viewer_->send_event(Bytes::copy("id: " + gateway_.readers.cursor_of(*reader_) + "\n\n"));
+        timer_.start(kStreamBeat, [this] { beat(); });
+    }
+
+    void end(std::string_view why) {
+        is_idle_ = false;
+        viewer_->send_event(Bytes::copy(event_text(
+            "error",
+            json::Object().add("code", why.substr(0, why.find(' '))).add("detail", why).text())));
+        reader_.reset();
+        viewer_->finish();
+    }
+
+    edge::Gateway& gateway_;
+    std::unique_ptr<feed::Reader> reader_;
+    Bytes first_;
+    Viewer* viewer_ = nullptr;
+    bool is_idle_ = false;
+    size_t unsent_ = 0;  // at the last look
+    Instant progress_;   // when the client last read something, or had little to read
+    edge::Timer timer_;
+};
+
+// Returns the words of ASTERIAS.FEED, or the error.
+std::expected<resp::Request, std::string> feed_command(Request& request, bool streams) {
+    resp::Request words;
+    words.push_back(Bytes::literal("ASTERIAS.FEED"));
+    const auto add = [&words](std::string_view literal, std::string_view value) {
+        words.push_back(Bytes::literal(literal));
+        words.push_back(Bytes::copy(value));
+    };
+    auto& query = request.query;
+    for (const char* name : {"key", "prefix", "keyspace"})
+        if (query.contains(name)) add(name, query[name]);
+    if (words.size() != 3)
+        return std::unexpected("ERR give one of key, prefix and keyspace; prefix= means all keys");
+    add("CURSOR", request.header("last-event-id").value_or(query["cursor"]));
+    if (!query["limit"].empty()) add("COUNT", query["limit"]);
+    const auto wait = query["wait"].empty() ? 0 : http::number_of(query["wait"]);
+    if (!wait || *wait > kFeedWaitSecondsMax)
+        return std::unexpected(
+            "ERR wait takes whole seconds from 0 to 3600 (feed-wait-max), not '" + query["wait"] +
+            "'");
+    if (*wait > 0 && !streams) add("BLOCK", std::to_string(*wait * 1000));
+    return words;
+}
+
+// `page` has the members cursor, history and events.
+Response stream_behind(const kv::Reply& page, edge::Gateway& gateway, Request& request,
+                       const std::string& began) {
+    using enum feed::Filter::Kind;
+    auto& query = request.query;
+    const bool is_key = query.contains("key");
+    const edge::FeedRequest rest{
+        {{is_key ? Key : Prefix, Bytes::copy(query[is_key ? "key" : "prefix"])}, query["keyspace"]},
+        static_cast<uint16_t>(http::number_of(query["db"]).value_or(0)),
+        page.items[1].text.str()};
+    auto reader = gateway.readers.open(rest);
+    if (!reader) return response_of({.reply = edge::error_of(reader.error())});
+    const std::vector<kv::Reply>& events = page.items[5].items;
+    const std::string& cursor = events.empty() ? rest.cursor : began;
+    const auto ready = json::Object().add("history", page.items[3].integer != 0);
+    std::string first = "retry: 1000\n" + (cursor.empty() ? "" : "id: " + cursor + "\n") +
+                        event_text("ready", ready.text());
+    for (const kv::Reply& event : events)
+        first += change_text(event);
+    return {.type = "text/event-stream",
+            .headers = "X-Accel-Buffering: no\r\n",
+            .stream = true,
+            .source = std::make_shared<FeedStream>(gateway, std::move(*reader), first)};
+}
+
+}  // namespace
+
+port::Task<Response> serve_feed(Calls& calls, Request& request) {
+    if (auto refusal =
+            check_query(request, {"key", "prefix", "keyspace", "db", "cursor", "limit", "wait"}))
+        co_return std::move(*refusal);
+    const bool streams =
+        http::lower(request.header("accept").value_or("")).contains("text/event-stream");
+    auto words = feed_command(request, streams);
+    if (!words) co_return problem(400, words.error());
+    const std::string began = (*words)[4].str();
+    edge::Call call;
+    call.commands.push_back(std::move(*words));
+    const edge::Answer answer = co_await calls.run(request, std::move(call));
+    if (answer.failed()) co_return response_of(answer);
+    const kv::Reply& page = answer.reply;
+    if (streams) co_return stream_behind(page, calls.gateway(), request, began);
+    const std::string events = json_of(page.items[5]);
+    co_return json_response(json::Object()
+                                .add("cursor", page.items[1].text.view())
+                                .add("history", page.items[3].integer != 0)
+                                .add("events", json::Raw{events})
+                                .text());
+}
+
+}  // namespace asterias::edge_http

@@ -1,0 +1,268 @@
+#include "edge/resp/tracker.h"
+
+#include "core/store/evaluation.h"
+#include "edge/resp/session.h"
+#include "proto/resp/errors.h"
+
+namespace asterias::edge_resp {
+namespace {
+
+using edge::bulk_of, edge::is;
+
+constexpr Duration kOpenPatience = seconds(1);
+constexpr size_t kPrefixesMax = 1000;     // tracking-prefixes-max
+constexpr size_t kPrefixBytesMax = 1024;  // tracking-prefix-bytes-max
+
+// Returns the error, or an empty text.
+std::string take_redirect(const Client& client, const Bytes& argument, Tracker::Options& options) {
+    if (options.redirect) return "ERR A client can only redirect to a single other client";
+    const auto parsed = resp::integer_argument(argument);
+    if (const auto* error = std::get_if<resp::ArgumentError>(&parsed))
+        return std::string(error->text);
+    if (client.gateway.shard.shard_count() > 1)
+        return "ERR REDIRECT needs a node with one shard, because client IDs are unique only on "
+               "their shard; use HELLO 3 and receive the invalidations on this connection";
+    options.redirect = static_cast<uint64_t>(std::get<int64_t>(parsed));
+    if (client.door.sessions.contains(options.redirect)) return {};
+    return "ERR The client ID you want redirect to does not exist";
+}
+
+std::expected<Tracker::Options, std::string> tracking_options(const Client& client,
+                                                              const resp::Request& request) {
+    Tracker::Options options;
+    for (size_t i = 3; i < request.size(); ++i) {
+        const Bytes& word = request[i];
+        const bool has_value = i + 1 < request.size();
+        if (is(word, "redirect") && has_value) {
+            if (auto error = take_redirect(client, request[++i], options); !error.empty())
+                return std::unexpected(std::move(error));
+        } else if (is(word, "prefix") && has_value) {
+            options.prefixes.insert(Bytes::copy(request[++i].view()));
+        } else if (bool* flag = is(word, "bcast")    ? &options.broadcast
+                                : is(word, "optin")  ? &options.opt_in
+                                : is(word, "optout") ? &options.opt_out
+                                : is(word, "noloop") ? &options.no_loop
+                                                     : nullptr) {
+            *flag = true;
+        } else {
+            return std::unexpected(std::string(resp::kSyntaxError));
+        }
+    }
+    return options;
+}
+
+std::string contradiction(const Tracker::Options& options) {
+    if (!options.broadcast && !options.prefixes.empty())
+        return "ERR PREFIX option requires BCAST mode to be enabled";
+    if (options.broadcast && (options.opt_in || options.opt_out))
+        return "ERR OPTIN and OPTOUT are not compatible with BCAST";
+    if (options.opt_in && options.opt_out) return "ERR You can't use both OPTIN and OPTOUT";
+    return {};
+}
+
+// In the order of a set, a prefix of others stands right before them.
+std::string overlap(const std::set<Bytes>& known, const std::set<Bytes>& added) {
+    std::set<Bytes> all = known;
+    all.insert(added.begin(), added.end());
+    const auto is_long = [](const Bytes& prefix) { return prefix.size() > kPrefixBytesMax; };
+    if (all.size() > kPrefixesMax || std::ranges::any_of(added, is_long))
+        return "ERR a connection may track at most 1000 prefixes of 1024 bytes each "
+               "(tracking-prefixes-max, tracking-prefix-bytes-max)";
+    const auto first = std::ranges::adjacent_find(
+        all, [](const Bytes& a, const Bytes& b) { return b.view().starts_with(a.view()); });
+    if (first == all.end()) return {};
+    Bytes one = *std::next(first), other = *first;
+    if (known.contains(one)) std::swap(one, other);
+    return "ERR Prefix '" + one.str() + "' overlaps with " +
+           (known.contains(other) ? "an existing" : "another provided") + " prefix '" +
+           other.str() + "'. Prefixes for a single client must not overlap.";
+}
+
+}  // namespace
+
+Tracker::Tracker(Client& client)
+    : client_(client), table_(client.door.tracking), timer_(client.gateway.shard) {
+    table_.add(client_.id, *this);
+}
+
+Tracker::~Tracker() { table_.remove(client_.id, options_.prefixes); }
+
+// ------------------------------------------------------------------------------- commands
+
+void Tracker::configure(Client& client, const resp::Request& request) {
+    auto wanted = tracking_options(client, request);
+    if (!wanted) return client.refuse(wanted.error());
+    if (is(request[2], "off")) {
+        client.tracker.reset();
+        return client.replies.ok();
+    }
+    if (!is(request[2], "on")) return client.refuse(resp::kSyntaxError);
+    if (!client.gateway.about.feed || !client.gateway.about.feed->is_released())
+        return client.refuse(kv::kNotReleased);
+    std::string error = contradiction(*wanted);
+    if (error.empty())
+        error = client.tracker ? client.tracker->conflict(*wanted) : overlap({}, wanted->prefixes);
+    if (!error.empty()) return client.refuse(error);
+    if (!client.tracker) client.tracker = std::make_unique<Tracker>(client);
+    client.tracker->adopt(std::move(*wanted));
+}
+
+std::string Tracker::conflict(const Options& wanted) const {
+    if (wanted.broadcast != options_.broadcast)
+        return "ERR You can't switch BCAST mode on/off before disabling tracking for this client, "
+               "and then re-enabling it with a different mode.";
+    if ((wanted.opt_in && options_.opt_out) || (wanted.opt_out && options_.opt_in))
+        return "ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, "
+               "and then re-enabling it with a different mode.";
+    return overlap(options_.prefixes, wanted.prefixes);
+}
+
+void Tracker::adopt(Options wanted) {
+    if (wanted.broadcast && wanted.prefixes.empty()) wanted.prefixes.emplace();
+    for (const Bytes& prefix : wanted.prefixes)
+        table_.add_prefix(client_.id, prefix);
+    wanted.prefixes.merge(options_.prefixes);
+    options_ = std::move(wanted);
+    redirect_broken_ = false;
+    if (table_.is_open() || may_have_keys_) {
+        may_have_keys_ = true;
+        return client_.replies.ok();
+    }
+    on_slot_ = client_.replies.next();
+    client_.replies.add().reply = kv::Reply::ok();
+    client_.intake.hold(Hold::Answer);
+    timer_.start(kOpenPatience, [this] { answer_on(); });
+}
+
+void Tracker::answer_on() {
+    may_have_keys_ = true;
+    client_.intake.release(Hold::Answer);
+    client_.replies.wake(*std::exchange(on_slot_, std::nullopt));
+}
+
+kv::Reply Tracker::answer(Client& client, const resp::CommandSpec& spec,
+                          const resp::Request& request) {
+    const Tracker* tracker = client.tracker.get();
+    if (spec.id == resp::CommandId::ClientGetRedir)
+        return tracker ? edge::count_of(tracker->options_.redirect) : kv::Reply::number(-1);
+    if (spec.id == resp::CommandId::ClientTrackingInfo) {
+        if (tracker) return tracker->info();
+        return edge::list_of(
+            {bulk_of("flags"), edge::list_of({bulk_of("off")}, kv::Reply::Kind::Set),
+             bulk_of("redirect"), kv::Reply::number(-1), bulk_of("prefixes"), kv::Reply::list()},
+            kv::Reply::Kind::Map);
+    }
+    if (!tracker)
+        return kv::Reply::error(
+            "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN "
+            "or OPTOUT mode enabled");
+    const bool yes = is(request[2], "yes");
+    if (!yes && !is(request[2], "no")) return kv::Reply::error(resp::kSyntaxError);
+    if (yes ? tracker->options_.opt_in : tracker->options_.opt_out) return kv::Reply::ok();
+    return kv::Reply::error(
+        yes ? "ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode."
+            : "ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode.");
+}
+
+kv::Reply Tracker::info() const {
+    const std::pair<bool, std::string_view> names[] = {{true, "on"},
+                                                       {options_.broadcast, "bcast"},
+                                                       {options_.opt_in, "optin"},
+                                                       {options_.opt_in && caching_, "caching-yes"},
+                                                       {options_.opt_out, "optout"},
+                                                       {options_.opt_out && caching_, "caching-no"},
+                                                       {options_.no_loop, "noloop"},
+                                                       {redirect_broken_, "broken_redirect"}};
+    kv::Reply flags = kv::Reply::list(kv::Reply::Kind::Set), prefixes = kv::Reply::list();
+    for (const auto& [is_set, name] : names)
+        if (is_set) flags.items.push_back(bulk_of(name));
+    for (const Bytes& prefix : options_.prefixes)
+        prefixes.items.push_back(kv::Reply::bulk(prefix));
+    return edge::list_of({bulk_of("flags"), flags, bulk_of("redirect"),
+                          edge::count_of(options_.redirect), bulk_of("prefixes"), prefixes},
+                         kv::Reply::Kind::Map);
+}
+
+void Tracker::describe(edge::Client::Details& details) const {
+    constexpr std::string_view kFlags[] = {"t", "tR", "tB", "tRB"};
+    details.tracking_flags = kFlags[redirect_broken_ + 2 * options_.broadcast];
+    details.redirect = static_cast<int64_t>(options_.redirect);
+}
+
+// ------------------------------------------------------------------------------- keys
+
+void Tracker::note_reads(const kv::Command& command) {
+    if (options_.broadcast || (options_.opt_in && !caching_) || (options_.opt_out && caching_))
+        return;
+    remember(command);
+    table_.trim();
+}
+
+void Tracker::remember(const kv::Command& command) {
+    for (const kv::Command& part : command.batch)
+        remember(part);
+    if (command.is_write() || command.op == kv::Op::Version || command.op == kv::Op::IfVersion)
+        return;
+    for (const Bytes& key : command.keys)
+        table_.remember(client_.id, key);
+}
+
+void Tracker::invalidate_all() {
+    if (may_have_keys_) hold(std::nullopt);
+}
+
+void Tracker::on_open() {
+    invalidate_all();
+    if (on_slot_) timer_.start({}, [this] { answer_on(); });
+}
+
+// If too much is held, one invalidation of everything stands for it.
+void Tracker::hold(std::optional<std::vector<Bytes>> keys) {
+    if (client_.ended) return;
+    for (const Bytes& key : keys.value_or(std::vector<Bytes>()))
+        held_bytes_ += sizeof(Held) + key.size();
+    if (!keys || held_bytes_ > client_.gateway.options.pubsub_unsent_bytes_max) {
+        keys.reset();
+        held_.clear();
+        held_bytes_ = 0;
+    }
+    held_.push_back({client_.replies.next(), std::move(keys)});
+    write_due();
+}
+
+// A command that blocks is the last one that was read, and it reads nothing into a cache.
+void Tracker::write_due() {
+    const Pending* front = client_.replies.front_pending();
+    for (; !held_.empty() &&
+           (held_.front().behind <= client_.replies.first() || (front && front->blocks()));
+         held_.pop_front())
+        write(held_.front());
+    if (held_.empty()) held_bytes_ = 0;
+}
+
+void Tracker::write(const Held& invalidation) {
+    Client* target = &client_;
+    if (options_.redirect) {
+        const auto found = client_.door.sessions.find(options_.redirect);
+        redirect_broken_ = found == client_.door.sessions.end() || found->second->ended;
+        if (!redirect_broken_) target = found->second.get();
+    }
+    const bool is_resp3 = target->version == resp::ProtocolVersion::Resp3;
+    const bool listens = options_.redirect && !redirect_broken_ && target->details().subscribed();
+    if (target->ended || (!is_resp3 && !listens)) return;
+    resp::ReplyWriter out(target->pushes.out(), target->version);
+    out.push(is_resp3 ? 2 : 3);
+    if (redirect_broken_) {
+        out.bulk("tracking-redir-broken");
+        out.integer(static_cast<int64_t>(options_.redirect));
+    } else {
+        if (!is_resp3) out.bulk("message");
+        out.bulk(is_resp3 ? "invalidate" : "__redis__:invalidate");
+        invalidation.keys ? out.array(invalidation.keys->size()) : out.null();
+        for (const Bytes& key : invalidation.keys.value_or(std::vector<Bytes>()))
+            out.bulk(key);
+    }
+    target->pushes.enforce_limit();
+}
+
+}  // namespace asterias::edge_resp

@@ -1,0 +1,68 @@
+// edge/resp/tracker.h: CLIENT TRACKING for one connection: its options, the keys that it reads, and
+// the invalidations on their way to it. An invalidation is written behind the replies that were
+// owed when it came, so it never overtakes the value that it concerns.
+#pragma once
+
+#include <deque>
+#include <memory>
+
+#include "edge/resp/tracking.h"
+
+namespace asterias::edge_resp {
+
+class Tracker final : private Cache {
+public:
+    struct Options {
+        uint64_t redirect = 0;  // the id of the connection that receives the invalidations, or 0
+        bool broadcast = false, opt_in = false, opt_out = false, no_loop = false;
+        std::set<Bytes> prefixes{};
+    };
+
+    explicit Tracker(Client& client);
+    ~Tracker();
+
+    // Answers CLIENT TRACKING. The reply to ON waits until the node sees the changes.
+    static void configure(Client& client, const resp::Request& request);
+    // The reply to CLIENT CACHING, GETREDIR or TRACKINGINFO.
+    static kv::Reply answer(Client& client, const resp::CommandSpec& spec,
+                            const resp::Request& request);
+
+    // The command is about to be sent, and has its slot.
+    void note_reads(const kv::Command& command);
+    // Whether CLIENT CACHING applies to the present command or transaction.
+    void set_caching(bool caching) { caching_ = caching; }
+    // Call it when replies were written.
+    void write_due();
+    void describe(edge::Client::Details& details) const;
+
+private:
+    struct Held {
+        uint64_t behind;                         // the slots before this one come first
+        std::optional<std::vector<Bytes>> keys;  // nullopt: all
+    };
+
+    bool ignores_own_writes() const override { return options_.no_loop; }
+    void invalidate(std::vector<Bytes> keys) override { hold(std::move(keys)); }
+    void invalidate_all() override;
+    void on_open() override;
+
+    std::string conflict(const Options& wanted) const;
+    void adopt(Options wanted);
+    void answer_on();
+    void remember(const kv::Command& command);
+    void hold(std::optional<std::vector<Bytes>> keys);
+    void write(const Held& invalidation);
+    kv::Reply info() const;
+
+    Client& client_;
+    TrackingTable& table_;
+    Options options_;
+    bool caching_ = false, redirect_broken_ = false;
+    bool may_have_keys_ = false;       // false until the first ON is answered
+    std::optional<uint64_t> on_slot_;  // of a reply to ON that waits
+    std::deque<Held> held_;
+    size_t held_bytes_ = 0;
+    edge::Timer timer_;
+};
+
+}  // namespace asterias::edge_resp

@@ -1,0 +1,118 @@
+#include "edge/resp/tracking.h"
+
+namespace asterias::edge_resp {
+namespace {
+
+constexpr size_t kTrackedBytesMax = 256 * 1024 * 1024;            // tracking-table-bytes-max
+constexpr size_t kTrackedKeyBytes = 128, kTrackedItemBytes = 48;  // beside the key itself
+
+}  // namespace
+
+void TrackingTable::add(uint64_t client, Cache& cache) {
+    caches_[client] = &cache;
+    gateway_.tracking.clients = caches_.size();
+    if (!subscription_)
+        subscription_.emplace(*gateway_.about.feed, feed::Selection(),
+                              static_cast<feed::Listener&>(*this));
+}
+
+void TrackingTable::remove(uint64_t client, const std::set<Bytes>& prefixes) {
+    for (const Bytes& prefix : prefixes) {
+        const feed::Filter filter{feed::Filter::Kind::Prefix, prefix};
+        Clients& clients = prefixes_[filter];
+        clients.erase(client);
+        if (!clients.empty()) continue;
+        prefixes_.erase(filter);
+        --gateway_.tracking.prefixes;
+    }
+    caches_.erase(client);
+    gateway_.tracking.clients = caches_.size();
+    if (!caches_.empty()) return;
+    subscription_.reset();
+    forget_keys();
+}
+
+void TrackingTable::add_prefix(uint64_t client, const Bytes& prefix) {
+    Clients& clients = prefixes_[{feed::Filter::Kind::Prefix, prefix}];
+    gateway_.tracking.prefixes += clients.empty();
+    clients.insert(client);
+}
+
+void TrackingTable::remember(uint64_t client, const Bytes& key) {
+    auto found = keys_.find(key);
+    if (found == keys_.end()) {
+        found = keys_.emplace(Bytes::copy(key.view()), Clients()).first;
+        key_bytes_ += key.size() + kTrackedKeyBytes;
+        gateway_.tracking.keys = keys_.size();
+    }
+    gateway_.tracking.items += found->second.insert(client).second;
+}
+
+void TrackingTable::trim() {
+    const uint64_t most = gateway_.options.tracked_keys_max;
+    while ((most && keys_.size() > most) ||
+           key_bytes_ + gateway_.tracking.items * kTrackedItemBytes > kTrackedBytesMax) {
+        auto next = keys_.upper_bound(trimmed_);
+        if (next == keys_.end()) next = keys_.begin();
+        trimmed_ = next->first;
+        invalidate(next, nullptr);
+    }
+}
+
+// A key that expires or is evicted is no write of the connection whose command has noticed it.
+bool TrackingTable::is_own(uint64_t client, const feed::Event& event) const {
+    const feed::Author own{NodeId(gateway_.about.node), gateway_.shard.id(), client + 1};
+    return event.author == own && event.family != 'x' && caches_.at(client)->ignores_own_writes();
+}
+
+// A connection that ignores its own write stays in the table: it may have read the key again.
+void TrackingTable::invalidate(Keys::iterator key, const feed::Event* event) {
+    gateway_.tracking.items -= std::erase_if(key->second, [&](uint64_t client) {
+        const auto cache = caches_.find(client);
+        if (cache == caches_.end()) return true;
+        if (event && is_own(client, *event)) return false;
+        cache->second->invalidate({key->first});
+        return true;
+    });
+    if (!key->second.empty()) return;
+    key_bytes_ -= key->first.size() + kTrackedKeyBytes;
+    keys_.erase(key);
+    gateway_.tracking.keys = keys_.size();
+}
+
+void TrackingTable::on_event(KeyspaceId, const feed::Event& event) {
+    if (event.change == feed::Change::Step) return;
+    if (!event.names_key()) return invalidate_all();
+    if (const auto found = keys_.find(event.key); found != keys_.end()) invalidate(found, &event);
+    prefixes_.for_each_match(event, [&](const feed::Filter& prefix, const Clients& clients) {
+        for (const uint64_t client : clients)
+            if (!is_own(client, event)) changed_[{client, prefix.text}].insert(event.key);
+    });
+    if (!changed_.empty() && !timer_.running()) timer_.start({}, [this] { broadcast(); });
+}
+
+void TrackingTable::broadcast() {
+    for (const auto& [to, keys] : std::exchange(changed_, {}))
+        if (const auto cache = caches_.find(to.first); cache != caches_.end())
+            cache->second->invalidate({keys.begin(), keys.end()});
+}
+
+void TrackingTable::on_open(KeyspaceId) {
+    if (!is_open()) return;
+    for (const auto& [client, cache] : caches_)
+        cache->on_open();
+}
+
+void TrackingTable::invalidate_all() {
+    forget_keys();
+    for (const auto& [client, cache] : caches_)
+        cache->invalidate_all();
+}
+
+void TrackingTable::forget_keys() {
+    keys_.clear();
+    changed_.clear();
+    key_bytes_ = gateway_.tracking.keys = gateway_.tracking.items = 0;
+}
+
+}  // namespace asterias::edge_resp

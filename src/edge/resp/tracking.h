@@ -1,0 +1,69 @@
+// edge/resp/tracking.h: which connections of a door cache which keys (CLIENT TRACKING).
+// 1. While any connection tracks, the door subscribes to the names of all keys that change.
+// 2. A key is remembered before its read leaves, so a later write finds it.
+// 3. When the subscription is lost, and again when it is back, all caches are told to drop
+//    everything.
+#pragma once
+
+#include <map>
+#include <set>
+
+#include "edge/resp/context.h"
+#include "service/feed/channel.h"
+
+namespace asterias::edge_resp {
+
+// The cache of one client. The table is not called from inside these methods.
+class Cache {
+public:
+    virtual bool ignores_own_writes() const = 0;
+    virtual void invalidate(std::vector<Bytes> keys) = 0;
+    virtual void invalidate_all() = 0;
+    // The table sees the changes of all keyspaces from now on.
+    virtual void on_open() = 0;
+
+protected:
+    ~Cache() = default;
+};
+
+class TrackingTable final : private feed::Listener {
+public:
+    explicit TrackingTable(Gateway& gateway) : gateway_(gateway), timer_(gateway.shard) {}
+
+    // Requires: the gateway has a subscription channel. `client` is the id of the connection.
+    void add(uint64_t client, Cache& cache);
+    void remove(uint64_t client, const std::set<Bytes>& prefixes);
+    bool is_open() const { return subscription_ && subscription_->is_open(); }
+    void remember(uint64_t client, const Bytes& key);
+    void add_prefix(uint64_t client, const Bytes& prefix);
+    // Invalidates keys until the table is within its limits.
+    void trim();
+
+private:
+    using Clients = std::set<uint64_t>;  // may name connections that no longer track
+    using Keys = std::map<Bytes, Clients>;
+
+    void on_event(KeyspaceId keyspace, const feed::Event& event) override;
+    void on_open(KeyspaceId keyspace) override;
+    void on_lost(KeyspaceId) override { invalidate_all(); }
+    void on_moved() override { invalidate_all(); }
+
+    bool is_own(uint64_t client, const feed::Event& event) const;
+    void invalidate(Keys::iterator key, const feed::Event* event);
+    void invalidate_all();
+    void forget_keys();
+    void broadcast();
+
+    Gateway& gateway_;
+    std::map<uint64_t, Cache*> caches_;
+    Keys keys_;
+    size_t key_bytes_ = 0;
+    Bytes trimmed_;  // trim() goes on behind this key
+    feed::FilterMap<Clients> prefixes_;
+    // What has changed in this turn, by connection and prefix.
+    std::map<std::pair<uint64_t, Bytes>, std::set<Bytes>> changed_;
+    std::optional<feed::Subscription> subscription_;
+    edge::Timer timer_;
+};
+
+}  // namespace asterias::edge_resp

@@ -1,0 +1,182 @@
+#include "edge/shared/feed/feed_command.h"
+
+#include "edge/shared/gateway.h"
+
+namespace asterias::edge {
+namespace {
+
+constexpr int64_t kFeedCount = 1000;
+constexpr int64_t kFeedCountMax = 10'000;  // feed-page-events-max
+constexpr size_t kFeedPageBytesGoal = 1024 * 1024;
+constexpr int64_t kFeedBlockMsMax = int64_t{365} * 24 * 3600 * 1000;
+constexpr std::string_view kFeedSyntax =
+    "ERR syntax error: ASTERIAS.FEED takes KEY key, PREFIX prefix or KEYSPACE name, and then "
+    "CURSOR cursor, COUNT count and BLOCK milliseconds";
+
+struct FeedQuestion {
+    FeedRequest request;
+    size_t count = kFeedCount;
+    std::optional<Duration> block{};  // 0: for ever
+};
+
+std::optional<int64_t> number_within(const Bytes& argument, int64_t least, int64_t most) {
+    const auto parsed = resp::integer_argument(argument);
+    const auto* number = std::get_if<int64_t>(&parsed);
+    return number && *number >= least && *number <= most ? std::optional(*number) : std::nullopt;
+}
+
+std::expected<FeedQuestion, std::string_view> parse_feed(const Client& client,
+                                                         const resp::Request& words) {
+    using Kind = feed::Filter::Kind;
+    FeedQuestion question{{.database = client.database}};
+    feed::Selection& selection = question.request.selection;
+    if (words[2].size() > client.gateway.options.key_bytes_max)
+        return std::unexpected("ERR key is longer than key-bytes-max");
+    if (is(words[1], "key") || is(words[1], "prefix"))
+        selection.filter = {is(words[1], "key") ? Kind::Key : Kind::Prefix, words[2].compact()};
+    else if (is(words[1], "keyspace") && !words[2].empty())
+        selection = {{Kind::Prefix}, words[2].str()};
+    if (selection.filter.kind == Kind::Names || words.size() % 2 == 0)
+        return std::unexpected(kFeedSyntax);
+    for (size_t i = 3; i < words.size(); i += 2) {
+        const Bytes& value = words[i + 1];
+        if (is(words[i], "cursor")) {
+            question.request.cursor = value.str();
+        } else if (is(words[i], "count")) {
+            question.count =
+                static_cast<size_t>(number_within(value, 1, kFeedCountMax).value_or(0));
+            if (!question.count)
+                return std::unexpected(
+                    "ERR the number of events must be from 1 to 10000 (feed-page-events-max)");
+        } else if (is(words[i], "block")) {
+            const auto millis = number_within(value, 0, kFeedBlockMsMax);
+            if (!millis) return std::unexpected("ERR BLOCK takes milliseconds, or 0 for ever");
+            question.block = milliseconds(*millis);
+        } else {
+            return std::unexpected(kFeedSyntax);
+        }
+    }
+    return question;
+}
+
+class FeedPage final : public Steps, private Blocked {
+public:
+    FeedPage(Client& client, FeedQuestion question)
+        : gateway_(client.gateway),
+          client_(client),
+          question_(std::move(question)),
+          news_(gateway_.shard),
+          patience_(gateway_.shard),
+          block_(gateway_.shard) {
+        client.wait = this;
+    }
+    ~FeedPage() override { drop(); }
+
+    void begin() override;
+    bool take(kv::Reply& reply, const execute::Listing*) override;
+    bool blocks() const override { return true; }
+
+private:
+    void drop() override;
+    bool unblock(std::optional<kv::Reply> reply) override;
+    void look_soon();
+    void look();
+    kv::Reply page();
+
+    Gateway& gateway_;
+    Client& client_;
+    FeedQuestion question_;
+    std::unique_ptr<feed::Reader> reader_;
+    bool has_begun_ = false, waits_ = false;
+    bool was_live_ = false;  // an empty page is an answer then
+    std::optional<kv::Reply> error_;
+    Timer news_, patience_, block_;
+};
+
+void FeedPage::begin() {
+    has_begun_ = true;
+    auto opened = gateway_.readers.open(question_.request);
+    if (opened) {
+        reader_ = std::move(*opened);
+        reader_->on_news = [this] { look_soon(); };
+    } else {
+        error_ = error_of(opened.error());
+    }
+    waits_ = question_.block && !question_.request.cursor.empty() && client_.may_wait;
+    gateway_.metrics.blocked.add(waits_);
+    if (waits_ && *question_.block > Duration::zero())
+        block_.start(*question_.block, [this] {
+            gateway_.metrics.blocked.add(-std::exchange(waits_, false));
+            look();
+        });
+    patience_.start(gateway_.options.command_timeout, [this] { look(); });
+    look_soon();
+}
+
+// Not at once: further events of the same update belong into the page.
+void FeedPage::look_soon() {
+    if (!news_.running()) news_.start({}, [this] { look(); });
+}
+
+void FeedPage::look() {
+    const bool has_news = error_ || reader_->has_next() || reader_->gap();
+    was_live_ |= !has_news && reader_->is_live();
+    const bool goes_on = was_live_ ? waits_ : patience_.running();
+    if (has_news || !goes_on || client_.ended || (client_.ending && was_live_))
+        client_.on_outcome(tag, {});
+}
+
+bool FeedPage::take(kv::Reply& reply, const execute::Listing*) {
+    if (error_)
+        reply = std::move(*error_);
+    else if (const auto gap = reader_->gap())
+        reply = kv::Reply::error(Readers::error_of(*gap));
+    else if (was_live_ || reader_->has_next())
+        reply = page();
+    else
+        reply = kv::Reply::error(execute::kClusterDown);
+    restarted = gateway_.now();
+    drop();
+    return true;
+}
+
+kv::Reply FeedPage::page() {
+    kv::Reply events = kv::Reply::list();
+    size_t bytes = 0;
+    while (reader_->has_next() && events.items.size() < question_.count &&
+           bytes < kFeedPageBytesGoal)
+        bytes += events.items.emplace_back(gateway_.readers.take_event(*reader_)).content_bytes();
+    client_.spend(bytes);
+    question_.request.cursor = gateway_.readers.cursor_of(*reader_);
+    kv::Reply reply =
+        list_of({bulk_of("cursor"), bulk_of(question_.request.cursor), bulk_of("history"),
+                 kv::Reply::number(reader_->has_history()), bulk_of("events")},
+                kv::Reply::Kind::Map);
+    reply.items.push_back(std::move(events));
+    gateway_.readers.keep(std::move(question_.request), std::move(reader_));
+    return reply;
+}
+
+void FeedPage::drop() {
+    if (client_.wait == this) client_.wait = nullptr;
+    gateway_.metrics.blocked.add(-std::exchange(waits_, false));
+}
+
+bool FeedPage::unblock(std::optional<kv::Reply> reply) {
+    if (!has_begun_ || !waits_) return false;
+    gateway_.metrics.blocked.add(-std::exchange(waits_, false));
+    if (reply) error_ = std::move(reply);
+    look_soon();
+    return true;
+}
+
+}  // namespace
+
+void read_feed(Client& client, const resp::Request& request) {
+    if (client.gateway.command_budget.refuses()) return client.refuse_busy();
+    auto question = parse_feed(client, request);
+    if (!question) return client.refuse(question.error());
+    client.begin(std::make_unique<FeedPage>(client, std::move(*question)), Show::AsIs);
+}
+
+}  // namespace asterias::edge

@@ -1,0 +1,15 @@
+// edge/shared/feed/feed_command.h: a page of the feed, for all doors.
+//
+//   ASTERIAS.FEED KEY key | PREFIX prefix | KEYSPACE name [CURSOR cursor] [COUNT n] [BLOCK ms]
+//
+// The reply is a map of `cursor`, `history` and `events`. Without a cursor it comes as soon as the
+// leaders have said where "now" is.
+#pragma once
+
+#include "edge/shared/context.h"
+
+namespace asterias::edge {
+
+void read_feed(Client& client, const resp::Request& request);
+
+}  // namespace asterias::edge

@@ -1,0 +1,28 @@
+// edge/shared/feed/notifications.h: Redis' keyspace notifications. While notify-keyspace-events is
+// set, each gateway subscribes to all keys, and gives the events to its own subscribers. So a
+// subscriber receives an event at most once, and none while its node sees no leader.
+#pragma once
+
+#include "edge/shared/context.h"
+#include "service/feed/channel.h"
+
+namespace asterias::edge {
+
+// The value of notify-keyspace-events as Redis shows it. Errors: InvalidArgument.
+Result<std::string> event_letters(std::string_view text);
+
+class Notifications final : private feed::Listener {
+public:
+    explicit Notifications(Context& gateway) : gateway_(gateway) {}
+    // The options of the gateway have changed.
+    void tune();
+
+private:
+    void on_event(KeyspaceId keyspace, const feed::Event& event) override;
+
+    Context& gateway_;
+    std::string letters_;  // without A
+    std::optional<feed::Subscription> subscription_;
+};
+
+}  // namespace asterias::edge

@@ -1,0 +1,163 @@
+// service/feed/channel.h: the subscription channel of one shard. It keeps a stream to the leader of
+// each keyspace that has subscriptions, and sends each filter once, however many want it.
+// 1. Between on_open() and on_lost() a listener receives every event of that keyspace that matches,
+//    once and in order. These include the events of all writes that are evaluated after on_open().
+// 2. Outside that time it receives none. The channel opens the stream again by itself.
+// 3. A stream is lost when its leader says so, when a message is missing, when the router knows
+//    another leader, and when the leader owes an answer for kSilenceMax.
+// Threading: one shard. A listener may create and destroy subscriptions in its callbacks.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <set>
+#include <unordered_map>
+
+#include "base/metrics.h"
+#include "core/feed/messages.h"
+#include "port/shard.h"
+#include "service/router/catalogue.h"
+
+namespace asterias::feed {
+
+struct Selection {
+    Filter filter{};
+    std::string keyspace{};  // empty: all keyspaces that may hold a key of the filter
+    auto operator<=>(const Selection&) const = default;
+};
+
+class Listener {
+public:
+    virtual void on_event(KeyspaceId keyspace, const Event& event) = 0;
+    virtual void on_open(KeyspaceId /*keyspace*/) {}
+    virtual void on_lost(KeyspaceId /*keyspace*/) {}
+    // Other keyspaces hold the keys now. Some may be open already, without a call of on_open().
+    virtual void on_moved() {}
+    virtual void on_replayed(KeyspaceId /*keyspace*/, Replayed /*replayed*/) {}
+
+protected:
+    ~Listener() = default;
+};
+
+class Outlet {
+public:
+    // False: there is no way to that node now. Must not call the channel.
+    virtual bool send_feed(NodeId to, const Message& message) = 0;
+    virtual NodeId leader_of(GroupId group) const = 0;  // 0: unknown
+
+protected:
+    ~Outlet() = default;
+};
+
+class Channel;
+
+// The channel and the listener outlive it. If another subscription has the same filter, it may be
+// open from the start, without a call of on_open().
+class Subscription {
+public:
+    Subscription(Channel& channel, Selection selection, Listener& listener);
+    Subscription(const Subscription&) = delete;
+    ~Subscription();
+
+    const Selection& selection() const { return selection_; }
+    // Ascending. Empty if the selection names a keyspace that does not exist.
+    const std::vector<KeyspaceId>& keyspaces() const { return keyspaces_; }
+    bool is_open(KeyspaceId keyspace) const;
+    bool is_open() const;
+    // The following require that the keyspace is open, or a call from on_lost().
+    // The listener has received all events before this position.
+    Position reached(KeyspaceId keyspace) const;
+    bool has_history(KeyspaceId keyspace) const;
+    // The answer is on_replayed(), unless on_lost() comes first.
+    void replay(KeyspaceId keyspace, Position from, Position until);
+
+private:
+    friend class Channel;
+    Channel& channel_;
+    Listener& listener_;
+    const Selection selection_;
+    const uint64_t id_;
+    std::vector<KeyspaceId> keyspaces_;
+};
+
+class Channel {
+public:
+    static constexpr Duration kSilenceMax = seconds(2);
+    // Of the events that the readers of a shard have not taken.
+    static constexpr size_t kUnreadBytesMax = 128 * 1024 * 1024;  // feed-unread-bytes-max
+
+    Channel(port::Shard& shard, Outlet& outlet, Registry& registry);
+
+    // `released`: all nodes understand the channel. Until then no stream opens.
+    void set_catalogue(router::Catalogue catalogue, std::vector<NodeId> nodes, bool released);
+    bool is_released() const { return released_; }
+    std::string name_of(KeyspaceId keyspace) const;
+
+    // Requires: the message is for a gateway.
+    void receive(Message message);
+    void on_peer_down(NodeId node);
+    bool has_work() const { return !changed_.empty(); }
+    // At the end of a turn.
+    void flush();
+    void tick();
+
+    size_t unread_bytes = 0;  // kept by the readers
+
+private:
+    friend class Subscription;
+    struct Interest {
+        std::set<uint64_t> subscriptions;
+        uint64_t serial = 0;  // of the Subscribe that has added it, or 0
+        bool open = false;
+    };
+    struct Asked {
+        uint64_t subscription;
+        Position from, until;
+    };
+    // What lasts until the stream is lost.
+    struct Link {
+        NodeId target{};
+        uint64_t id = 0;  // 0: not opened
+        uint64_t sent = 0, confirmed = 0, received = 0;
+        Instant sent_at{}, heard{};
+        std::set<Filter> added{}, removed{};  // not sent yet
+        std::deque<std::pair<uint64_t, Filter>> unconfirmed{};
+        std::deque<Asked> replays{};               // not sent yet
+        std::map<uint64_t, uint64_t> replaying{};  // subscriptions, by ticket
+    };
+    struct Stream {
+        GroupId group;  // 0 while the keyspace is being created or dropped
+        FilterMap<Interest> interests;
+        Link link;
+        Position next;
+        bool has_history = false;
+        NodeId believed, hint;  // the router's last leader; whom to ask next
+        Instant retry_at;
+    };
+
+    std::vector<KeyspaceId> keyspaces_of(const Selection& selection) const;
+    GroupId group_of(KeyspaceId keyspace) const;
+    void attach(Subscription& subscription);
+    void detach(const Subscription& subscription);
+    // Calls `what` with the listeners of those subscriptions that still exist.
+    template <typename What>
+    void tell(const std::vector<uint64_t>& subscriptions, What what);
+    bool send_changes(Stream& stream);
+    bool send_replays(Stream& stream);
+    void take(KeyspaceId keyspace, Stream& stream, const Update& update);
+    void lose(KeyspaceId keyspace, Stream& stream, NodeId hint);
+
+    port::Shard& shard_;
+    Outlet& outlet_;
+    router::Catalogue catalogue_;
+    std::vector<NodeId> nodes_;
+    bool released_ = false;
+    std::unordered_map<uint64_t, Subscription*> subscriptions_;
+    std::map<KeyspaceId, Stream> streams_;  // only flush() removes one
+    std::set<KeyspaceId> changed_;
+    uint64_t last_id_ = 0, last_ticket_ = 0, guesses_ = 0;
+    Gauge& subscribed_;
+    Counter &events_, &lost_;
+};
+
+}  // namespace asterias::feed
