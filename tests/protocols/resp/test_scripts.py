@@ -36,16 +36,14 @@ def expect_loaded(node):
         assert send(node.resp, calls)[1:] == [1, key.encode()], f"{node}, {key}"
 
 
-@pytest.mark.cluster(keyspaces=["app"], options=["--balance", "off"])
+@pytest.mark.cluster(keyspaces=["app"], options=["--balance=off", "--log-retained-bytes-max=1MiB"])
 def test_what_is_loaded_outlives_flushes_restarts_and_a_restore(cluster, start_cluster, tmp_path):
     loads = [("SCRIPT", "LOAD", COUNT), ("FUNCTION", "LOAD", library("keys[1]")), ("FLUSHALL",)]
     assert send(cluster.nodes[0].resp, loads) == [digest(COUNT).encode(), b"lib", "OK"]
     for node in cluster.nodes:
         expect_loaded(node)
 
-    with cluster.leader().resp_client() as client:
-        for number in range(1100):  # so that the log is shortened
-            client.call("SET", "filler", number)
+    send(cluster.leader().resp, [("SET", "filler", 1_000_000 * byte) for byte in "abc"])
     heir = cluster.followers()[0]
     words = ["--keyspace", "default", "--node", heir.status()["node"]]
     words += ["--node-address", "{}:{}".format(*cluster.nodes[0].http)]
