@@ -40,6 +40,7 @@ constexpr Planted kPlanted[] = {
     {"replica_stream_overtaken", "lanes"},
     {"replica_feed_ahead_of_engine", "feed"},
     {"feed_ignores_gap", "feed"},
+    {"replica_script_overtaken", "scripts"},
     {"replica_flush_not_applied", "spans"},
     {"replica_flush_not_hidden", "spans"},
     {"replica_span_before_own_writes", "spans"},

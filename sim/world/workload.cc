@@ -170,7 +170,8 @@ Op OpSource::next_of_queue(Op op, bool pops) {
 
 // Two keys of five; which, does not depend on the keyspace.
 bool OpSource::may_expire(uint64_t index) const {
-    return workload_.kind == "kv" && workload_.expire.high > 0 && index % 5 < 2;
+    return (workload_.kind == "kv" || workload_.kind == "scripts") && workload_.expire.high > 0 &&
+           index % 5 < 2;
 }
 
 Op OpSource::set_px(Op op) {
@@ -275,6 +276,18 @@ std::vector<Argv> commands_of(const Op& op, uint32_t spelling) {
     return commands;
 }
 
+// Of the workload `scripts`, which is `kv` in Lua. The script names another key of the keyspace
+// than it uses, and some are so long that they leave the event loop.
+Argv as_script(const Op& op, const Argv& command) {
+    const uint32_t spelling = spelling_of(op) / 64;
+    Argv words{op.kind == OpKind::Get && spelling % 2 ? "EVAL_RO" : "EVAL",
+               "for _ = 1, ARGV[1] do end return redis.pcall(unpack(ARGV, 2))", "1",
+               op.keys[0] + "-of-" + std::to_string(op.client),
+               spelling / 2 % 8 == 1 ? "600000" : "0"};
+    words.insert(words.end(), command.begin(), command.end());
+    return words;
+}
+
 void append_words(std::string& out, const Argv& words) {
     out += "*" + std::to_string(words.size()) + "\r\n";
     for (const std::string& word : words)
@@ -285,6 +298,7 @@ void append_words(std::string& out, const Argv& words) {
 
 Encoded encode_command(const Op& op) {
     std::vector<Argv> commands = commands_of(op, spelling_of(op));
+    if (op.keys[0].contains("scripts")) commands[0] = as_script(op, commands[0]);
     Encoded asked;
     if (op.request) {
         Argv named{"ASTERIAS.REQUEST", "client" + std::to_string(op.client),

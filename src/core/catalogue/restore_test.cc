@@ -216,7 +216,7 @@ TEST_F(ForgedTest, AHashWhoseFieldsCannotExpireIsDeleted) {
 TEST(Items, EverySpaceOfAGroupIsBackedUpOrFollowsFromTheOthers) {
     using enum kv::Space;
     std::vector<kv::Space> known = kv::element_spaces();
-    known.insert(known.end(), {Data, Requests, Tracked, Garbage, KeySample, Deadlines});
+    known.insert(known.end(), {Data, Requests, Scripts, Tracked, Garbage, KeySample, Deadlines});
     for (const Bytes& prefix : kv::content_prefixes(kPlace.group, kPlace.keyspace))
         EXPECT_EQ(std::ranges::count(known, static_cast<kv::Space>(prefix[0])), 1) << prefix[0];
 }

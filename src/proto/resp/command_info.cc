@@ -12,6 +12,9 @@
 namespace asterias::resp {
 namespace {
 
+// No row has these two.
+constexpr uint32_t kSkipMonitor = 1u << 30, kNoMandatoryKeys = 1u << 31;
+
 struct FlagName {
     uint32_t flag;
     std::string_view name;
@@ -28,13 +31,33 @@ constexpr FlagName kFlagNames[] = {{kWrite, "write"},
                                    {kNoAuth, "no_auth"},
                                    {kAllowBusy, "allow_busy"},
                                    {kSkipSlowlog, "skip_slowlog"},
+                                   {kSkipMonitor, "skip_monitor"},
+                                   {kNoMandatoryKeys, "no_mandatory_keys"},
                                    {kBlocking, "blocking"},
                                    {kMovableKeys, "movablekeys"}};
 
+// Clients expect the flags of Redis, where neither a script nor SCRIPT LOAD counts as a write.
+uint32_t shown_flags(const CommandSpec& spec) {
+    if (spec.runs_script())
+        return (spec.flags & ~kWrite) | kStale | kSkipMonitor | kNoMandatoryKeys;
+    switch (spec.id) {
+        case CommandId::ScriptLoad:
+            return kNoScript | kStale;
+        case CommandId::ScriptFlush:
+            return kNoScript;
+        case CommandId::FunctionKill:
+        case CommandId::FunctionStats:
+        case CommandId::ScriptKill:
+            return spec.flags | kAllowBusy;
+        default:
+            return spec.flags;
+    }
+}
+
 std::vector<std::string_view> categories(const CommandSpec& spec) {
     std::vector<std::string_view> names;
-    if (spec.flags & kWrite) names.push_back("@write");
-    if (spec.flags & kReadOnly) names.push_back("@read");
+    if (shown_flags(spec) & kWrite) names.push_back("@write");
+    if (spec.flags & kReadOnly && !spec.runs_script()) names.push_back("@read");
     const bool command = spec.container == CommandId::Command;
     const bool container = !spec.is_subcommand() && !subcommands(spec).empty() && !command;
     if (!container) {
@@ -70,10 +93,10 @@ void write_info(ReplyWriter& out, const CommandSpec& spec) {
     out.integer(spec.arity);
     size_t flags = 0;
     for (const auto& flag : kFlagNames)
-        flags += (spec.flags & flag.flag) != 0;
+        flags += (shown_flags(spec) & flag.flag) != 0;
     out.set(flags);
     for (const auto& flag : kFlagNames)
-        if (spec.flags & flag.flag) out.simple(flag.name);
+        if (shown_flags(spec) & flag.flag) out.simple(flag.name);
     out.integer(spec.first_key);
     out.integer(spec.last_key);
     out.integer(spec.key_step);

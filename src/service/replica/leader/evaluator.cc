@@ -603,12 +603,16 @@ bool Evaluator::may_be_overtaken(const Incoming& request) const {
 // Done: the command only reads, and its answer comes later.
 Evaluator::Step Evaluator::evaluate_elsewhere(Incoming& request, std::vector<kv::Record> records,
                                               bool is_long, Round& round) {
-    round.work += is_long ? kRoundWorkMax / 4 : kRoundWorkMax / 64;
     const bool reads =
         !request.sequence && request.command.request.client.empty() && !request.concluded;
+    const bool writes_unnamed =
+        !reads && kv::reads_unnamed_keys(request.command) && !MUTANT(replica_script_overtaken);
+    // Removals pause while such a command runs, and one such command may follow the other.
+    if (writes_unnamed) log_removals(round);
+    round.work += is_long ? kRoundWorkMax / 4 : kRoundWorkMax / 64;
     // It cannot be told afterwards whether the keys that a command does not name have changed.
-    const bool exclusive = !may_be_overtaken(request) || request.spoiled >= kSpoiledMax ||
-                           (!reads && kv::reads_unnamed_keys(request.command));
+    const bool exclusive =
+        !may_be_overtaken(request) || request.spoiled >= kSpoiledMax || writes_unnamed;
     const bool needs_long_thread = is_long || kv::uses_scripts(request.command);
     if (offload_.has_thread(needs_long_thread)) {
         auto work = std::make_shared<Work>(request.command, lookups_.head(), std::move(records),
@@ -627,7 +631,7 @@ Evaluator::Step Evaluator::evaluate_elsewhere(Incoming& request, std::vector<kv:
         }
         ++round.commands;  // the revision is that of the work
         request.work = work;
-        if (kv::reads_unnamed_keys(request.command)) unnamed_writer_ = work;
+        if (writes_unnamed) unnamed_writer_ = work;
         offload_.evaluate(std::move(work));
     }
     if (exclusive) lookups_.look_ahead();
