@@ -83,7 +83,7 @@ Op OpSource::next(bool& named) {
     const uint64_t index = any_key();
     op.keys = {key(index)};
     if (reads) return op;
-    if (workload_.kind == "counter") {
+    if (workload_.kind == "counter" || (workload_.kind == "scripts" && index % 5 == 2)) {
         op.kind = OpKind::Incr;
         op.arguments = {std::to_string(prng_.between(1, 5))};
         return op;
@@ -276,14 +276,14 @@ std::vector<Argv> commands_of(const Op& op, uint32_t spelling) {
     return commands;
 }
 
-// Of the workload `scripts`, which is `kv` in Lua. The script names another key of the keyspace
-// than it uses, and some are so long that they leave the event loop.
+// Of the workload `scripts`, which is `kv` and `counter` in Lua. The script names another key of
+// the keyspace than it uses, and some are so long that they leave the event loop.
 Argv as_script(const Op& op, const Argv& command) {
     const uint32_t spelling = spelling_of(op) / 64;
     Argv words{op.kind == OpKind::Get && spelling % 2 ? "EVAL_RO" : "EVAL",
                "for _ = 1, ARGV[1] do end return redis.pcall(unpack(ARGV, 2))", "1",
                op.keys[0] + "-of-" + std::to_string(op.client),
-               spelling / 2 % 8 == 1 ? "600000" : "0"};
+               spelling / 2 % 4 == 1 ? "600000" : "0"};
     words.insert(words.end(), command.begin(), command.end());
     return words;
 }

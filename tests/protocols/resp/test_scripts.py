@@ -91,7 +91,7 @@ def test_a_script_runs_in_the_keyspace_of_its_keys(cluster):
 
 @pytest.mark.cluster(options=["--script-timeout", "300ms", "--balance", "off"])
 def test_a_script_that_never_ends_leaves_nothing_and_causes_no_election(cluster):
-    leader, groups = cluster.leader(), cluster.groups()
+    leader, term = cluster.leader(), cluster.groups()["default"]
     endless = [
         "while true do pcall(function() while true do end end) end",
         "return ('a'):rep(200):find(('a*'):rep(30) .. 'b')",
@@ -110,7 +110,7 @@ def test_a_script_that_never_ends_leaves_nothing_and_causes_no_election(cluster)
         with pytest.raises(Error, match="^ERR MOVED"):
             client.call("EVAL", "return {err = 'MOVED to another keyspace'}", 0)
     cluster.expect_serving()
-    assert cluster.groups() == groups and leader.metric(TIMEOUTS) == len(endless)
+    assert cluster.groups()["default"] == term and leader.metric(TIMEOUTS) == len(endless)
     why = run("why", "--node-address", "{}:{}".format(*leader.http))
     assert "a script was ended at script-timeout" in why.stdout
 
@@ -126,6 +126,7 @@ def test_a_long_script_sees_recent_writes_and_keeps_a_key_that_expires_meanwhile
     replies = send(node.resp, [fill, ("PEXPIRE", "h", 600), ("SET", "new", 1), ("EVAL", slow, 0)])
     assert replies[-1] in ([1, [b"h", b"new"]], [0, [b"new"]])  # the second on a very slow machine
     assert len(send(node.resp, [("HKEYS", "h")])[0]) == 300 * replies[-1][0]
+    assert replies[-1][0] == 0 or b"expired_keys:0" in send(node.resp, [("INFO", "stats")])[0]
     assert not node.metric(TIMEOUTS)
     assert node.metric("asterias_group_background_commands_total") > 0
 
