@@ -118,6 +118,7 @@ void Replies::complete(uint32_t tag, kv::Reply&& reply, const execute::Listing* 
     reply_bytes_ = std::max(reply.content_bytes(), reply_bytes_ - reply_bytes_ / 8);
     if (s.pending) {
         const Pending::Next next = s.pending->take(reply, listing);
+        if (next == Pending::Next::Wait && client_.tracker) client_.tracker->write_due();
         if (next == Pending::Next::Wait) return;
         if (next == Pending::Next::Reply) s.pending.reset();
     }

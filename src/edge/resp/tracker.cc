@@ -2,6 +2,7 @@
 
 #include "core/store/evaluation.h"
 #include "edge/resp/session.h"
+#include "facet/script/call.h"
 #include "proto/resp/errors.h"
 
 namespace asterias::edge_resp {
@@ -37,7 +38,7 @@ std::expected<Tracker::Options, std::string> tracking_options(const Client& clie
             if (auto error = take_redirect(client, request[++i], options); !error.empty())
                 return std::unexpected(std::move(error));
         } else if (is(word, "prefix") && has_value) {
-            options.prefixes.insert(Bytes::copy(request[++i].view()));
+            options.prefixes.push_back(Bytes::copy(request[++i].view()));
         } else if (bool* flag = is(word, "bcast")    ? &options.broadcast
                                 : is(word, "optin")  ? &options.opt_in
                                 : is(word, "optout") ? &options.opt_out
@@ -60,22 +61,23 @@ std::string contradiction(const Tracker::Options& options) {
     return {};
 }
 
-// In the order of a set, a prefix of others stands right before them.
-std::string overlap(const std::set<Bytes>& known, const std::set<Bytes>& added) {
-    std::set<Bytes> all = known;
-    all.insert(added.begin(), added.end());
+bool overlaps(const Bytes& a, const Bytes& b) {
+    return a != b && (a.view().starts_with(b.view()) || b.view().starts_with(a.view()));
+}
+
+std::string overlap(const std::vector<Bytes>& known, const std::vector<Bytes>& added) {
     const auto is_long = [](const Bytes& prefix) { return prefix.size() > kPrefixBytesMax; };
-    if (all.size() > kPrefixesMax || std::ranges::any_of(added, is_long))
+    if (known.size() + added.size() > kPrefixesMax || std::ranges::any_of(added, is_long))
         return "ERR a connection may track at most 1000 prefixes of 1024 bytes each "
                "(tracking-prefixes-max, tracking-prefix-bytes-max)";
-    const auto first = std::ranges::adjacent_find(
-        all, [](const Bytes& a, const Bytes& b) { return b.view().starts_with(a.view()); });
-    if (first == all.end()) return {};
-    Bytes one = *std::next(first), other = *first;
-    if (known.contains(one)) std::swap(one, other);
-    return "ERR Prefix '" + one.str() + "' overlaps with " +
-           (known.contains(other) ? "an existing" : "another provided") + " prefix '" +
-           other.str() + "'. Prefixes for a single client must not overlap.";
+    for (const Bytes& prefix : added)
+        for (const auto* others : {&known, &added})
+            for (const Bytes& other : *others)
+                if (overlaps(prefix, other))
+                    return "ERR Prefix '" + prefix.str() + "' overlaps with " +
+                           (others == &known ? "an existing" : "another provided") + " prefix '" +
+                           other.str() + "'. Prefixes for a single client must not overlap.";
+    return {};
 }
 
 }  // namespace
@@ -118,10 +120,12 @@ std::string Tracker::conflict(const Options& wanted) const {
 }
 
 void Tracker::adopt(Options wanted) {
-    if (wanted.broadcast && wanted.prefixes.empty()) wanted.prefixes.emplace();
+    if (wanted.broadcast && wanted.prefixes.empty()) wanted.prefixes.emplace_back();
     for (const Bytes& prefix : wanted.prefixes)
         table_.add_prefix(client_.id, prefix);
-    wanted.prefixes.merge(options_.prefixes);
+    std::set<Bytes> all(wanted.prefixes.begin(), wanted.prefixes.end());
+    all.insert(options_.prefixes.begin(), options_.prefixes.end());
+    wanted.prefixes.assign(all.begin(), all.end());
     options_ = std::move(wanted);
     redirect_broken_ = false;
     if (table_.is_open() || may_have_keys_) {
@@ -201,8 +205,8 @@ void Tracker::note_reads(const kv::Command& command) {
 void Tracker::remember(const kv::Command& command) {
     for (const kv::Command& part : command.batch)
         remember(part);
-    if (command.is_write() || command.op == kv::Op::Version || command.op == kv::Op::IfVersion)
-        return;
+    const bool may_read = !command.is_write() || kv::runs_script(command);
+    if (!may_read || command.op == kv::Op::Version || command.op == kv::Op::IfVersion) return;
     for (const Bytes& key : command.keys)
         table_.remember(client_.id, key);
 }
@@ -232,9 +236,9 @@ void Tracker::hold(std::optional<std::vector<Bytes>> keys) {
 
 // A command that blocks is the last one that was read, and it reads nothing into a cache.
 void Tracker::write_due() {
-    const Pending* front = client_.replies.front_pending();
-    for (; !held_.empty() &&
-           (held_.front().behind <= client_.replies.first() || (front && front->blocks()));
+    const Replies& replies = client_.replies;
+    const bool only_waits = client_.wait && client_.wait->is_resting() && replies.size() == 1;
+    for (; !held_.empty() && (only_waits || held_.front().behind <= replies.first());
          held_.pop_front())
         write(held_.front());
     if (held_.empty()) held_bytes_ = 0;

@@ -15,7 +15,7 @@ public:
     struct Options {
         uint64_t redirect = 0;  // the id of the connection that receives the invalidations, or 0
         bool broadcast = false, opt_in = false, opt_out = false, no_loop = false;
-        std::set<Bytes> prefixes{};
+        std::vector<Bytes> prefixes{};
     };
 
     explicit Tracker(Client& client);

@@ -16,7 +16,7 @@ void TrackingTable::add(uint64_t client, Cache& cache) {
                               static_cast<feed::Listener&>(*this));
 }
 
-void TrackingTable::remove(uint64_t client, const std::set<Bytes>& prefixes) {
+void TrackingTable::remove(uint64_t client, const std::vector<Bytes>& prefixes) {
     for (const Bytes& prefix : prefixes) {
         const feed::Filter filter{feed::Filter::Kind::Prefix, prefix};
         Clients& clients = prefixes_[filter];

@@ -32,7 +32,7 @@ public:
 
     // Requires: the gateway has a subscription channel. `client` is the id of the connection.
     void add(uint64_t client, Cache& cache);
-    void remove(uint64_t client, const std::set<Bytes>& prefixes);
+    void remove(uint64_t client, const std::vector<Bytes>& prefixes);
     bool is_open() const { return subscription_ && subscription_->is_open(); }
     void remember(uint64_t client, const Bytes& key);
     void add_prefix(uint64_t client, const Bytes& prefix);

@@ -36,6 +36,8 @@ public:
     // Ends it with this reply, or with that of a time-out. Returns false if that is not possible
     // now. May destroy this object.
     virtual bool unblock(std::optional<kv::Reply> reply) = 0;
+    // False while the store owes it an answer.
+    virtual bool is_resting() const { return true; }
 
 protected:
     ~Blocked() = default;

@@ -65,19 +65,20 @@ void Publisher::propose(LogIndex entry, feed::Events events) {
 }
 
 void Publisher::run() {
-    const LogIndex applied = applier_.applied().index;
-    for (; !proposed_.empty() && proposed_.front().first <= applied; proposed_.pop_front())
+    if (streams_.empty() && proposed_.empty() && replays_.empty()) return;
+    const LogIndex commit = group_.core->commit();
+    for (; !proposed_.empty() && proposed_.front().first <= commit; proposed_.pop_front())
         for (auto& [gateway, stream] : streams_)
             for (const feed::Event& event : proposed_.front().second)
                 add(stream, event);
     for (auto it = streams_.begin(); it != streams_.end();) {
         Stream& stream = it->second;
         const uint64_t confirmed = stream.update.confirmed;
-        for (auto& open = stream.unconfirmed; !open.empty() && open.front().second <= applied;
+        for (auto& open = stream.unconfirmed; !open.empty() && open.front().second <= commit;
              open.pop_front())
             stream.update.confirmed = open.front().first;
         const bool has_news = stream.update.confirmed != confirmed || stream.update_bytes > 0;
-        if (has_news) send_update(stream, feed::Position::behind(applied));
+        if (has_news) send_update(stream, feed::Position::behind(commit));
         if (!has_news || group_.parts.host.has_room(stream.origin)) {
             ++it;
             continue;
@@ -135,9 +136,10 @@ void Publisher::lose() {
 std::optional<feed::Replayed> Publisher::without_reading(const feed::Replay& replay) const {
     using Status = feed::Replayed::Status;
     const AppliedHistory& history = applier_.history();
-    if (replay.from.entry > history.last_change())
+    const bool is_applied = feed::Position::behind(applier_.applied().index) >= replay.until;
+    if (is_applied && replay.from.entry > history.last_change())
         return feed::Replayed{replay.ticket, Status::Done, replay.until};
-    if (history.state().has(replay.from)) return std::nullopt;
+    if (!is_applied || history.state().has(replay.from)) return std::nullopt;
     return feed::Replayed{replay.ticket,
                           history.state().is_on() ? Status::Compacted : Status::NoHistory};
 }
@@ -149,7 +151,8 @@ void Publisher::start_replays() {
         if (stream == streams_.end() || stream->second.id != asked.stream) continue;
         if (auto known = without_reading(asked.replay)) {
             answer(asked, std::move(*known));
-        } else if (reading_ < kReadingMax && asked.replay.from.entry <= applier_.in_engine()) {
+        } else if (reading_ < kReadingMax && applier_.history().state().has(asked.replay.from) &&
+                   asked.replay.from.entry <= applier_.in_engine()) {
             ++reading_;
             group_.scope.spawn("replica.replay", read_history(std::move(asked)));
         } else {
@@ -171,7 +174,7 @@ port::Task<> Publisher::read_history(Asked asked) {
     if (!records) co_return group_.stop("the engine cannot read its history", records.error());
     group_.wake();
     // The oldest records may have been deleted meanwhile.
-    if (auto known = without_reading(replay)) co_return answer(asked, std::move(*known));
+    if (!applier_.history().state().has(replay.from)) co_return replays_.push_back(asked);
     const bool is_cut = kReplayStep.reached_by(*records);
     const auto end = feed::Position::behind(is_cut ? feed::entry_of(records->back().key) : last);
     feed::Replayed replayed{replay.ticket, feed::Replayed::Status::Done,

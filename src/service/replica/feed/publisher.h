@@ -1,6 +1,6 @@
 // service/replica/feed/publisher.h: the leader's side of the subscription channel. It sends the
-// events of its own entries to the gateways that want them, once these entries are applied.
-// 1. A filter is confirmed when all entries that were proposed before it came are applied. Later
+// events of its own entries to the gateways that want them, once these entries are committed.
+// 1. A filter is confirmed when all entries that were proposed before it came are committed. Later
 //    entries were evaluated with their events, so the stream misses none from there on.
 // 2. A stream ends with the leadership, when its gateway does not read, and when it falls silent.
 #pragma once
@@ -21,7 +21,7 @@ public:
     void receive(NodeId node, const Origin& from, feed::Message message);
     bool has_streams() const { return !streams_.empty(); }
     void propose(LogIndex entry, feed::Events events);
-    // Sends what is applied.
+    // Sends what is committed.
     void run();
     void tick();
     void lose();
