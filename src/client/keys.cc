@@ -34,27 +34,27 @@ std::expected<resp::Value, int> ask_read(RedisDoors& doors, const RespClient::Co
 }
 
 KeyScan::KeyScan(RedisDoors& doors, std::string prefix, bool values)
-    : doors_(doors), prefix_(std::move(prefix)), values_(values) {}
+    : link_(doors), prefix_(std::move(prefix)), values_(values) {}
 
-std::unexpected<int> KeyScan::refused(const resp::Value& error) {
-    trouble_ = error.text.str();
+std::unexpected<int> ReadLink::refused(const resp::Value& error) {
+    trouble = error.text.str();
     return std::unexpected(exit_code_of(error));
 }
 
-std::expected<std::vector<resp::Value>, int> KeyScan::ask(
+std::expected<std::vector<resp::Value>, int> ReadLink::ask(
     const std::vector<RespClient::Command>& all) {
     for (size_t tried = 0;; ++tried) {
         if (!client_) {
             auto entered = doors_.enter(true);
             if (!entered) {
-                trouble_ = "no node could be reached";
+                trouble = "no node could be reached";
                 return std::unexpected(entered.error());
             }
             client_ = std::move(*entered);
         }
         auto answers = client_->call_all(all);
         if (answers) return std::move(*answers);
-        trouble_ = answers.error().context;
+        trouble = answers.error().context;
         client_.reset();
         doors_.pass_on();
         if (tried >= doors_.addresses().size()) return std::unexpected(kUnreachable);
@@ -64,12 +64,12 @@ std::expected<std::vector<resp::Value>, int> KeyScan::ask(
 std::expected<KeyScan::Page, int> KeyScan::next() {
     RespClient::Command scan = {"SCAN", cursor_, "COUNT", kKeysOfAPage};
     if (!prefix_.empty()) scan.insert(scan.end(), {"MATCH", pattern_of(prefix_)});
-    auto answers = ask({scan});
+    auto answers = link_.ask({scan});
     if (!answers) return std::unexpected(answers.error());
     const resp::Value& answer = answers->front();
-    if (answer.is_error()) return refused(answer);
+    if (answer.is_error()) return link_.refused(answer);
     if (answer.items.size() != 2) {
-        trouble_ = "unexpected answer to SCAN: " + answer.describe();
+        link_.trouble = "unexpected answer to SCAN: " + answer.describe();
         return std::unexpected(kFailed);
     }
     cursor_ = answer.items[0].text.str();
@@ -87,7 +87,7 @@ std::expected<KeyScan::Page, int> KeyScan::with_values(const std::vector<resp::V
         std::vector<RespClient::Command> commands;
         for (size_t i = from; i < std::min(keys.size(), from + kValuesAtOnce); ++i)
             commands.push_back({"GET", keys[i].text.str()});
-        const auto answers = ask(commands);
+        const auto answers = link_.ask(commands);
         if (!answers) return std::unexpected(answers.error());
         for (size_t i = 0; i < answers->size(); ++i) {
             const resp::Value& value = (*answers)[i];
@@ -95,7 +95,7 @@ std::expected<KeyScan::Page, int> KeyScan::with_values(const std::vector<resp::V
                 page.emplace_back(commands[i][1], std::string(kNoString));
                 continue;
             }
-            if (value.is_error()) return refused(value);
+            if (value.is_error()) return link_.refused(value);
             if (!value.is_null()) page.emplace_back(commands[i][1], value.text.str());
         }
     }

@@ -18,6 +18,23 @@ namespace asterias::app {
 std::expected<resp::Value, int> ask_read(RedisDoors& doors, const RespClient::Command& command,
                                          const Caller& caller);
 
+// A connection for commands that change nothing, which moves to the next node when it is lost.
+// Nothing is printed.
+class ReadLink {
+public:
+    explicit ReadLink(RedisDoors& doors) : doors_(doors) {}
+
+    // An error of the server is a value. Errors, of both: the exit code; the reason is in trouble.
+    std::expected<std::vector<resp::Value>, int> ask(const std::vector<RespClient::Command>& all);
+    std::unexpected<int> refused(const resp::Value& error);
+
+    std::string trouble;
+
+private:
+    RedisDoors& doors_;
+    std::optional<RespClient> client_;
+};
+
 // All keys with a prefix, a page at a time, in the order of SCAN: not as of one moment. Nothing is
 // said aloud: enter the doors once before, so that a password is asked for.
 class KeyScan {
@@ -29,20 +46,16 @@ public:
     // Error: the exit code; why is in trouble().
     std::expected<Page, int> next();
     bool ended() const { return ended_; }
-    const std::string& trouble() const { return trouble_; }
+    const std::string& trouble() const { return link_.trouble; }
 
 private:
-    std::expected<std::vector<resp::Value>, int> ask(const std::vector<RespClient::Command>& all);
     std::expected<Page, int> with_values(const std::vector<resp::Value>& keys);
-    std::unexpected<int> refused(const resp::Value& error);
 
-    RedisDoors& doors_;
+    ReadLink link_;
     const std::string prefix_;
     const bool values_;
-    std::optional<RespClient> client_;
     std::string cursor_ = "0";
     bool ended_ = false;
-    std::string trouble_;
 };
 
 // Stands for the value of a key that holds a hash, a list or another collection.

@@ -12,10 +12,6 @@ LINE = re.compile(r"^\[(ok|err|skip|ignore|exception|TIMEOUT)\]: (.*)$")
 ENDED = re.compile(r" in tests/\S+\.tcl$")
 UNDER_WAY = re.compile(r"=> \(IN PROGRESS\) (.*)$", re.M)
 
-# The suite sends FUNCTION FLUSH before every unit, also where no function is used: there are none
-# here, so the error of a server without scripting must not end the unit.
-FLUSH = "    r function flush\n"
-
 # The units for collections choose encodings of Redis by CONFIG SET, and say how it saves,
 # mostly outside of any test. Asterias has no such settings, so these commands are not sent.
 SEND = "proc r {args} {\n"
@@ -26,7 +22,7 @@ UNLESS_SETTING = "    if {[regexp {%s} [lrange $args 0 3]]} {return OK}\n" % SET
 
 
 class Suite:
-    """A copy of the checkout's tests, changed in those two places; gone with the context."""
+    """A copy of the checkout's tests, changed in that place; gone with the context."""
 
     def __init__(self, checkout):
         self.checkout = pathlib.Path(checkout)
@@ -39,7 +35,6 @@ class Suite:
         for client in ("redis-cli", "redis-benchmark"):
             if found := shutil.which(client):
                 (self.root / "src" / client).symlink_to(found)
-        self.change("tests/support/server.tcl", FLUSH, "    catch {r function flush}\n")
         self.change("tests/test_helper.tcl", SEND, SEND + UNLESS_SETTING)
         return self
 

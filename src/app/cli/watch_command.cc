@@ -51,7 +51,7 @@ public:
         if (auto client = doors_.enter(); !client) return client.error();
         begun_ = SteadyClock::now();
         auto first = begin_anew();
-        if (!first) return caller_.fail(first.error(), trouble_);
+        if (!first) return caller_.fail(first.error(), link_.trouble);
         say_how();
         seen_ = std::move(*first);
         for (const auto& [key, value] : seen_)
@@ -65,10 +65,10 @@ public:
             if (done) {
                 heard = SteadyClock::now();
             } else if (done.error() == kRefused || SteadyClock::now() - heard > kWatchSilence) {
-                return caller_.fail(done.error(), trouble_);
+                return caller_.fail(done.error(), link_.trouble);
             } else {
-                if (std::exchange(told_, trouble_) != trouble_)
-                    caller_.tell(trouble_ + "; trying again");
+                if (std::exchange(told_, link_.trouble) != link_.trouble)
+                    caller_.tell(link_.trouble + "; trying again");
                 std::this_thread::sleep_for(kWatchRetry);
             }
         }
@@ -85,27 +85,10 @@ private:
     bool has_count() const { return options_.count && changes_ >= options_.count; }
     bool enough() const { return has_count() || seconds_left() <= 0; }
 
-    // An error of the server is a value.
     std::expected<resp::Value, int> ask(const RespClient::Command& command) {
-        if (!client_) {
-            auto entered = doors_.enter(true);
-            if (!entered) {
-                trouble_ = "no node could be reached";
-                return std::unexpected(entered.error());
-            }
-            client_ = std::move(*entered);
-        }
-        auto answer = client_->call(command);
-        if (answer) return std::move(*answer);
-        trouble_ = answer.error().context;
-        client_.reset();
-        doors_.pass_on();
-        return std::unexpected(kUnreachable);
-    }
-
-    std::unexpected<int> refused(const resp::Value& error) {
-        trouble_ = error.text.str();
-        return std::unexpected(exit_code_of(error));
+        auto answers = link_.ask({command});
+        if (!answers) return std::unexpected(answers.error());
+        return std::move(answers->front());
     }
 
     std::expected<resp::Value, int> ask_feed() {
@@ -120,7 +103,7 @@ private:
         const auto page = ask_feed();
         if (!page) return std::unexpected(page.error());
         polls_ = page->is_error() && page->text.view().starts_with("ERR");
-        if (page->is_error() && !polls_) return refused(*page);
+        if (page->is_error() && !polls_) return link_.refused(*page);
         if (!polls_) cursor_ = member(*page, "cursor")->text.str();
         return {};
     }
@@ -148,7 +131,7 @@ private:
         const auto page = ask_feed();
         if (!page) return std::unexpected(page.error());
         if (page->is_error()) {
-            if (!page->text.view().starts_with("COMPACTED")) return refused(*page);
+            if (!page->text.view().starts_with("COMPACTED")) return link_.refused(*page);
             caller_.tell("some changes were missed, so the keys are read again");
             cursor_.clear();
             return {};
@@ -174,7 +157,7 @@ private:
             // The feed leaves out a long value. If the key has changed again, an event follows.
             const auto now = ask({"MGET", key->text.str()});
             if (!now) return std::unexpected(now.error());
-            if (now->is_error()) return refused(*now);
+            if (now->is_error()) return link_.refused(*now);
             if (!now->items[0].is_null()) change(key->text.str(), now->items[0].text.str());
         }
         return {};
@@ -194,13 +177,13 @@ private:
             while (!scan.ended()) {
                 const auto page = scan.next();
                 if (!page) {
-                    trouble_ = scan.trouble();
+                    link_.trouble = scan.trouble();
                     return std::unexpected(page.error());
                 }
                 for (const auto& [key, value] : *page)
                     found.emplace(key, *value);
                 if (found.size() <= kKeysMost) continue;
-                trouble_ =
+                link_.trouble =
                     "more than " + std::to_string(kKeysMost) +
                     " keys have this prefix, and the command reads them all. Use a longer one";
                 return std::unexpected(kRefused);
@@ -209,7 +192,7 @@ private:
         }
         const auto answer = ask({"GET", options_.key});
         if (!answer) return std::unexpected(answer.error());
-        if (answer->is_error()) return refused(*answer);
+        if (answer->is_error()) return link_.refused(*answer);
         if (!answer->is_null()) found.emplace(options_.key, answer->text.str());
         return found;
     }
@@ -241,13 +224,13 @@ private:
     const KvOptions& options_;
     const Caller& caller_;
     RedisDoors doors_;
-    std::optional<RespClient> client_;
+    ReadLink link_{doors_};
     Seen seen_;
     std::string cursor_;  // empty: the keys have to be read
     bool polls_ = false;
     SteadyClock::time_point begun_;
     uint64_t changes_ = 0;
-    std::string trouble_, told_;
+    std::string told_;
 };
 
 }  // namespace

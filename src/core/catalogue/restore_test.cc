@@ -217,6 +217,7 @@ TEST(Items, EverySpaceOfAGroupIsBackedUpOrFollowsFromTheOthers) {
     using enum kv::Space;
     std::vector<kv::Space> known = kv::element_spaces();
     known.insert(known.end(), {Data, Requests, Scripts, Tracked, Garbage, KeySample, Deadlines});
+    known.push_back(History);  // its cursors mean nothing after a restore
     for (const Bytes& prefix : kv::content_prefixes(kPlace.group, kPlace.keyspace))
         EXPECT_EQ(std::ranges::count(known, static_cast<kv::Space>(prefix[0])), 1) << prefix[0];
 }

@@ -2,7 +2,8 @@
 // 1. Each key whose record is written has exactly one event Put or Delete, unless all its notices
 //    have an empty name.
 // 2. A flush comes first, as it does among the writes.
-// 3. The events take kCommandEventsBytesMax at most. If the keys alone take more, there is one Overflow.
+// 3. The events take kCommandEventsBytesMax at most. Values go first, then steps. If the keys
+//    alone take more, there is one Overflow.
 #pragma once
 
 #include "core/feed/event.h"

@@ -27,7 +27,7 @@ Encoding encoding_for_deadlines(std::string_view option) {
 const char* readers_of(uint16_t version) {
     if (version == rdb::kRedis5) return "Redis from 5.0 on and Valkey can load it.";
     if (version == rdb::kRedis7)
-        return "It has streams, so Redis from 7.0 on and Valkey can load it.";
+        return "It has streams or functions, so Redis from 7.0 on and Valkey can load it.";
     if (version == rdb::kValkey9) return "Valkey from 9.0 on can load it.";
     return "Fields of hashes have deadlines, so Redis can load it from 7.4 on. For other servers, "
            "see --field-deadlines.";
@@ -53,6 +53,7 @@ private:
     Result<> write_large(const KeyName& name, const Fetched& found, int attempt);
     Result<Parts> write_parts(const std::string& key, const Fetched& found, Encoding encoding);
     Result<uint64_t> extend_checksum(uint64_t from, uint64_t crc);
+    Result<> write_libraries();
     Result<> checkpoint();
     Result<> finish();
 
@@ -244,7 +245,22 @@ Result<Parts> Export::write_parts(const std::string& key, const Fetched& found, 
     return parts;
 }
 
+// An earlier version has no functions, and refuses the command.
+Result<> Export::write_libraries() {
+    const auto stored = TRY(link_.ask({"FUNCTION", "LIST", "WITHCODE"}));
+    if (stored.is_error() && !stored.text.view().contains("not supported") &&
+        !stored.text.view().contains("upgrade finalize"))
+        return refusal(stored);
+    for (const resp::Value& library : stored.items) {
+        version_ = std::max(version_, rdb::kRedis7);
+        file_.tail().u8(std::to_underlying(rdb::Opcode::Functions));
+        rdb::write_string(file_.tail(), library.items.back().text.view());
+    }
+    return {};
+}
+
 Result<> Export::finish() {
+    TRY(write_libraries());
     file_.tail().u8(std::to_underlying(rdb::Opcode::End));
     wire::Writer header;
     rdb::write_header(header, version_);
