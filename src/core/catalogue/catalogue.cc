@@ -145,6 +145,26 @@ Result<Catalogue> with(const Catalogue& catalogue, std::string_view name, Settin
     return next;
 }
 
+Bytes Catalogue::section(Section which) const {
+    const auto found = sections.find(which);
+    return found == sections.end() ? Bytes() : found->second;
+}
+
+Result<Catalogue> with_section(const Catalogue& catalogue, Section which, Bytes bytes) {
+    if (catalogue.section(which) == bytes) return catalogue;
+    if (catalogue.level < kv::Level::Sections)
+        return fail(Errc::Conflict,
+                    "this cluster was upgraded, and the earlier version could not read this. Run "
+                    "asterias upgrade finalize first");
+    Catalogue next = catalogue;
+    ++next.generation;
+    if (bytes.empty())
+        next.sections.erase(which);
+    else
+        next.sections[which] = std::move(bytes);
+    return next;
+}
+
 Catalogue released(const Catalogue& catalogue, kv::Level level) {
     Catalogue next = changed(catalogue);
     next.level = std::max(level, catalogue.level);

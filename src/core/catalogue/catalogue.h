@@ -114,6 +114,11 @@ struct Member {
 // Values by name, for all nodes. Only the program above the node knows what they mean.
 using ClusterSettings = std::map<std::string, std::string>;
 
+// Parts of the catalogue whose bytes only the module of that subject reads. Every node has them on
+// its disk, so they serve without a quorum. The values are tags of the format.
+enum class Section : uint8_t { Users = 2, Trust = 3, Recovery = 4, Scrub = 5 };
+inline constexpr Section kLastSection = Section::Scrub;
+
 struct Catalogue {
     uint64_t generation = 1;
     KeyspaceId next;                       // the number of the next keyspace
@@ -126,8 +131,10 @@ struct Catalogue {
     uint32_t system_copies = 0;
     bool system_pinned = false;
     ClusterSettings settings{};
+    std::map<Section, Bytes> sections{};  // none is empty
     bool operator==(const Catalogue&) const = default;
 
+    Bytes section(Section which) const;  // empty if there is none
     const Member* find(NodeId node) const;
     bool has_removed(NodeId node) const { return node && node < next_node && !find(node); }
     const Keyspace* find(std::string_view name) const;
@@ -174,6 +181,8 @@ struct Wish {
 Result<Catalogue> with(const Catalogue& catalogue, const Wish& wish);
 // Errors: NotFound, Conflict (the level does not allow them yet).
 Result<Catalogue> with(const Catalogue& catalogue, std::string_view name, Settings settings);
+// Empty bytes remove the section. Errors: Conflict (the level does not allow sections yet).
+Result<Catalogue> with_section(const Catalogue& catalogue, Section which, Bytes bytes);
 // Every node knows that level.
 Catalogue released(const Catalogue& catalogue, kv::Level level);
 Result<Catalogue> without(const Catalogue& catalogue, std::string_view name, bool force);

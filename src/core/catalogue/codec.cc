@@ -61,18 +61,23 @@ bool read_settings(wire::Reader& reader, Settings& settings) {
     return fields.ok();
 }
 
-Result<kv::Level> read_level(const Bytes& rest) {
+Result<void> read_rest(const Bytes& rest, Catalogue& c) {
     wire::Fields fields(rest);
     uint64_t level = 0;
-    while (fields.next())
-        if (fields.id() == kLevel) level = fields.number();
+    while (fields.next()) {
+        if (fields.id() == kLevel)
+            level = fields.number();
+        else if (fields.id() > kLevel && fields.id() <= static_cast<uint32_t>(kLastSection))
+            c.sections[static_cast<Section>(fields.id())] = fields.body();
+    }
     if (!fields.ok() || level <= static_cast<uint64_t>(kv::Level::Strings))
         return fail(Errc::Corrupt, "catalogue");
     if (level > static_cast<uint64_t>(kv::kNewestLevel))
         return fail(Errc::Unsupported,
                     "a newer version of asterias was released for this cluster (asterias upgrade "
                     "finalize). Start this node with that version");
-    return static_cast<kv::Level>(level);
+    c.level = static_cast<kv::Level>(level);
+    return {};
 }
 
 Keyspace read_keyspace(wire::Reader& reader, uint8_t format) {
@@ -162,6 +167,8 @@ Bytes encode(const Catalogue& c) {
     if (format == kCodecFormat) {
         wire::Writer rest;
         wire::field(rest, kLevel, static_cast<uint64_t>(c.level));
+        for (const auto& [which, bytes] : c.sections)
+            wire::field(rest, static_cast<uint32_t>(which), bytes.view());
         out.bytes(rest.take().view());
         write_nodes(out, c);
     }
@@ -188,9 +195,8 @@ Result<Catalogue> decode_catalogue(const Bytes& bytes) {
         c.refusals.push_back(std::move(r));
     }
     if (format != kFirstFormat && reader.ok()) {
-        const auto level = read_level(reader.bytes());
-        if (!level) return std::unexpected(level.error());
-        c.level = *level;
+        const auto rest = read_rest(reader.bytes(), c);
+        if (!rest) return std::unexpected(rest.error());
     }
     if (format == kCodecFormat) read_nodes(reader, c);
     if (!reader.ok() || !reader.at_end() || !plausible(c)) return fail(Errc::Corrupt, "catalogue");

@@ -15,7 +15,9 @@ enum class Level : uint8_t {
     Overtaking = 3,
     // Effects name their commands, for waits and the feed; streams, scripts, and commands on bits.
     Feed = 4,
+    // Sections of the catalogue: stored users, the certificate authority, recovery and scrubbing.
+    Sections = 5,
 };
-inline constexpr Level kNewestLevel = Level::Feed;
+inline constexpr Level kNewestLevel = Level::Sections;
 
 }  // namespace asterias::kv
