@@ -56,6 +56,25 @@ TEST_F(Lua, EveryWayToWorkForEverIsCounted) {
     EXPECT_EQ(text("return 'still usable' .. (''):rep(2^40)"), "still usable");
 }
 
+TEST_F(Lua, AFunctionInCPaysForItsArguments) {
+    const std::string many = "local s, t = ('0'):rep(1e4), {} for i = 1, 200 do t[i] = s end ";
+    for (const std::string call :
+         {"math.max(", "math.min(", "bit.bor(", "string.char(", "string.format(('%d'):rep(200), ",
+          "struct.pack(('b'):rep(200), ", "pcall(math.max, ",
+          "coroutine.wrap(function(...) math.max(...) end)("})
+        EXPECT_THROW(run(many + call + "unpack(t))"), TestHost::Tired) << call;
+    EXPECT_THROW(run("local s, t = ('0'):rep(1e4) .. 10, {} for i = 1, 5000 do t['k' .. i] = s end "
+                     "table.foreach(t, tonumber)"),
+                 TestHost::Tired);
+    EXPECT_EQ(text("local s = ('0'):rep(1e5) for i = 1, 1000 do s:byte(i) end return 'cheap'"),
+              "cheap");
+}
+
+TEST_F(Lua, GarbageIsCollectedBeforeTheLimit) {
+    EXPECT_EQ(why_aborted("local s = ('a'):rep(3e7) for i = 1, 20 do local x = s .. i end"),
+              "it was not");
+}
+
 TEST_F(Lua, NoProtectedCallCatchesAnExceptionOfTheHost) {
     for (const std::string call :
          {"pcall(f)", "xpcall(f, tostring)", "coroutine.resume(coroutine.create(f))",
@@ -69,6 +88,8 @@ TEST_F(Lua, MemoryIsBounded) {
     for (const char* script :
          {"local s = 'x' while true do s = s .. s end", "return pcall(string.rep, 'x', 2^31)",
           "local s, t = ('x'):rep(2^20), {} while 1 do pcall(function() t[#t+1] = s .. #t end) end",
+          "local s = ('x'):rep(2e7) local function f(n) string.gsub('ab', '.', function(c) "
+          "if c == 'a' then return s end assert(n > 0) f(n - 1) end) end f(20)",
           "table.insert({}, -2^31, 1)"})
         EXPECT_EQ(why_aborted(script), kOutOfMemory) << script;
     EXPECT_EQ(text("return 'still usable'"), "still usable");

@@ -1,4 +1,4 @@
-// The budgets of a Lua state: its allocator and its count hook.
+// The budgets of a Lua state: its allocator, and its hook for instructions and calls.
 #include <algorithm>
 #include <cstdlib>
 #include <utility>
@@ -9,7 +9,7 @@
 namespace asterias::lua {
 namespace {
 
-constexpr uint64_t kInstructionWork = 4;
+constexpr uint64_t kInstructionWork = 4, kDigitWork = 16, kDearestArgumentWorkMost = 512;
 constexpr uint64_t kAllocatedBetweenReports = 256 * 1024;
 
 // One instruction may compare two long strings, or walk a large table. So the more memory a script
@@ -17,18 +17,60 @@ constexpr uint64_t kAllocatedBetweenReports = 256 * 1024;
 int interval_for(const Machine& machine) {
     const size_t by_block = (size_t{1} << 24) / (machine.largest_block + 1);
     const size_t by_total = (size_t{1} << 30) / (machine.used + 1);
-    return static_cast<int>(std::clamp<size_t>(std::min(by_block, by_total), 8, 1000));
+    return static_cast<int>(std::clamp<size_t>(std::min(by_block, by_total), 2, 1000));
 }
 
-void on_instructions(lua_State* lua, lua_Debug*) {
+size_t room_of(const Machine& machine) {
+    return kScriptMemoryMax - std::min(machine.used, kScriptMemoryMax);
+}
+
+// Lua lets its memory double between collections, and cannot collect when an allocation fails.
+void collect_near_the_limit(lua_State* lua, Machine& machine) {
+    if (machine.used < machine.collects_at) return;
+    lua_gc(lua, LUA_GCCOLLECT, 0);
+    machine.collects_at = machine.used + std::max(room_of(machine) / 4, kScriptMemoryMax / 64);
+    spend(lua, machine.used);
+}
+
+void on_instructions(lua_State* lua) {
     Machine& machine = machine_of(lua);
     machine.unreported += kInstructionWork * static_cast<uint64_t>(machine.interval);
     if (!machine.settle()) leave_if_stopped(lua);
+    collect_near_the_limit(lua, machine);
+}
+
+// The most that it costs to read the string. strtod() is slow, but most texts end it at once.
+uint64_t work_of_reading(std::string_view text) {
+    constexpr std::string_view kBeginsNumber = "0123456789+-.iInN \t\n\v\f\r";
+    return text.size() * (!text.empty() && kBeginsNumber.contains(text[0]) ? kDigitWork : 1);
+}
+
+// A function in C may convert each of its arguments to a number, and cannot be ended meanwhile, so
+// it pays in advance. The dearest argument is nearly free, because s:byte(i) reads little of it.
+// For that one, and for tables, the call counts as an instruction does: see interval_for(). This
+// also holds where no instruction runs between the calls, as in table.foreach(t, tonumber).
+void on_call(lua_State* lua, lua_Debug* frame) {
+    lua_getinfo(lua, "f", frame);
+    const bool is_in_c = lua_iscfunction(lua, -1);
+    lua_pop(lua, 1);
+    if (!is_in_c) return;
+    uint64_t work = kWorkBetweenReports / static_cast<uint64_t>(machine_of(lua).interval);
+    uint64_t dearest = 0;
+    for (int i = lua_gettop(lua); i > 0; --i) {
+        const uint64_t one = lua_type(lua, i) == LUA_TSTRING ? work_of_reading(text_at(lua, i)) : 0;
+        work += kInstructionWork + one;
+        dearest = std::max(dearest, one);
+    }
+    spend(lua, work - dearest + std::min(dearest, kDearestArgumentWorkMost));
+}
+
+void on_event(lua_State* lua, lua_Debug* frame) {
+    frame->event == LUA_HOOKCOUNT ? on_instructions(lua) : on_call(lua, frame);
 }
 
 bool may_grow(Machine& machine, size_t block, size_t growth) {
     if (machine.stopped) return false;
-    if (growth > kScriptMemoryMax - std::min(machine.used, kScriptMemoryMax)) {
+    if (growth > room_of(machine)) {
         machine.stopped = std::make_exception_ptr(kv::Aborted{kv::Reply::error(kOutOfMemory)});
         return false;
     }
@@ -78,6 +120,7 @@ Machine::~Machine() {
 void Machine::begin(Host& of_script) {
     host = &of_script;
     unreported = 0;
+    collects_at = kScriptMemoryMax / 4;
     // Only the variables of libraries and the constants of scripts outlive a call.
     if (libraries.empty()) largest_block = largest_source;
     if (settings.objects_named > 0) {
@@ -103,7 +146,7 @@ bool Machine::settle() noexcept {
 void Machine::watch(lua_State* thread) {
     running = thread;
     interval = interval_for(*this);
-    lua_sethook(thread, on_instructions, LUA_MASKCOUNT, interval);
+    lua_sethook(thread, on_event, LUA_MASKCOUNT | LUA_MASKCALL, interval);
 }
 
 void fail_with(lua_State* lua, std::string_view text) {
@@ -152,8 +195,11 @@ void set_functions(lua_State* lua, std::initializer_list<luaL_Reg> functions) {
 
 // Lua needs as much again to take the string.
 void Text::make_room(size_t bytes) {
-    if (bytes > kScriptMemoryMax / 2 - text_.size()) abort_script(lua_, kOutOfMemory);
+    Machine& machine = machine_of(lua_);
+    if (bytes > std::min(kScriptMemoryMax / 2 - text_.size(), room_of(machine)))
+        abort_script(lua_, kOutOfMemory);
     spend(lua_, 8 + bytes);
+    machine.used += bytes;
 }
 
 void Text::add_number(uint64_t number, size_t bytes, bool big_endian) {

@@ -49,7 +49,8 @@ struct Machine {
     std::exception_ptr stopped;  // why the script has to end
     uint64_t unreported = 0;     // work
     size_t used = 0, largest_block = 0, largest_source = 0;
-    int interval = 0;  // instructions between two reports
+    size_t collects_at = 0;  // of `used`, which includes every Text
+    int interval = 0;        // instructions between two reports
 
     // References into the registry. Scripts see the globals only through a read-only view.
     int globals = LUA_NOREF, script_view = LUA_NOREF, library_view = LUA_NOREF;
@@ -77,11 +78,11 @@ inline Machine& machine_of(lua_State* lua) {
 // A function that catches errors of Lua calls this afterwards.
 void leave_if_stopped(lua_State* lua);
 
+inline constexpr uint64_t kWorkBetweenReports = 4096;
 inline void spend(lua_State* lua, uint64_t work) {
-    constexpr uint64_t kReportedFrom = 4096;
     Machine& machine = machine_of(lua);
     machine.unreported += work;
-    if (machine.unreported >= kReportedFrom && !machine.settle()) leave_if_stopped(lua);
+    if (machine.unreported >= kWorkBetweenReports && !machine.settle()) leave_if_stopped(lua);
 }
 
 // Lua would catch an exception of the host, and take it for an error that pcall may handle.
@@ -120,10 +121,12 @@ int push_field(lua_State* lua, int table, const char* name);
 // Of the table on top of the stack.
 void set_functions(lua_State* lua, std::initializer_list<luaL_Reg> functions);
 
-// A string that a library builds. It counts as work, and is bounded like the memory of Lua.
+// A string that a library builds. It counts as work, and as memory of the script.
 class Text {
 public:
     explicit Text(lua_State* lua) : lua_(lua) {}
+    ~Text() { machine_of(lua_).used -= text_.size(); }
+    Text(const Text&) = delete;
 
     void add(std::string_view more) {
         make_room(more.size());

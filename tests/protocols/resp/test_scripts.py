@@ -96,6 +96,11 @@ def test_a_script_that_never_ends_leaves_nothing_and_causes_no_election(cluster)
         "while true do pcall(function() while true do end end) end",
         "return ('a'):rep(200):find(('a*'):rep(30) .. 'b')",
         "local a = ('\\0'):rep(200000) local b = a .. 'b' while a < b do end",
+        "local s = ('0'):rep(1e5) while true do local n = s + s end",
+        "local s, t = ('0'):rep(1e5), {} for i = 1, 7000 do t[i] = s end "
+        "while true do math.max(unpack(t)) end",
+        "local s, t = ('0'):rep(2e6) .. 10, {} for i = 1, 1e5 do t['k' .. i] = s end "
+        "table.foreach(t, tonumber)",
     ]
     with cluster.followers()[0].resp_client() as client:
         for script in endless:
