@@ -137,6 +137,11 @@ private:
             return {};
         }
         for (const resp::Value& event : member(*page, "events")->items) {
+            // A flush is that of one keyspace, and the keys may be of several.
+            if (!member(event, "key")) {
+                cursor_.clear();
+                return {};
+            }
             if (const Done taken = take(event); !taken) return taken;
             cursor_ = member(event, "cursor")->text.str();
         }
@@ -146,10 +151,7 @@ private:
 
     Done take(const resp::Value& event) {
         const resp::Value *key = member(event, "key"), *type = member(event, "type");
-        if (!key) {
-            for (const auto& [flushed, value] : Seen(seen_))
-                change(flushed, std::nullopt);
-        } else if (const resp::Value* value = member(event, "value")) {
+        if (const resp::Value* value = member(event, "value")) {
             change(key->text.str(), value->text.str());
         } else if (!type || type->text.view() != "string") {
             change(key->text.str(), type ? std::optional(std::string(kNoString)) : std::nullopt);

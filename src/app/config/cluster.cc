@@ -63,7 +63,7 @@ Loaded at_start(Loaded loaded, const catalogue::ClusterSettings& settings) {
 
 bool is_of_one_machine(const Row& row) {
     const std::string_view name = row.name;
-    return row.kind == Kind::Text ||
+    return (row.kind == Kind::Text && !row.normalise) ||
            (std::string_view(row.group) == "Node" && name != "cache" && name != "memtable-mib");
 }
 

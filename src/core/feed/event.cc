@@ -43,7 +43,7 @@ Event read_event(wire::Reader& in) {
     Event event;
     const uint8_t flags = in.u8();
     event.change = static_cast<Change>(flags & kChangeMask);
-    if (event.change > Change::Overflow || flags > (kChangeMask | kHasValue)) in.set_failed();
+    if (event.change > Change::Moved || flags > (kChangeMask | kHasValue)) in.set_failed();
     event.at = read_position(in);
     event.command = read_small(in);
     event.family = static_cast<char>(in.u8());

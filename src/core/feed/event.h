@@ -28,6 +28,7 @@ enum class Change : uint8_t {
     Delete = 2,
     Flush = 3,     // all keys of a database are gone
     Overflow = 4,  // the command changed too many keys to name them
+    Moved = 5,     // the keys with the prefix in `key` go to a keyspace of their own
 };
 
 // The connection that sent a command. All parts are 0 for the leader's own commands.
@@ -56,7 +57,7 @@ struct Event {
 
     // The same for all events of a transaction or script, and rising in the order of the log.
     kv::Revision revision() const { return kv::revision_of(at.entry, command); }
-    bool names_key() const { return change != Change::Flush && change != Change::Overflow; }
+    bool names_key() const { return change < Change::Flush; }
     // No less than write_event() writes.
     size_t bytes() const { return 80 + cause.size() + key.size() + (value ? value->size() : 0); }
     // A copy that does not keep a large frame or entry in memory.

@@ -1,6 +1,6 @@
 // /v1/feed: the changes of a key, a prefix or a keyspace, as one page or as server-sent events.
 // The first page of both is a call of ASTERIAS.FEED, so a wrong cursor has an HTTP status. A stream
-// then takes over the reader of that page.
+// then goes on from the cursor of that page.
 #include "edge/http/calls.h"
 #include "edge/http/events.h"
 
@@ -33,39 +33,55 @@ public:
     void start(Viewer& viewer) override {
         viewer_ = &viewer;
         viewer.send_event(std::exchange(first_, {}));
-        reader_->on_news = [this] {
-            if (std::exchange(is_idle_, false)) timer_.start({}, [this] { send(); });
-        };
+        reader_->on_news = [this] { send_soon(); };
         progress_ = gateway_.now();
-        send();
+        send_soon();
     }
 
 private:
-    void send() {
+    void send_soon() {
+        if (std::exchange(has_turn_, true)) return;
+        gateway_.readers.take_turn(
+            [self = anchor_.weak()] { return self.get() ? self.get()->send() : 0; });
+    }
+
+    // Returns the bytes that it has sent.
+    size_t send() {
+        has_turn_ = false;
         const Instant now = gateway_.now();
         const size_t unsent = viewer_->unsent();
         if (unsent < unsent_ || unsent < kStreamUnsentGoal) progress_ = now;
         std::string text;
-        while (reader_->has_next() && unsent + text.size() < kStreamUnsentGoal)
+        bool has_more = reader_->has_next();
+        for (; has_more && unsent + text.size() < kStreamUnsentGoal; has_more = reader_->has_next())
             text += change_text(gateway_.readers.take_event(*reader_));
         if (!text.empty()) viewer_->send_event(Bytes::copy(text));
         unsent_ = viewer_->unsent();
-        if (const auto gap = reader_->gap()) return end(edge::Readers::error_of(*gap));
-        if (now - progress_ > seconds(kStreamStallSecondsMax)) return end(kTooSlow);
-        is_idle_ = !reader_->has_next();
-        if (is_idle_) return timer_.start(kStreamBeat, [this] { beat(); });
-        const Duration rest = std::clamp(now - progress_, kStreamFirstLook, kStreamLongestLook);
-        timer_.start(text.empty() ? rest : Duration(), [this] { send(); });
+        if (const auto gap = reader_->gap())
+            end(edge::Readers::error_of(*gap));
+        else if (!has_more)
+            timer_.start(kStreamBeat, [this] { beat(); });
+        else if (now - progress_ > seconds(kStreamStallSecondsMax))
+            end(kTooSlow);
+        else if (!text.empty())
+            send_soon();
+        else
+            timer_.start(std::clamp(now - progress_, kStreamFirstLook, kStreamLongestLook),
+                         [this] { send_soon(); });
+        return text.size();
     }
 
     // Proxies close a stream that is silent. An id without data moves only the client's cursor.
     void beat() {
-        viewer_->send_event(Bytes::copy("id: " + gateway_.readers.cursor_of(*reader_) + "\n\n"));
-        timer_.start(kStreamBeat, [this] { beat(); });
+        if (!reader_->has_next())
+            viewer_->send_event(
+                Bytes::copy("id: " + gateway_.readers.cursor_of(*reader_) + "\n\n"));
+        send_soon();
     }
 
     void end(std::string_view why) {
-        is_idle_ = false;
+        has_turn_ = true;  // it takes no further one
+        timer_.cancel();
         viewer_->send_event(Bytes::copy(event_text(
             "error",
             json::Object().add("code", why.substr(0, why.find(' '))).add("detail", why).text())));
@@ -77,10 +93,11 @@ private:
     std::unique_ptr<feed::Reader> reader_;
     Bytes first_;
     Viewer* viewer_ = nullptr;
-    bool is_idle_ = false;
+    bool has_turn_ = false;
     size_t unsent_ = 0;  // at the last look
     Instant progress_;   // when the client last read something, or had little to read
     edge::Timer timer_;
+    edge::Anchor<FeedStream> anchor_{*this};
 };
 
 // Returns the words of ASTERIAS.FEED, or the error.

@@ -33,6 +33,10 @@ public:
     void begin(std::unique_ptr<edge::Steps> steps, Show show) final {
         replies.begin(std::move(steps), show);
     }
+    void ask(uint32_t tag, kv::Command&& command, size_t held) final {
+        if (tracker) tracker->note_reads(command, true);
+        execute(tag, std::move(command), held);
+    }
     void on_outcome(uint32_t tag, execute::Outcome&& outcome) final {
         replies.complete(tag, std::move(outcome.reply), outcome.listing.get());
     }

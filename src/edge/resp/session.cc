@@ -120,14 +120,17 @@ bool Session::shares_refusal(const resp::CommandSpec& spec) const {
 
 void Session::reject(const resp::Request& request, std::string_view text) {
     gateway.recorder.reject(request);
+    if (tracker) tracker->set_caching(false);
     transaction_.refuse_shape(request, text);
 }
 
 void Session::perform(const resp::CommandSpec& spec, resp::Request&& request) {
     notes.begin(spec, request);
     const uint64_t errors = gateway.recorder.errors();
-    // CLIENT CACHING applies to the next command, or to all of a transaction.
+    // CLIENT CACHING applies to the next command, or to all of a transaction. Inside one, a NO
+    // would also apply to the commands before it, so it is not obeyed.
     const bool caches = tracker && spec.id == CommandId::ClientCaching &&
+                        (!transaction_.open() || edge::is(request[2], "yes")) &&
                         Tracker::answer(*this, spec, request).kind == kv::Reply::Kind::Ok;
     dispatch(spec, std::move(request));
     if (tracker && (caches || (!transaction_.open() && spec.container != CommandId::Client)))

@@ -195,9 +195,9 @@ void Tracker::describe(edge::Client::Details& details) const {
 
 // ------------------------------------------------------------------------------- keys
 
-void Tracker::note_reads(const kv::Command& command) {
-    if (options_.broadcast || (options_.opt_in && !caching_) || (options_.opt_out && caching_))
-        return;
+void Tracker::note_reads(const kv::Command& command, bool is_try) {
+    const bool opted_out = (options_.opt_in && !caching_) || (options_.opt_out && caching_);
+    if (options_.broadcast || (opted_out && !is_try)) return;
     remember(command);
     table_.trim();
 }
@@ -216,7 +216,6 @@ void Tracker::invalidate_all() {
 }
 
 void Tracker::on_open() {
-    invalidate_all();
     if (on_slot_) timer_.start({}, [this] { answer_on(); });
 }
 

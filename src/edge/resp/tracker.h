@@ -27,8 +27,9 @@ public:
     static kv::Reply answer(Client& client, const resp::CommandSpec& spec,
                             const resp::Request& request);
 
-    // The command is about to be sent, and has its slot.
-    void note_reads(const kv::Command& command);
+    // The command is about to be sent, and has its slot. CLIENT CACHING may be past for a try of
+    // a blocking command, so that is always tracked.
+    void note_reads(const kv::Command& command, bool is_try = false);
     // Whether CLIENT CACHING applies to the present command or transaction.
     void set_caching(bool caching) { caching_ = caching; }
     // Call it when replies were written.

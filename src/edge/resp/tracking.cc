@@ -98,6 +98,7 @@ void TrackingTable::broadcast() {
 }
 
 void TrackingTable::on_open(KeyspaceId) {
+    invalidate_all();
     if (!is_open()) return;
     for (const auto& [client, cache] : caches_)
         cache->on_open();

@@ -133,7 +133,8 @@ private:
         if (run_.c.op != Op::Call) return name_operation(key);
         const std::string_view name = event_of_call();
         // An empty result only deletes the destination.
-        const bool replaces = name.ends_with("store") || name == "restore";
+        const bool replaces =
+            name.ends_with("store") || name == "bitop" || name.starts_with("georadius");
         if (!key.is_gone() || !replaces) add(key, name);
     }
 

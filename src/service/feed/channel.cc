@@ -56,8 +56,8 @@ bool Subscription::has_history(KeyspaceId keyspace) const {
     return channel_.streams_.at(keyspace).has_history;
 }
 
-void Subscription::replay(KeyspaceId keyspace, Position from, Position until) {
-    channel_.streams_.at(keyspace).link.replays.push_back({id_, from, until});
+void Subscription::replay(KeyspaceId keyspace, Position from, Position until, Done done) {
+    channel_.streams_.at(keyspace).link.replays.push_back({id_, from, until, std::move(done)});
     channel_.changed_.insert(keyspace);
 }
 
@@ -198,14 +198,13 @@ bool Channel::send_changes(Stream& stream) {
 
 bool Channel::send_replays(Stream& stream) {
     Link& link = stream.link;
-    for (; !link.replays.empty() && link.replaying.size() < kReplayingMax &&
-           unread_bytes < kUnreadBytesMax;
+    for (; !link.replays.empty() && link.replaying.size() < kReplayingMax;
          link.replays.pop_front()) {
-        const auto& [id, from, until] = link.replays.front();
-        const auto found = subscriptions_.find(id);
+        const auto found = subscriptions_.find(link.replays.front().subscription);
         if (found == subscriptions_.end()) continue;
-        link.replaying[++last_ticket_] = id;
-        const Replay replay{last_ticket_, found->second->selection_.filter, from, until};
+        const Asked& asked = link.replaying[++last_ticket_] = std::move(link.replays.front());
+        const Replay replay{last_ticket_, found->second->selection_.filter, asked.from,
+                            asked.until};
         if (!outlet_.send_feed(link.target, {stream.group, link.id, replay})) return false;
     }
     return true;
@@ -243,7 +242,8 @@ void Channel::receive(Message message) {
     const auto asked = stream.link.replaying.extract(replayed.ticket);
     if (!asked) return;
     changed_.insert(keyspace);
-    tell({asked.mapped()}, [&](Listener& one) { one.on_replayed(keyspace, std::move(replayed)); });
+    if (subscriptions_.contains(asked.mapped().subscription))
+        asked.mapped().done(std::move(replayed));
 }
 
 void Channel::take(KeyspaceId keyspace, Stream& stream, const Update& update) {

@@ -9,6 +9,7 @@
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <map>
 #include <set>
 #include <unordered_map>
@@ -33,7 +34,6 @@ public:
     virtual void on_lost(KeyspaceId /*keyspace*/) {}
     // Other keyspaces hold the keys now. Some may be open already, without a call of on_open().
     virtual void on_moved() {}
-    virtual void on_replayed(KeyspaceId /*keyspace*/, Replayed /*replayed*/) {}
 
 protected:
     ~Listener() = default;
@@ -68,8 +68,9 @@ public:
     // The listener has received all events before this position.
     Position reached(KeyspaceId keyspace) const;
     bool has_history(KeyspaceId keyspace) const;
-    // The answer is on_replayed(), unless on_lost() comes first.
-    void replay(KeyspaceId keyspace, Position from, Position until);
+    // `done` is called later, unless on_lost() comes first or this subscription ends.
+    using Done = std::function<void(Replayed)>;
+    void replay(KeyspaceId keyspace, Position from, Position until, Done done);
 
 private:
     friend class Channel;
@@ -83,8 +84,6 @@ private:
 class Channel {
 public:
     static constexpr Duration kSilenceMax = seconds(2);
-    // Of the events that the readers of a shard have not taken.
-    static constexpr size_t kUnreadBytesMax = 128 * 1024 * 1024;  // feed-unread-bytes-max
 
     Channel(port::Shard& shard, Outlet& outlet, Registry& registry);
 
@@ -101,8 +100,6 @@ public:
     void flush();
     void tick();
 
-    size_t unread_bytes = 0;  // kept by the readers
-
 private:
     friend class Subscription;
     struct Interest {
@@ -113,6 +110,7 @@ private:
     struct Asked {
         uint64_t subscription;
         Position from, until;
+        Subscription::Done done;
     };
     // What lasts until the stream is lost.
     struct Link {
@@ -122,8 +120,8 @@ private:
         Instant sent_at{}, heard{};
         std::set<Filter> added{}, removed{};  // not sent yet
         std::deque<std::pair<uint64_t, Filter>> unconfirmed{};
-        std::deque<Asked> replays{};               // not sent yet
-        std::map<uint64_t, uint64_t> replaying{};  // subscriptions, by ticket
+        std::deque<Asked> replays{};            // not sent yet
+        std::map<uint64_t, Asked> replaying{};  // by ticket
     };
     struct Stream {
         GroupId group;  // 0 while the keyspace is being created or dropped

@@ -6,159 +6,123 @@
 
 namespace asterias::feed {
 
-Reader::Reader(Channel& channel, Selection selection, uint16_t database, std::optional<Cursor> from)
-    : channel_(channel), subscription_(channel, std::move(selection), *this), database_(database) {
-    for (const KeyspaceId keyspace : subscription_.keyspaces())
-        parts_.push_back({keyspace});
-    if (from && !std::ranges::equal(*from, parts_, {}, &Cursor::value_type::first, &Part::keyspace))
+Reader::Reader(Tails& tails, const Selection& selection, uint16_t database,
+               const std::optional<Cursor>& from)
+    : tails_(tails),
+      tail_(tails.open(selection)),
+      database_(database),
+      places_(tail_->parts().size()) {
+    if (!from) return;
+    if (!std::ranges::equal(*from, tail_->parts(), {}, &Cursor::value_type::first,
+                            &Tail::Part::keyspace))
         gap_ = Gap::Moved;
-    for (size_t i = 0; i < parts_.size() && !gap_; ++i) {
-        parts_[i].has_begun = from.has_value();
-        if (from) parts_[i].filled = (*from)[i].second;
-        if (subscription_.is_open(parts_[i].keyspace)) on_open(parts_[i].keyspace);
+    for (size_t i = 0; i < places_.size() && !gap_; ++i)
+        places_[i].at = (*from)[i].second;
+}
+
+Reader::~Reader() {
+    tail_->forget(on_news);
+    tails_.close(*tail_);
+}
+
+bool Reader::has_next() {
+    is_live_ = false;
+    if (tail_->has_moved() && !gap_) gap_ = Gap::Moved;
+    if (gap_ || places_.empty()) return false;
+    for (size_t i = 0; i < places_.size(); ++i)
+        if (const Tail::Part& part = tail_->parts()[i]; !places_[i].at && part.is_open)
+            places_[i].at = tail_->subscription().reached(part.keyspace);
+    if (std::ranges::all_of(places_, [](const Place& place) { return place.at.has_value(); })) {
+        // The events of one command stay together, and then the next keyspace has its turn.
+        if (const Event* same = first_of(turn_); same && same->revision() == last_) return true;
+        for (size_t left = places_.size(); left > 0 && !gap_; --left) {
+            turn_ = (turn_ + 1) % places_.size();
+            if (first_of(turn_)) return true;
+        }
+        is_live_ = !gap_ && std::ranges::all_of(places_, &Place::is_live);
     }
-}
-
-Reader::~Reader() { release(unread_bytes_); }
-
-bool Reader::has_begun() const { return std::ranges::all_of(parts_, &Part::has_begun); }
-bool Reader::is_live() const { return !gap_ && std::ranges::all_of(parts_, &Part::is_live); }
-
-bool Reader::has_history() const {
-    return std::ranges::all_of(subscription_.keyspaces(),
-                               [this](KeyspaceId one) { return subscription_.has_history(one); });
-}
-
-bool Reader::has_next() const {
-    return has_begun() &&
-           std::ranges::any_of(parts_, [](const Part& part) { return !part.ready.empty(); });
+    tail_->wake(on_news);
+    return false;
 }
 
 std::pair<KeyspaceId, Event> Reader::next() {
-    while (parts_[turn_].ready.empty())
-        turn_ = (turn_ + 1) % parts_.size();
-    Part& part = parts_[turn_];
-    Event event = std::move(part.ready.front());
-    part.ready.pop_front();
-    release(event.bytes());
-    // The events of one command stay together.
-    if (part.ready.empty() || part.ready.front().revision() != event.revision())
-        turn_ = (turn_ + 1) % parts_.size();
-    catch_up(part);
-    return {part.keyspace, std::move(event)};
+    Event event = *first_of(turn_);
+    places_[turn_].at = event.at.next();
+    last_ = event.revision();
+    return {tail_->parts()[turn_].keyspace, std::move(event)};
+}
+
+const Event* Reader::first_of(size_t part) {
+    Place& place = places_[part];
+    place.is_live = false;
+    for (Events& events = place.replayed; !events.empty(); events.pop_back())
+        if (events.back().at >= *place.at && counts(events.back()))
+            return gap_ ? nullptr : &events.back();
+    place.replayed.shrink_to_fit();
+    place.at = std::max(*place.at, place.replayed_until);
+    if (place.refused) gap_ = place.refused;
+    const Tail::Part& tail = tail_->parts()[part];
+    if (gap_ || !tail.is_open) return nullptr;
+    if (place.at >= tail.quiet_from) place.at = std::max(*place.at, tail.quiet_until);
+    if (place.at >= tail.from || MUTANT(feed_ignores_gap)) return first_in_tail(part);
+    if (std::exchange(place.asked, tail.losses) != tail.losses) ask(part);
+    return nullptr;
+}
+
+const Event* Reader::first_in_tail(size_t part) {
+    Place& place = places_[part];
+    const Tail::Part& tail = tail_->parts()[part];
+    const auto position = [](const auto& held) { return held.second.at; };
+    for (auto it = std::ranges::lower_bound(tail.events, *place.at, {}, position);
+         it != tail.events.end(); ++it) {
+        place.at = it->second.at;
+        if (counts(it->second)) return gap_ ? nullptr : &it->second;
+    }
+    place.at = std::max(*place.at, tail_->subscription().reached(tail.keyspace));
+    place.is_live = true;
+    return nullptr;
+}
+
+void Reader::ask(size_t part) {
+    const auto take = [alive = std::weak_ptr(self_), part](Replayed replayed) {
+        const auto self = alive.lock();
+        if (!self) return;
+        Place& place = (*self)->places_[part];
+        place.asked.reset();
+        if (replayed.status == Replayed::Status::Compacted) place.refused = Gap::Compacted;
+        if (replayed.status == Replayed::Status::NoHistory) place.refused = Gap::NoHistory;
+        for (auto it = replayed.events.rbegin(); it != replayed.events.rend(); ++it)
+            place.replayed.push_back(std::move(*it));
+        place.replayed_until = replayed.next;
+        if ((*self)->on_news) (*self)->on_news();
+    };
+    const Tail::Part& tail = tail_->parts()[part];
+    tail_->subscription().replay(tail.keyspace, *places_[part].at, tail.from, take);
+}
+
+bool Reader::counts(const Event& event) {
+    if (event.change == Change::Overflow) gap_ = Gap::Overflow;
+    if (event.change != Change::Moved)
+        return event.database == database_ || event.database == kAllDatabases;
+    const auto& [filter, keyspace] = tail_->subscription().selection();
+    const std::string_view wanted = filter.text.view(), moved = event.key.view();
+    const bool concerns = wanted.starts_with(moved) ||
+                          (filter.kind == Filter::Kind::Prefix && moved.starts_with(wanted));
+    if (concerns && keyspace.empty()) gap_ = Gap::Moved;
+    return gap_.has_value();
 }
 
 Cursor Reader::cursor() const {
     Cursor cursor;
-    for (const Part& part : parts_) {
-        Position at = part.ready.empty() ? part.filled : part.ready.front().at;
-        if (part.ready.empty() && part.is_live() && !gap_)
-            at = std::max(at, subscription_.reached(part.keyspace));
-        cursor.emplace_back(part.keyspace, at);
-    }
+    for (size_t i = 0; i < places_.size(); ++i)
+        cursor.emplace_back(tail_->parts()[i].keyspace, places_[i].at.value_or(Position()));
     return cursor;
 }
 
-Reader::Part& Reader::part_of(KeyspaceId keyspace) {
-    return *std::ranges::lower_bound(parts_, keyspace, {}, &Part::keyspace);
-}
-
-bool Reader::wants(const Event& event) const {
-    return event.change != Change::Step &&
-           (event.database == database_ || event.database == kAllDatabases);
-}
-
-void Reader::on_open(KeyspaceId keyspace) {
-    if (gap_) return;
-    Part& part = part_of(keyspace);
-    part.joined = subscription_.reached(keyspace);
-    if (!std::exchange(part.has_begun, true) || MUTANT(feed_ignores_gap))
-        part.filled = std::max(part.filled, *part.joined);
-    catch_up(part);
-    tell();
-}
-
-void Reader::on_lost(KeyspaceId keyspace) {
-    if (gap_) return;
-    Part& part = part_of(keyspace);
-    if (part.is_live()) part.filled = std::max(part.filled, subscription_.reached(keyspace));
-    part.joined.reset();
-    part.is_asking = false;
-    drop(part.later);
-}
-
-void Reader::on_event(KeyspaceId keyspace, const Event& event) {
-    if (gap_ || !wants(event)) return;
-    Part& part = part_of(keyspace);
-    if (event.at < part.filled) return;
-    if (unread_bytes_ > kUnreadBytesMax ||
-        (unread_bytes_ > 0 && channel_.unread_bytes > Channel::kUnreadBytesMax)) {
-        if (part.is_live()) part.filled = event.at;
-        drop(part.later);
-        part.joined = event.at.next();
-        catch_up(part);
-    } else if (part.is_live()) {
-        add(part, event);
-        tell();
-    } else {
-        charge(event.bytes());
-        part.later.push_back(event);
-    }
-}
-
-// The answer may be for a range whose end has moved since, but it begins at `filled`.
-void Reader::on_replayed(KeyspaceId keyspace, Replayed replayed) {
-    if (gap_) return;
-    Part& part = part_of(keyspace);
-    part.is_asking = false;
-    if (replayed.status != Replayed::Status::Done)
-        return end(replayed.status == Replayed::Status::Compacted ? Gap::Compacted
-                                                                  : Gap::NoHistory);
-    for (const Event& event : replayed.events)
-        if (wants(event)) add(part, event);
-    if (!gap_) part.filled = replayed.next;
-    if (part.is_live()) {
-        for (const Event& event : part.later)
-            add(part, event);
-        drop(part.later);
-    }
-    catch_up(part);
-    tell();
-}
-
-void Reader::add(Part& part, const Event& event) {
-    if (event.change == Change::Overflow) end(Gap::Overflow);
-    if (gap_) return;
-    charge(event.bytes());
-    part.ready.push_back(event);
-    part.filled = event.at.next();
-}
-
-void Reader::catch_up(Part& part) {
-    if (gap_ || !part.joined || part.is_live() || !part.ready.empty() ||
-        std::exchange(part.is_asking, true))
-        return;
-    subscription_.replay(part.keyspace, part.filled, *part.joined);
-}
-
-void Reader::drop(std::list<Event>& events) {
-    for (const Event& event : std::exchange(events, {}))
-        release(event.bytes());
-}
-
-void Reader::charge(size_t bytes) {
-    unread_bytes_ += bytes;
-    channel_.unread_bytes += bytes;
-}
-
-void Reader::release(size_t bytes) {
-    channel_.unread_bytes -= bytes;
-    unread_bytes_ -= bytes;
-}
-
-void Reader::end(Gap gap) {
-    if (!gap_) gap_ = gap;
-    tell();
+bool Reader::has_history() const {
+    const Subscription& subscription = tail_->subscription();
+    return std::ranges::all_of(subscription.keyspaces(),
+                               [&](KeyspaceId one) { return subscription.has_history(one); });
 }
 
 }  // namespace asterias::feed

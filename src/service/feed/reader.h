@@ -1,14 +1,11 @@
 // service/feed/reader.h: the feed of some keys of one database. A reader returns every change from
-// its cursor on, once and in the order of each keyspace, or it ends with a Gap. What the channel
-// did not bring, it asks the history for: the time before it began, a change of leader, and the
-// events for which it had no room. Threading: one shard.
+// its cursor on, once and in the order of each keyspace, or it ends with a Gap. It takes the latest
+// events from the tail of its selection, and asks the history for those before it.
+// Threading: one shard.
 #pragma once
 
-#include <functional>
-#include <list>
-
-#include "service/feed/channel.h"
 #include "service/feed/cursor.h"
+#include "service/feed/tail.h"
 
 namespace asterias::feed {
 
@@ -20,70 +17,58 @@ enum class Gap : uint8_t {
     Overflow,  // one command changed too many keys
 };
 
-class Reader final : private Listener {
+class Reader {
 public:
-    static constexpr size_t kUnreadBytesMax = 16 * 1024 * 1024;  // feed-reader-bytes-max
-
-    // Without a cursor it begins now. The channel outlives it.
-    Reader(Channel& channel, Selection selection, uint16_t database, std::optional<Cursor> from);
+    // Without a cursor it begins now. `tails` outlives it.
+    Reader(Tails& tails, const Selection& selection, uint16_t database,
+           const std::optional<Cursor>& from);
+    Reader(const Reader&) = delete;
     ~Reader();
 
-    // Called when one of the answers below may have changed. It must not call the reader.
+    // Called once after has_next() has returned false, when that may have changed. It must not call
+    // the reader.
     std::function<void()> on_news;
 
-    const Selection& selection() const { return subscription_.selection(); }
-    bool has_keyspaces() const { return !parts_.empty(); }
-    // False until each leader has said where "now" is. Then cursor() and next() may be called.
-    bool has_begun() const;
-    // It has all events that the leaders have sent.
-    bool is_live() const;
-    bool has_history() const;
-    bool has_next() const;
-    // Requires: has_next(). No event is a Step or an Overflow.
+    bool has_keyspaces() const { return !places_.empty(); }
+    // Looks for the next event, and asks the history if it has to.
+    bool has_next();
+    // Requires: has_next() has just returned true. The event is a Put, a Delete or a Flush.
     std::pair<KeyspaceId, Event> next();
-    // Behind the last event that next() has returned.
-    Cursor cursor() const;
+
+    // These hold as of the last has_next().
+    // It has no event, and has returned all that the leaders have sent.
+    bool is_live() const { return is_live_; }
     // Set when the events before the gap are taken.
-    std::optional<Gap> gap() const { return has_next() ? std::nullopt : gap_; }
+    std::optional<Gap> gap() const { return gap_; }
+    // Behind the last event that next() has returned. Requires: it was live, or had an event.
+    Cursor cursor() const;
+    bool has_history() const;
 
 private:
-    struct Part {
-        KeyspaceId keyspace;
-        bool has_begun = false, is_asking = false;
-        // `ready` has the events before `filled` that were not taken. While the keyspace is open,
-        // `later` has those from `joined` on, until `filled` reaches them. Then the part is live.
-        Position filled{};
-        std::optional<Position> joined{};
-        std::list<Event> ready{}, later{};
-
-        bool is_live() const { return joined && filled >= *joined; }
+    struct Place {
+        std::optional<Position> at{};  // of the first event that was not returned
+        Events replayed{};             // the last one first
+        Position replayed_until{};
+        std::optional<Gap> refused{};
+        std::optional<uint64_t> asked{};  // Tail::Part::losses when a replay was asked for
+        bool is_live = false;
     };
 
-    void on_event(KeyspaceId keyspace, const Event& event) override;
-    void on_open(KeyspaceId keyspace) override;
-    void on_lost(KeyspaceId keyspace) override;
-    void on_moved() override { end(Gap::Moved); }
-    void on_replayed(KeyspaceId keyspace, Replayed replayed) override;
+    const Event* first_of(size_t part);
+    const Event* first_in_tail(size_t part);
+    void ask(size_t part);
+    // False if the event is passed over. Sets gap_ if the reader ends at it.
+    bool counts(const Event& event);
 
-    Part& part_of(KeyspaceId keyspace);
-    bool wants(const Event& event) const;
-    void add(Part& part, const Event& event);
-    void catch_up(Part& part);
-    void drop(std::list<Event>& events);
-    void charge(size_t bytes);
-    void release(size_t bytes);
-    void end(Gap gap);
-    void tell() const {
-        if (on_news) on_news();
-    }
-
-    Channel& channel_;
-    Subscription subscription_;
+    Tails& tails_;
+    const std::shared_ptr<Tail> tail_;
     const uint16_t database_;
-    std::vector<Part> parts_;
-    size_t turn_ = 0;  // the part that next() looks at first
-    size_t unread_bytes_ = 0;
+    std::vector<Place> places_;  // as the parts of the tail
+    size_t turn_ = 0;            // the part that is looked at first
+    kv::Revision last_;          // of the last event that was returned
+    bool is_live_ = false;
     std::optional<Gap> gap_;
+    const std::shared_ptr<Reader*> self_ = std::make_shared<Reader*>(this);  // for replays
 };
 
 }  // namespace asterias::feed

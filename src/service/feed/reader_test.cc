@@ -59,6 +59,7 @@ protected:
     sim::Host* host = sim::boot_host(world, world.add_node("n", {}));
     Registry registry;
     Channel channel{host->shard(), *this, registry};
+    Tails tails{host->shard().clock(), channel};
     std::vector<Message> sent;
     NodeId target, leader{1};
     uint64_t updates = 0, subscribed = 0;
@@ -77,22 +78,28 @@ private:
 TEST_F(Feed, ManyReadersOfAPrefixCostTheLeaderOneFilter) {
     std::list<Reader> readers;
     for (int i = 0; i < 100; ++i)
-        readers.emplace_back(channel, prefix("k"), 0, std::nullopt);
+        readers.emplace_back(tails, prefix("k"), 0, std::nullopt);
     EXPECT_EQ(last_sent<Subscribe>().added.size(), 1U);
     update(10);
+    for (Reader& reader : readers)
+        EXPECT_FALSE(reader.has_next());
     update(12, {put(11)});
+    EXPECT_EQ(tails.bytes(), put(11).bytes());
     for (Reader& reader : readers)
         EXPECT_EQ(entries(reader), Entries{11});
     readers.clear();
+    world.run_for(kTailTime + seconds(1));
+    tails.expire();
     EXPECT_EQ(last_sent<Subscribe>().removed.size(), 1U);
     pass(seconds(5));
     EXPECT_EQ(sent.size(), 2U) << "an unused channel is silent";
 }
 
 TEST_F(Feed, AReplayEndsWhereTheLiveEventsBegin) {
-    Reader reader(channel, prefix(""), 0, Cursor{{kDefault, at(3)}});
+    Reader reader(tails, prefix(""), 0, Cursor{{kDefault, at(3)}});
     update(10);
     update(12, {put(11)});
+    EXPECT_FALSE(reader.has_next());
     EXPECT_EQ(last_sent<Replay>().until, at(10));
     replay(6, {put(3), put(5)});
     EXPECT_EQ(entries(reader), (Entries{3, 5}));
@@ -103,14 +110,14 @@ TEST_F(Feed, AReplayEndsWhereTheLiveEventsBegin) {
 }
 
 TEST_F(Feed, ACursorFromANodeThatIsAheadRepeatsNothing) {
-    Reader reader(channel, prefix(""), 0, Cursor{{kDefault, at(12)}});
+    Reader reader(tails, prefix(""), 0, Cursor{{kDefault, at(12)}});
     update(10);
     update(13, {put(11), put(12)});
     EXPECT_EQ(entries(reader), Entries{12});
 }
 
 TEST_F(Feed, AMissingUpdateASilentLeaderAndANewLeaderEachCauseAReplay) {
-    Reader reader(channel, prefix(""), 0, std::nullopt);
+    Reader reader(tails, prefix(""), 0, std::nullopt);
     update(10);
     const std::function<void()> losses[] = {[this] {
                                                 ++updates;
@@ -125,11 +132,13 @@ TEST_F(Feed, AMissingUpdateASilentLeaderAndANewLeaderEachCauseAReplay) {
                                                 pass({});
                                             }};
     uint64_t next = 10;
+    EXPECT_FALSE(reader.has_next());
     for (const auto& lose : losses) {
         lose();
-        EXPECT_FALSE(reader.is_live());
+        EXPECT_FALSE(reader.has_next() || reader.is_live());
         pass(milliseconds(20));
         update(next + 5);
+        EXPECT_FALSE(reader.has_next());
         EXPECT_EQ(last_sent<Replay>().from, at(next));
         replay(next + 5, {put(next + 1)});
         EXPECT_EQ(entries(reader), Entries{next + 1});
@@ -138,33 +147,59 @@ TEST_F(Feed, AMissingUpdateASilentLeaderAndANewLeaderEachCauseAReplay) {
     EXPECT_EQ(target, NodeId(7));
 }
 
-TEST_F(Feed, AReaderWithoutRoomFallsBackOnTheHistoryAndReportsItsEnd) {
-    Reader reader(channel, prefix(""), 0, std::nullopt);
+TEST_F(Feed, AReaderBehindTheTailFallsBackOnTheHistoryAndReportsItsEnd) {
+    Reader reader(tails, prefix(""), 0, Cursor{{kDefault, at(1)}});
     update(1);
     for (uint64_t entry = 1; entry <= 40; ++entry)
         update(entry + 1, {put(entry, 1024 * 1024)});
-    EXPECT_LE(channel.unread_bytes, Reader::kUnreadBytesMax + 2 * 1024 * 1024);
-    EXPECT_EQ(entries(reader).size(), 16U);
-    EXPECT_EQ(last_sent<Replay>().from, at(17));
+    EXPECT_LE(tails.bytes(), kTailBytesMax);
+    EXPECT_FALSE(reader.has_next());
+    EXPECT_EQ(last_sent<Replay>().from, at(1));
     answer(Replayed{last_sent<Replay>().ticket, Replayed::Status::Compacted});
+    EXPECT_FALSE(reader.has_next());
     EXPECT_EQ(reader.gap(), Gap::Compacted);
 }
 
+TEST_F(Feed, BusyTailsMakeRoomAndAQuietOneKeepsItsEvents) {
+    std::list<Reader> readers;
+    for (const char* text : {"q", "", "k", "kk", "kkk", "kkkk", "kkkkk"})
+        readers.emplace_back(tails, prefix(text), 0, Cursor{{kDefault, at(1)}});
+    update(1);
+    Event quiet = put(1), busy = put(0, 1024 * 1024);
+    quiet.key = Bytes::literal("q");
+    busy.key = Bytes::literal("kkkkk");
+    update(2, {quiet});
+    for (uint64_t entry = 2; entry < 40; ++entry) {
+        busy.at = at(entry);
+        update(entry + 1, {busy});
+        ASSERT_LE(tails.bytes(), kTailsBytesMax);
+    }
+    EXPECT_EQ(entries(readers.front()), Entries{1});
+}
+
 TEST_F(Feed, ANewKeyspaceEndsOnlyTheFeedsOfItsKeys) {
-    Reader all(channel, prefix(""), 0, std::nullopt), part(channel, prefix("ca"), 0, std::nullopt);
-    Reader cart(channel, prefix("cart:"), 0, std::nullopt);
-    Reader other(channel, prefix("user:"), 0, std::nullopt);
-    update(10);
-    channel.set_catalogue(kTwo, {NodeId(1)}, true);
-    for (const Reader* reader : {&all, &part, &cart})
-        EXPECT_EQ(reader->gap(), Gap::Moved);
-    EXPECT_TRUE(other.is_live());
-    EXPECT_EQ(Reader(channel, prefix("cart:"), 0, Cursor{{kDefault, at(10)}}).gap(), Gap::Moved);
+    for (const bool is_dropped_again : {true, false}) {
+        const Cursor from{{kDefault, at(is_dropped_again ? 10 : 11)}};
+        Reader all(tails, prefix(""), 0, from), part(tails, prefix("ca"), 0, from);
+        Reader cart(tails, prefix("cart:"), 0, from), other(tails, prefix("user:"), 0, from);
+        if (is_dropped_again) {
+            update(10);
+            update(11, {{.at = at(10), .change = Change::Moved, .key = Bytes::literal("cart:")}});
+        } else {
+            channel.set_catalogue(kTwo, {NodeId(1)}, true);
+        }
+        for (Reader* reader : {&all, &part, &cart}) {
+            EXPECT_FALSE(reader->has_next());
+            EXPECT_EQ(reader->gap(), Gap::Moved);
+        }
+        EXPECT_TRUE(!other.has_next() && other.is_live());
+    }
+    EXPECT_EQ(Reader(tails, prefix("cart:"), 0, Cursor{{kDefault, at(10)}}).gap(), Gap::Moved);
 }
 
 TEST_F(Feed, NothingIsSentBeforeTheUpgradeIsFinalized) {
     channel.set_catalogue(kOne, {NodeId(1)}, false);
-    const Reader reader(channel, prefix(""), 0, std::nullopt);
+    const Reader reader(tails, prefix(""), 0, std::nullopt);
     pass(seconds(1));
     EXPECT_TRUE(sent.empty());
     channel.set_catalogue(kOne, {NodeId(1)}, true);

@@ -1,13 +1,15 @@
 """The feed of changes over HTTP and the Redis port: its events, its cursors, and its ends."""
 import json
+import signal
 import socket
+import subprocess
 import threading
 import urllib.parse
 
 import pytest
-from _cluster import run
+from _cluster import ASTERIAS, run
 from _http import Http
-from _resp import Error
+from _resp import Error, encode
 from _tap import poll
 
 
@@ -150,15 +152,20 @@ def test_a_gap_is_reported_and_never_passed_over(cluster):
     with node.resp_client() as client:
         cursor = page(node, key="k").ok()["cursor"]
         client.call("SET", "k", 1)
-        assert len(page(node, key="k", cursor=cursor).ok()["events"]) == 1, "its reader was kept"
-        page(node, key="k", cursor=cursor).refused(410, "keeps no history")
+        assert len(page(node, key="k", cursor=cursor).ok()["events"]) == 1, "the node has kept it"
+        page(node, prefix="k", cursor=cursor).refused(410, "keeps no history")
 
         keep_history(cluster, "--history-bytes", "1MiB")
         cursor = page(node, prefix="k").ok()["cursor"]
         for _ in range(8):
             client.call("MSET", *[word for i in range(50) for word in (i, "v" * 4000)])
-        page(node, key="k", cursor=cursor).refused(410, "no longer has")
-        assert Stream(node, f"key=k&cursor={cursor}").status == 410
+        page(node, key="0", cursor=cursor).refused(410, "no longer has")
+        assert Stream(node, f"key=1&cursor={cursor}").status == 410
+
+        cursor = page(node, prefix="k").ok()["cursor"]
+        for order in ("create", "drop"):
+            assert run("keyspace", order, "brief", "--node", "%s:%d" % node.http).returncode == 0
+        page(node, prefix="brief:", cursor=cursor).refused(410, "created or dropped")
 
         stream = Stream(node, "prefix=cart:")
         stream.next()
@@ -230,3 +237,35 @@ def test_a_backup_keeps_the_setting_of_the_history(start_cluster, tmp_path):
     assert "for 2h, and 3MiB" in run("keyspace", "list", *at_new).stdout
     foreign = page(old.nodes[0], key="k")["cursor"]
     page(new.nodes[0], key="k", cursor=foreign).refused(400, "of this cluster")
+
+
+@pytest.mark.cluster(nodes=1)
+def test_abandoned_readers_share_one_subscription(cluster):
+    node = cluster.nodes[0]
+    with node.resp_client() as client:
+        client.send(200 * encode("ASTERIAS.FEED", "PREFIX", ""))
+        assert all(client.reply()[5] == [] for _ in range(200))
+    assert node.metric("asterias_feed_subscriptions") == 1
+
+
+@pytest.mark.cluster(nodes=1, keyspaces=["cart"])
+def test_kv_watch_takes_a_flush_for_that_of_one_keyspace(cluster):
+    command = [ASTERIAS, "kv", "watch", "c", "--prefix", "--node", cluster.endpoints()]
+    with cluster.nodes[0].resp_client() as client:
+        client.call("SET", "cart:0", 1)
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as watch:
+            try:
+                assert watch.stdout.readline() == "is cart:0\t1\n"
+                watch.send_signal(signal.SIGSTOP)
+                for i in range(5):
+                    client.call("SET", "cart:0", i + 2)
+                client.call("FLUSHALL")
+                client.call("SET", "colour", "red")
+                client.call("SET", "cart:end", 1)
+                watch.send_signal(signal.SIGCONT)
+                seen = set()
+                while not seen >= {"put cart:end\t1\n", "put colour\tred\n"}:
+                    seen.add(watch.stdout.readline())
+            finally:
+                watch.kill()
+    assert "del cart:0\n" in seen and "del colour\n" not in seen

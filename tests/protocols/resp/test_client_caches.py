@@ -5,7 +5,7 @@ import threading
 
 import pytest
 import redis
-from _cluster import free_ports
+from _cluster import free_ports, run
 from _resp import Error, Resp, encode
 from _tap import poll
 
@@ -65,6 +65,49 @@ def test_a_cache_drops_everything_when_its_node_loses_the_leader(cluster):
         assert client.reply() == (b"invalidate", [b"user:1", b"user:2"])
 
 
+def test_a_keyspace_that_is_down_does_not_keep_a_cache_from_being_dropped(cluster):
+    leader, (node, lost) = cluster.leader(), cluster.followers()
+    door, number = "%s:%d" % node.http, lost.status()["node"]
+    assert run("keyspace", "create", "side", "--on", number, "--node", door).returncode == 0
+    cluster.wait_ready()
+    with Resp3(node) as client:
+        lost.kill()
+        assert client.reply() == (b"invalidate", None)
+        leader.kill()
+        assert client.reply() == (b"invalidate", None)
+        leader.start()
+        assert client.reply() == (b"invalidate", None), "it may have read meanwhile"
+
+
+@pytest.mark.cluster(nodes=1)
+@pytest.mark.parametrize(
+    "reads",
+    [
+        "XREAD BLOCK 1 STREAMS s 0",
+        "MULTI|XLEN s|CLIENT CACHING NO|XLEN other|EXEC",
+        "CLIENT CACHING NO|NOSUCH|XLEN s",
+    ],
+)
+def test_every_way_to_read_is_tracked(cluster, reads):
+    node = cluster.nodes[0]
+    with Resp3(node, "OPTOUT") as client, node.resp_client() as writer:
+        writer.call("XADD", "s", "*", "f", "v")
+        for command in reads.split("|"):
+            client.send(encode(*command.split()))
+            client.reply()
+        writer.call("XADD", "s", "*", "f", "v")
+        assert client.reply() == (b"invalidate", [b"s"])
+
+
+@pytest.mark.cluster(nodes=1)
+def test_notifications_can_be_set_for_all_nodes(cluster):
+    node = cluster.nodes[0]
+    done = run("config", "set", "notify-keyspace-events", "Ex", "--node", "%s:%d" % node.http)
+    assert done.returncode == 0, done.stderr
+    with node.resp_client() as client:
+        poll(lambda: client.call("CONFIG", "GET", "notify-*")[1] == b"xE", 20, "the node has it")
+
+
 @pytest.mark.cluster(nodes=1, shards=2)
 def test_a_redirect_that_could_name_the_wrong_client_is_refused(cluster):
     with cluster.nodes[0].resp_client() as client, pytest.raises(Error, match="HELLO 3"):
@@ -84,7 +127,9 @@ ZMPOP 1 y MIN|ZREMRANGEBYRANK y 0 0|ZREMRANGEBYSCORE y -inf inf|ZREM z b c d|XAD
 XADD t1 MAXLEN 1 2 f v|XGROUP CREATE t1 g 0|XGROUP CREATECONSUMER t1 g c
 XREADGROUP GROUP g c STREAMS t1 >|XACK t1 g 2|XGROUP SETID t1 g 0|XGROUP DELCONSUMER t1 g c
 XGROUP DESTROY t1 g|XSETID t1 9|XDEL t1 2|SETBIT bits 1 1|BITFIELD bits SET u4 4 3
-BITOP NOT not bits|PFADD hll a|GEOADD places 1 1 here|MULTI|SET x 1|DEL x|EXEC|SET e v PX 1
+BITOP NOT not bits|PFADD hll a|GEOADD places 1 1 here
+BITOP AND not absent|GEORADIUS places 50 50 1 m STORE bits
+MULTI|SET x 1|DEL x|EXEC|SET e v PX 1
 """
 
 

@@ -65,7 +65,6 @@ public:
         : gateway_(client.gateway),
           client_(client),
           question_(std::move(question)),
-          news_(gateway_.shard),
           patience_(gateway_.shard),
           block_(gateway_.shard) {
         client.wait = this;
@@ -80,7 +79,7 @@ private:
     void drop() override;
     bool unblock(std::optional<kv::Reply> reply) override;
     void look_soon();
-    void look();
+    size_t look();
     kv::Reply page();
 
     Gateway& gateway_;
@@ -90,7 +89,9 @@ private:
     bool has_begun_ = false, waits_ = false;
     bool was_live_ = false;  // an empty page is an answer then
     std::optional<kv::Reply> error_;
-    Timer news_, patience_, block_;
+    bool has_turn_ = false;
+    Timer patience_, block_;
+    Anchor<FeedPage> anchor_{*this};
 };
 
 void FeedPage::begin() {
@@ -107,35 +108,40 @@ void FeedPage::begin() {
     if (waits_ && *question_.block > Duration::zero())
         block_.start(*question_.block, [this] {
             gateway_.metrics.blocked.add(-std::exchange(waits_, false));
-            look();
+            look_soon();
         });
-    patience_.start(gateway_.options.command_timeout, [this] { look(); });
+    patience_.start(gateway_.options.command_timeout, [this] { look_soon(); });
     look_soon();
 }
 
 // Not at once: further events of the same update belong into the page.
 void FeedPage::look_soon() {
-    if (!news_.running()) news_.start({}, [this] { look(); });
+    if (std::exchange(has_turn_, true)) return;
+    gateway_.readers.take_turn(
+        [self = anchor_.weak()] { return self.get() ? self.get()->look() : 0; });
 }
 
-void FeedPage::look() {
-    const bool has_news = error_ || reader_->has_next() || reader_->gap();
-    was_live_ |= !has_news && reader_->is_live();
-    const bool goes_on = was_live_ ? waits_ : patience_.running();
-    if (has_news || !goes_on || client_.ended || (client_.ending && was_live_))
-        client_.on_outcome(tag, {});
+// Returns the bytes of its page.
+size_t FeedPage::look() {
+    has_turn_ = false;
+    const bool has_events = !error_ && reader_->has_next();
+    if (!error_ && reader_->gap()) error_ = kv::Reply::error(Readers::error_of(*reader_->gap()));
+    was_live_ |= !error_ && reader_->is_live();
+    const bool goes_on = was_live_ ? waits_ && !client_.ending : patience_.running();
+    if (!error_ && !has_events && goes_on) return 0;
+    if (!error_ && !has_events && !was_live_) error_ = kv::Reply::error(execute::kClusterDown);
+    kv::Reply reply = error_ ? std::move(*error_) : page();
+    const size_t bytes = reply.content_bytes();
+    client_.on_outcome(tag, {std::move(reply)});  // may destroy this object
+    return bytes;
 }
 
-bool FeedPage::take(kv::Reply& reply, const execute::Listing*) {
-    if (error_)
-        reply = std::move(*error_);
-    else if (const auto gap = reader_->gap())
-        reply = kv::Reply::error(Readers::error_of(*gap));
-    else if (was_live_ || reader_->has_next())
-        reply = page();
-    else
-        reply = kv::Reply::error(execute::kClusterDown);
+bool FeedPage::take(kv::Reply&, const execute::Listing*) {
     restarted = gateway_.now();
+    reader_.reset();
+    patience_.cancel();
+    block_.cancel();
+    has_turn_ = true;  // it takes no further one
     drop();
     return true;
 }
@@ -146,14 +152,11 @@ kv::Reply FeedPage::page() {
     while (reader_->has_next() && events.items.size() < question_.count &&
            bytes < kFeedPageBytesGoal)
         bytes += events.items.emplace_back(gateway_.readers.take_event(*reader_)).content_bytes();
-    client_.spend(bytes);
-    question_.request.cursor = gateway_.readers.cursor_of(*reader_);
-    kv::Reply reply =
-        list_of({bulk_of("cursor"), bulk_of(question_.request.cursor), bulk_of("history"),
-                 kv::Reply::number(reader_->has_history()), bulk_of("events")},
-                kv::Reply::Kind::Map);
+    const std::string cursor = gateway_.readers.cursor_of(*reader_);
+    kv::Reply reply = list_of({bulk_of("cursor"), bulk_of(cursor), bulk_of("history"),
+                               kv::Reply::number(reader_->has_history()), bulk_of("events")},
+                              kv::Reply::Kind::Map);
     reply.items.push_back(std::move(events));
-    gateway_.readers.keep(std::move(question_.request), std::move(reader_));
     return reply;
 }
 

@@ -6,13 +6,8 @@
 namespace asterias::edge {
 namespace {
 
-constexpr Duration kKeptTime = seconds(30);
-constexpr size_t kKeptBytesMax = 32 * 1024 * 1024;  // feed-kept-bytes-max
-
-// Without its unread events, which the channel counts.
-size_t kept_bytes_of(const FeedRequest& request) {
-    return 1024 + request.selection.filter.text.size() + 32 * request.cursor.size();
-}
+// Some milliseconds of work.
+constexpr size_t kServedBytesOfTurn = 512 * 1024, kServedBytesLeast = 2048;
 
 std::string_view word_of(feed::Change change) {
     if (change == feed::Change::Put) return "put";
@@ -21,44 +16,47 @@ std::string_view word_of(feed::Change change) {
 
 }  // namespace
 
+Readers::Readers(Context& gateway)
+    : gateway_(gateway), expiry_(gateway.shard), serving_(gateway.shard) {
+    if (gateway.about.feed) tails_.emplace(gateway.shard.clock(), *gateway.about.feed);
+}
+
 std::expected<std::unique_ptr<feed::Reader>, std::string> Readers::open(
     const FeedRequest& request) {
-    feed::Channel* channel = gateway_.about.feed;
-    if (!channel || !channel->is_released()) return std::unexpected(std::string(kv::kNotReleased));
-    if (const auto found = index_.find(request); found != index_.end()) {
-        auto reader = std::move(found->second->reader);
-        kept_bytes_ -= kept_bytes_of(request);
-        kept_.erase(found->second);
-        index_.erase(found);
-        return reader;
-    }
+    if (!tails_ || !gateway_.about.feed->is_released())
+        return std::unexpected(std::string(kv::kNotReleased));
     const auto cursor = feed::cursor_of(request.cursor, cluster());
     if (!cursor && !request.cursor.empty())
         return std::unexpected(
             "ERR this is no cursor of the feed of this cluster; copy it whole, or leave it out to "
             "begin now");
     auto reader =
-        std::make_unique<feed::Reader>(*channel, request.selection, request.database, cursor);
+        std::make_unique<feed::Reader>(*tails_, request.selection, request.database, cursor);
+    if (!expiry_.running()) expire_later();
     if (reader->has_keyspaces() || cursor) return reader;
     return std::unexpected("ERR there is no such keyspace; asterias keyspace list shows them");
 }
 
-void Readers::keep(FeedRequest request, std::unique_ptr<feed::Reader> reader) {
-    reader->on_news = nullptr;
-    request.selection = reader->selection();
-    kept_bytes_ += kept_bytes_of(request);
-    kept_.push_back({request, std::move(reader), gateway_.now() + kKeptTime});
-    kept_.back().indexed = index_.emplace(std::move(request), std::prev(kept_.end()));
-    forget_old();
+void Readers::expire_later() {
+    expiry_.start(seconds(2), [this] {
+        tails_->expire();
+        if (!tails_->empty()) expire_later();
+    });
 }
 
-void Readers::forget_old() {
-    for (; !kept_.empty() && (kept_bytes_ > kKeptBytesMax || kept_.front().until <= gateway_.now());
-         kept_.pop_front()) {
-        kept_bytes_ -= kept_bytes_of(kept_.front().request);
-        index_.erase(kept_.front().indexed);
+void Readers::take_turn(std::function<size_t()> serve) {
+    turns_.push_back(std::move(serve));
+    if (!serving_.running()) serving_.start(microseconds(1), [this] { serve_some(); });
+}
+
+// A reader that asks for another turn meanwhile has it after the others, in a later one.
+void Readers::serve_some() {
+    for (size_t left = turns_.size(), bytes = 0; left > 0 && bytes < kServedBytesOfTurn; --left) {
+        const auto serve = std::move(turns_.front());
+        turns_.pop_front();
+        bytes += kServedBytesLeast + serve();
     }
-    if (!kept_.empty() && !timer_.running()) timer_.start(seconds(1), [this] { forget_old(); });
+    if (!turns_.empty()) serving_.start(microseconds(1), [this] { serve_some(); });
 }
 
 std::string Readers::cursor_of(const feed::Reader& reader) const {

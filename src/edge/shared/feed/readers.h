@@ -1,10 +1,8 @@
-// edge/shared/feed/readers.h: the readers of the feed that a gateway keeps between two requests.
-// A client that comes back with its last cursor finds its reader, which has collected the events
-// since. So a long poll costs the leader nothing, and works without a history.
+// edge/shared/feed/readers.h: what the readers of the feed share, at all doors of a gateway: their
+// tails, the form of an event, and the turns in which they are served.
 #pragma once
 
-#include <list>
-#include <map>
+#include <deque>
 #include <memory>
 
 #include "edge/shared/context.h"
@@ -16,17 +14,17 @@ struct FeedRequest {
     feed::Selection selection;
     uint16_t database = 0;
     std::string cursor{};  // empty: from now on
-    auto operator<=>(const FeedRequest&) const = default;
 };
 
 class Readers {
 public:
-    explicit Readers(Context& gateway) : gateway_(gateway), timer_(gateway.shard) {}
+    explicit Readers(Context& gateway);
 
     // The error is for the client.
     std::expected<std::unique_ptr<feed::Reader>, std::string> open(const FeedRequest& request);
-    // Keeps the reader for this request, which has its present cursor.
-    void keep(FeedRequest request, std::unique_ptr<feed::Reader> reader);
+    // Calls `serve` soon, never inside this call. It returns the bytes of the events that it has
+    // made. One turn of the event loop serves only so many, however many readers have news.
+    void take_turn(std::function<size_t()> serve);
 
     std::string cursor_of(const feed::Reader& reader) const;
     // Requires: the reader has a next event. Returns it as a map.
@@ -34,20 +32,14 @@ public:
     static std::string_view error_of(feed::Gap gap);
 
 private:
-    struct Kept {
-        FeedRequest request;
-        std::unique_ptr<feed::Reader> reader;
-        Instant until;
-        std::multimap<FeedRequest, std::list<Kept>::iterator>::iterator indexed{};
-    };
     std::string cluster() const { return gateway_.about.cluster + gateway_.about.incarnation; }
-    void forget_old();
+    void expire_later();
+    void serve_some();
 
     Context& gateway_;
-    std::list<Kept> kept_;  // the oldest first
-    std::multimap<FeedRequest, std::list<Kept>::iterator> index_;
-    size_t kept_bytes_ = 0;
-    Timer timer_;
+    std::optional<feed::Tails> tails_;
+    std::deque<std::function<size_t()>> turns_;
+    Timer expiry_, serving_;
 };
 
 }  // namespace asterias::edge

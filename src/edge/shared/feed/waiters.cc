@@ -65,7 +65,7 @@ private:
             (event.database != awaited_.database && event.database != feed::kAllDatabases))
             return;
         const bool fills = event.change == feed::Change::Put && event.type == awaited_.type;
-        if (fills || awaited_.group || event.change == feed::Change::Overflow)
+        if (fills || awaited_.group || event.change >= feed::Change::Overflow)
             call_first();
         else
             is_drained_ = true;

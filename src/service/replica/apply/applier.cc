@@ -230,6 +230,7 @@ void Applier::apply_effects(const wire::Entry& entry) {
             auto boundary = catalogue::decode_boundary(write.record);
             CHECK(boundary.has_value(), "a committed boundary decodes");
             boundary_ = std::move(*boundary);
+            history_.note_change(entry.index);
         }
         if (!group_.parts.watched.empty() && write.key == group_.parts.watched)
             group_.parts.host.on_watched(group_.id(), write.record, entry.index);

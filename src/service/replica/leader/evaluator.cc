@@ -36,10 +36,20 @@ constexpr uint64_t kLabelAheadMax = uint64_t{60'000'000} << 12;
 
 constexpr feed::Cause kEvicted{"evicted", 'e'}, kExpired{"expired", 'x'};
 
-// Of the writes that no notice explains.
-feed::Cause cause_of(const kv::Command& command) {
-    if (command.op == kv::Op::Boundary) return {"moved"};
-    return {command.op == kv::Op::Restore ? "backup" : "write"};
+// A feed that reads the log of `default` later must learn that keys were elsewhere for a while.
+feed::Events events_of(const kv::Command& command, const kv::Evaluation& evaluation) {
+    const bool is_order = command.op == kv::Op::Boundary;
+    const feed::Cause cause{is_order                        ? "moved"
+                            : command.op == kv::Op::Restore ? "backup"
+                                                            : "write"};
+    feed::Events events = feed::describe(evaluation.writes, evaluation.notices, cause);
+    if (!is_order || evaluation.writes.empty()) return events;
+    const auto order = catalogue::decode_order(command.values.front());
+    if (order && order->what == catalogue::Order::What::Fence)
+        events.push_back({.change = feed::Change::Moved,
+                          .database = feed::kAllDatabases,
+                          .key = Bytes::copy(order->name + ":")});
+    return events;
 }
 
 // Whether the session table would keep it, by its size. Most are far below the limit, and not
@@ -521,8 +531,7 @@ Evaluator::Step Evaluator::settle(Incoming& request, kv::Evaluation evaluation, 
         weight = {};
     }
     feed::Events events;
-    if (recorder_.is_wanted())
-        events = feed::describe(evaluation.writes, evaluation.notices, cause_of(request.command));
+    if (recorder_.is_wanted()) events = events_of(request.command, evaluation);
     const size_t bytes = logged_bytes(evaluation) + recorder_.logged_bytes(events);
     if (space_.full() && space_.refuses(request, evaluation, round.bytes + bytes)) {
         queue_.decline(request, Answer::Kind::Full);

@@ -1,0 +1,94 @@
+// service/feed/tail.h: the latest events of one selection, which all of its readers share. So an
+// event costs the same however many readers there are, and a reader is only a position. A tail
+// outlives its last reader for a while, which lets a long poll go on without the history.
+// Threading: one shard.
+#pragma once
+
+#include <list>
+#include <memory>
+
+#include "service/feed/channel.h"
+
+namespace asterias::feed {
+
+inline constexpr Duration kTailTime = seconds(30);  // of an event, and of a tail without readers
+inline constexpr size_t kTailBytesMax = 16 * 1024 * 1024;         // feed-tail-bytes-max
+inline constexpr size_t kTailsBytesMax = 64 * 1024 * 1024;        // feed-tails-bytes-max
+inline constexpr size_t kUnusedTailsBytesMax = 32 * 1024 * 1024;  // feed-kept-bytes-max
+
+class Tails;
+
+class Tail final : private Listener {
+public:
+    // The events of one keyspace.
+    struct Part {
+        KeyspaceId keyspace;
+        bool is_open = false;
+        Position from{};  // while it is open, `events` are all from here on
+        std::deque<std::pair<Instant, Event>> events{};
+        // There were no events in this range, which ends where the stream was last lost.
+        Position quiet_from{}, quiet_until{};
+        uint64_t losses = 0;
+    };
+
+    Tail(Tails& all, Selection selection);
+    ~Tail();
+
+    Subscription& subscription() { return subscription_; }
+    const std::vector<Part>& parts() const { return parts_; }
+    // Other keyspaces hold its keys now, so it receives nothing more.
+    bool has_moved() const { return has_moved_; }
+    // Calls `news` once, at the next change of this tail. It must not call the tail.
+    void wake(const std::function<void()>& news) { waking_[&news] = ++wakes_; }
+    void forget(const std::function<void()>& news) { waking_.erase(&news); }
+
+private:
+    friend class Tails;
+    void on_event(KeyspaceId keyspace, const Event& event) override;
+    void on_open(KeyspaceId keyspace) override;
+    void on_lost(KeyspaceId keyspace) override;
+    void on_moved() override;
+
+    Part& part_of(KeyspaceId keyspace);
+    void drop_first(Part& part);
+    // Drops the oldest events, until it has at most so many bytes and none from before `since`.
+    void trim(size_t bytes_max, Instant since = {});
+    void tell();
+
+    Tails& all_;
+    Subscription subscription_;
+    std::vector<Part> parts_;
+    size_t bytes_ = 0;
+    bool has_moved_ = false;
+    std::map<const std::function<void()>*, uint64_t> waking_;  // with the order of wake()
+    uint64_t wakes_ = 0;
+    size_t readers_ = 0;
+    Instant unused_since_;
+    std::list<Tail*>::iterator unused_at_;
+};
+
+class Tails {
+public:
+    // Both outlive it, and it outlives what open() returns.
+    Tails(const port::Clock& clock, Channel& channel) : clock_(clock), channel_(channel) {}
+
+    std::shared_ptr<Tail> open(const Selection& selection);
+    void close(Tail& tail);
+    // Drops what is older than kTailTime. Call it about once a second, until empty().
+    void expire();
+    bool empty() const { return tails_.empty(); }
+    size_t bytes() const { return bytes_; }
+
+private:
+    friend class Tail;
+    void make_room();
+    void remove_unused(Tail& tail);
+
+    const port::Clock& clock_;
+    Channel& channel_;
+    size_t bytes_ = 0, unused_bytes_ = 0;
+    std::list<Tail*> unused_;  // the oldest first
+    std::map<Selection, std::shared_ptr<Tail>> tails_;
+};
+
+}  // namespace asterias::feed
