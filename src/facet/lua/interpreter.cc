@@ -71,6 +71,11 @@ std::optional<kv::Reply> compile_script(lua_State* lua, Source script) {
     return std::nullopt;
 }
 
+void release(lua_State* lua, const Library& library) {
+    for (const auto& [name, callback] : library.callbacks)
+        luaL_unref(lua, LUA_REGISTRYINDEX, callback);
+}
+
 std::optional<kv::Reply> load_library(lua_State* lua, Source source) {
     Machine& machine = machine_of(lua);
     if (machine.libraries.contains(source.digest)) return std::nullopt;
@@ -81,9 +86,7 @@ std::optional<kv::Reply> load_library(lua_State* lua, Source source) {
     machine.loading = &library;
     const int status = lua_pcall(lua, 0, 0, 0);
     machine.loading = nullptr;
-    if (status != 0)
-        for (const auto& [name, callback] : library.callbacks)
-            luaL_unref(lua, LUA_REGISTRYINDEX, callback);
+    if (status != 0) release(lua, library);
     leave_if_stopped(lua);
     if (status != 0) return error_reply("ERR Error registering functions: " + error_text(lua));
     machine.libraries.emplace(source.digest, std::move(library));
@@ -202,7 +205,15 @@ std::variant<std::vector<Function>, kv::Reply> Interpreter::load(Host& host, Sou
 
 kv::Reply Interpreter::run(Host& host, Source source, const Invocation& invocation) {
     const auto run_either = invocation.function.empty() ? run_script : run_function;
-    return *enter(host, [&](lua_State* lua) { return run_either(lua, source, invocation); });
+    try {
+        return *enter(host, [&](lua_State* lua) { return run_either(lua, source, invocation); });
+    } catch (...) {
+        // The function may run again, and must not find what it has done to its variables so far.
+        if (machine_ && !invocation.function.empty())
+            if (const auto library = machine_->libraries.extract(std::string(source.digest)))
+                release(machine_->main, library.mapped());
+        throw;
+    }
 }
 
 }  // namespace asterias::lua

@@ -84,6 +84,27 @@ TEST_F(Lua, NoProtectedCallCatchesAnExceptionOfTheHost) {
             << call;
 }
 
+TEST(LuaLibrary, KeepsItsVariablesUnlessAFunctionIsStopped) {
+    const Source counter{"digest",
+                         "local n = 0 redis.register_function('f', function() n = n + 1 "
+                         "for i = 1, 1e5 do end return n end)"};
+    Interpreter interpreter;
+    const auto count = [&](uint64_t work) {
+        TestHost host(work);
+        return interpreter.run(host, counter, {"f", {}, {}}).integer;
+    };
+    EXPECT_EQ(count(UINT64_MAX), 1);
+    EXPECT_EQ(count(UINT64_MAX), 2);
+    EXPECT_THROW(count(100'000), TestHost::Tired);
+    EXPECT_EQ(count(UINT64_MAX), 1);
+}
+
+TEST_F(Lua, ForeachiVisitsAnArrayInOrder) {
+    EXPECT_EQ(text("local s = '' table.foreachi({'a', 'b'}, function(i, v) s = s .. i .. v end) "
+                   "return s"),
+              "1a2b");
+}
+
 TEST_F(Lua, MemoryIsBounded) {
     for (const char* script :
          {"local s = 'x' while true do s = s .. s end", "return pcall(string.rep, 'x', 2^31)",

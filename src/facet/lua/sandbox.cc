@@ -319,7 +319,8 @@ void push_string(lua_State* lua) {
 }
 
 void push_table(lua_State* lua) {
-    push_part_of(lua, "table", {"concat", "foreach", "getn", "insert", "maxn", "remove", "sort"});
+    push_part_of(lua, "table",
+                 {"concat", "foreach", "foreachi", "getn", "insert", "maxn", "remove", "sort"});
     guard(lua, {{"insert", guard_insert}, {"remove", guard_remove}, {"sort", guard_sort}});
 }
 

@@ -84,7 +84,8 @@ Reply run_script(const Run& run, bool asked_to_read) {
     const lua::Source source{found->digest, text->view()};
     if (by == NamedBy::Text) {
         if (auto error = interpreter.compile(script, source)) return std::move(*error);
-        if (script.host.stores_sources)
+        // A script that is stored may push out those of other users.
+        if (script.host.stores_sources && !script.limits.reads_only)
             Scripts(script.host.sequence->records(), run.keyspace())
                 .store(found->digest, *text, found->flags, Scripts::Stay::Run);
     }

@@ -185,7 +185,13 @@ def test_rights_and_limits_hold_inside_a_script(start_cluster, tmp_path):
 
     poll(serves, 30, "the restart")
     assert reader.eval("return redis.call('get', 'k')", 0) == b"v"
-    for words in (("EVAL", "redis.call('del', 'k')", 0), ("SCRIPT", "FLUSH")):
+    for key in ("k", "small:k"):
+        theirs, ours = f"return 'reader of {key}'", f"return 'writer of {key}'"
+        assert reader.eval(theirs, 1, key) and client.eval(ours, 1, key)
+        poll(lambda ours=ours: client.script_exists(digest(ours))[0], 10, "EVAL stores")
+        assert client.script_exists(digest(theirs)) == [False]
+    deletion = ("EVAL", "redis.call('del', 'k')", 0)
+    for words in (deletion, ("SCRIPT", "FLUSH"), ("SCRIPT", "LOAD", COUNT)):
         with pytest.raises(redis.exceptions.NoPermissionError):
             reader.execute_command(*words)
     with pytest.raises(redis.ResponseError, match="value-bytes-max"):

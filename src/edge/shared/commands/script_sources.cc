@@ -68,6 +68,7 @@ void ScriptSources::remember(const kv::Command& eval, execute::StreamId stream) 
     const auto known = cache_.find(digest);
     if (known != cache_.end() && gateway_.now() - known->second.checked < kCheckedEvery) return;
     cache(digest, kv::Reply::bulk(text));
+    if (kv::decode_terms(eval.values[kv::kScriptTerms]).reads_only) return;
     send(kv::remember_script(eval), stream, [](execute::Outcome) {});
 }
 
