@@ -289,6 +289,62 @@ def test_a_key_that_redis_has_renewed_outlives_its_old_deadline(cluster, redis, 
     assert_equal_content(cluster, redis)
 
 
+@ONE_NODE
+def test_values_that_leave_a_key_which_has_expired_only_here_are_right(cluster, redis, follow):
+    importer = follow(redis).following()
+    writes = [("RPUSH", "q", "j1", "j2"), ("SADD", "s", 1, 2), ("SET", "weight1", 9)]
+    keys = [words[1] for words in writes]
+    send(redis, writes + [("PEXPIRE", key, 2000) for key in keys])
+    importer.stop()
+    late = [("RPUSH", "q", "j3"), ("LMOVE", "q", "work", "LEFT", "RIGHT"), ("SADD", "s", 3)]
+    late += [("SUNIONSTORE", "one", "s"), ("SADD", "t", 1), ("SUNIONSTORE", "two", "t", "s")]
+    send(redis, [*late, ("SORT", "t", "GET", "weight*", "STORE", "sorted"), ("DEL", *keys)])
+    poll(lambda: call(cluster.nodes[0].resp, "EXISTS", *keys) == 0, 30, "the deadlines")
+    assert follow(redis).following().stop()["copies"] == 0
+    assert_equal_content(cluster, redis)
+
+
+@ONE_NODE
+def test_streams_are_trimmed_with_a_limit_and_show_no_wrong_lag(cluster, redis, follow):
+    adds = [("XADD", "s", number, "a", "b") for number in range(1, 500)]
+    read = ("XREADGROUP", "GROUP", "g", "c", "COUNT", 5, "STREAMS", "read", ">")
+    send(redis, [*adds, *20 * [("XADD", "read", "*", 1, 1)], ("XGROUP", "CREATE", "read", "g", 0)])
+    call(redis, *read)
+    importer = follow(redis).following()
+    call(redis, "XADD", "s", "MAXLEN", "~", 10, "LIMIT", 100, "*", "a", "b")
+    call(redis, "XTRIM", "s", "MINID", "~", 250, "LIMIT", 100)
+    call(redis, *read)
+    importer.stop()
+    assert_equal_content(cluster, redis)
+    group = call(cluster.nodes[0].resp, "XINFO", "GROUPS", "read")[0]
+    assert group[-4:] == [b"entries-read", None, b"lag", None]
+
+
+@ONE_NODE_TWO_KEYSPACES
+def test_evicted_keys_and_a_lost_position_are_reported(cluster, redis, follow):
+    node = cluster.nodes[0].resp
+    importer = follow(redis).following()
+    assert send(node, [("SELECT", 15), ("DEL", "cart:asterias-follow")])[1] == 1
+    assert "evicted" in importer.stop(5)["error"]
+
+    words = ["keyspace", "set", "cart", "--bytes-max", "1MiB", "--evict"]
+    assert run(*words, "--node", cluster.endpoints()).returncode == 0
+    importer = follow(redis).following()
+
+    def evicts():
+        send(redis, [("SET", f"cart:{os.urandom(8).hex()}", 10_000 * "x") for _ in range(10)])
+        return b"evicted_keys:0" not in call(node, "INFO", "stats")
+
+    poll(evicts, 30, "an eviction")
+    importer.process.send_signal(signal.SIGTERM)
+    result = json.loads(importer.process.communicate(timeout=120)[0])
+    if importer.process.returncode == 5:  # the position was among the keys
+        assert "evicted" in result["error"]
+    else:
+        assert (importer.process.returncode, result["caught_up"]) == (4, False)
+        assert result["evicted"] > 0
+
+
 @pytest.mark.parametrize("keyspaces", [[], ["cart"]], ids=["one keyspace", "two keyspaces"])
 def test_flushes_keep_the_position(start_cluster, redis, tmp_path, keyspaces):
     cluster = start_cluster(nodes=1, keyspaces=keyspaces)

@@ -196,6 +196,8 @@ Reply xclaim(Run& run) {
         if (auto error = parse_claim_options(run, 3 + ids.size(), options)) return *error;
         Claim claim(run, stream, group, options);
         claim.has_changed = options.last_id > group.last_id;
+        // Nothing says how many entries the group passes, and the old count would give a wrong lag.
+        if (claim.has_changed) group.entries_read = rdb::kUnknownCount;
         group.last_id = std::max(group.last_id, options.last_id);
         for (const StreamId id : ids)
             if (claim.take(id, group.find_delivery(id)) == Claim::Result::NoRoom)

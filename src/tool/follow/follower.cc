@@ -6,7 +6,15 @@
 
 namespace asterias::app::follow {
 namespace {
+
 constexpr Duration kBetweenConnections = milliseconds(200);
+
+std::string eviction_verdict(uint64_t keys) {
+    return "The copy is not complete: the cluster has evicted " + keys_text(keys) +
+           " meanwhile. To keep all keys, raise --bytes-max of the keyspace, delete the key " +
+           std::string(kMarkKey) + " in the last database, and restart with --replace.";
+}
+
 }  // namespace
 
 Follower::Follower(Source& source, Link& link, const TransferOptions& options, const Caller& caller,
@@ -20,6 +28,10 @@ Follower::Follower(Source& source, Link& link, const TransferOptions& options, c
 Result<Follower::Ending> Follower::run() {
     followed_ = TRY(target_.take_over());
     if (followed_.empty()) TRY(check_may_replace());
+    const auto memory = TRY(target_.link().demand({"INFO", "memory"}));
+    if (info_field(memory.text.view(), "maxmemory_policy").starts_with("allkeys"))
+        caller_.tell("the keyspace default evicts keys when it is full, so the copy may lose some");
+    TRY(count_evictions());
     while (true) {
         auto ended = session();
         if (ended) return ended;
@@ -39,6 +51,25 @@ Result<Follower::Ending> Follower::run() {
         if (now - *lost_since_ > std::chrono::duration<double>(options_.timeout_s)) return ended;
         std::this_thread::sleep_for(kBetweenConnections);
     }
+}
+
+// Each node counts for the keyspaces that it leads, and starts at 0 again after a restart.
+Result<> Follower::count_evictions() {
+    const auto note = [this](const port::Address& node, const resp::Value& info) {
+        const auto count = psync::parse_count(info_field(info.text.view(), "evicted_keys"));
+        if (!count) return;
+        uint64_t& before = evicted_by_node_.try_emplace(node.describe(), *count).first->second;
+        evicted_ += *count >= before ? *count - before : *count;
+        before = *count;
+    };
+    const Link::Command question = {"INFO", "stats"};
+    const auto own = TRY(target_.link().demand(question));
+    note(target_.link().address(), own);
+    auto doors = RedisDoors::make(options_.access, caller_);
+    for (size_t i = 0; doors && i < doors->addresses().size(); ++i, doors->pass_on())
+        if (auto client = doors->enter(true))
+            if (const auto info = client->call(question)) note(doors->present(), *info);
+    return {};
 }
 
 Result<> Follower::check_may_replace() {
@@ -98,6 +129,9 @@ Result<Follower::Ending> Follower::session() {
     caller_.tell("following the writes of Redis; Ctrl-C or SIGTERM ends it");
     Relay relay(source_, *replication, target_, caller_, counts_);
     const Relay::Drained drained = TRY(relay.run(stop_asked_));
+    TRY(target_.confirm_marks());
+    TRY(count_evictions());
+    if (evicted_ > 0) return ending("psync", false, eviction_verdict(evicted_));
     if (drained.doubts > 0)
         return ending("psync", false,
                       "It has not caught up: " + keys_text(drained.doubts) +
@@ -145,6 +179,8 @@ Result<Follower::Ending> Follower::copy_by_scan(const std::string& refusal) {
     TRY(announce_copy());
     const auto snapshot = TRY(scan_all(source_, stop_asked_));
     TRY(copy(snapshot));
+    TRY(count_evictions());
+    if (evicted_ > 0) return ending("scan", false, eviction_verdict(evicted_));
     return ending("scan", true,
                   "Redis refuses replication, so it is not followed. Writes made meanwhile may be "
                   "missing.");
@@ -163,6 +199,7 @@ Follower::Ending Follower::ending(const char* method, bool is_complete, const st
                  .add("imported", copied_keys_)
                  .add("writes", counts_.writes)
                  .add("copied_again", counts_.copied_again)
+                 .add("evicted", evicted_)
                  .add("offset", target_.resume().offset)},
             is_complete};
 }

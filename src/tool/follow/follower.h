@@ -31,6 +31,8 @@ private:
     // Returns the database that the stream has selected behind the snapshot.
     Result<uint64_t> copy(const TransferFile& snapshot);
     Result<Ending> copy_by_scan(const std::string& refusal);
+    // Adds what the nodes have evicted since they were last asked.
+    Result<> count_evictions();
     Ending ending(const char* method, bool is_complete, const std::string& verdict,
                   bool is_still_written = false) const;
 
@@ -42,6 +44,8 @@ private:
     std::string followed_;  // the Redis whose keys the cluster holds, or empty
     uint64_t copies_ = 0, copied_keys_ = 0;
     RelayCounts counts_;
+    std::map<std::string, uint64_t> evicted_by_node_;  // as last read, by address
+    uint64_t evicted_ = 0;
     std::optional<Spool::Clock::time_point> lost_since_;
 };
 

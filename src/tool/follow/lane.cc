@@ -38,8 +38,8 @@ size_t cut_of(std::span<const Step> steps) {
 
 std::unexpected<Error> outdated(const std::string& key) {
     return fail(Errc::Conflict, "the key " + key +
-                                    " was changed: another import has taken over, or a client has "
-                                    "deleted the key or its keyspace");
+                                    " was changed: another import has taken over, the key was "
+                                    "evicted, or a client has deleted the key or its keyspace");
 }
 
 }  // namespace

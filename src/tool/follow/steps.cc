@@ -53,7 +53,9 @@ Plan plan_each_key(const Link::Cluster& cluster, uint64_t database, Words words,
 }
 
 // Sorts the keys of a command into those that it only reads and those that it writes. If values
-// flow from one key to another, it adds a probe for the origin.
+// flow from one key to another, it adds a probe for the origin. That the origin exists proves
+// nothing: it may have expired here, and have been created again by a late write. Only a deadline
+// shows that it has not, so a command with several origins always raises a doubt.
 void assign_keys(const std::string& name, std::vector<KeyName> keys, Step& step) {
     const auto database_at = [&step](size_t i) {
         return psync::parse_count(step.words[i]).value_or(step.database);
@@ -73,9 +75,7 @@ void assign_keys(const std::string& name, std::vector<KeyName> keys, Step& step)
         if (is_among(name, {"COPY", "SORT", "GEORADIUS", "GEORADIUSBYMEMBER"}))
             step.written = {keys.back()};
     }
-    step.probe = {{"EXISTS"}, std::ssize(step.read)};
-    for (const KeyName& origin : step.read)
-        step.probe->words.push_back(origin.key);
+    step.probe = {{"PEXPIRETIME", step.read[0].key}, step.read.size() == 1 ? 0 : INT64_MAX};
 }
 
 Plan plan_copies(const Link::Cluster& cluster, const Step& step, std::string reason) {
@@ -91,6 +91,27 @@ void drop_conditions(Words& set) {
         return is_among(in_upper_case(word), {"NX", "XX", "GET"});
     };
     set.erase(std::remove_if(set.begin() + 3, set.end(), is_condition), set.end());
+}
+
+// Redis sends the exact result of an approximate trim, but leaves the LIMIT, which only a replica
+// accepts there, and ignores.
+void drop_trim_limit(Words& words) {
+    for (size_t i = 2; i + 1 < words.size(); ++i) {
+        const std::string option = in_upper_case(words[i]);
+        if (option == "LIMIT") {
+            const auto limit = words.begin() + static_cast<ptrdiff_t>(i--);
+            words.erase(limit, limit + 2);
+        } else if (option == "MAXLEN" || option == "MINID") {
+            i += is_among(words[i + 1], {"=", "~"}) ? 2 : 1;
+        } else if (option != "NOMKSTREAM") {
+            return;  // the ID of XADD
+        }
+    }
+}
+
+// SORT may read keys that it does not name, and both may choose otherwise among equals or by COUNT.
+bool may_store_another_result(std::string_view name) {
+    return is_among(name, {"SORT", "GEORADIUS", "GEORADIUSBYMEMBER", "GEOSEARCHSTORE"});
 }
 
 Plan plan_write(const Link::Cluster& cluster, const std::string& name, Step step, bool is_whole) {
@@ -113,6 +134,8 @@ Plan plan_write(const Link::Cluster& cluster, const std::string& name, Step step
         keys, [&](const KeyName& one) { return lane_of(cluster, one.key) != step.lane; });
     assign_keys(name, std::move(keys), step);
     if (step.written.empty() && !is_whole) return refused_plan("it is too large");
+    if (may_store_another_result(name))
+        return plan_copies(cluster, step, "its result could be another one here");
     if (spans_lanes) return plan_copies(cluster, step, "its keys are in several keyspaces");
     if (!is_whole || step.words.size() > kRequestWordsMost ||
         request.content_bytes() > cluster.value_bytes_max + cluster.key_bytes_max)
@@ -192,6 +215,7 @@ Plan Planner::plan_named(const std::string& name, psync::Command command) {
         return command.is_whole
                    ? plan_each_key(cluster_, database_, std::move(words), deletes ? 1 : 2)
                    : refused_plan("a value is longer than value-bytes-max");
+    if (name == "XADD" || name == "XTRIM") drop_trim_limit(words);
     return plan_write(cluster_, name, {.database = database_, .words = std::move(words)},
                       command.is_whole);
 }

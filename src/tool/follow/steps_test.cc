@@ -57,6 +57,15 @@ TEST_F(Steps, WhatTheClusterCannotRunIsCopiedOrRefusedAndNeverDropped) {
     EXPECT_EQ(planner_.plan({{"publish", "a", ""}, 99, false}).kind, Plan::Kind::Steps);
 }
 
+TEST_F(Steps, ATrimLosesItsLimitButAnEntryKeepsSuchAField) {
+    EXPECT_EQ(plan({"xtrim", "s", "MINID", "=", "5", "limit", "9"}).steps.at(0).words,
+              (Link::Command{"xtrim", "s", "MINID", "=", "5"}));
+    EXPECT_EQ(plan({"xadd", "s", "LIMIT", "9", "MAXLEN", "=", "5", "1-1", "LIMIT", "9"})
+                  .steps.at(0)
+                  .words,
+              (Link::Command{"xadd", "s", "MAXLEN", "=", "5", "1-1", "LIMIT", "9"}));
+}
+
 TEST_F(Steps, ADoubtSpreadsToTheKeysThatAValueFlowsInto) {
     Doubts doubts("notes");
     doubts.judge(plan({"pexpireat", "sound", "5"}).steps.at(0), true);

@@ -141,6 +141,12 @@ void Target::resolve(const KeyName& name) {
     lanes_[lane_of(link_.cluster(), name.key)].doubts().resolve(name);
 }
 
+Result<> Target::confirm_marks() {
+    for (Lane& lane : lanes_)
+        TRY(lane.commit({}, Bookmark(lane.mark().resume)));
+    return {};
+}
+
 Result<> Target::tidy() {
     for (Lane& lane : lanes_)
         while (!lane.doubts().is_tidy())

@@ -34,6 +34,8 @@ public:
     void resolve(const KeyName& name);
     // Deletes the notes of doubts that are resolved.
     Result<> tidy();
+    // Fails if a keyspace has lost its mark since its last step.
+    Result<> confirm_marks();
 
 private:
     uint64_t layout() const;
