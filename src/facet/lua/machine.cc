@@ -17,7 +17,9 @@ constexpr uint64_t kAllocatedBetweenReports = 256 * 1024;
 int interval_for(const Machine& machine) {
     const size_t by_block = (size_t{1} << 24) / (machine.largest_block + 1);
     const size_t by_total = (size_t{1} << 30) / (machine.used + 1);
-    return static_cast<int>(std::clamp<size_t>(std::min(by_block, by_total), 2, 1000));
+    // A large block is mostly a table, and a script that fills one must not crawl.
+    const size_t least = by_block == 0 ? 2 : 8;
+    return static_cast<int>(std::clamp<size_t>(std::min(by_block, by_total), least, 1000));
 }
 
 size_t room_of(const Machine& machine) {
