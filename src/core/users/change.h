@@ -1,0 +1,57 @@
+// core/users/change.h: what an administrator does to the table of users.
+// 1. A change takes effect as a whole or not at all.
+// 2. No change takes away the last administrator who can log in.
+// 3. A user of a node's settings file becomes a stored user when a change edits it.
+// Threading: pure functions.
+#pragma once
+
+#include "core/users/rights.h"
+
+namespace asterias::users {
+
+struct Edit {
+    enum class Kind : uint8_t {
+        AddUser,      // it must be new
+        EditUser,     // it must exist
+        SetUser,      // either
+        ReplaceUser,  // either; only the tokens of an existing one stay
+        RemoveUser,   // it need not exist
+        SetRole,      // replaces its rules
+        RemoveRole,
+        AddToken,
+        RevokeToken,  // by the id of `token`
+    };
+    Kind kind;
+    std::string name;
+    std::vector<std::string> rules{};  // as with_rules() takes them
+    Token token{};
+};
+
+struct Change {
+    std::vector<Edit> edits;
+    bool removes_others = false;  // the stored users and roles that no edit names
+    bool demotes_guests = false;  // from Guests::Everything to Guests::Data
+};
+
+// What the node that makes a change knows.
+struct Surroundings {
+    const Vocabulary& vocabulary;
+    const UserMap& configured;  // by its settings file
+    int64_t second;             // since 1970
+};
+
+// Errors: InvalidArgument, NotFound, Conflict, Limit.
+Result<Table> changed(const Table& table, const Change& change, const Surroundings& around);
+
+// Whether the user may edit users.
+bool is_administrator(const Table& table, const User& user, const Vocabulary& vocabulary);
+
+// Reads an ACL file of Redis: lines "user NAME RULES", and here also "role NAME RULES".
+// Errors: InvalidArgument, with the number of the line.
+Result<Change> parse_acl_file(std::string_view text);
+std::string acl_file_of(const Table& table);
+
+// The change as it may stand in a log.
+std::string describe(const Change& change);
+
+}  // namespace asterias::users

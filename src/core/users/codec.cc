@@ -1,0 +1,168 @@
+#include <utility>
+
+#include "core/users/users.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
+
+namespace asterias::users {
+namespace {
+
+constexpr uint8_t kUsersFormat = 1;
+
+void put(wire::Writer& out, const std::string& text) { out.bytes(text); }
+void put(wire::Writer& out, const Pattern& pattern);
+void put(wire::Writer& out, const Selector& selector);
+void put(wire::Writer& out, const Binding& binding);
+void put(wire::Writer& out, const Token& token);
+
+void get(wire::Reader& in, std::string& text) { text = in.bytes().str(); }
+void get(wire::Reader& in, Pattern& pattern);
+void get(wire::Reader& in, Selector& selector);
+void get(wire::Reader& in, Binding& binding);
+void get(wire::Reader& in, Token& token);
+
+template <typename T>
+void put(wire::Writer& out, const std::vector<T>& items) {
+    out.varint(items.size());
+    for (const T& item : items)
+        put(out, item);
+}
+
+template <typename T>
+void get(wire::Reader& in, std::vector<T>& items) {
+    items.clear();
+    for (uint64_t left = in.varint(); left > 0 && in.ok(); --left)
+        get(in, items.emplace_back());
+}
+
+template <typename Enum>
+Enum get_up_to(wire::Reader& in, Enum last) {
+    const uint8_t value = in.u8();
+    if (value <= std::to_underlying(last)) return static_cast<Enum>(value);
+    in.set_failed();
+    return last;
+}
+
+void put(wire::Writer& out, const Pattern& pattern) {
+    out.u8(std::to_underlying(pattern.space)).u8(pattern.access).bytes(pattern.glob);
+}
+void get(wire::Reader& in, Pattern& pattern) {
+    pattern.space = get_up_to(in, kLastSpace);
+    pattern.access = get_up_to(in, kReadWrite);
+    get(in, pattern.glob);
+    if (pattern.access == kAny) in.set_failed();
+}
+
+void put(wire::Writer& out, const Selector& selector) {
+    put(out, selector.commands);
+    put(out, selector.patterns);
+}
+void get(wire::Reader& in, Selector& selector) {
+    get(in, selector.commands);
+    get(in, selector.patterns);
+    for (const std::string& rule : selector.commands)
+        if (!rule.starts_with('+') && !rule.starts_with('-')) in.set_failed();
+}
+
+void put(wire::Writer& out, const Binding& binding) {
+    put(out, binding.role);
+    put(out, binding.scopes);
+}
+void get(wire::Reader& in, Binding& binding) {
+    get(in, binding.role);
+    get(in, binding.scopes);
+}
+
+void put(wire::Writer& out, const Token& token) {
+    out.bytes(token.id).bytes(token.digest);
+    out.varint(static_cast<uint64_t>(token.created)).varint(static_cast<uint64_t>(token.expires));
+}
+void get(wire::Reader& in, Token& token) {
+    get(in, token.id);
+    get(in, token.digest);
+    token.created = static_cast<int64_t>(in.varint());
+    token.expires = static_cast<int64_t>(in.varint());
+}
+
+void put(wire::Writer& out, const User& user) {
+    out.varint(user.serial).u8(user.enabled).u8(user.no_password);
+    put(out, user.passwords);
+    put(out, user.subjects);
+    put(out, user.tokens);
+    put(out, user.roles);
+    put(out, user.selectors);
+    out.varint(user.connections_max).varint(user.commands_per_second);
+}
+void get(wire::Reader& in, User& user) {
+    user.serial = in.varint();
+    user.enabled = in.u8() != 0;
+    user.no_password = in.u8() != 0;
+    get(in, user.passwords);
+    get(in, user.subjects);
+    get(in, user.tokens);
+    get(in, user.roles);
+    get(in, user.selectors);
+    user.connections_max = in.varint();
+    user.commands_per_second = in.varint();
+    if (user.serial == 0 || user.selectors.empty()) in.set_failed();
+}
+
+template <typename Map>
+void put_named(wire::Writer& out, const Map& map) {
+    out.varint(map.size());
+    for (const auto& [name, value] : map)
+        put(out.bytes(name), value);
+}
+
+template <typename Map>
+void get_named(wire::Reader& in, Map& map) {
+    for (uint64_t left = in.varint(); left > 0 && in.ok(); --left) {
+        const auto [entry, is_new] = map.try_emplace(in.bytes().str());
+        if (!is_new) in.set_failed();
+        get(in, entry->second);
+    }
+}
+
+}  // namespace
+
+Bytes encode(const Table& table) {
+    if (table == Table()) return {};
+    wire::Writer out(256);
+    out.u8(kUsersFormat).u8(std::to_underlying(table.guests)).varint(table.last_serial);
+    put_named(out, table.users);
+    put_named(out, table.roles);
+    return out.take();
+}
+
+Result<Table> decode_table(const Bytes& bytes) {
+    Table table;
+    if (bytes.empty()) return table;
+    wire::Reader in(bytes);
+    if (const uint8_t format = in.u8(); format != kUsersFormat)
+        return fail(Errc::Unsupported, "the stored users have format " + std::to_string(format) +
+                                           ", which only a later version can read");
+    table.guests = get_up_to(in, Guests::Nothing);
+    table.last_serial = in.varint();
+    get_named(in, table.users);
+    get_named(in, table.roles);
+    for (const auto& [name, selectors] : table.roles)
+        if (selectors.empty()) in.set_failed();
+    if (!in.ok() || !in.at_end()) return fail(Errc::Corrupt, "the stored users are damaged");
+    return table;
+}
+
+Bytes encode(const Selectors& selectors) {
+    wire::Writer out;
+    put(out, selectors);
+    return out.take();
+}
+
+Result<Selectors> decode_selectors(const Bytes& bytes) {
+    wire::Reader in(bytes);
+    Selectors selectors;
+    get(in, selectors);
+    if (!in.ok() || !in.at_end()) return fail(Errc::Corrupt, "the rights of a user are damaged");
+    return selectors;
+}
+
+}  // namespace asterias::users

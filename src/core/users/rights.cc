@@ -1,0 +1,95 @@
+#include "core/users/rights.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace asterias::users {
+namespace {
+
+bool is_unrestricted_grant(const Grant& grant) {
+    for (uint8_t space = 0; space <= std::to_underlying(kLastSpace); ++space)
+        if (!grant.covers(static_cast<Space>(space), kReadWrite)) return false;
+    return grant.commands().all();
+}
+
+}  // namespace
+
+const CommandSet* Vocabulary::find(std::string_view name) const {
+    static const CommandSet kAll = ~CommandSet();
+    if (name == "@all") return &kAll;
+    const bool is_category = name.starts_with('@');
+    const auto& names = is_category ? categories : commands;
+    const auto found = names.find(name.substr(is_category));
+    return found == names.end() ? nullptr : &found->second;
+}
+
+// A rule with an unknown name has no effect: this version has no such command.
+Grant::Grant(const Selector& selector, const Vocabulary& vocabulary) {
+    for (const std::string_view rule : selector.commands) {
+        const std::string_view name = rule.substr(1);
+        if (const CommandSet* named = vocabulary.find(name)) {
+            rule[0] == '+' ? commands_ |= * named : commands_ &= ~*named;
+            std::erase_if(arguments_, [&](const auto& one) { return (one.first & *named).any(); });
+            continue;
+        }
+        const size_t bar = name.find('|');
+        const CommandSet* command = vocabulary.find(name.substr(0, bar));
+        if (rule[0] == '+' && command && command->count() == 1)
+            arguments_.emplace_back(*command, name.substr(bar + 1));
+    }
+    for (const Pattern& pattern : selector.patterns) {
+        const std::string_view glob = pattern.glob;
+        const size_t literal = std::min(glob.find_first_of("*?[\\"), glob.size());
+        Matcher& matcher = matchers_.emplace_back(pattern, literal, glob.substr(literal) == "*");
+        if (!matcher.is_prefix && literal < glob.size()) matcher.glob.emplace(glob);
+    }
+}
+
+bool Grant::runs_with(size_t command, std::string_view argument) const {
+    const auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; };
+    return std::ranges::any_of(arguments_, [&](const auto& one) {
+        return one.first[command] && std::ranges::equal(one.second, argument, {}, {}, lower);
+    });
+}
+
+bool Grant::allows(Space space, Access access, std::string_view name) const {
+    for (const Matcher& matcher : matchers_) {
+        if (!matcher.gives(space, access) || !name.starts_with(matcher.literal())) continue;
+        if (matcher.is_prefix) return true;
+        if (matcher.glob ? matcher.glob->matches(name) : name.size() == matcher.literal_bytes)
+            return true;
+    }
+    return false;
+}
+
+bool Grant::covers(Space space, Access access, std::string_view prefix) const {
+    return std::ranges::any_of(matchers_, [&](const Matcher& matcher) {
+        return matcher.gives(space, access) && matcher.is_prefix &&
+               prefix.starts_with(matcher.literal());
+    });
+}
+
+bool Grant::has_pattern(Space space, std::string_view glob) const {
+    return std::ranges::any_of(matchers_, [&](const Matcher& matcher) {
+        const Pattern& pattern = matcher.pattern;
+        return pattern.space == space && (pattern.glob == glob || pattern.glob == "*");
+    });
+}
+
+Rights::Rights(const Selectors& selectors, const Vocabulary& vocabulary) {
+    grants_.reserve(selectors.size());
+    for (const Selector& selector : selectors)
+        if (selector != Selector()) grants_.emplace_back(selector, vocabulary);
+    is_unrestricted_ = std::ranges::any_of(grants_, is_unrestricted_grant);
+}
+
+bool Rights::runs(size_t command) const {
+    return std::ranges::any_of(grants_, [&](const Grant& grant) { return grant.runs(command); });
+}
+
+bool Rights::allows(Space space, Access access, std::string_view name) const {
+    return std::ranges::any_of(
+        grants_, [&](const Grant& grant) { return grant.allows(space, access, name); });
+}
+
+}  // namespace asterias::users

@@ -1,0 +1,74 @@
+#include "core/users/roles.h"
+
+#include <utility>
+
+namespace asterias::users {
+namespace {
+
+Selector on_all_names(Access access, std::vector<std::string> commands) {
+    Selector selector{std::move(commands)};
+    for (uint8_t number = 0; number <= std::to_underlying(kLastSpace); ++number) {
+        const auto space = static_cast<Space>(number);
+        selector.patterns.push_back({space, space == Space::Channel ? kReadWrite : access, "*"});
+    }
+    return selector;
+}
+
+std::optional<Selector> built_in(std::string_view name) {
+    if (name == "admin") return on_all_names(kReadWrite, {"+@all"});
+    // All users share the functions, so a writer of some keys could change what others run.
+    if (name == "writer")
+        return on_all_names(kReadWrite, {"+@all", "-@admin", "-flushall", "-flushdb",
+                                         "-function|delete", "-function|flush", "-function|load",
+                                         "-function|restore", "-script|flush"});
+    if (name == "reader")
+        return on_all_names(kRead, {"+@all", "-@admin", "-@write", "-eval", "-evalsha", "-fcall",
+                                    "-publish", "-spublish", "-script|flush"});
+    if (name == "observer")
+        return Selector{{"+@connection", "-@admin", "+info", "+acl|whoami", "+asterias.view"}};
+    return std::nullopt;
+}
+
+Selector within(const Selector& selector, const std::vector<std::string>& scopes) {
+    if (scopes.empty()) return selector;
+    Selector narrow{selector.commands};
+    for (const Pattern& pattern : selector.patterns)
+        for (const std::string& glob : pattern.glob == "*" ? scopes : std::vector{pattern.glob})
+            narrow.patterns.push_back({pattern.space, pattern.access, glob});
+    return narrow;
+}
+
+User guest_user(Guests guests) {
+    if (guests == Guests::Nothing) return {};
+    Selector selector{{"+@all"},
+                      {{Space::Key, kReadWrite, "*"}, {Space::Channel, kReadWrite, "*"}}};
+    if (guests == Guests::Data) selector.commands.emplace_back("-@admin");
+    return {.enabled = true, .no_password = true, .selectors = {std::move(selector)}};
+}
+
+}  // namespace
+
+std::optional<Selectors> find_role(const Table& table, std::string_view name) {
+    if (auto selector = built_in(name)) return Selectors{std::move(*selector)};
+    const auto found = table.roles.find(name);
+    return found == table.roles.end() ? std::nullopt : std::optional(found->second);
+}
+
+Selectors selectors_of(const Table& table, const User& user) {
+    Selectors all = user.selectors;
+    for (const Binding& binding : user.roles)
+        for (const Selector& selector : find_role(table, binding.role).value_or(Selectors()))
+            all.push_back(within(selector, binding.scopes));
+    return all;
+}
+
+UserMap all_users(const Table& table, const UserMap& configured) {
+    UserMap all = table.users;
+    all.insert(configured.begin(), configured.end());
+    const User guest = guest_user(configured.empty() ? table.guests : Guests::Nothing);
+    User& standard = all.try_emplace(std::string(kDefault), guest).first->second;
+    if (!configured.empty()) standard.no_password = false;
+    return all;
+}
+
+}  // namespace asterias::users

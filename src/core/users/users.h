@@ -1,0 +1,101 @@
+// core/users/users.h: the users and roles that a cluster stores, as data
+// (docs/internals/adr/0033-users-and-rights.md; bytes in docs/internals/formats/users.md).
+// No password and no token is in here, only hashes of them. Threading: values.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/result.h"
+
+namespace asterias::users {
+
+// The user of a client that has not logged in, and of AUTH with only a password.
+inline constexpr std::string_view kDefault = "default";
+
+inline constexpr size_t kUsersMax = 1000;             // users-max; as many roles
+inline constexpr size_t kUsersBytesMax = 512 * 1024;  // users-bytes-max
+inline constexpr size_t kUserNameBytesMax = 128;      // user-name-bytes-max
+inline constexpr size_t kUserPasswordsMax = 8;        // user-passwords-max
+inline constexpr size_t kUserTokensMax = 100;         // user-tokens-max
+inline constexpr size_t kUserRulesMax = 1000;         // user-rules-max
+inline constexpr size_t kUserRuleBytesMax = 1024;     // user-rule-bytes-max
+
+// Bits. A command that only asks whether a name exists needs kAny: any pattern that matches.
+enum Access : uint8_t { kAny = 0, kRead = 1, kWrite = 2, kReadWrite = 3 };
+
+// What a pattern names. The values are part of the format, so a new facet adds its own at the end.
+enum class Space : uint8_t { Key, Channel, Queue, Lock, Topic, Object, Service, Job };
+inline constexpr Space kLastSpace = Space::Job;
+
+struct Pattern {
+    Space space = Space::Key;
+    Access access = kReadWrite;
+    std::string glob;
+    bool operator==(const Pattern&) const = default;
+};
+
+// A command is allowed if one selector allows both the command and all names in it.
+struct Selector {
+    // Such as "+@read", "-keys" and "+select|0", applied in this order to no commands. They are
+    // kept as text, so that a category also covers the commands of a later version.
+    std::vector<std::string> commands{};
+    std::vector<Pattern> patterns{};
+    bool operator==(const Selector&) const = default;
+};
+using Selectors = std::vector<Selector>;
+
+// A role as one user has it.
+struct Binding {
+    std::string role;
+    std::vector<std::string> scopes{};  // if not empty, these replace each pattern * of the role
+    bool operator==(const Binding&) const = default;
+};
+
+struct Token {
+    std::string id;
+    std::string digest;   // SHA-256 of the whole token, in hexadecimal digits
+    int64_t created = 0;  // seconds since 1970
+    int64_t expires = 0;  // the same, or 0 for never
+    bool is_valid_at(int64_t second) const { return expires == 0 || second < expires; }
+    bool operator==(const Token&) const = default;
+};
+
+struct User {
+    uint64_t serial = 0;  // differs from that of an earlier user of the same name; 0 if not stored
+    bool enabled = false;
+    bool no_password = false;              // every password is right
+    std::vector<std::string> passwords{};  // "scrypt$...", or the digits of a SHA-256 from Redis
+    std::vector<std::string> subjects{};   // of client certificates; see subject_word()
+    std::vector<Token> tokens{};
+    std::vector<Binding> roles{};
+    Selectors selectors{Selector()};  // never empty; rules outside of parentheses edit the first
+    uint64_t connections_max = 0, commands_per_second = 0;  // on each node, or 0 for no limit
+    bool is_open() const { return enabled && no_password; }
+    bool operator==(const User&) const = default;
+};
+using UserMap = std::map<std::string, User, std::less<>>;
+
+// What clients without a password may do, as long as no user `default` is stored or configured.
+enum class Guests : uint8_t { Everything, Data, Nothing };
+
+struct Table {
+    UserMap users{};
+    std::map<std::string, Selectors, std::less<>> roles{};  // besides the built-in ones
+    Guests guests = Guests::Everything;
+    uint64_t last_serial = 0;
+    bool operator==(const Table&) const = default;
+};
+
+// An empty table is no bytes at all.
+Bytes encode(const Table& table);
+// Errors: Corrupt, Unsupported.
+Result<Table> decode_table(const Bytes& bytes);
+
+// The rights of a user, as they travel with a script.
+Bytes encode(const Selectors& selectors);
+Result<Selectors> decode_selectors(const Bytes& bytes);
+
+}  // namespace asterias::users

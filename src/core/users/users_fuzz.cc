@@ -1,0 +1,50 @@
+// The stored table and ACL files: what is accepted can be written, and means the same when it is
+// read again.
+#include <cstdlib>
+
+#include "core/users/change.h"
+#include "core/users/roles.h"
+#include "core/users/test_vocabulary.h"
+
+using namespace asterias;
+using namespace asterias::users;
+
+namespace {
+
+void require(bool condition) {
+    if (!condition) std::abort();
+}
+
+void use(const Table& table, const Vocabulary& vocabulary) {
+    require(decode_table(encode(table)).value() == table);
+    for (const auto& [name, user] : all_users(table, {})) {
+        const Selectors selectors = selectors_of(table, user);
+        require(decode_selectors(encode(selectors)).value() == selectors);
+        const Rights rights(selectors, vocabulary);
+        for (const Grant& grant : rights.grants())
+            if (grant.covers(Space::Key, kRead, name))
+                require(grant.allows(Space::Key, kRead, name + "more"));
+    }
+}
+
+}  // namespace
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
+    const Vocabulary vocabulary = test_vocabulary();
+    const std::string_view text(reinterpret_cast<const char*>(bytes), size);
+    if (const auto stored = decode_table(Bytes::copy(text))) use(*stored, vocabulary);
+    const auto change = parse_acl_file(text);
+    if (!change) return 0;
+    const UserMap none;
+    const auto table = changed({}, *change, {vocabulary, none, 0});
+    if (!table) return 0;
+    use(*table, vocabulary);
+    // The written form may have more words than the limits allow, or a pattern that ends with ")".
+    const auto written = parse_acl_file(acl_file_of(*table));
+    const auto again = written ? changed(*table, *written, {vocabulary, none, 0}) : table;
+    if (!again) return 0;
+    for (const auto& [name, user] : table->users)
+        require(is_administrator(*table, user, vocabulary) ==
+                is_administrator(*again, again->users.at(name), vocabulary));
+    return 0;
+}

@@ -1,0 +1,132 @@
+#include <gtest/gtest.h>
+
+#include "core/users/change.h"
+#include "core/users/roles.h"
+#include "core/users/rules.h"
+#include "core/users/section.h"
+#include "core/users/test_vocabulary.h"
+
+namespace asterias::users {
+namespace {
+
+using Kind = Edit::Kind;
+
+const std::string kHash(64, 'a');
+
+std::vector<std::string> rules_of(std::string_view text) {
+    return join_selectors(split_rules(text)).value();
+}
+
+struct Users : testing::Test {
+    // Returns the error, or an empty text.
+    std::string run(const Change& change) {
+        auto next = changed(table, change, {vocabulary, configured, 100});
+        if (!next) return next.error().context;
+        table = std::move(*next);
+        EXPECT_EQ(decode_table(encode(table)).value(), table);
+        return "";
+    }
+    std::string set(const std::string& name, std::string_view rules) {
+        return run({{{Kind::SetUser, name, rules_of(rules)}}});
+    }
+    Rights rights(const std::string& name) const {
+        return {selectors_of(table, all_users(table, configured).at(name)), vocabulary};
+    }
+
+    const Vocabulary vocabulary = test_vocabulary();
+    UserMap configured;
+    Table table;
+};
+
+TEST_F(Users, LaterRulesOverrideEarlierOnes) {
+    ASSERT_EQ(set("a", "+@all -acl +acl|whoami +get -shutdown -select +select|0"), "");
+    EXPECT_EQ(describe_commands(table.users["a"].selectors[0]),
+              "+@all -acl +acl|whoami -shutdown -select +select|0");
+    const Grant grant = rights("a").grants().at(0);
+    EXPECT_TRUE(grant.runs(kAclWhoAmI) && grant.runs(kSelect, "0"));
+    EXPECT_FALSE(grant.runs(kAclSetUser) || grant.runs(kSelect, "1"));
+    ASSERT_EQ(set("a", "-select"), "");
+    EXPECT_FALSE(rights("a").grants().at(0).runs(kSelect, "0"));
+}
+
+TEST_F(Users, PatternsHaveASpaceAndAnAccess) {
+    ASSERT_EQ(set("a", "%R~r:* %W~w ~g[ab]? &news queue:%W~jobs*"), "");
+    const Grant grant = rights("a").grants().at(0);
+    EXPECT_TRUE(grant.allows(Space::Key, kRead, "r:1") && grant.allows(Space::Key, kAny, "w"));
+    EXPECT_TRUE(grant.allows(Space::Key, kReadWrite, "gb1"));
+    EXPECT_TRUE(grant.allows(Space::Queue, kWrite, "jobs1"));
+    EXPECT_FALSE(grant.allows(Space::Key, kWrite, "r:1") || grant.allows(Space::Key, kWrite, "w1"));
+    EXPECT_FALSE(grant.allows(Space::Key, kAny, "news") || grant.allows(Space::Key, kAny, "jobs"));
+    EXPECT_TRUE(grant.covers(Space::Key, kRead, "r:1"));
+    EXPECT_FALSE(grant.covers(Space::Key, kRead, "r") || grant.covers(Space::Key, kRead, "ga"));
+}
+
+TEST_F(Users, AScopeNarrowsARole) {
+    ASSERT_EQ(set("a", "role=writer~a:* role=writer~b:* role=reader"), "");
+    const Rights both = rights("a");
+    EXPECT_TRUE(both.allows(Space::Key, kWrite, "b:1") && both.allows(Space::Key, kRead, "c"));
+    EXPECT_FALSE(both.allows(Space::Key, kWrite, "c") || both.runs(kAclSetUser));
+    EXPECT_TRUE(set("a", "role=admin~a:*").contains("takes no scope"));
+    EXPECT_TRUE(set("a", "role=nobody").contains("would not exist"));
+}
+
+TEST_F(Users, TheDescriptionMakesTheSameTable) {
+    ASSERT_EQ(run({{{Kind::SetRole, "r", rules_of("%R~x* +@read (+set ~y)")}}}), "");
+    ASSERT_EQ(
+        set("a", "on #" + kHash + " ~k &c +get role=r~x1* subject=CN=a%20b connections-max=2"), "");
+    const Table before = table;
+    ASSERT_EQ(run(parse_acl_file(acl_file_of(table)).value()), "");
+    EXPECT_EQ(table, before);
+    EXPECT_EQ(table.users["a"].subjects.at(0), subject_word("CN=a b"));
+}
+
+TEST_F(Users, TheLastAdministratorStays) {
+    EXPECT_TRUE(set("default", "off").contains("no administrator"));
+    EXPECT_TRUE(run({{{Kind::AddUser, "a", rules_of("on nopass +get")}}, false, true})
+                    .contains("no administrator"));
+    ASSERT_EQ(run({{{Kind::AddUser, "a", rules_of("on role=admin #" + kHash)}}, false, true}), "");
+    EXPECT_FALSE(rights("default").runs(kAclSetUser));
+    EXPECT_TRUE(rights("default").runs(kSet));
+    EXPECT_TRUE(run({{{Kind::RemoveUser, "a"}}}).contains("no administrator"));
+    EXPECT_TRUE(set("a", "resetpass").contains("no administrator"));
+}
+
+TEST_F(Users, AConfiguredUserKeepsItsPasswordWhenItIsStored) {
+    configured["old"] = {.enabled = true, .passwords = {kHash}, .roles = {{"admin"}}};
+    EXPECT_FALSE(all_users(table, configured).at("default").enabled);
+    EXPECT_TRUE(run({{{Kind::RemoveUser, "old"}}}).contains("settings file"));
+    EXPECT_TRUE(set("default", "on nopass").contains("needs a password"));
+    ASSERT_EQ(set("old", "connections-max=5"), "");
+    EXPECT_EQ(table.users["old"].passwords, std::vector{kHash});
+}
+
+TEST_F(Users, AUserThatIsAddedAgainIsAnotherOne) {
+    ASSERT_EQ(set("a", "on"), "");
+    const uint64_t first = table.users["a"].serial;
+    ASSERT_EQ(run({{{Kind::RemoveUser, "a"}, {Kind::AddUser, "a"}}}), "");
+    EXPECT_NE(table.users["a"].serial, first);
+}
+
+TEST_F(Users, ErrorsAndDescriptionsShowNoSecret) {
+    for (const char* rules : {">secret", "#secret", "(+get >secret)", "(>secret)"}) {
+        const std::string error = set("a", rules);
+        EXPECT_TRUE(error.contains("(redacted)") && !error.contains("secret")) << error;
+        EXPECT_FALSE(describe(Change{{{Kind::SetUser, "a", {rules}}}}).contains("secret"));
+    }
+}
+
+TEST_F(Users, TheFirstAdministratorClosesTheCluster) {
+    catalogue::Catalogue open{.level = kv::Level::Sections};
+    EXPECT_TRUE(!has_stored_users(open) && admits_guests(open) && !without_guests(open));
+    const Bytes first = first_administrator("root", kHash, Guests::Data).value();
+    const auto half = with_section(open, catalogue::Section::Users, first).value();
+    EXPECT_TRUE(has_stored_users(half) && admits_guests(half));
+    EXPECT_FALSE(admits_guests(without_guests(half).value()));
+    table = decode_table(first).value();
+    EXPECT_TRUE(rights("root").is_unrestricted());
+    for (size_t size = 1; size < first.size(); ++size)
+        EXPECT_FALSE(decode_table(Bytes::copy(first.view().substr(0, size))));
+}
+
+}  // namespace
+}  // namespace asterias::users
