@@ -24,6 +24,7 @@ constexpr Experiment kExperiments[] = {
      kUsual},
     {"raft", "the consensus core of the product", [](Lab& lab) { run_family(lab, "raft"); }, 5,
      kGroupMax, kWithChurn},
+    {"byzantine", "what one member that lies does to Raft", run_byzantine, 5, kGroupMax, ""},
     {"paxos", "Multi-Paxos", [](Lab& lab) { run_family(lab, "paxos"); }, 5, kGroupMax, kWithChurn},
     {"zab", "the broadcast protocol of ZooKeeper", [](Lab& lab) { run_family(lab, "zab"); }, 5,
      kGroupMax, kWithChurn},

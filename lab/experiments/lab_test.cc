@@ -48,6 +48,14 @@ TEST(Lab, OverlappingQuorumsReadNothingStaleAndWaitLonger) {
     EXPECT_LT(std::stoi(one[kDelay].text), std::stoi(all[kDelay].text));
 }
 
+TEST(Lab, OneLiarBreaksTheOrderThatHonestMembersOfRaftKeep) {
+    const Report report = run_named("byzantine", {});
+    ASSERT_EQ(report.checks.size(), 2U);
+    EXPECT_FALSE(report.checks[0].violation) << describe(report);
+    EXPECT_TRUE(report.checks[1].violation) << describe(report);
+    EXPECT_TRUE(report.passed());
+}
+
 TEST(Lab, MergingTypesKeepTheirLaws) {
     expect_promises_kept("merge", {.faults = "all"}, 20);
     expect_promises_kept("merge", {.members = "3", .faults = "reorder=90%,duplicate=50%"}, 20);
