@@ -137,6 +137,8 @@ class Load:
         self.done = 0  # answered operations; increments race, which only lags
         self.answered_at = time.monotonic()  # anybody, the last time
         self.longest_gap = 0  # seconds between answers to anybody
+        self.keyspace_answered_at = {}
+        self.longest_keyspace_gap = 0  # the same for the clients of one keyspace
         self.answered = [0] * CLIENTS  # the same by client
         self.halt = threading.Event()
         self.values = itertools.count(1)
@@ -164,6 +166,12 @@ class Load:
         now = time.monotonic()
         self.longest_gap = max(self.longest_gap, now - self.answered_at)
         self.answered_at = now
+
+    def note_answer_of(self, keyspace):
+        now = time.monotonic()
+        gap = now - self.keyspace_answered_at.get(keyspace, now)
+        self.longest_keyspace_gap = max(self.longest_keyspace_gap, gap)
+        self.keyspace_answered_at[keyspace] = now
 
     def longest_gap_since_asked(self):
         self.note_answer()
@@ -221,6 +229,7 @@ class Load:
             if good:
                 self.done += len(batch)
                 self.note_answer()
+                self.note_answer_of(number % 2)
                 self.answered[number] += len(batch)
                 if self.pace:
                     self.halt.wait(self.pace)

@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 """A cluster of the last release is upgraded one node at a time while clients read and write. It
-goes forward, back, and forward again, and is then finalized. Nothing acknowledged is lost, and no
-read is stale. `./dev soak upgrade` runs this.
+goes forward, back, and forward again, and is then finalized. Nothing acknowledged is lost, no read
+is stale, and no keyspace pauses for more than a second.
+`./dev soak upgrade` runs this.
 
     _rolling_upgrade.py EARLIER_PROGRAM [SEED]
 """
@@ -19,6 +20,7 @@ EARLIER = sys.argv[1]
 SEED = int(sys.argv[2]) if len(sys.argv) > 2 else random.SystemRandom().randrange(1 << 32)
 KEYSPACES = ["default", "orders"]
 OPERATIONS = 500  # answered in each state of the cluster
+GAP_MAX = 1.0  # seconds
 REFUSED = 5  # the exit code
 
 
@@ -35,6 +37,7 @@ class Mixed(Cluster):
         self.keys = []
         self.collections = {}
         self.rounds = 0
+        self.gaps = []  # for each step, the longest time in which a keyspace answered nobody
 
     def under_load(self, step, *arguments):
         self.rounds += 1
@@ -45,6 +48,7 @@ class Mixed(Cluster):
             self.expect_alive()
         load.end()
         self.keys += load.all_keys()
+        self.gaps.append(load.longest_keyspace_gap)
 
     def levels(self, node):
         return fetch_json(node.http, "/v1/upgrade", 30)
@@ -188,10 +192,13 @@ def main():
         with claims.claim("nothing acknowledged was lost, and no read was stale"):
             read_all(cluster.founders, cluster.history, cluster.keys, 0)
             judge(cluster.history, f"{cluster.directory}/history.txt", SEED)
+        with claims.claim("no keyspace paused for more than a second"):
+            expect(max(cluster.gaps) <= GAP_MAX, f"gaps of the steps: {cluster.gaps}")
         if claims.failed:
             raise SystemExit(1)
         levels = f"level {level} to {cluster.levels(first)['level']}"
     print(f"figure: 9 changes of program, {levels}; operations {dict(cluster.history.fates)}")
+    print(f"figure: longest gap {max(cluster.gaps) * 1000:.0f} ms")
     claims.end()
 
 
