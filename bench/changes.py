@@ -6,7 +6,7 @@ from data_types import CLIENTS, measure
 from measuring import Bench
 from processes import wait_until
 from sizes import Figures
-from systems import Redis, System, resp
+from systems import Asterias, Redis, System, resp
 
 KEYS = 10_000
 RATE_LIMITER = (
@@ -43,7 +43,7 @@ def beside_redis(bench: Bench, ours: System, redis: System) -> None:
     bench.table.compare(what, a, b, "per_second")
 
 
-def with_history(bench: Bench, system: System, choice: str) -> Figures:
+def with_history(bench: Bench, system: Asterias, choice: str) -> Figures:
     door = f"127.0.0.1:{system.ports[0]}"
     order = ["keyspace", "set", "default", "--history", choice, "--node", door]
     subprocess.run([bench.options.program, *order], capture_output=True, check=True)

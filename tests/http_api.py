@@ -18,7 +18,8 @@ from _tap import Claims, equal, expect, poll
 OWN_CONNECTION = set(
     """auth hello quit reset select monitor multi exec discard watch unwatch subscribe psubscribe
     ssubscribe unsubscribe punsubscribe sunsubscribe client|getname client|setname client|setinfo
-    client|id client|info client|reply""".split()
+    client|id client|info client|reply client|caching client|tracking client|trackinginfo
+    client|getredir""".split()
 )
 # Their replies depend on the time, on chance, or on the commands before them.
 VARYING = re.compile(r"rand|spop|time|ttl|^info|^latency|^slowlog|^memory\|[sd]|client\|list")

@@ -267,7 +267,7 @@ def other_servers(w):
 def exported_fields(w):
     """deadlines of fields are exported for Redis or for Valkey, or are dropped"""
     for form, header in (("redis", b"REDIS0012"), ("Valkey", b"VALKEY080"), ("drop", b"REDIS0009")):
-        fill(w.one, [("SELECT", 15), *BEYOND[:6]])
+        fill(w.one, [("FUNCTION", "FLUSH"), ("SELECT", 15), *BEYOND[:6]])
         transfer("export", w.directory / form, [w.one], "--field-deadlines", form)
         equal((w.directory / form).read_bytes()[:9], header)
         fill(w.one, [])

@@ -166,6 +166,7 @@ await claim("text stays text: markup, other scripts, CRLF, binary and 1 MB", asy
 
 await claim("the feed shows changes as text, and renews the open key", async () => {
   await redis("SET", "fed:1", "old");
+  await page.goto(`${places.nodes[0]}#data`);
   await search("fed:*");
   await open("fed:1");
   await press("Follow changes");

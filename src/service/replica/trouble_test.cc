@@ -151,7 +151,7 @@ TEST(Trouble, AReadThatTheLogHasNoRoomForIsRefusedAndDoesNotWait) {
     Bench b(3);
     b.elect();
     const std::string name(60'000, 'k');
-    constexpr uint64_t kKeys = 200;
+    constexpr uint64_t kKeys = 280;  // more than the spare segments of the journal hold
     for (uint64_t n = 1; n <= kKeys; ++n)
         b.submit(n, n, set(name + std::to_string(n), "v"));
     ASSERT_EQ(b.await(kKeys).kind, Kind::Done);
