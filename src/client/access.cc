@@ -18,8 +18,10 @@ constexpr Duration kAnswerTime = seconds(10);  // a node's own command-timeout e
 std::expected<RedisDoors, int> RedisDoors::make(const AccessOptions& options,
                                                 const Caller& caller) {
     RedisDoors doors(caller);
-    doors.named_ = !options.nodes.empty();
-    auto addresses = addresses_of(doors.named_ ? options.nodes : "127.0.0.1:6379", caller);
+    const auto nodes = nodes_to_ask(options.nodes);
+    if (!nodes) return std::unexpected(caller.fail(kUsage, nodes.error().context));
+    doors.named_ = !nodes->empty();
+    auto addresses = addresses_of(doors.named_ ? *nodes : "127.0.0.1:6379", caller);
     if (!addresses) return std::unexpected(addresses.error());
     doors.addresses_ = std::move(*addresses);
     auto access = login();

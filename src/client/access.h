@@ -14,10 +14,12 @@ namespace asterias::app {
 
 // As it was said on the command line; the password never stands there, where ps would show it.
 struct AccessOptions {
-    // Redis or HTTP ports as HOST:PORT, with commas. Empty: 127.0.0.1:6379, and when that is silent
-    // the other nodes of `asterias dev`.
+    // Redis or HTTP ports as HOST:PORT, with commas. Empty: those of the profile, or else
+    // 127.0.0.1:6379, and when that is silent the other nodes of `asterias dev`.
     std::string nodes;
     std::string user = "default";
+    bool names_user = false;
+    std::string profile;        // see profile_path()
     std::string password_file;  // empty: ASTERIAS_PASSWORD, then the terminal
     bool tls = false;
     bool tls_no_verify = false;

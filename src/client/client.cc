@@ -166,14 +166,15 @@ std::string denial_code(const HttpAnswer& answer) {
 // The password is sent only when a node asks for it, because commands also try local ports that may
 // belong to other programs. A request that was refused so has done nothing.
 Result<HttpAnswer> http_ask(const port::Address& address, const std::string& method,
-                            const std::string& path, Duration timeout) {
+                            const std::string& path, Duration timeout, const std::string& body) {
     HttpRequest request{
         .address = address,
         .method = method,
         .path = path,
         .headers = {"Host: " + address.describe(), "Asterias-Command: cli", "Connection: close"},
         .tls = TRY(login()).tls,
-        .timeout = timeout};
+        .timeout = timeout,
+        .body = body};
     auto answer = http_exchange(request);
     // A proxy may need the name. A node refuses names that it does not know, to stop web pages.
     if (answer && denial_code(*answer) == "NOPERM" && !runtime::numeric_address(address)) {

@@ -84,10 +84,11 @@ struct HttpAnswer {
     int code = 0;
     std::string body;
 };
-// One request without a body; `method` is GET or POST, `path` has its query. The whole answer is
+// One request; `method` is GET or POST, `path` has its query. The whole answer is
 // there within `timeout`, or it is an error. User and TLS are those of client/login.h.
 Result<HttpAnswer> http_ask(const port::Address& address, const std::string& method,
-                            const std::string& path, Duration timeout);
+                            const std::string& path, Duration timeout,
+                            const std::string& body = "");
 // True if a node refuses the user, the password, the host name or a connection without TLS.
 bool denies_access(const HttpAnswer& answer);
 // The body of GET path. Conflict: access is denied. Any other status than 200 is Unavailable.

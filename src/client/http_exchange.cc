@@ -113,6 +113,10 @@ private:
         set(CURLOPT_PATH_AS_IS, 1L);
         set(CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
         set(CURLOPT_CUSTOMREQUEST, request_.method.c_str());
+        if (!request_.body.empty()) {
+            set(CURLOPT_POSTFIELDSIZE, static_cast<long>(request_.body.size()));
+            set(CURLOPT_POSTFIELDS, request_.body.data());
+        }
         set_list(CURLOPT_HTTPHEADER, request_.headers);
         set(CURLOPT_NOSIGNAL, 1L);  // other threads make requests, too
         set(CURLOPT_TIMEOUT_MS, std::max<long>(request_.timeout / milliseconds(1), 1));

@@ -12,10 +12,11 @@ inline constexpr size_t kHttpAnswerBytesMax = 64 * 1024 * 1024;  // cli-answer-b
 
 struct HttpRequest {
     port::Address address;
-    std::string method, path;          // the path has its query; there is no body
+    std::string method, path;          // the path has its query
     std::vector<std::string> headers;  // "Name: value", with Host
     std::shared_ptr<tls::ClientContext> tls;
     Duration timeout;  // for each address of the host, from the connect to the last byte
+    std::string body{};
 };
 
 // Errors name the address: Corrupt if the port accepts connections but does not speak HTTP;

@@ -1,9 +1,12 @@
 #include "client/login.h"
 
+#include <algorithm>
 #include <csignal>
 #include <cstdlib>
+#include <filesystem>
 #include <mutex>
 
+#include "client/console/private_file.h"
 #include "client/console/secret.h"
 
 namespace asterias::app {
@@ -14,6 +17,10 @@ struct Login {
     const AccessOptions* options = nullptr;
     std::optional<Result<Access>> access;
     bool asked = false;
+    bool decided = false, may_be_new = false;  // of the profile
+    std::optional<Profile> profile;            // if it applies
+
+    AccessOptions given() const { return options ? *options : AccessOptions(); }
 };
 
 Login& the_login() {
@@ -37,10 +44,56 @@ Result<std::shared_ptr<tls::ClientContext>> context_of(const AccessOptions& o,
                                      .key_file = o.tls_key});
 }
 
+bool is_on_this_machine(const port::Address& address) {
+    return address.host == "localhost" || address.host == "::1" || address.host.starts_with("127.");
+}
+
+bool applies(const Profile& profile, const AccessOptions& given, const std::string& named) {
+    if (named.empty() || is_profile_named(given.profile)) return true;
+    if (given.tls_no_verify || !given.tls_ca.empty()) return false;
+    const auto asked = parse_addresses(named), listed = parse_addresses(profile.nodes);
+    if (!asked || !listed) return false;
+    return std::ranges::all_of(*asked, [&](const port::Address& address) {
+        return std::ranges::count(*listed, address) > 0 ||
+               (!profile.authority.empty() && !is_on_this_machine(address));
+    });
+}
+
+AccessOptions filled(AccessOptions options, const Profile& profile) {
+    if (!options.names_user) options.user = profile.user;
+    options.tls = options.tls || profile.tls;
+    if (options.tls_ca.empty() && !profile.authority.empty())
+        options.tls_ca = profile_path(options.profile);
+    if (options.tls_name.empty()) options.tls_name = profile.tls_name;
+    if (options.tls_cert.empty() && options.tls_key.empty()) {
+        options.tls_cert = profile.tls_cert;
+        options.tls_key = profile.tls_key;
+    }
+    return options;
+}
+
+AccessOptions options_in_force(const Login& kept) {
+    return kept.profile ? filled(kept.given(), *kept.profile) : kept.given();
+}
+
+// The stored password goes only to a node that is verified as the profile says.
+Result<Access> first_access(const Login& kept) {
+    Access access = TRY(access_of(options_in_force(kept), {}));
+    if (kept.profile && access.password.empty() && access.user == kept.profile->user &&
+        !kept.given().tls_no_verify)
+        access.password = kept.profile->password;
+    return access;
+}
+
+std::string absolute_or_empty(const std::string& path) {
+    std::error_code ignored;
+    return path.empty() ? "" : std::filesystem::absolute(path, ignored).string();
+}
+
 Result<Access> kept_access(bool needs_password) {
     Login& kept = the_login();
     const std::lock_guard lock(kept.mutex);
-    if (!kept.access) kept.access = access_of(kept.options ? *kept.options : AccessOptions(), {});
+    if (!kept.access) kept.access = first_access(kept);
     Result<Access>& access = *kept.access;
     if (needs_password && access && access->password.empty() && !std::exchange(kept.asked, true))
         access->password = ask_secret("Password of " + access->user).value_or("");
@@ -65,6 +118,53 @@ Result<Access> access_of(const AccessOptions& options, const LoginNames& names) 
 }
 
 void choose_login(const AccessOptions& options) { the_login().options = &options; }
+
+Result<std::string> nodes_to_ask(const std::string& named) {
+    Login& kept = the_login();
+    const std::lock_guard lock(kept.mutex);
+    const AccessOptions given = kept.given();
+    if (const std::string path = profile_path(given.profile);
+        !std::exchange(kept.decided, true) && !path.empty()) {
+        const bool is_named = is_profile_named(given.profile);
+        std::error_code ignored;  // a home that cannot be entered has no profile
+        if (std::filesystem::exists(path, ignored) || (is_named && !kept.may_be_new)) {
+            auto profile = read_profile(path);
+            if (!profile) return fail(Errc::InvalidArgument, "profile " + profile.error().context);
+            if (applies(*profile, given, named)) kept.profile = std::move(*profile);
+        }
+    }
+    return named.empty() && kept.profile ? kept.profile->nodes : named;
+}
+
+void allow_new_profile() { the_login().may_be_new = true; }
+std::string login_profile_path() { return profile_path(the_login().given().profile); }
+bool uses_profile() { return the_login().profile.has_value(); }
+
+Result<Profile> profile_of_login(const std::string& nodes) {
+    const Access access = TRY(login());
+    const AccessOptions options = options_in_force(the_login());
+    std::string authority;
+    if (!options.tls_ca.empty()) authority = TRY(read_small_file(options.tls_ca));
+    authority.erase(0, authority.find("-----BEGIN "));
+    if (!authority.empty() && !authority.ends_with('\n')) authority += '\n';
+    return Profile{.nodes = nodes,
+                   .user = access.user,
+                   .password = access.password,
+                   .tls = access.tls != nullptr,
+                   .authority = std::move(authority),
+                   .tls_name = options.tls_name,
+                   .tls_cert = absolute_or_empty(options.tls_cert),
+                   .tls_key = absolute_or_empty(options.tls_key)};
+}
+
+void log_in_with_profile(const Profile& profile) {
+    Login& kept = the_login();
+    const std::lock_guard lock(kept.mutex);
+    kept.profile = profile;
+    kept.access = access_of(filled({.profile = kept.given().profile}, profile), {});
+    if (*kept.access) (*kept.access)->password = profile.password;
+}
+
 Result<Access> login() { return kept_access(false); }
 Result<Access> login_with_password() { return kept_access(true); }
 

@@ -4,15 +4,31 @@
 #pragma once
 
 #include "client/access.h"
+#include "client/profile.h"
 
 namespace asterias::app {
 
 // The options that the command line has set. They outlive the command.
 void choose_login(const AccessOptions& options);
+// Before the first login(): decides whether the profile applies, and returns `named`, or else the
+// nodes of the profile, or else nothing. The profile applies if it is named itself, if no node is
+// named, or if it lists the named node. One with an authority also applies to any other node beyond
+// loopback, because only a node of that authority can receive its password. Options override its
+// values one by one. Errors: InvalidArgument.
+Result<std::string> nodes_to_ask(const std::string& named);
 // Reads their files at the first call. Errors: InvalidArgument.
 Result<Access> login();
 // The same; if there is no password, it is asked for on the terminal, once. It may stay empty.
 Result<Access> login_with_password();
+
+// For the commands that make a profile.
+void allow_new_profile();  // before nodes_to_ask(): a file that is named need not exist
+std::string login_profile_path();
+bool uses_profile();
+// What this run logs in with. Errors: InvalidArgument.
+Result<Profile> profile_of_login(const std::string& nodes);
+// From now on, whatever the options say. Requires: the profile is stored at login_profile_path().
+void log_in_with_profile(const Profile& profile);
 
 // For another server than the cluster: what its options begin with, and where its password is.
 struct LoginNames {

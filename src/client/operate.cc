@@ -77,20 +77,23 @@ int Caller::fail(int exit_code, const std::string& text) const {
     return exit_code;
 }
 
-std::expected<std::vector<port::Address>, int> addresses_of(const std::string& text,
-                                                            const Caller& caller) {
+Result<std::vector<port::Address>> parse_addresses(const std::string& text) {
     std::vector<port::Address> all;
     for (size_t at = 0; at <= text.size();) {
         const size_t comma = std::min(text.find(',', at), text.size());
-        auto address =
-            port::Address::parse(host_and_port(std::string_view(text).substr(at, comma - at)));
-        if (!address)
-            return std::unexpected(
-                caller.fail(kUsage, std::string(caller.flag) + ": " + address.error().context));
-        all.push_back(std::move(*address));
+        all.push_back(TRY(
+            port::Address::parse(host_and_port(std::string_view(text).substr(at, comma - at)))));
         at = comma + 1;
     }
     return all;
+}
+
+std::expected<std::vector<port::Address>, int> addresses_of(const std::string& text,
+                                                            const Caller& caller) {
+    auto all = parse_addresses(text);
+    if (all) return std::move(*all);
+    return std::unexpected(
+        caller.fail(kUsage, std::string(caller.flag) + ": " + all.error().context));
 }
 
 Result<port::Address> http_port_at(const port::Address& address) {
@@ -124,7 +127,10 @@ Result<port::Address> local_door() {
     return fail(Errc::Unavailable, silent);
 }
 
-std::expected<port::Address, int> door_of(const std::string& nodes, const Caller& caller) {
+std::expected<port::Address, int> door_of(const std::string& named, const Caller& caller) {
+    const auto chosen = nodes_to_ask(named);
+    if (!chosen) return std::unexpected(caller.fail(kUsage, chosen.error().context));
+    const std::string& nodes = *chosen;
     if (const auto access = login(); !access)
         return std::unexpected(caller.fail(kUsage, access.error().context));
     Result<port::Address> door = fail(Errc::Unavailable, "");
@@ -151,6 +157,9 @@ int unreachable(const Error& error, const Caller& caller) {
                        error.context + "\nCheck that this is the Redis or HTTP port of a node" +
                            (access && access->tls ? "" : " (if it uses TLS, add --tls)") +
                            ". To ask another node, use " + caller.flag +
+                           (uses_profile() ? ". The login is that of the profile " +
+                                                 login_profile_path() + " (see --profile)"
+                                           : "") +
                            ". A node that waits for its founding members does not listen yet.");
 }
 

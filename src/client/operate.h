@@ -21,11 +21,14 @@ struct Caller {
     int fail(int exit_code, const std::string& text) const;
 };
 
-// HOST:PORT, with commas. Error of these two: the exit code; it is said already.
+// HOST:PORT, with commas. Errors: InvalidArgument.
+Result<std::vector<port::Address>> parse_addresses(const std::string& text);
+// The same. Error of these two: the exit code; it is said already.
 std::expected<std::vector<port::Address>, int> addresses_of(const std::string& text,
                                                             const Caller& caller);
-// The HTTP door to ask: the first that answers of those that are named; when none is, local_door().
-std::expected<port::Address, int> door_of(const std::string& nodes, const Caller& caller);
+// The HTTP door to ask: the first that answers of those that are named, or else of the profile;
+// when there is none, local_door().
+std::expected<port::Address, int> door_of(const std::string& named, const Caller& caller);
 // The HTTP port of the node whose Redis or HTTP port is `address`. Conflict: the Redis port
 // refuses the login. InvalidArgument: the address leads to no HTTP port of a node.
 Result<port::Address> http_port_at(const port::Address& address);

@@ -15,6 +15,7 @@ std::optional<uint64_t> whole_number(std::string_view text);
 
 struct Arguments {
     std::map<std::string, std::string> values;
+    std::string body{};  // of the request: for a secret, which a query would take into logs
 
     // The name of the operation.
     std::string op() const { return text("op"); }

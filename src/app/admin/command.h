@@ -68,6 +68,7 @@ struct Operation {
     std::string help{};
     std::string footer{};
     bool changes = false;
+    bool http_only = false;  // a step of another operation of the command line
     std::vector<Parameter> parameters{};
     // Both arguments outlive the task.
     AdminReply (*handler)(const AdminTarget&, const Arguments&) = nullptr;
@@ -92,6 +93,7 @@ struct AdminCommand {
     // If not empty, this page of edge/http/pages.h takes the place of /v1/NAME.
     std::string page{};
     bool http_only = false;
+    bool makes_profile = false;       // so a profile that is named need not exist
     Duration patience = seconds(20);  // of the command line, for one request
     // Of all operations. One that is required is required only for changes.
     std::vector<Parameter> parameters{};

@@ -9,6 +9,7 @@
 #include "app/config/settings.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
+#include "client/login.h"
 
 namespace asterias::app {
 namespace {
@@ -72,6 +73,7 @@ int run_admin(const AdminOptions& options) {
         return takes_node_option(command, each);
     });
     const Caller caller{command.name.c_str(), numbers ? "--node-address" : "--node", options.json};
+    if (command.makes_profile) allow_new_profile();
     const auto address = door_of(options.address, caller);
     if (!address) return address.error();
     Invocation call(options, caller, *address);

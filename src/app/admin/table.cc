@@ -11,6 +11,7 @@ namespace asterias::app {
     ROW(nodes)              \
     ROW(replica)            \
     ROW(keyspace)           \
+    ROW(secure)             \
     ROW(upgrade)
 
 #define DECLARE_ROW(name) AdminCommand name##_command();

@@ -1,4 +1,5 @@
 // asterias why: the findings of all nodes.
+#include <algorithm>
 #include <cstdio>
 
 #include "app/admin/invocation.h"
@@ -14,12 +15,14 @@ AdminReply answer_why(const AdminTarget& target, const Arguments& arguments) {
 
 void print_diagnosis(const json::Value& reply, const Arguments&) {
     const auto diagnosis = admin::from_json<admin::Diagnosis>(reply);
+    const bool open = std::ranges::any_of(
+        diagnosis.findings, [](const admin::Finding& f) { return f.open.value_or(false); });
     if (diagnosis.well())
-        std::printf(
-            "All is well: %s %s, and every one of %s groups has a leader and all its copies.\n",
-            std::to_string(diagnosis.nodes).c_str(),
-            diagnosis.nodes == 1 ? "node answers" : "nodes answer",
-            std::to_string(diagnosis.groups).c_str());
+        std::printf("%s: %s %s, and every one of %s groups has a leader and all its copies.\n",
+                    open ? "The cluster works, but is open to strangers" : "All is well",
+                    std::to_string(diagnosis.nodes).c_str(),
+                    diagnosis.nodes == 1 ? "node answers" : "nodes answer",
+                    std::to_string(diagnosis.groups).c_str());
     for (const admin::Finding& f : diagnosis.causes.value_or(diagnosis.findings))
         std::printf("%s: node %s%s%s: %s\n    next: %s\n",
                     std::string(to_string(f.severity)).c_str(), to_string(f.node).c_str(),

@@ -49,6 +49,14 @@ struct TopOptions {
 // kCheckFailed, with `once`: not all nodes answered, or a group has no leader.
 int run_top(const TopOptions& options);
 
+struct ProfileOptions {
+    std::string op;  // show | authority | password | save
+    AccessOptions access;
+    bool json = false;
+};
+// kCheckFailed: there is no profile, or it lacks what was asked for.
+int run_profile(const ProfileOptions& options);
+
 struct MapOptions {
     std::vector<std::string> words;  // a number, or what stands in a row; empty: the overview
     bool all = false;

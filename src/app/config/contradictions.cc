@@ -102,7 +102,7 @@ private:
 
     void beyond_loopback() {
         const auto& s = settings_;
-        if (is_loopback(s.host) || s.insecure) return;
+        if (is_loopback(s.host) || s.insecure || s.secure || doubted("join-token")) return;
         std::string missing;
         if (s.tls_cert.empty() && !doubted("tls-cert")) missing += " tls-cert and tls-key,";
         if (s.users.empty() && !doubted("users")) missing += " [users] in the file,";
@@ -111,11 +111,11 @@ private:
         missing.back() = '.';
         find({"host", "insecure"},
              with_value("host") +
-                 " is not a loopback address, so other machines can reach this node. There are "
-                 "three ways out: keep to 127.0.0.1; or accept every client with --insecure; or "
-                 "use TLS and users, and for the peer port and the open routes of the HTTP port "
-                 "a network that only nodes and operators reach. For the last one "
-                 "you still have to set" +
+                 " is not a loopback address, so other machines can reach this node. Create the "
+                 "cluster with asterias init --secure, and join it with --join-token; or keep to "
+                 "127.0.0.1; or accept every client with --insecure. For a cluster with "
+                 "certificates and users of your own, on a network that only nodes and operators "
+                 "reach, you still have to set" +
                  missing);
     }
 
@@ -127,7 +127,7 @@ private:
                  said("tls-cert") + " and " + said("tls-key") + " go together, but " +
                      (s.tls_key.empty() ? "the key" : "the certificate") +
                      " is missing. Give its file with " + missing + ", or leave both out.");
-        if (!s.tls_client_ca.empty() && s.tls_cert.empty())
+        if (!s.tls_client_ca.empty() && s.tls_cert.empty() && !s.secure)
             find({"tls-client-ca", "tls-cert"},
                  said("tls-client-ca") + " works only with TLS, but " + said("tls-cert") +
                      " is missing. Set it and tls-key, or leave tls-client-ca out.");
@@ -140,7 +140,7 @@ private:
                 find({"read-only-users"}, said("read-only-users") + " names '" + std::string(name) +
                                               "', but [users] has no such user.");
         if (!settings_.http.changes_are_open() && settings_.users.empty() &&
-            settings_.tls_client_ca.empty())
+            settings_.tls_client_ca.empty() && !settings_.secure)
             find({"http-open"}, with_value("http-open") +
                                     " protects nothing without [users] or tls-client-ca. Set one "
                                     "of them.");

@@ -70,6 +70,7 @@ public:
             if (meant_.contains(row.name) && loaded_.origins[i].source == Source::Default)
                 doubt(row.name);
         }
+        loaded_.settings.secure = said_.is_secure && said_.is_secure(loaded_.settings);
         return std::move(loaded_);
     }
 
@@ -82,8 +83,9 @@ private:
 
     static bool is_known(const std::string& variable) {
         return variable == "ASTERIAS_PASSWORD" || variable == "ASTERIAS_BACKUP_PASSPHRASE" ||
-               std::ranges::any_of(rows(),
-                                   [&](const Row& r) { return environment_of(r) == variable; });
+               variable == "ASTERIAS_PROFILE" || std::ranges::any_of(rows(), [&](const Row& r) {
+                   return environment_of(r) == variable;
+               });
     }
     void unknown_variable(const std::string& variable) {
         const Row* meant = find_row(nearest(variable.substr(kVariables.size())));

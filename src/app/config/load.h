@@ -28,6 +28,8 @@ struct Said {
     std::vector<std::string> variables;        // that are set and begin with kVariables
     std::map<std::string, std::string> flags;  // by the name of their row
     std::string default_data;                  // replaces the default of `data`, unless empty
+    // For Settings::secure, by what the data directory holds. Empty function: no.
+    std::function<bool(const Settings&)> is_secure;
 };
 
 enum class Source : unsigned char { Default, Cluster, File, Environment, Flag };

@@ -1,2 +1,2 @@
-module(COLD DEPS base core/catalogue proto/resp proto/http runtime/epoll service/node/identity
-            service/node/shard edge/shared edge/all)
+module(COLD DEPS base core/catalogue core/trust proto/resp proto/http runtime/epoll
+            service/node/identity service/node/shard edge/shared edge/all)

@@ -10,6 +10,7 @@
 
 #include "app/config/nearest.h"
 #include "edge/shared/feed/notifications.h"
+#include "runtime/epoll/tls/join_token.h"
 
 namespace asterias::config {
 namespace {
@@ -18,6 +19,11 @@ constexpr uint64_t kKiB = 1024, kMiB = kKiB * kKiB, kGiB = kMiB * kKiB;
 constexpr uint64_t kMinute = 60'000, kHour = 60 * kMinute;
 constexpr Change kStart = Change::Restart, kLive = Change::Hangup, kRunning = Change::Running;
 constexpr uint64_t kMost = INT32_MAX;
+
+Result<std::string> checked_token(std::string_view text) {
+    if (!text.empty()) TRY(runtime::JoinToken::parse(text));
+    return std::string(text);
+}
 
 // clang-format off
 #define AT(member) +[](Settings& s) -> auto& { return s.member; }
@@ -28,14 +34,15 @@ const Row kRows[] = {
     {"Node", "http-port", Kind::Number, 0, 65535, "", kStart, "Port for the HTTP API, metrics, status, health checks and the commands of operators", AT(http_port)},
     {"Node", "peer-port", Kind::Number, 0, 65535, "", kStart, "Port for other nodes", AT(peer_port)},
     {"Node", "join", Kind::Text, 0, 0, "", kStart, "Any node of the cluster to join, as HOST, or HOST:PEER_PORT if the port is not 7400", AT(join)},
+    {"Node", "join-token", Kind::Text, 0, 0, "", kStart, "Token of asterias init --secure or asterias secure token, with which an empty directory joins a secure cluster; it is never shown", AT(node.join_token), checked_token},
     {"Node", "zone", Kind::Text, 0, 0, "", kStart, "Rack or availability zone of the machine; the copies of a keyspace are spread over zones", AT(node.zone)},
     {"Node", "replace", Kind::Number, 0, 65535, "", kStart, "Number of the node whose place this one takes because its disk is lost, or 0 for none; needs join and an empty directory", AT(replace)},
     {"Node", "shards", Kind::Number, 1, 64, "", kStart, "Event loops, each with its own thread; a start with another number rewrites the journal", AT(shards)},
     {"Node", "memtable-mib", Kind::Number, 1, 1024, "", kStart, "Write buffer of the storage engine in MiB", AT(memtable_mib)},
     {"Node", "cache", Kind::Bytes, 0, 1024 * kGiB, "", kStart, "Memory for recently used data, allocated as needed: at least 32MiB, or 0 for a quarter of what the process may use", AT(cache)},
     {"Node", "salvage", Kind::Flag, 0, 0, "", kStart, "Start on a damaged storage engine to read out what is still readable; the engine is not compacted meanwhile", AT(salvage)},
-    {"Node", "insecure", Kind::Flag, 0, 0, "", kStart, "Allow the node to listen beyond loopback without TLS and users", AT(insecure)},
-    {"Node", "private-network", Kind::Flag, 0, 0, "", kStart, "Confirm that only nodes and operators reach the peer port, which has neither TLS nor passwords, and the open routes of the HTTP port", AT(private_network)},
+    {"Node", "insecure", Kind::Flag, 0, 0, "", kStart, "Allow the node to listen beyond loopback although its cluster is open to strangers", AT(insecure)},
+    {"Node", "private-network", Kind::Flag, 0, 0, "", kStart, "For a cluster that is not secure: confirm that only nodes and operators reach the peer port and the open routes of the HTTP port", AT(private_network)},
     {"Node", "read-only-users", Kind::Text, 0, 0, "", kLive, "Users of [users] who may only read, separated by commas; all others may do everything", AT(read_only_users)},
 
     {"Log", "name", Kind::Text, 0, 0, "", kStart, "Name of the node in log lines", AT(name)},
@@ -66,13 +73,14 @@ const Row kRows[] = {
     {"Redis port", "tracking-table-max-keys", Kind::Number, 0, kMost, "", kRunning, "Keys that CLIENT TRACKING remembers per shard, or 0 for no limit; beyond it, keys are invalidated early", AT(gateway.tracked_keys_max)},
     {"Redis port", "enable-debug-command", Kind::Choice, 0, 0, "no|local|yes", kStart, "Connections that may pause themselves with DEBUG SLEEP: none, only those over loopback (local), or all", AT(enable_debug_command)},
 
-    {"TLS", "tls-cert", Kind::Text, 0, 0, "", kLive, "Certificate with its chain (PEM file); the Redis port then accepts only TLS, and the HTTP port also TLS", AT(tls_cert)},
+    {"TLS", "certificate-lifetime", Kind::Time, 4000, 8760 * kHour, "", kLive, "Lifetime of the certificates that a node of a secure cluster issues for itself; it renews them after half of this time", AT(certificate_lifetime)},
+    {"TLS", "tls-cert", Kind::Text, 0, 0, "", kLive, "Your own certificate for clients, with its chain (PEM file); the Redis port then accepts only TLS, and the HTTP port also TLS", AT(tls_cert)},
     {"TLS", "tls-key", Kind::Text, 0, 0, "", kLive, "Key of this certificate (PEM file, without passphrase)", AT(tls_key)},
     {"TLS", "tls-client-ca", Kind::Text, 0, 0, "", kLive, "Certificate authorities for clients (PEM file); each client must present a certificate from one of them", AT(tls_client_ca)},
     {"TLS", "tls-handshake-timeout", Kind::Time, 100, kHour, "", kStart, "Time after which a connection with an unfinished TLS handshake is closed", AT(tls_handshake_timeout)},
     {"TLS", "tls-handshakes-max", Kind::Number, 1, 100'000, "", kStart, "Unfinished TLS handshakes per shard; above this number, a connection that has sent nothing is closed, or else the oldest one", AT(tls_handshakes_max)},
 
-    {"HTTP port", "http-names", Kind::Text, 0, 0, "", kStart, "Host names under which clients use the API and the dashboard, separated by commas; numeric addresses and localhost always work", AT(http.names)},
+    {"HTTP port", "http-names", Kind::Text, 0, 0, "", kStart, "Host names under which clients use the API and the dashboard, separated by commas; numeric addresses and localhost always work; the certificates of a secure cluster include these names", AT(http.names)},
     {"HTTP port", "http-open", Kind::Choice, 0, 0, "changes|orders|status|probes|none", kStart, "What needs no user: probes and metrics (probes), also the state of the cluster (status), also changes of copies, keyspaces and formats (changes, or orders), or nothing", AT(http.open)},
     {"HTTP port", "http-connections-max", Kind::Number, 1, 100'000, "", kStart, "Connections to the HTTP port; fewer if the process has too few file descriptors", AT(http.connections_max)},
     {"HTTP port", "http-head-bytes-max", Kind::Bytes, kKiB, kMiB, "", kStart, "Maximum size of the head of a request; a larger one is refused with status 431", AT(http.head_bytes_max)},
@@ -299,6 +307,7 @@ Result<void> set(const Row& row, Settings& settings, std::string_view asked) {
 }
 
 std::string get(const Row& row, const Settings& settings) {
+    if (row.normalise == checked_token) return "";  // a secret
     // A field is found the same way for reading and for writing.
     auto& fields = const_cast<Settings&>(settings);
     return std::visit([&](auto at) { return shown(row, at(fields)); }, row.field);

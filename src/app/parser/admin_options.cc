@@ -91,6 +91,7 @@ void declare_admin_commands(CLI::App& app, AdminOptions& options) {
         if (command.http_only) continue;
         CLI::App& parent = command_named(app, command);
         for (const Operation& operation : command.operations) {
+            if (operation.http_only) continue;
             CLI::App& own = operation.name.empty()
                                 ? parent
                                 : *parent.add_subcommand(operation.name, operation.help)

@@ -11,6 +11,10 @@
 namespace asterias::app {
 namespace {
 
+constexpr const char* kProfileHelp =
+    "File with the nodes, authority and user of a cluster, or none; by default, ASTERIAS_PROFILE "
+    "or ~/.config/asterias/profile";
+
 // CLI::Range takes nan for a number in it.
 CLI::Validator seconds_from(double least, double most) {
     return {[=](std::string& text) -> std::string {
@@ -35,6 +39,7 @@ void declare_door(CLI::App& command, AccessOptions& access, bool nodes = true) {
                 "if one is lost, the next one is asked")
             ->default_str("127.0.0.1:6379")
             ->group(group);
+    command.add_option("--profile", access.profile, kProfileHelp)->group(group);
     command.add_option("--user", access.user, "Name of the user to log in as")
         ->capture_default_str()
         ->group(group);
@@ -68,7 +73,10 @@ void declare_door(CLI::App& command, AccessOptions& access, bool nodes = true) {
         ->group(group);
     for (CLI::Option* option : command.get_options())
         if (option->get_group() == group)
-            option->each([&access](const std::string&) { choose_login(access); });
+            option->each([&access, option](const std::string&) {
+                access.names_user = access.names_user || option->check_lname("user");
+                choose_login(access);
+            });
 }
 
 }  // namespace
@@ -94,6 +102,7 @@ void UserCommands::declare(CLI::App& app) {
     declare_transfers(app);
     declare_bench(app);
     declare_top(app);
+    declare_profile(app);
     declare_lab(app);
     declare_words(app);
 }
@@ -304,6 +313,33 @@ void UserCommands::declare_top(CLI::App& app) {
     app.get_subcommand("bench")->callback([this] { asked_ = "bench"; });
 }
 
+void UserCommands::declare_profile(CLI::App& app) {
+    auto* command = app.add_subcommand(
+        "profile", "Show or make the file with which all commands find and enter a cluster");
+    command->require_subcommand(1);
+    const auto add = [&](const char* name, const char* what, const char* footer) {
+        auto* op = command->add_subcommand(name, what)->footer(footer);
+        op->add_flag("--json", profile_.json, "Print JSON");
+        op->callback([this, name] {
+            asked_ = "profile";
+            profile_.op = name;
+        });
+        return op;
+    };
+    for (auto* op : {add("show", "Show the nodes and the user of the profile",
+                         "Exit code 4 if there is no profile.\nExample: asterias profile show"),
+                     add("authority", "Print the certificate that clients have to trust",
+                         "Example: asterias profile authority > ca.crt"),
+                     add("password", "Print the password of the profile",
+                         "Example: export REDISCLI_AUTH=$(asterias profile password)")})
+        op->add_option("--profile", profile_.access.profile, kProfileHelp);
+    auto* save =
+        add("save", "Log in with these options, and keep them in a new profile",
+            "Example: asterias profile save --node 10.0.0.1:6379 --tls-ca ca.crt --user ann");
+    declare_door(*save, profile_.access);
+    save->get_option("--node")->required()->default_str("");
+}
+
 void UserCommands::declare_lab(CLI::App& app) {
     auto* command = app.add_subcommand(
         "lab", "Run a protocol of the textbook in the simulator, and measure it");
@@ -398,6 +434,7 @@ std::optional<int> UserCommands::run(const CLI::App& app) const {
     if (asked_ == "export") return run_export(transfer_);
     if (asked_ == "bench") return run_bench(bench_);
     if (asked_ == "top") return run_top(top_);
+    if (asked_ == "profile") return run_profile(profile_);
     if (asked_ == "lab") return run_lab(lab_);
     if (asked_ == "map") return run_map(map_);
     if (asked_ == "help") return run_help(app);

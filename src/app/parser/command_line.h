@@ -1,6 +1,6 @@
 // app/parser/command_line.h: the commands of those who use a cluster, declared for the command
-// line: kv, import, export, bench, top, lab, map, completion, help. Those of its operators are rows
-// of app/admin.
+// line: kv, import, export, bench, top, profile, lab, map, completion, help. Those of its operators
+// are rows of app/admin.
 #pragma once
 
 #include <optional>
@@ -31,6 +31,7 @@ private:
     void declare_transfers(CLI::App& app);
     void declare_bench(CLI::App& app);
     void declare_top(CLI::App& app);
+    void declare_profile(CLI::App& app);
     void declare_lab(CLI::App& app);
     void declare_words(CLI::App& app);
     int run_help(const CLI::App& app) const;
@@ -41,6 +42,7 @@ private:
     SourceOptions source_;
     BenchOptions bench_;
     TopOptions top_;
+    ProfileOptions profile_;
     LabOptions lab_;
     MapOptions map_;
     std::string shell_;

@@ -5,6 +5,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "app/admin/secure_options.h"
 #include "app/cli/commands.h"
 #include "app/config/settings.h"
 #include "app/parser/admin_options.h"
@@ -46,8 +47,24 @@ CLI::App* add_init(CLI::App& app, InitOptions& init) {
     command->add_option(
         "--keyspace", init.keyspaces,
         "Create this keyspace besides `default`, for the keys NAME:... (repeatable)");
+    auto* secure = command->add_flag(
+        "--secure", init.secure,
+        "Close the cluster to strangers: make an authority, join tokens, an administrator and "
+        "a profile");
+    const auto add = [&](const char* name, auto& value, const char* help) {
+        command->add_option(name, value, help)->capture_default_str()->needs(secure);
+    };
+    init.token_ttl = kUsualTokenLifetime;
+    add("--host", init.host, "Address of this machine, for the profile");
+    add("--http-port", init.http_port, "HTTP port of this node, for the profile");
+    add("--peer-port", init.peer_port, "Peer port of this node, for the lines that are printed");
+    add("--profile", init.profile,
+        "File of the new profile; by default, ASTERIAS_PROFILE or ~/.config/asterias/profile");
+    add("--token-ttl", init.token_ttl, "Time after which the join tokens expire");
+    add("--ca-cert", init.ca_cert, kCaCertHelp);
+    add("--ca-key", init.ca_key, kCaKeyHelp);
     command->add_flag("--json", init.json, "Print JSON");
-    command->footer("Example: asterias init --data /var/lib/asterias --nodes 3 --keyspace orders");
+    command->footer("Example: asterias init --secure --host 10.0.0.1 --nodes 3 --keyspace orders");
     return command;
 }
 
@@ -108,14 +125,13 @@ CLI::App* add_config(CLI::App& app, ConfigOptions& config) {
     return command;
 }
 
-struct CheckOptions {
-    std::string file;
-    bool json = false;
-};
-CLI::App* add_check_config(CLI::App& app, CheckOptions& check) {
+CLI::App* add_check_config(CLI::App& app, ConfigOptions& check) {
     auto* command = app.add_subcommand(
         "check-config", "Check whether serve would accept a settings file, and list all problems");
     command->add_option("file", check.file, "Settings file (TOML)")->required();
+    command->add_option("--default-data", check.default_data,
+                        "Data directory, unless the setting `data` names one; it shows whether "
+                        "the cluster is secure");
     command->add_flag("--json", check.json, "Print JSON");
     command->footer(
         "Exit code 0 if the file is valid. If not, exit code 2, and one line for each problem.\n"
@@ -270,7 +286,7 @@ int run_program(int argc, char** argv) {
     ConfigOptions serve, config;
     auto* serve_command = add_serve(app, serve);
     auto* config_command = add_config(app, config);
-    CheckOptions check;
+    ConfigOptions check;
     auto* check_config_command = add_check_config(app, check);
     UserOptions user;
     auto* user_command = add_user(app, user);
@@ -311,7 +327,7 @@ int run_program(int argc, char** argv) {
     if (serve_command->parsed()) return run_serve(serve);
     if (admin.operation) return run_admin(admin);
     if (config_command->parsed()) return run_config(config);
-    if (check_config_command->parsed()) return run_check_config(check.file, check.json);
+    if (check_config_command->parsed()) return run_check_config(check);
     if (user_command->parsed()) return run_user_hash(user);
     if (dev_command->parsed()) return run_dev(dev);
     if (const auto code = users.run(app)) return *code;

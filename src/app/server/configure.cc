@@ -13,7 +13,9 @@
 
 #include "app/config/cluster.h"
 #include "app/config/identity_file.h"
+#include "app/server/protection.h"
 #include "client/console/json_output.h"
+#include "runtime/epoll/tls/tls.h"
 #include "service/cluster/health/findings.h"
 #include "service/node/identity/keyspaces.h"
 
@@ -58,7 +60,7 @@ json::Object json_of(const config::Loaded& loaded) {
 std::vector<std::string> trouble_with_tls(const config::Loaded& loaded) {
     std::vector<std::string> found;
     const config::Settings& s = loaded.settings;
-    if (s.tls_cert.empty() || s.tls_key.empty()) return found;
+    if (s.tls_cert.empty() != s.tls_key.empty() || (s.tls_cert.empty() && !s.secure)) return found;
     for (const char* name : {"tls-cert", "tls-key", "tls-client-ca"}) {
         const config::Row* row = config::find_row(name);
         const std::string file = config::get(*row, s);
@@ -81,6 +83,17 @@ void warn_of_certificate(const config::Settings& settings) {
             node::finding_of_certificate({settings.tls_cert, (*tls)->expires()}, wall))
         std::fprintf(stderr, "asterias check-config: warning: %s. %s\n", found->what.c_str(),
                      found->next.c_str());
+}
+
+// A token shows only that an empty directory will belong to a secure cluster.
+config::Protection protection_for(const config::Settings& settings) {
+    const config::Protection joining{trust::Stage::Closed, true, false};
+    return protection_in(settings.data)
+        .value_or(settings.node.join_token.empty() ? config::Protection() : joining);
+}
+
+bool is_secure(const config::Settings& settings) {
+    return protection_for(settings).stage != trust::Stage::Open;
 }
 
 // Kubernetes sets such variables in pods beside a service named asterias, and Docker in containers
@@ -122,6 +135,7 @@ std::string read_all(const ConfigOptions& options, config::Said& said) {
     said.default_data = options.default_data;
     said.environment = variable;
     said.variables = variables();
+    said.is_secure = is_secure;
     if (options.file.empty()) return "";
     const std::string trouble = read_file(options.file, said);
     return trouble.empty() ? "" : "--config " + trouble;
@@ -160,6 +174,11 @@ runtime::TlsFiles tls_files(const config::Settings& settings) {
 }
 
 Result<std::shared_ptr<runtime::Tls>> load_tls(const config::Settings& settings) {
+    if (settings.tls_cert.empty() && !settings.tls_client_ca.empty()) {
+        // Without this check, the doors of a secure cluster would stay without a certificate.
+        const auto trial = runtime::issue({"trial", runtime::make_key(), {}, {}, seconds(1)}, {});
+        TRY(runtime::TlsContext::for_clients(trial, settings.tls_client_ca));
+    }
     if (settings.tls_cert.empty()) return nullptr;
     return runtime::Tls::load(tls_files(settings));
 }
@@ -182,8 +201,12 @@ int run_config(const ConfigOptions& options) {
     return kDone;
 }
 
-int run_check_config(const std::string& file, bool json) {
+int run_check_config(const ConfigOptions& options) {
+    const std::string& file = options.file;
+    const bool json = options.json;
     config::Said said;
+    said.default_data = options.default_data;
+    said.is_secure = is_secure;
     config::Loaded loaded;
     if (const std::string trouble = read_file(file, said); !trouble.empty())
         loaded.problems.push_back(trouble);
@@ -195,6 +218,9 @@ int run_check_config(const std::string& file, bool json) {
     if (!loaded.problems.empty()) return tell_problems("check-config", loaded);
     if (!json) std::printf("%s is valid.\n", file.c_str());
     warn_of_certificate(loaded.settings);
+    if (const auto open = config::open_ways(loaded.settings, protection_for(loaded.settings)))
+        std::fprintf(stderr, "asterias check-config: warning: %s. %s\n", open->what.c_str(),
+                     open->next.c_str());
     return kDone;
 }
 

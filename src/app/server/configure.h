@@ -12,7 +12,7 @@ namespace asterias::app {
 config::Loaded configure(const ConfigOptions& options);
 // At SIGHUP.
 config::Reloaded configure_again(const ConfigOptions& options, const config::Loaded& running);
-// Null: the Redis door is plain. Errors: InvalidArgument, naming the file.
+// Null without tls-cert. Errors: InvalidArgument, naming the file.
 Result<std::shared_ptr<runtime::Tls>> load_tls(const config::Settings& settings);
 runtime::TlsFiles tls_files(const config::Settings& settings);
 // Prints the problems, which there are, and returns kUsage.

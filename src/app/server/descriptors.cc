@@ -18,12 +18,13 @@ ConnectionLimits connection_limits(const config::Settings& settings) {
     }
     const auto all = static_cast<size_t>(std::min(files.rlim_cur, wanted));
     const size_t each = (all - std::min(all / 2, kFilesMost)) / shards;
-    const size_t handshakes =
-        std::min(settings.tls_handshakes_max, settings.tls_cert.empty() ? 1 : each / 8 + 1);
+    const size_t handshakes = std::min(settings.tls_handshakes_max, each / 8 + 1);
+    // A node without TLS keeps none free for them. If it is secured while it runs, they share.
+    const size_t kept = settings.tls_cert.empty() && !settings.secure ? 1 : handshakes;
     const size_t resp = std::clamp<size_t>(settings.gateway.connections_max, 1,
-                                           std::max(each * 3 / 4, handshakes + 1) - handshakes);
+                                           std::max(each * 3 / 4, kept + 1) - kept);
     // HTTP has what the Redis port leaves. The last eighth is for other nodes.
-    const size_t left = std::max(each * 7 / 8, resp + handshakes + 2) - resp - handshakes;
+    const size_t left = std::max(each * 7 / 8, resp + kept + 2) - resp - kept;
     const size_t closing = std::min<size_t>(left / 2, 1024);
     return {each, resp, handshakes, left - closing, closing};
 }

@@ -100,8 +100,10 @@ edge::DoorHost Gateways::host(ShardId shard) {
     host.settings = parts_.settings;
     host.settings.http.openapi_paths = admin_openapi_paths();
     host.settings.http.plain = [this] {
-        if (!parts_.running.settings.tls_client_ca.empty()) return edge_http::Plain::None;
-        return parts_.tls ? edge_http::Plain::Loopback : edge_http::Plain::All;
+        if (parts_.tls->closed() || !parts_.running.settings.tls_client_ca.empty())
+            return edge_http::Plain::None;
+        return parts_.settings.tls_cert.empty() ? edge_http::Plain::All
+                                                : edge_http::Plain::Loopback;
     };
     return host;
 }
@@ -115,10 +117,17 @@ Result<std::unique_ptr<port::Listener>> Gateways::listen(ShardId shard,
         how.connections_now_max = [spare = std::move(spare), closing = parts_.limits.closing] {
             return spare() + closing;
         };
-    if (!parts_.tls || !acceptor.encrypted)
+    const bool only_tls =
+        !parts_.settings.tls_cert.empty() || !parts_.settings.tls_client_ca.empty();
+    if (only_tls && !acceptor.encrypted)
         return parts_.runtime.listen(shard, address, std::move(how), std::move(acceptor.accept));
+    how.of_clients = true;
     how.plain = [accept = std::make_shared<port::AcceptHandler>(std::move(acceptor.accept))](
                     std::unique_ptr<port::Connection> c) { (*accept)(std::move(c)); };
+    if (!acceptor.encrypted) {
+        how.plain_refusal = acceptor.needs_tls;
+        acceptor.encrypted = how.plain;
+    }
     return parts_.runtime.listen(shard, address, std::move(how), std::move(acceptor.encrypted));
 }
 

@@ -25,7 +25,7 @@ public:
         const config::Settings& settings;  // of the start
         const config::Loaded& running;     // on shard 0
         ConnectionLimits limits;
-        std::shared_ptr<runtime::Tls> tls;  // null without a certificate
+        std::shared_ptr<runtime::Tls> tls;  // of the doors; it may get its certificate later
         edge::Guard& guard;
         Parameters& parameters;
         Registry& registry;

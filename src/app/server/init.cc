@@ -1,8 +1,10 @@
 // asterias init: the directory of the first node of a cluster.
 #include <cstdio>
+#include <optional>
 
 #include "app/server/disk_size.h"
 #include "app/server/hopeless.h"
+#include "app/server/secure_founding.h"
 #include "app/server/serve.h"
 #include "client/console/json_output.h"
 #include "client/console/log_sink.h"
@@ -16,10 +18,26 @@ namespace {
 
 // The arguments outlive the task.
 port::Task<> found_cluster(runtime::Runtime& runtime, const InitOptions& options,
-                           Result<void>& result) {
+                           node::FirstSections sections, Result<void>& result) {
     result = co_await node::init(runtime.shard(ShardId(0)), options.data, options.nodes,
-                                 options.keyspaces, options.shards);
+                                 options.keyspaces, options.shards, std::move(sections));
     runtime.stop();
+}
+
+void print_founded(const InitOptions& options, const std::optional<SecureFounding>& secure) {
+    if (options.json)
+        return print_json(json::Object()
+                              .add("data", options.data)
+                              .add("nodes", options.nodes)
+                              .add("shards", options.shards)
+                              .merge(secure ? secure->to_json() : json::Object()));
+    if (secure) return secure->print();
+    std::printf("A cluster of %u node%s begins in %s.\nStart it:       asterias serve --data %s\n",
+                options.nodes, options.nodes == 1 ? "" : "s", options.data.c_str(),
+                options.data.c_str());
+    if (options.nodes > 1)
+        std::printf("Then, %u more:  asterias serve --data DIR --join HOST:PEER_PORT\n",
+                    options.nodes - 1);
 }
 
 }  // namespace
@@ -27,6 +45,16 @@ port::Task<> found_cluster(runtime::Runtime& runtime, const InitOptions& options
 int run_init(const InitOptions& options) {
     if (const auto why = disk_too_small(options.data, disk_capacity(options.data)); !why.empty())
         return Caller{"init", "--data", options.json}.fail(kRefused, why);
+    std::optional<SecureFounding> secure;
+    node::FirstSections sections;
+    if (options.secure) {
+        auto prepared = SecureFounding::prepare(options);
+        if (!prepared)
+            return Caller{"init", "--data", options.json}.fail(
+                prepared.error().code == Errc::AlreadyExists ? kRefused : kUsage,
+                prepared.error().context);
+        sections = std::bind_front(&SecureFounding::make, &secure.emplace(std::move(*prepared)));
+    }
     Registry registry;
     auto sink = make_log_sink(LogLevel::Warn, LogForm::Human, "");
     Log log(*sink, "init");
@@ -39,10 +67,11 @@ int run_init(const InitOptions& options) {
     std::unique_ptr<port::Scope> scope;
     (*runtime)->run([&](port::Shard& shard) {
         scope = std::make_unique<port::Scope>(shard);
-        scope->spawn("init", found_cluster(**runtime, options, result));
+        scope->spawn("init", found_cluster(**runtime, options, sections, result));
     });
     scope.reset();
     if (!result) {
+        if (secure) secure->forget_profile();
         const Error& error = result.error();
         return Caller{"init", "--data", options.json}.fail(error.code == Errc::InvalidArgument
                                                                ? kUsage
@@ -50,19 +79,7 @@ int run_init(const InitOptions& options) {
                                                                                 : kFailed,
                                                            error.describe());
     }
-    if (options.json) {
-        print_json(json::Object()
-                       .add("data", options.data)
-                       .add("nodes", options.nodes)
-                       .add("shards", options.shards));
-        return kDone;
-    }
-    std::printf("A cluster of %u node%s begins in %s.\nStart it:       asterias serve --data %s\n",
-                options.nodes, options.nodes == 1 ? "" : "s", options.data.c_str(),
-                options.data.c_str());
-    if (options.nodes > 1)
-        std::printf("Then, %u more:  asterias serve --data DIR --join HOST:PEER_PORT\n",
-                    options.nodes - 1);
+    print_founded(options, secure);
     return kDone;
 }
 

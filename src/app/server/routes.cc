@@ -32,7 +32,7 @@ int status_of(Errc code) {
 
 // The command and the request outlive this task, and the next one.
 AdminReply dispatch(const AdminCommand& command, AdminTarget target, const Request& request) {
-    Arguments arguments{request.query};
+    Arguments arguments{request.query, request.body.str()};
     const auto operation = command.operation_for(request.changes(), arguments.op());
     if (!operation) co_return std::unexpected(operation.error());
     if (!*operation) co_return fail(Errc::NotFound, "there is no page " + request.path);

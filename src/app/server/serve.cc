@@ -14,7 +14,9 @@
 #include "app/server/gateways.h"
 #include "app/server/guard.h"
 #include "app/server/hopeless.h"
+#include "app/server/keyring.h"
 #include "app/server/parameters.h"
+#include "app/server/protection.h"
 #include "app/server/routes.h"
 #include "client/console/log_sink.h"
 #include "client/operate.h"
@@ -31,6 +33,8 @@ namespace {
 
 // A node has joined, and begins again with the settings of its cluster. No exit code.
 constexpr int kAgain = -1;
+constexpr int kAuthorityLooks = 100;
+constexpr Duration kAuthorityPause = milliseconds(20);
 
 LogLevel parse_level(const std::string& text) {
     if (text == "debug") return LogLevel::Debug;
@@ -50,8 +54,8 @@ bool is_empty(const std::string& directory) {
 class Server {
 public:
     Server(const ConfigOptions& given, const config::Loaded& loaded, const ConnectionLimits& limits,
-           std::shared_ptr<runtime::Tls> tls, runtime::Runtime& runtime, Registry& registry,
-           Log log)
+           std::shared_ptr<runtime::Tls> tls, std::shared_ptr<runtime::PeerTls> peers,
+           runtime::Runtime& runtime, Registry& registry, Log log)
         : given_(given),
           options_(loaded.settings),
           running_(loaded),
@@ -60,7 +64,8 @@ public:
           registry_(registry),
           log_(log),
           users_(loaded.settings.users),
-          parameters_(loaded.settings, [this] { gateways_->tune(); }) {
+          parameters_(loaded.settings, [this] { gateways_->tune(); }),
+          keyring_({runtime, std::move(peers), door_tls_, running_, registry, log}) {
         const config::Settings& options = options_;
         std::vector<port::Shard*> shards;
         for (size_t i = 0; i < runtime.shard_count(); ++i)
@@ -70,6 +75,7 @@ public:
                 shard = cutting_.emplace_back(with_cut_links(*shard, options.cut_links_file)).get();
         node::Options node_options = options.node;
         node_options.directory = options.data;
+        node_options.keyring = &keyring_;
         node_options.peer_address = {options.host, options.peer_port};
         node_options.door_address = {options.host, options.resp_port};
         node_options.http_address = {options.host, options.http_port};
@@ -100,8 +106,13 @@ public:
             if (!stopping_) on_signal(SIGTERM);
         });
         node_->on_settings([this](const auto& settings) { take_from_cluster(settings); });
-        gateways_ = std::make_unique<Gateways>(Gateways::Parts{
-            runtime, *node_, options_, running_, limits, tls_, guard_, parameters_, registry, log});
+        node_->cluster().diagnoser().add_source([this] { return keyring_.findings(); });
+        node_->cluster().diagnoser().add_source([this] {
+            return findings_of_open_ways(running_.settings, *node_->cluster().access().catalogue());
+        });
+        gateways_ = std::make_unique<Gateways>(Gateways::Parts{runtime, *node_, options_, running_,
+                                                               limits, door_tls_, guard_,
+                                                               parameters_, registry, log});
     }
 
     // On shard 0.
@@ -127,6 +138,9 @@ private:
         auto& problems = said.loaded.problems;
         if (tls_ && problems.empty())
             if (auto done = tls_->renew(tls_files(said.loaded.settings)); !done)
+                problems.push_back(done.error().context);
+        if (problems.empty())
+            if (auto done = keyring_.renew_with(said.loaded.settings); !done)
                 problems.push_back(done.error().context);
         for (const auto& problem : problems)
             log_.error("SIGHUP: nothing was changed: " + problem);
@@ -181,6 +195,11 @@ private:
             if (is_about_peer_port(shard, error)) co_return fail_to_listen(error, "peer");
             co_return is_hopeless(error) ? refuse(error) : fail(error);
         }
+        // A node that has just joined fetches the authority, so that its first clients can verify
+        // it.
+        for (int i = 0; i < kAuthorityLooks && keyring_.awaits_authority() && !stopping_; ++i)
+            co_await port::sleep(shard, kAuthorityPause);
+        if (stopping_) co_return;
         open_doors(ShardId(0));
         for (size_t i = 1; i < runtime_.shard_count() && result_ == kDone; ++i)
             shard.submit(ShardId(i), [this, i] { open_doors(ShardId(i)); });
@@ -272,7 +291,9 @@ private:
     const ConfigOptions& given_;
     const config::Settings options_;           // of the start
     config::Loaded running_;                   // what is live is newer
-    const std::shared_ptr<runtime::Tls> tls_;  // null: the Redis door is plain
+    const std::shared_ptr<runtime::Tls> tls_;  // null without tls-cert
+    const std::shared_ptr<runtime::Tls> door_tls_ =
+        tls_ ? tls_ : runtime::Tls::without_certificate();
     runtime::Runtime& runtime_;
     Registry& registry_;
     Gauge& cache_bytes_ =
@@ -290,6 +311,7 @@ private:
     runtime::Users users_;
     Guard guard_{users_, options_.read_only_users};
     Parameters parameters_;
+    NodeKeyring keyring_;
     std::vector<std::unique_ptr<port::Shard>> cutting_;  // only with cut-links-file
     std::unique_ptr<node::Node> node_;
     std::unique_ptr<Gateways> gateways_;
@@ -335,6 +357,7 @@ static int serve_once(const ConfigOptions& given) {
     runtime_options.max_connections = limits.all;
     runtime_options.tls_handshake_timeout = options.tls_handshake_timeout;
     runtime_options.tls_handshakes_max = limits.handshakes;
+    runtime_options.peers = std::make_shared<runtime::PeerTls>();
     auto runtime = runtime::Runtime::create(runtime_options, registry, log);
     if (!runtime) {
         std::fprintf(stderr, "asterias serve: %s\n", runtime.error().describe().c_str());
@@ -346,7 +369,8 @@ static int serve_once(const ConfigOptions& given) {
         return kUsage;
     }
     tell_fewer_clients(options, limits, log);
-    auto server = std::make_unique<Server>(given, loaded, limits, *tls, **runtime, registry, log);
+    auto server = std::make_unique<Server>(given, loaded, limits, *tls, runtime_options.peers,
+                                           **runtime, registry, log);
     if (auto armed = (*runtime)->on_signal([&server](int signal) { server->on_signal(signal); });
         !armed) {
         std::fprintf(stderr, "asterias serve: %s\n", armed.error().describe().c_str());

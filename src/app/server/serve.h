@@ -14,6 +14,10 @@ struct InitOptions {
     uint32_t nodes = 1;
     uint32_t shards = 1;
     std::vector<std::string> keyspaces;
+    bool secure = false;  // the rest is only for that
+    std::string host = "127.0.0.1";
+    uint16_t http_port = 8080, peer_port = 7400;
+    std::string profile, token_ttl, ca_cert, ca_key;
     bool json = false;
 };
 int run_init(const InitOptions& options);
@@ -29,6 +33,6 @@ struct ConfigOptions {
 int run_serve(const ConfigOptions& options);
 int run_config(const ConfigOptions& options);
 // kUsage when something is wrong with it.
-int run_check_config(const std::string& file, bool json);
+int run_check_config(const ConfigOptions& options);
 
 }  // namespace asterias::app

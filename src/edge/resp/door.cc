@@ -69,6 +69,7 @@ Result<void> Door::listen() {
                                 gateway.metrics.refused.add();
                                 return kRefusal;
                             }};
+    acceptor.needs_tls = "-ERR this cluster is closed, and takes only connections with TLS\r\n";
     listener_ = TRY(options_.listener(gateway.shard, std::move(acceptor)));
     gateway.redis_address = listener_->address();
     return {};

@@ -21,6 +21,8 @@ struct Acceptor {
     size_t connections_max = 0;
     // Counts a connection beyond connections_max, and returns what is sent to it.
     std::function<std::string_view()> refuse{};
+    // Without `encrypted`: what a plain connection receives once the cluster is closed. Not empty.
+    std::string_view needs_tls = "this port takes only TLS\r\n";
 };
 
 struct DoorOptions {

@@ -1,12 +1,18 @@
 // Outgoing connections: resolve, connect without blocking, give up at the deadline.
+#include <algorithm>
 #include <cerrno>
 #include <memory>
 
 #include "port/sync.h"
 #include "runtime/epoll/net.h"
+#include "runtime/epoll/tls/dial.h"
+#include "runtime/epoll/tls/peer_tls.h"
 
 namespace asterias::runtime {
 namespace {
+
+// A handshake waits for the event loop of the other node, and connect(2) only for its kernel.
+constexpr Duration kHandshakeTimeLeast = seconds(1);
 
 // Waits for one connect(2): the errno it ends with, ETIMEDOUT at the deadline.
 class Attempt final : private Pollable {
@@ -91,6 +97,7 @@ port::Task<Addresses> EpollNet::resolve(port::Address address, Duration timeout)
 }
 
 port::Task<Result<std::unique_ptr<port::Connection>>> EpollNet::connect_one(SocketAddress to,
+                                                                            std::string expected,
                                                                             Duration timeout) {
     const std::string what = "connect to " + to.to_address().describe();
     Fd fd(::socket(to.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
@@ -108,17 +115,29 @@ port::Task<Result<std::unique_ptr<port::Connection>>> EpollNet::connect_one(Sock
         if (why.code == Errc::Closed || why.code == Errc::Io) why.code = Errc::Unavailable;
         co_return std::unexpected(std::move(why));
     }
-    co_return Socket::open(*this, attempt.take(), to);
+    Fd connected = attempt.take();
+    std::unique_ptr<TlsSession> session;
+    if (const auto& peers = shard_.common().options.peers;
+        peers && (!expected.empty() || peers->trusted())) {
+        auto shaken = co_await shake_hands(shard_, connected, to.to_address().describe(), expected,
+                                           std::max(timeout, kHandshakeTimeLeast));
+        if (!shaken) co_return std::unexpected(shaken.error());
+        session = std::move(*shaken);
+    }
+    const auto socket = Socket::make(*this, std::move(connected), to);
+    if (!socket) co_return std::unexpected(socket.error());
+    if (session) (*socket)->adopt(std::move(session));
+    co_return (*socket)->admit(nullptr);
 }
 
 port::Task<Result<std::unique_ptr<port::Connection>>> EpollNet::connect(port::Address address,
                                                                         std::string expected,
                                                                         Duration timeout) {
-    if (!expected.empty())
+    const auto& peers = shard_.common().options.peers;
+    if (!expected.empty() && !(peers && peers->own()->context()))
         co_return fail(Errc::Unsupported,
                        "connect to " + address.describe() + " as '" + expected +
-                           "': outgoing connections have no TLS, so no identity can be "
-                           "checked; leave the expected identity empty");
+                           "': this process has no key, so no identity can be checked");
     const Instant deadline = shard_.now() + timeout;
     auto addresses = co_await resolve(address, timeout);
     if (!addresses) co_return std::unexpected(addresses.error());
@@ -127,7 +146,7 @@ port::Task<Result<std::unique_ptr<port::Connection>>> EpollNet::connect(port::Ad
     for (const SocketAddress& one : *addresses) {
         const Duration left = deadline - shard_.now();
         if (left <= Duration::zero()) break;
-        result = co_await connect_one(one, left);
+        result = co_await connect_one(one, expected, left);
         if (result) break;
     }
     co_return result;

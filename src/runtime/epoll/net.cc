@@ -4,6 +4,7 @@
 #include <cerrno>
 
 #include "base/check.h"
+#include "runtime/epoll/tls/peer_tls.h"
 
 namespace asterias::runtime {
 namespace {
@@ -52,34 +53,40 @@ private:
             complain("max_connections is reached; a new connection was closed");
             return true;
         }
-        if (!how_.tls && full()) {
+        if (auto context = how_.tls ? how_.tls->context() : nullptr)
+            return accept_tls(std::move(fd), remote, std::move(context));
+        if (full()) {
             ++net_.shard().counts().accept_errors;
             Socket::send_last(fd, refusal());
             return true;
         }
-        if (how_.tls) return accept_tls(std::move(fd), remote, how_.tls->context());
-        auto connection = Socket::open(net_, std::move(fd), remote, count_);
-        if (!connection) {
+        const auto socket = Socket::make(net_, std::move(fd), remote);
+        if (!socket) {
             ++net_.shard().counts().accept_errors;
-            complain(connection.error().describe());
+            complain(socket.error().describe());
             return true;
         }
-        ++net_.shard().counts().accepts;
-        accept_(std::move(*connection));
+        hand_over(**socket);
         return true;
+    }
+
+    Socket::OrPlain or_plain() const {
+        if (!how_.plain) return Socket::OrPlain::Never;
+        return how_.plain_refusal.empty() || how_.tls->closed() ? Socket::OrPlain::ByFirstByte
+                                                                : Socket::OrPlain::AlsoIfSilent;
     }
 
     bool accept_tls(Fd fd, const SocketAddress& remote, std::shared_ptr<TlsContext> tls) {
         const size_t most = net_.shard().common().options.tls_handshakes_max;
         if (Socket* least = net_.least_handshake_beyond(most))
             least->give_up_handshake("too many handshakes under way (tls_handshakes_max)");
-        auto begun =
-            Socket::open_tls(net_, std::move(fd), remote, std::move(tls), how_.plain != nullptr,
-                             [self = weak_from_this()](Socket* socket) {
-                                 const auto here = self.lock();
-                                 if (!here || !here->fd_.valid()) return socket->refuse("");
-                                 here->handshake_done(*socket);
-                             });
+        auto begun = Socket::open_tls(net_, std::move(fd), remote, std::move(tls), or_plain(),
+                                      [self = weak_from_this()](Socket* socket) {
+                                          const auto here = self.lock();
+                                          if (!here || !here->fd_.valid())
+                                              return socket->refuse("");
+                                          here->handshake_done(*socket);
+                                      });
         if (!begun) {
             ++net_.shard().counts().accept_errors;
             complain(begun.error().describe());
@@ -92,8 +99,16 @@ private:
             ++net_.shard().counts().accept_errors;
             return socket.refuse(refusal());
         }
+        hand_over(socket);
+    }
+
+    void hand_over(Socket& socket) {
+        const bool plain = how_.plain && !socket.encrypted();
+        const bool may_be_refused = plain && !how_.plain_refusal.empty();
+        if (may_be_refused && how_.tls->closed()) return socket.refuse(how_.plain_refusal);
+        if (plain && how_.of_clients) net_.add_plain_client(socket, may_be_refused);
         ++net_.shard().counts().accepts;
-        socket.encrypted() ? accept_(socket.admit(count_)) : how_.plain(socket.admit(count_));
+        plain ? how_.plain(socket.admit(count_)) : accept_(socket.admit(count_));
     }
 
     bool full() const {
@@ -185,11 +200,17 @@ EpollNet::EpollNet(EpollShard& shard)
       gauge_(shard.common().registry.gauge("asterias_net_connections",
                                            "Open connections: clients, other nodes and HTTP.",
                                            shard.label())),
+      plain_gauge_(shard.common().registry.gauge("asterias_net_plain_clients",
+                                                 "Connections without TLS to the Redis port.",
+                                                 shard.label())),
       handshakes_(shard.common().registry.counter("asterias_net_tls_handshakes_total",
                                                   "TLS handshakes completed.", shard.label())),
       handshake_failures_(
           shard.common().registry.counter("asterias_net_tls_handshake_failures_total",
                                           "TLS handshakes that failed.", shard.label())),
+      resumptions_(shard.common().registry.counter(
+          "asterias_net_tls_resumptions_total",
+          "Completed TLS handshakes of other nodes that resumed a session.", shard.label())),
       chunk_(shard.common().options.read_buffer_bytes, shard.common().options.read_budget) {}
 
 EpollNet::~EpollNet() {
@@ -220,6 +241,30 @@ Socket* EpollNet::least_handshake_beyond(size_t most) const {
     const auto silent =
         std::ranges::find_if(handshaking_, [](const Socket* s) { return !s->spoke(); });
     return silent == handshaking_.end() ? handshaking_.front() : *silent;
+}
+
+void EpollNet::add_plain_client(Socket& socket, bool counted) {
+    plain_clients_[&socket] = counted;
+    if (counted) plain_gauge_.set(plain_gauge_.value() + 1);
+}
+
+void EpollNet::forget_plain_client(Socket& socket) {
+    const auto entry = plain_clients_.extract(&socket);
+    if (entry && entry.mapped()) plain_gauge_.set(plain_gauge_.value() - 1);
+}
+
+void EpollNet::end_plain_clients() {
+    for (const auto& [socket, counted] : plain_clients_)
+        socket->fail({Errc::Closed, "the cluster was closed to connections without TLS"});
+}
+
+Result<std::unique_ptr<port::Listener>> EpollNet::listen(const port::Address& address,
+                                                         port::AcceptHandler accept) {
+    const auto& peers = shard_.common().options.peers;
+    if (!peers) return listen(address, {}, std::move(accept));
+    const auto both = [shared = std::make_shared<port::AcceptHandler>(std::move(accept))](
+                          std::unique_ptr<port::Connection> c) { (*shared)(std::move(c)); };
+    return listen(address, {.tls = peers->own(), .plain = both}, both);
 }
 
 void EpollNet::forget_dirty(Socket& socket) {

@@ -3,6 +3,7 @@
 
 #include <map>
 #include <mutex>
+#include <unordered_map>
 #include <vector>
 
 #include "base/metrics.h"
@@ -32,9 +33,7 @@ public:
     ~EpollNet() override;
 
     Result<std::unique_ptr<port::Listener>> listen(const port::Address& address,
-                                                   port::AcceptHandler accept) override {
-        return listen(address, {}, std::move(accept));
-    }
+                                                   port::AcceptHandler accept) override;
     Result<std::unique_ptr<port::Listener>> listen(const port::Address& address, Listening how,
                                                    port::AcceptHandler accept);
     port::Task<Result<std::unique_ptr<port::Connection>>> connect(port::Address address,
@@ -45,7 +44,13 @@ public:
     void flush();
     bool has_unsent() const { return !dirty_.empty(); }
 
+    // As in Runtime.
+    void end_plain_clients();
+    uint64_t plain_clients() const { return static_cast<uint64_t>(plain_gauge_.value()); }
+
     // For Socket and the listeners.
+    void add_plain_client(Socket& socket, bool counted);
+    void forget_plain_client(Socket& socket);
     EpollShard& shard() { return shard_; }
     SharedChunk& chunk() { return chunk_; }
     size_t open() const { return open_; }
@@ -63,23 +68,26 @@ public:
     Socket* least_handshake_beyond(size_t most) const;
     // A signature costs as much as hundreds of commands: a turn takes a few.
     bool may_handshake() { return handshake_steps_++ < kHandshakeStepsPerTurn; }
+    void session_resumed() { resumptions_.add(); }
     void handshake_ended(bool well) { (well ? handshakes_ : handshake_failures_).add(); }
 
 private:
     port::Task<Result<std::vector<SocketAddress>>> resolve(port::Address address, Duration timeout);
     port::Task<Result<std::unique_ptr<port::Connection>>> connect_one(SocketAddress to,
+                                                                      std::string expected,
                                                                       Duration timeout);
 
     static constexpr int kHandshakeStepsPerTurn = 8;
     EpollShard& shard_;
-    Gauge& gauge_;
-    Counter &handshakes_, &handshake_failures_;
+    Gauge &gauge_, &plain_gauge_;
+    Counter &handshakes_, &handshake_failures_, &resumptions_;
     SharedChunk chunk_;
     size_t open_ = 0;
     std::vector<Socket*> dirty_, flushing_;
     std::vector<Socket*> lingering_;  // owned: their handles are gone
     std::vector<Socket*> handshaking_;
-    int handshake_steps_ = 0;  // of this turn
+    std::unordered_map<Socket*, bool> plain_clients_;  // and whether the gauge counts them
+    int handshake_steps_ = 0;                          // of this turn
 };
 
 }  // namespace asterias::runtime

@@ -177,6 +177,20 @@ Result<std::unique_ptr<port::Listener>> Runtime::listen(ShardId id, const port::
     return net.listen(address, std::move(how), std::move(accept));
 }
 
+void Runtime::end_plain_clients() {
+    for (size_t i = 0; i < shard_count(); ++i) {
+        port::Shard& each = shard(ShardId(i));
+        each.submit(each.id(), [&each] { static_cast<EpollNet&>(each.net()).end_plain_clients(); });
+    }
+}
+
+uint64_t Runtime::plain_clients() {
+    uint64_t count = 0;
+    for (size_t i = 0; i < shard_count(); ++i)
+        count += static_cast<EpollNet&>(shard(ShardId(i)).net()).plain_clients();
+    return count;
+}
+
 void Runtime::run(std::function<void(port::Shard&)> start) {
     CHECK(!std::exchange(impl_->ran, true), "a Runtime runs once");
     const Watchdog watchdog(impl_->common);

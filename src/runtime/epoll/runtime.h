@@ -6,6 +6,7 @@
 // the shard that it belongs to. Connections, listeners, files and tasks die before the Runtime.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <functional>
 #include <memory>
@@ -30,6 +31,8 @@ struct TlsFiles {
     std::string client_ca;  // not empty: who connects shows a certificate of one of these
 };
 
+class PeerTls;
+
 struct RuntimeOptions {
     size_t shards = 1;            // >= 1
     size_t blocking_threads = 1;  // >= 1; started on first use
@@ -47,6 +50,8 @@ struct RuntimeOptions {
     // which the oldest is given up.
     Duration tls_handshake_timeout = seconds(10);
     size_t tls_handshakes_max = 256;
+    // For listen() and connect() of port::Net (tls/peer_tls.h). Null: their connections are plain.
+    std::shared_ptr<PeerTls> peers;
 
     // A synced write runs on the shard while the moving average of recent syncs is below this, and
     // on the disk thread from then on until it falls below a half of it. 0: always on the thread.
@@ -65,19 +70,28 @@ class Tls {
 public:
     // Errors: InvalidArgument: a file that cannot be read, no PEM, a key of another certificate.
     static Result<std::shared_ptr<Tls>> load(const TlsFiles& files);
+    // Until present() is called, its connections are plain.
+    static std::shared_ptr<Tls> without_certificate();
+    // The next connections are with this context.
+    void present(std::shared_ptr<TlsContext> context);
     // The next connections are with these files. Errors: as load(); then nothing has changed.
     Result<void> renew(const TlsFiles& files);
 
     // The end of the certificate that the next connections are shown.
     WallTime expires() const;
 
-    // For this room.
+    // Null without a certificate.
     std::shared_ptr<TlsContext> context() const;
+
+    // From now on, listeners with Listening::plain_refusal take no plain connection.
+    void close() { closed_ = true; }
+    bool closed() const { return closed_; }
 
 private:
     explicit Tls(std::shared_ptr<TlsContext> context) : context_(std::move(context)) {}
     mutable std::mutex mutex_;
     std::shared_ptr<TlsContext> context_;
+    std::atomic<bool> closed_ = false;
 };
 
 // What a listener of this runtime can be beyond port::Net::listen.
@@ -92,6 +106,10 @@ struct Listening {
     // they are closed.
     std::function<void(std::unique_ptr<port::Connection>)> plain{};
     std::function<size_t()> connections_now_max{};  // a further bound, which may change
+    // With `plain`: what a plain connection receives instead, once `tls` is closed. Until then, a
+    // connection that sends nothing counts as plain.
+    std::string_view plain_refusal{};
+    bool of_clients = false;  // Runtime::end_plain_clients() ends its plain connections
 };
 
 class Runtime {
@@ -114,6 +132,11 @@ public:
     // As port::Net::listen of the shard `id`, on its thread.
     Result<std::unique_ptr<port::Listener>> listen(ShardId id, const port::Address& address,
                                                    Listening how, port::AcceptHandler accept);
+
+    // On any shard. Ends the plain connections of clients (Listening), on all shards.
+    void end_plain_clients();
+    // On any thread. Those of them that a closed Tls would refuse.
+    uint64_t plain_clients();
 
     // Inside a turn of shard `id`: runs what may take longer than stall_exit, as opening an engine
     // on a slow disk. Nobody is served by that shard meanwhile.

@@ -40,11 +40,6 @@ void set_options(const Fd& fd) {
 
 }  // namespace
 
-Result<std::unique_ptr<port::Connection>> Socket::open(EpollNet& net, Fd fd,
-                                                       const SocketAddress& remote, Count count) {
-    return TRY(make(net, std::move(fd), remote))->admit(std::move(count));
-}
-
 std::unique_ptr<port::Connection> Socket::admit(Count count) {
     count_ = std::move(count);
     if (count_) ++*count_;
@@ -76,6 +71,7 @@ Socket::~Socket() {
     close_descriptor();
     if (dirty_) net_.forget_dirty(*this);
     if (count_) --*count_;
+    net_.forget_plain_client(*this);
     net_.closed();
 }
 
@@ -144,7 +140,7 @@ void Socket::on_ready(uint32_t events) {
         int error = 0;
         socklen_t size = sizeof error;
         ::getsockopt(fd_.get(), SOL_SOCKET, SO_ERROR, &error, &size);
-        failure_ = errno_error(error ? error : ECONNRESET, peer_.name);
+        failure_ = errno_error(error ? error : ECONNRESET, peer_.address);
     }
     busy_ = true;
     advance();
@@ -227,8 +223,8 @@ bool Socket::received(ssize_t n, size_t room) {
         call_again();
     } else if (errno != EAGAIN) {
         failure_ = tls_ && errno == EPROTO
-                       ? Error{Errc::Closed, peer_.name + ": " + tls_->failure()}
-                       : errno_error(errno, peer_.name);
+                       ? Error{Errc::Closed, peer_.address + ": " + tls_->failure()}
+                       : errno_error(errno, peer_.address);
     }
     return false;
 }
@@ -284,7 +280,7 @@ void Socket::flush() {
     ++net_.shard().counts().sends;
     if (n < 0) {
         if (errno == EINTR) return mark_dirty();
-        if (errno != EAGAIN) return fail(errno_error(errno, peer_.name));
+        if (errno != EAGAIN) return fail(errno_error(errno, peer_.address));
         blocked_ = true;
         return;
     }
@@ -302,11 +298,10 @@ void Socket::flush() {
         call_again();
     }
     if (unsent() > 0) return;
-    if (tls_) release_output();
+    if (tls_ && !tls_->is_between_nodes()) release_output();
     finish_flush();
 }
 
-// Outside of on_ready: the handler hears of it in the next turn.
 void Socket::fail(Error why) {
     failure_ = std::move(why);
     out_.clear();

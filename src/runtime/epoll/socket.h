@@ -24,16 +24,18 @@ class Socket final : public Pollable {
 public:
     // How many connections a listener has. Null: nobody counts.
     using Count = std::shared_ptr<size_t>;
-    // Registers with the shard. Errors: Limit.
-    static Result<std::unique_ptr<port::Connection>> open(EpollNet& net, Fd fd,
-                                                          const SocketAddress& remote,
-                                                          Count count = nullptr);
+    // Registers with the shard. The caller goes on with admit() or refuse(). Errors: Limit.
+    static Result<Socket*> make(EpollNet& net, Fd fd, const SocketAddress& remote);
+    // For a connection that this side dialed, with a session whose handshake is done.
+    void adopt(std::unique_ptr<TlsSession> session);
 
     // With TLS: `ready` is called when the handshake is done, in a later turn; never if it fails.
-    // It calls admit() or refuse(). With `or_plain`, the first byte decides whether there is one.
+    // It calls admit() or refuse(). `or_plain` says when there is no handshake.
+    enum class OrPlain : unsigned char { Never, ByFirstByte, AlsoIfSilent };
     using Ready = std::move_only_function<void(Socket*)>;
     static Result<void> open_tls(EpollNet& net, Fd fd, const SocketAddress& remote,
-                                 std::shared_ptr<TlsContext> context, bool or_plain, Ready ready);
+                                 std::shared_ptr<TlsContext> context, OrPlain or_plain,
+                                 Ready ready);
     bool encrypted() const { return tls_ != nullptr; }
     // For the listener and the deadline.
     void give_up_handshake(std::string why);
@@ -49,6 +51,8 @@ public:
     void flush();
     // For EpollNet: the shard is going away.
     void destroy() { delete this; }
+    // Outside of on_ready: the handler hears of it in the next turn.
+    void fail(Error why);
 
 private:
     friend class Handle;
@@ -65,10 +69,10 @@ private:
     Socket(EpollNet& net, Fd fd, const SocketAddress& remote);
     ~Socket();
 
-    static Result<Socket*> make(EpollNet& net, Fd fd, const SocketAddress& remote);
     void handshake_step();
     bool goes_on_plain();
     void handshake_done();
+    void name_peer();
     ssize_t read_some(std::span<uint8_t> room);
     void seal();
     void release_output();
@@ -82,7 +86,6 @@ private:
     void keep(const Bytes& rest);
     bool received(ssize_t result, size_t room);
     void present(const Bytes& available, bool from_shared);
-    void fail(Error why);
     void report_closed();
     void close_descriptor();
     void linger_step();
@@ -128,7 +131,7 @@ private:
     Chain out_;
     std::unique_ptr<TlsSession> tls_;  // null: plain
     Ready ready_;
-    bool or_plain_ = false;
+    OrPlain or_plain_ = OrPlain::Never;
     Count count_;
     bool spoke_ = false;     // in its handshake
     Chain sealed_;           // out_ as the network gets it

@@ -7,6 +7,12 @@ constexpr size_t kCallsMax = 64;  // that this node works on; any process may as
 
 }  // namespace
 
+Result<void> check_standing(const rpc::CallBody& call) {
+    if (call.standing == rpc::Standing::Member || call.name == kJoin) return {};
+    if (call.standing == rpc::Standing::Unproven && call.name != kAuthority) return {};
+    return fail(Errc::Conflict, "only a member of this cluster may ask that, with its key");
+}
+
 void CallTable::add(std::string_view name, Handler handler) {
     const bool added = handlers_.emplace(name, std::move(handler)).second;
     CHECK(added, "a call has one handler");

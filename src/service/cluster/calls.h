@@ -24,6 +24,12 @@ inline constexpr std::string_view kCatalogue = "catalogue";
 inline constexpr std::string_view kClock = "clock";
 inline constexpr std::string_view kLevel = "level";
 inline constexpr std::string_view kReport = "report";
+inline constexpr std::string_view kTrust = "trust";
+inline constexpr std::string_view kAuthority = "authority";
+
+// A stranger may only join, and only a proven member gets the key of the authority. Errors:
+// Conflict.
+Result<void> check_standing(const rpc::CallBody& call);
 
 class CallTable {
 public:

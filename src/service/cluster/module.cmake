@@ -1,3 +1,4 @@
 module(COLD
        DEPS base wire wire/json wire/admin port core/raft core/store core/catalogue core/placement
-            core/feed service/rpc service/replica service/node/identity service/node/shard)
+            core/feed core/trust service/rpc service/replica service/node/identity
+            service/node/shard)

@@ -32,7 +32,8 @@ ClusterServices::ClusterServices(ClusterAccess& access, IdentityStore& identity,
       replacer_(access, identity, roster_, log),
       replicas_(access, surveyor_, log),
       keyspaces_(access, replicas_, log),
-      diagnoser_(access, surveyor_, balancer_, balance_, clocks_.clocks()) {
+      diagnoser_(access, surveyor_, balancer_, balance_, clocks_.clocks()),
+      trust_(access, log) {
     add_calls(calls);
 }
 
@@ -43,6 +44,8 @@ void ClusterServices::add_calls(CallTable& calls) {
     calls.add(kWhy, std::bind_front(&Diagnoser::answer, &diagnoser_));
     calls.add(kReplica, std::bind_front(&ReplicaChanger::answer, &replicas_));
     calls.add(kSlice, std::bind_front(&KeyspaceMover::answer_slice, &mover_));
+    calls.add(kTrust, std::bind_front(&TrustKeeper::answer_report, &trust_));
+    calls.add(kAuthority, std::bind_front(&TrustKeeper::answer_authority, &trust_));
     calls.add(kReport, [this](const Bytes&) { return answer_report(); });
     calls.add(kCatalogue,
               [this](const Bytes& payload) { return answer_at_once(gossip_.answer(payload)); });
@@ -61,6 +64,7 @@ void ClusterServices::start() {
     scope.spawn("node.surveyor", surveyor_.run());
     scope.spawn("node.balancer", balancer_.run());
     scope.spawn("node.clock_watch", clocks_.run());
+    if (options.keyring) scope.spawn("node.authority", trust_.fetch_authority());
     scope.spawn("node.own_entry",
                 roster_.keep_own_entry({.node = access_.self(),
                                         .peer = address_of(options.peer_address),
@@ -80,6 +84,8 @@ void ClusterServices::tune(BalanceOptions balance) {
 port::Task<Result<Bytes>> ClusterServices::answer_join(Bytes payload) {
     const auto request = decode_join(payload);
     if (!request) co_return std::unexpected(request.error());
+    if (const auto open = co_await trust_.check_token(*request); !open)
+        co_return std::unexpected(open.error());
     auto asked = request->replace ? replacer_.give_place(*request) : roster_.admit(*request);
     const auto joined = co_await std::move(asked);
     if (!joined) co_return std::unexpected(joined.error());

@@ -10,6 +10,7 @@
 #include "service/cluster/keyspaces/keyspace_changer.h"
 #include "service/cluster/keyspaces/mover.h"
 #include "service/cluster/membership/replacer.h"
+#include "service/cluster/trust/trust_keeper.h"
 
 namespace asterias::node {
 
@@ -28,6 +29,7 @@ public:
     ReplicaChanger& replicas() { return replicas_; }
     KeyspaceChanger& keyspaces() { return keyspaces_; }
     Diagnoser& diagnoser() { return diagnoser_; }
+    TrustKeeper& trust() { return trust_; }
     Log log() const { return log_; }
 
 private:
@@ -48,6 +50,7 @@ private:
     ReplicaChanger replicas_;
     KeyspaceChanger keyspaces_;
     Diagnoser diagnoser_;
+    TrustKeeper trust_;
 };
 
 }  // namespace asterias::node

@@ -4,6 +4,7 @@
 
 #include "service/cluster/calls.h"
 #include "service/cluster/keyspaces/gossip.h"
+#include "service/cluster/trust/trust_keeper.h"
 #include "service/node/identity/join.h"
 
 namespace asterias::node {
@@ -71,12 +72,14 @@ public:
         auto call = rpc::read_call(frame.body);
         Result<Bytes> answer = fail(Errc::Unavailable, "this cluster is still being founded");
         const auto readable = check_joiner(from.level, founder_.identity_.founding.level);
-        if (!call)
+        if (!call) {
             answer = std::unexpected(call.error());
-        else if (call->name == kJoin && !readable)
-            answer = std::unexpected(readable.error());
-        else if (call->name == kJoin)
-            answer = founder_.admit_founder(call->payload);
+        } else if (call->name == kJoin) {
+            call->key = endpoint->key_of(from.link);
+            const auto fine =
+                readable ? founder_.check_proof(*call, founder_.founding_trust_) : readable;
+            answer = fine ? founder_.admit_founder(call->payload) : std::unexpected(fine.error());
+        }
         const auto header = endpoint->header(rpc::FrameType::CallReply, frame.header.request);
         endpoint->reply(from.link, rpc::FrameType::CallReply, rpc::reply_frame(header, answer));
     }
@@ -94,7 +97,8 @@ private:
 };
 
 port::Task<Result<void>> init(port::Shard& shard, std::string directory, uint32_t expected_nodes,
-                              std::vector<std::string> keyspaces, uint32_t shards) {
+                              std::vector<std::string> keyspaces, uint32_t shards,
+                              FirstSections sections) {
     if (expected_nodes == 0 || expected_nodes > 7)
         co_return fail(Errc::InvalidArgument, "--nodes takes 1 to 7");
     for (const auto& k : keyspaces) {
@@ -118,6 +122,11 @@ port::Task<Result<void>> init(port::Shard& shard, std::string directory, uint32_
     id.founding.cluster = ClusterId(draw_nonzero(shard));
     id.founding.expected = expected_nodes;
     id.founding.keyspaces = std::move(keyspaces);
+    if (sections) {
+        auto made = sections(id.founding.cluster);
+        if (!made) co_return std::unexpected(made.error());
+        id.founding.sections = std::move(*made);
+    }
     co_return co_await store_identity(shard.disk(), directory, std::move(id));
 }
 
@@ -140,6 +149,7 @@ port::Task<Result<void>> Bootstrap::run() {
         identity_ = std::move(*identity);
         if (!identity_.node) co_return co_await join();
         if (auto fits = check_join(); !fits) co_return fits;
+        if (auto usable = use_own_key(); !usable) co_return usable;
         if (!identity_.founding.complete()) co_return co_await found();
         founding_stored_ = true;
         co_return Result<void>{};
@@ -185,7 +195,33 @@ Result<void> Bootstrap::check_join() {
     return {};
 }
 
+Result<void> Bootstrap::use_own_key() {
+    const trust::Trust trust = trust_in(identity_);
+    if (trust.stage == trust::Stage::Open) return {};
+    port::Keyring* keyring = options_.keyring;
+    // A directory that was removed has no key in the catalogue. check_address() refuses it.
+    const auto pinned = trust.keys.find(identity_.node);
+    if (pinned == trust.keys.end()) return {};
+    if (!keyring || keyring->node_key() != pinned->second)
+        return fail(Errc::Corrupt,
+                    options_.directory + "/tls/node.key is missing, or is not the key of node " +
+                        to_string(identity_.node) +
+                        ". Put the file back, or start on an empty directory with --replace " +
+                        to_string(identity_.node) + " and a token of asterias secure token.");
+    keyring->follow(policy_of(trust, identity_));
+    return {};
+}
+
+void Bootstrap::pin_founders() {
+    if (founding_trust_.stage == trust::Stage::Open) return;
+    for (const FoundingMember& member : identity_.founding.members)
+        if (const auto key = founder_keys_.find(member.nonce); key != founder_keys_.end())
+            founding_trust_.keys[member.node] = key->second;
+    identity_.founding.sections[catalogue::Section::Trust] = encode(founding_trust_);
+}
+
 port::Task<Result<void>> Bootstrap::found() {
+    founding_trust_ = trust_in(identity_);
     identity_.founding.members = {
         {identity_.node, identity_.nonce, options_.peer_address, options_.door_address}};
     FoundingReceiver receiver(*this);
@@ -201,11 +237,27 @@ port::Task<Result<void>> Bootstrap::found() {
             co_await founding_changed_.wait();
         // None of them has heard a number yet.
         number_members(identity_.founding.members);
+        pin_founders();
+        if (auto usable = use_own_key(); !usable) log_.error(usable.error().context);
     }
     auto stored = co_await store_.write();
     founding_stored_ = stored.has_value();
     if (receiver.endpoint) co_await receiver.endpoint->close();
     co_return stored;
+}
+
+Result<rpc::CallBody> Bootstrap::join_call() {
+    JoinRequest request{identity_.nonce, options_.peer_address, options_.door_address,
+                        options_.replace, options_.zone};
+    std::string expected;
+    if (options_.keyring && !options_.join_token.empty()) {
+        const std::string key = TRY(options_.keyring->make_node_key());
+        const auto proof = TRY(options_.keyring->prove(options_.join_token));
+        request.applicant = {key, proof.token, proof.signature};
+        expected = proof.expected;
+    }
+    return rpc::CallBody{std::string(kJoin), encode(request), std::to_underlying(options_.knows),
+                         expected};
 }
 
 port::Task<Result<void>> Bootstrap::join() {
@@ -214,13 +266,11 @@ port::Task<Result<void>> Bootstrap::join() {
                        "the node in " + options_.directory +
                            " has not joined its cluster yet. Start it with --join HOST:PORT");
     log_.info("joining the cluster of " + options_.join.describe());
-    const Bytes request =
-        encode(JoinRequest{identity_.nonce, options_.peer_address, options_.door_address,
-                           options_.replace, options_.zone});
+    const auto call = join_call();
+    if (!call) co_return std::unexpected(call.error());
     Duration timeout = options_.replace ? kJoinTimeoutMax : kJoinTimeout;
     for (std::string told;;) {
-        const rpc::CallBody call{std::string(kJoin), request, std::to_underlying(options_.knows)};
-        auto answer = co_await rpc::call_once(shard_, options_.join, call, timeout);
+        auto answer = co_await rpc::call_once(shard_, options_.join, *call, timeout);
         if (answer) {
             auto joined = decode_joined(*answer);
             if (!joined) co_return std::unexpected(joined.error());
@@ -233,6 +283,7 @@ port::Task<Result<void>> Bootstrap::join() {
                                "the answer of " + options_.join.describe() +
                                    " to the join request describes an incomplete cluster, or one "
                                    "without this node");
+            if (auto usable = use_own_key(); !usable) co_return usable;
             founding_stored_ = true;
             co_return co_await store_.write();
         }
@@ -282,14 +333,31 @@ port::Task<Result<CataloguePtr>> Bootstrap::check_address() {
             to_string(identity_.node) + " " + here);
 }
 
+// That the request comes from the key that it names, and that the holder of a token has signed it.
+// Whether that token is open is decided where it is spent.
+Result<void> Bootstrap::check_proof(const rpc::CallBody& call, const trust::Trust& trust) const {
+    const trust::Applicant applicant = TRY(decode_join(call.payload)).applicant;
+    if (applicant.key.empty() && trust.stage == trust::Stage::Open) return {};
+    if (applicant.key.empty()) return fail(Errc::Conflict, trust::kNeedsToken);
+    if (applicant.key == call.key && options_.keyring &&
+        options_.keyring->verifies(applicant.token, applicant.key, applicant.signature))
+        return {};
+    return fail(Errc::Conflict, "the join token was not signed for the key of this connection");
+}
+
 std::optional<Result<Bytes>> Bootstrap::screen_join(const rpc::CallBody& call, kv::Level level) {
     if (const auto readable = check_joiner(call.level, level); !readable)
         return std::unexpected(readable.error());
     const auto request = decode_join(call.payload);
-    if (request &&
-        (request->replace ||
-         !std::ranges::count(identity_.founding.members, request->nonce, &FoundingMember::nonce)))
-        return std::nullopt;
+    const trust::Trust trust = trust_in(identity_);
+    if (const auto proven = check_proof(call, trust); !proven)
+        return std::unexpected(proven.error());
+    const auto& founders = identity_.founding.members;
+    const auto founder = std::ranges::find(founders, request->nonce, &FoundingMember::nonce);
+    if (request->replace || founder == founders.end()) return std::nullopt;
+    if (trust.stage != trust::Stage::Open && !trust.is_key_of(founder->node, call.key))
+        return fail(Errc::Conflict, "the key of this connection is not the key of node " +
+                                        to_string(founder->node));
     return admit_founder(call.payload);
 }
 
@@ -310,6 +378,16 @@ Result<Bytes> Bootstrap::admit_founder(const Bytes& payload) {
     // What is written into the founding record stays.
     if (auto fine = reachable_at(request->peer_address, founding); !fine)
         return std::unexpected(fine.error());
+    if (founding_trust_.stage != trust::Stage::Open) {
+        auto left = trust::spend(founding_trust_, request->applicant.token, shard_.clock().wall());
+        if (!left)
+            return fail(Errc::Conflict,
+                        "the join token was used by another machine, or has expired. Each founding "
+                        "machine needs its own of the tokens that asterias init printed. If they "
+                        "have expired, run asterias init again, on an empty directory");
+        founding_trust_ = std::move(*left);
+        founder_keys_[request->nonce] = request->applicant.key;
+    }
     founding.members.push_back({NodeId(founding.members.size() + 1), request->nonce,
                                 request->peer_address, request->door_address});
     founding_changed_.notify();

@@ -2,6 +2,8 @@
 // joins one (identity/identity.h). Threading: shard 0.
 #pragma once
 
+#include <functional>
+#include <map>
 #include <optional>
 
 #include "port/sync.h"
@@ -12,9 +14,13 @@
 
 namespace asterias::node {
 
+// Makes the sections of the first catalogue. It is called when the directory is known to be empty.
+using FirstSections = std::function<Result<std::map<catalogue::Section, Bytes>>(ClusterId)>;
+
 // Writes a founder's identity into an empty directory; Errc::AlreadyExists if a node lives there.
 port::Task<Result<void>> init(port::Shard& shard, std::string directory, uint32_t expected_nodes,
-                              std::vector<std::string> keyspaces, uint32_t shards);
+                              std::vector<std::string> keyspaces, uint32_t shards,
+                              FirstSections sections = {});
 
 // What start() says of an empty directory: both ways out.
 std::string nobody_lives_in(const std::string& directory);
@@ -51,7 +57,11 @@ private:
     Result<void> check_join();
     port::Task<Result<void>> found();
     port::Task<Result<void>> join();
+    Result<void> use_own_key();
+    Result<void> check_proof(const rpc::CallBody& call, const trust::Trust& trust) const;
+    Result<rpc::CallBody> join_call();
     Result<Bytes> admit_founder(const Bytes& payload);
+    void pin_founders();
 
     port::Shard& shard_;
     const uint32_t shards_;
@@ -62,6 +72,9 @@ private:
     Log log_;
     port::Signal founding_changed_;
     bool founding_stored_ = false;
+    // While a secure cluster is founded: the tokens that are left, and the keys by nonce.
+    trust::Trust founding_trust_;
+    std::map<uint64_t, std::string> founder_keys_;
 };
 
 }  // namespace asterias::node

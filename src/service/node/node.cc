@@ -226,6 +226,8 @@ void Node::step_done(Result<void> result) {
 // ------------------------------------------------------------------------------- events of shards
 
 void Node::on_call(rpc::CallBody call, std::function<void(Result<Bytes>)> answer) {
+    if (const auto allowed = check_standing(call); !allowed)
+        return answer(std::unexpected(allowed.error()));
     if (call.name == kJoin) {
         const kv::Level level = started_ ? access_.catalogue()->level : identity().founding.level;
         if (auto early = bootstrap_.screen_join(call, level)) return answer(std::move(*early));
@@ -237,6 +239,7 @@ void Node::on_call(rpc::CallBody call, std::function<void(Result<Bytes>)> answer
 
 void Node::on_catalogue() {
     if (!started_ || access_.closing()) return;
+    cluster_->trust().follow_catalogue();
     access_.on_catalogue();
     if (access_.catalogue()->has_removed(identity().node))
         return on_disowned({}, was_removed(identity().node));

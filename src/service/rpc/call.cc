@@ -85,7 +85,9 @@ Result<Bytes> read_reply(const Bytes& body) {
 
 port::Task<Result<Bytes>> call_once(port::Shard& shard, port::Address address, CallBody body,
                                     Duration timeout) {
-    auto connection = co_await shard.net().connect(address, "", timeout);
+    auto connection = co_await shard.net().connect(address, body.expected, timeout);
+    if (!connection && connection.error().code == Errc::Conflict && !body.expected.empty())
+        co_return std::unexpected(connection.error());
     // Whoever was not reached has heard nothing.
     if (!connection) co_return fail(Errc::Unavailable, connection.error().context);
     Caller caller(shard, std::move(*connection));

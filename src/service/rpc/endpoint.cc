@@ -16,6 +16,11 @@ constexpr size_t kStrangerUnsentMax = 1024 * 1024;                  // answers t
 constexpr size_t kProgressBytes = 64 * 1024;
 constexpr size_t kRefusalBytesMax = 500;  // of what a peer says, that much goes to the log
 constexpr Duration kRefusalNotesInterval = seconds(10);
+
+std::string_view proven_key(const port::Connection& connection) {
+    const port::PeerIdentity& peer = connection.peer();
+    return peer.authenticated ? peer.name : std::string_view();
+}
 }  // namespace
 
 // One connection in either direction, from its handshake to its end.
@@ -137,6 +142,7 @@ public:
     std::unique_ptr<port::Connection> connection_;
     Peer peer_;
     NodeId expected_;
+    NodeId neighbour_;  // the member at the other end: the peer, or the one that relays
     bool ready_ = false;
     bool dead_ = false;
     port::TimerId handshake_;
@@ -195,6 +201,7 @@ private:
         if (!stranger && (frame.header.cluster != self.cluster ||
                           frame.header.cluster_incarnation != self.cluster_incarnation)) {
             owner_.bad_frames_.add();
+            if (!outgoing_ && !ready_) note_foreign(frame);
             return die({Errc::Conflict, "a frame from another cluster"});
         }
         if (!ready_) return on_hello(frame);
@@ -242,10 +249,7 @@ private:
             for_another && lane == Lane::Relay && peer_.node && said.through == owner_.self_.node;
         if (for_another && !asked_to_relay)
             return die({Errc::Conflict, "the other side expected node " + to_string(said.meant)});
-        if (!outgoing_ && peer_.node) {
-            auto admitted = owner_.receiver_.admit(peer_);
-            if (!admitted) return refuse(std::move(admitted.error()), false);
-        }
+        if (!outgoing_ && peer_.node && !is_admitted(said)) return;
         if (peer_.node) {
             auto agreed = agree({owner_.self_.node, owner_.self_.versions},
                                 {peer_.node, said.versions}, owner_.receiver_.released_level());
@@ -262,6 +266,31 @@ private:
         ready_ = true;
         owner_.shard_.timers().cancel(handshake_);
         owner_.link_up(*this);
+    }
+
+    // Refuses the peer if it is not.
+    bool is_admitted(const Hello& said) {
+        const bool relayed =
+            said.lane == Lane::Relay && said.through && said.through != owner_.self_.node;
+        const NodeId neighbour = relayed ? said.through : said.node;
+        Result<void> admitted = owner_.receiver_.authenticate(
+            neighbour, relayed ? Incarnation() : said.incarnation, proven_key(*connection_));
+        const bool for_good = !admitted && !relayed && admitted.error().code == Errc::Closed;
+        if (admitted) admitted = owner_.receiver_.admit(peer_);
+        if (admitted)
+            neighbour_ = neighbour;
+        else
+            refuse(std::move(admitted.error()), for_good);
+        return admitted.has_value();
+    }
+
+    void note_foreign(const Frame& frame) {
+        if (frame.header.type != FrameType::Hello || frame.header.cluster == owner_.self_.cluster)
+            return;
+        if (const auto hello = read_hello(frame.body))
+            owner_.note_refused(*this, {Errc::Conflict, "it is node " + to_string(hello->node) +
+                                                            " of another cluster, " +
+                                                            to_string(frame.header.cluster)});
     }
 
     void refuse(Error why, bool disowned) {
@@ -387,6 +416,40 @@ void Endpoint::keep_lane(NodeId node, Lane lane) {
 
 void Endpoint::add_interceptor(Interceptor& interceptor) { interceptors_.push_back(&interceptor); }
 
+port::Task<Result<std::unique_ptr<port::Connection>>> Endpoint::dial(NodeId node) {
+    auto connection = co_await shard_.net().connect(addresses_[node], "", options_.dial_timeout);
+    if (!connection || scope_.stop_requested()) co_return connection;
+    if (const auto known = receiver_.authenticate(node, {}, proven_key(**connection)); !known)
+        co_return fail(Errc::Conflict, known.error().context);
+    co_return connection;
+}
+
+void Endpoint::authenticate_again() {
+    for (auto& [id, link] : links_) {
+        if (!link->neighbour_) continue;
+        auto known = receiver_.authenticate(link->neighbour_, {}, proven_key(*link->connection_));
+        if (!known) link->die({Errc::Closed, std::move(known.error().context)});
+    }
+}
+
+void Endpoint::end_plain_link() {
+    for (auto& [id, link] : links_)
+        if (link->neighbour_ && !link->dead_ && proven_key(*link->connection_).empty() &&
+            (link->outgoing_ || link->peer_.lane == Lane::Relay))
+            return link->die({Errc::Closed, "a connection with TLS takes its place"});
+}
+
+size_t Endpoint::plain_links() const {
+    return std::ranges::count_if(links_, [](const auto& entry) {
+        return entry.second->neighbour_ && proven_key(*entry.second->connection_).empty();
+    });
+}
+
+std::string Endpoint::key_of(LinkId link) const {
+    const auto it = links_.find(link);
+    return it == links_.end() ? "" : std::string(proven_key(*it->second->connection_));
+}
+
 port::Task<> Endpoint::keep_connected(NodeId node, Lane lane) {
     Outgoing& slot = *outgoing_[{node, lane}];
     Duration backoff = options_.reconnect_min;
@@ -399,15 +462,16 @@ port::Task<> Endpoint::keep_connected(NodeId node, Lane lane) {
         }
         Result<std::unique_ptr<port::Connection>> connection =
             fail(Errc::Unavailable, "no node can relay the connection");
-        if (dialed && !scope_.stop_requested())
-            connection =
-                co_await shard_.net().connect(addresses_[dialed], "", options_.dial_timeout);
+        if (dialed && !scope_.stop_requested()) connection = co_await dial(dialed);
         if (scope_.stop_requested()) co_return;
+        if (!connection && connection.error().code == Errc::Conflict && lane != Lane::Relay)
+            note_apart(node, lane, connection.error());
         if (connection) {
             const LinkId id(next_link_++);
             Link* link =
                 links_.emplace(id, std::make_unique<Link>(*this, id, true, std::move(*connection)))
                     .first->second.get();
+            link->neighbour_ = dialed;
             link->start();
             link->say_hello(node, lane, {}, false, lane == Lane::Relay ? dialed : NodeId{});
             slot.link = nullptr;
@@ -493,19 +557,24 @@ void Endpoint::note_refused(const Link& link, const Error& why) {
     const Instant now = shard_.clock().now();
     if (now < next_refusal_note_) return;
     next_refusal_note_ = now + kRefusalNotesInterval;
-    log_.warn("refused a connection from " + link.connection_->peer().name + ": " + why.context);
+    const port::PeerIdentity& peer = link.connection_->peer();
+    log_.warn("refused a connection from " + (peer.address.empty() ? peer.name : peer.address) +
+              ": " + why.context);
+}
+
+// Why two do not come together is said once, not at every attempt.
+void Endpoint::note_apart(NodeId node, Lane lane, const Error& why) {
+    if (std::exchange(outgoing_[{node, lane}]->refusal, why.context) != why.context)
+        log_.warn("no connection to node " + to_string(node) + ": " + why.context);
 }
 
 void Endpoint::link_down(Link& link, const Error& why) {
     const Peer peer = link.peer_;
     const bool outgoing = link.outgoing_, was_ready = link.ready_;
     const NodeId slot_node = outgoing ? link.expected_ : NodeId{};
-    // Why two do not come together is said once, not at every attempt; relays are only tried.
-    const bool apart =
-        outgoing && !was_ready && why.code == Errc::Conflict && peer.lane != Lane::Relay;
-    if (apart &&
-        std::exchange(outgoing_[{slot_node, peer.lane}]->refusal, why.context) != why.context)
-        log_.warn("no connection to node " + to_string(slot_node) + ": " + why.context);
+    // Relays are only tried.
+    if (outgoing && !was_ready && why.code == Errc::Conflict && peer.lane != Lane::Relay)
+        note_apart(slot_node, peer.lane, why);
     else if (const bool news = was_ready && (outgoing || peer.node); news || log_.debug_enabled()) {
         // Who has no number asks one thing and goes.
         std::string text = "connection " + std::string(outgoing ? "to" : "from") + " node " +
@@ -679,7 +748,7 @@ void Endpoint::pass_on(Link& link, NodeId to, const Frame& hello) {
 }
 
 port::Task<> Endpoint::dial_onward(LinkId near, NodeId to, Bytes hello) {
-    auto far = co_await shard_.net().connect(addresses_[to], "", options_.dial_timeout);
+    auto far = co_await dial(to);
     const auto it = links_.find(near);
     if (it == links_.end() || it->second->dead_) co_return;
     if (!far) {

@@ -20,6 +20,10 @@
 // it as over any, and it ends with either half. One hop: a relay dials the node itself. When it
 // comes up and the Normal lane is there and silent, that one is dropped; it is dropped itself when
 // the Normal lane is not, or comes back.
+//
+// Trust. Each connection of a member is judged by the key that its other end proved to hold
+// (Receiver::authenticate), before anything that it says is believed. Each half of a relayed
+// connection is judged so, and the two nodes take the word of the member between them.
 #pragma once
 
 #include <array>
@@ -82,6 +86,12 @@ public:
 class Receiver {
 public:
     virtual ~Receiver() = default;
+    // May a connection with this key (empty without TLS) be that of this node? `start` is what the
+    // node says of itself, or 0. Errors: Closed (never again), Conflict. The text is told to the
+    // peer.
+    virtual Result<void> authenticate(NodeId, Incarnation /*start*/, std::string_view /*key*/) {
+        return {};
+    }
     // May a node of this number take part? Asked once for each connection that names one. The
     // error's text is told to the peer.
     virtual Result<void> admit(const Peer& peer) = 0;
@@ -133,6 +143,13 @@ public:
     void add_peer(NodeId node, port::Address address);
     // Ends its connections in both directions. The number is not added again.
     void remove_peer(NodeId node);
+    // Ends the connections that Receiver::authenticate() does not accept any more.
+    void authenticate_again();
+    // Ends one connection without TLS that this node dialed or that is relayed, if there is one.
+    void end_plain_link();
+    size_t plain_links() const;  // of members, in both directions
+    // The key that the other end of a connection proved to hold, or empty.
+    std::string key_of(LinkId link) const;
     void add_interceptor(Interceptor& interceptor);
     // Looks for a way around to a peer whose Normal lane is not connected, or silent: one attempt,
     // behind those asked for before. A connection of lane Relay comes of it, or nothing.
@@ -181,6 +198,8 @@ private:
     void give_up_stale(const Link& fresh);
     void say_alive(Link& link);
     void note_refused(const Link& link, const Error& why);
+    void note_apart(NodeId node, Lane lane, const Error& why);
+    port::Task<Result<std::unique_ptr<port::Connection>>> dial(NodeId node);
     bool takes_output(const Link& link) const;
     bool write(Link& link, FrameType type, Bytes frame);
     void put(Link& link, FrameType type, Bytes frame);

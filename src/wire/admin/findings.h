@@ -32,7 +32,8 @@ struct Finding {
     std::optional<Absence> absence{};  // only between nodes
     // The keyspaces that suffer from the absence of `node`.
     std::optional<std::vector<std::string>> affects{};
-    JSON_FIELDS(node, group, keyspace, severity, what, next, absence, affects)
+    std::optional<bool> open{};  // the finding names ways that are open to strangers
+    JSON_FIELDS(node, group, keyspace, severity, what, next, absence, affects, open)
 };
 
 struct Diagnosis {

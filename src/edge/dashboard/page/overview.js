@@ -41,7 +41,9 @@ function headline({ nodes, keyspaces }) {
   if (away === nodes.length) return ["critical", "No node answers"];
   if (leaderless > 0) return ["critical", `${plural(leaderless, "keyspace")} without a leader`];
   if (away > 0) return ["warning", `Serving, with ${plural(away, "node")} away`];
-  return worst ? [worst, "The cluster needs attention"] : ["good", "All is well"];
+  if (worst) return [worst, "The cluster needs attention"];
+  if (live.findings?.some((f) => f.open)) return ["warning", "Serving, but open to strangers"];
+  return ["good", "All is well"];
 }
 
 export function overviewPage() {

@@ -10,12 +10,13 @@
 namespace asterias::runtime {
 namespace {
 constexpr size_t kRawBytes = 16 * 1024 + 512;  // a receive: a record, with what is around it
+constexpr size_t kNodeRawBytes = 64 * 1024;    // between nodes: the batch of a turn in one receive
 constexpr size_t kRecordBytes = 16 * 1024;     // the most that fits into one (RFC 8446, 5.1)
 constexpr size_t kSealedMost = 256 * 1024;     // ahead of the network
 }  // namespace
 
 Result<void> Socket::open_tls(EpollNet& net, Fd fd, const SocketAddress& remote,
-                              std::shared_ptr<TlsContext> context, bool or_plain, Ready ready) {
+                              std::shared_ptr<TlsContext> context, OrPlain or_plain, Ready ready) {
     Socket* socket = TRY(make(net, std::move(fd), remote));
     socket->stage_ = Stage::Handshaking;
     socket->tls_ = std::make_unique<TlsSession>(std::move(context));
@@ -33,7 +34,7 @@ Result<void> Socket::open_tls(EpollNet& net, Fd fd, const SocketAddress& remote,
 // One receive a call: what one socket has to say must not be the whole of a turn.
 void Socket::handshake_step() {
     if (!readable_) return;
-    if (or_plain_ && goes_on_plain()) return;
+    if (or_plain_ != OrPlain::Never && goes_on_plain()) return;
     if (!net_.may_handshake()) return call_again();
     std::array<uint8_t, kRawBytes> raw;
     const ssize_t n = ::recv(fd_.get(), raw.data(), raw.size(), MSG_DONTWAIT);
@@ -57,7 +58,7 @@ bool Socket::goes_on_plain() {
     uint8_t first = 0;
     const ssize_t n = ::recv(fd_.get(), &first, 1, MSG_PEEK | MSG_DONTWAIT);
     if (n < 0) return errno == EAGAIN;
-    or_plain_ = false;
+    or_plain_ = OrPlain::Never;
     if (first == kHandshakeRecord) return false;
     tls_.reset();
     handshake_done();
@@ -71,10 +72,22 @@ void Socket::handshake_done() {
     if (handshake_timer_) net_.shard().timers().cancel(std::exchange(handshake_timer_, {}));
     net_.forget_handshaking(*this);
     if (tls_) net_.handshake_ended(true);
-    if (std::string subject = tls_ ? tls_->subject() : ""; !subject.empty())
-        peer_ = {std::move(subject), true, std::move(peer_.address)};
+    if (tls_) name_peer();
+    if (tls_ && tls_->is_resumed()) net_.session_resumed();
     auto ready = std::move(ready_);
     ready(this);
+}
+
+void Socket::name_peer() {
+    if (std::string name = tls_->is_between_nodes() ? tls_->key() : tls_->subject(); !name.empty())
+        peer_ = {std::move(name), true, std::move(peer_.address)};
+}
+
+void Socket::adopt(std::unique_ptr<TlsSession> session) {
+    tls_ = std::move(session);
+    name_peer();
+    readable_ = more_raw_ = true;
+    mark_dirty();
 }
 
 void Socket::refuse(std::string_view text) {
@@ -92,6 +105,10 @@ void Socket::refuse(std::string_view text) {
 }
 
 void Socket::give_up_handshake(std::string why) {
+    if (or_plain_ == OrPlain::AlsoIfSilent) {
+        tls_.reset();
+        return handshake_done();
+    }
     if (net_.shard().log().debug_enabled()) net_.shard().log().debug(peer_.name + ": " + why);
     net_.forget_handshaking(*this);
     net_.handshake_ended(false);
@@ -112,9 +129,10 @@ ssize_t Socket::read_some(std::span<uint8_t> room) {
     if (!tls_) return ::recv(fd_.get(), room.data(), room.size(), MSG_DONTWAIT);
     ssize_t n = tls_->read(room);
     if (n < 0 && errno == EAGAIN) {
-        std::array<uint8_t, kRawBytes> raw;
-        const ssize_t got = ::recv(fd_.get(), raw.data(), raw.size(), MSG_DONTWAIT);
-        more_raw_ = got == static_cast<ssize_t>(raw.size());
+        std::array<uint8_t, kNodeRawBytes> raw;
+        const size_t most = tls_->is_between_nodes() ? kNodeRawBytes : kRawBytes;
+        const ssize_t got = ::recv(fd_.get(), raw.data(), most, MSG_DONTWAIT);
+        more_raw_ = got == static_cast<ssize_t>(most);
         if (got <= 0) return got;
         tls_->feed(std::span(raw).first(static_cast<size_t>(got)));
         n = tls_->read(room);
@@ -142,7 +160,7 @@ void Socket::seal() {
         for (size_t i = 0; i < count && filled < record.size(); ++i)
             filled += pieces[i].copy(record.data() + filled, record.size() - filled);
         if (!tls_->write({record.data(), filled}))
-            return fail(Error{Errc::Closed, peer_.name + ": " + tls_->failure()});
+            return fail(Error{Errc::Closed, peer_.address + ": " + tls_->failure()});
         out_.consume(filled);
         tls_->take_output(sealed_);
     }

@@ -4,12 +4,15 @@
 #include <cerrno>
 #include <cstring>
 #include <ctime>
+#include <map>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509.h>
 #include <utility>
 
 #include "base/check.h"
+#include "base/text.h"
+#include "runtime/epoll/tls/openssl_internal.h"
 #include "runtime/epoll/tls/pem_files.h"
 
 namespace asterias::runtime {
@@ -20,11 +23,60 @@ constexpr size_t kAnswersMost = 64 * 1024;  // alerts and the like, while the ne
 // RFC 8446, 5.5 wants a new key every 2^24 records. Making one costs some microseconds, and asking
 // for it 27 bytes.
 constexpr uint64_t kFreeKeyUpdates = 64, kRecordsPerKeyUpdate = 1000;
+constexpr size_t kSessionsKept = 256;  // to resume, in each direction
+
+using OwnedSession = Owned<SSL_SESSION, SSL_SESSION_free>;
+
+SSL_CTX* new_context(const SSL_METHOD* method) {
+    ERR_clear_error();
+    SSL_CTX* c = SSL_CTX_new(method);
+    CHECK(c, "there is memory for a TLS context");
+    SSL_CTX_set_options(c, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_NO_TICKET |
+                               SSL_OP_CIPHER_SERVER_PREFERENCE);
+    return c;
+}
+
+SSL_CTX* new_context_for_clients() {
+    SSL_CTX* c = new_context(TLS_server_method());
+    SSL_CTX_set_min_proto_version(c, TLS1_2_VERSION);
+    SSL_CTX_set_num_tickets(c, 0);
+    SSL_CTX_set_session_cache_mode(c, SSL_SESS_CACHE_OFF);
+    SSL_CTX_set_mode(c, SSL_MODE_RELEASE_BUFFERS);
+    return c;
+}
+
+PemLoader loader_of(SSL_CTX* c) { return {.context = c, .settings = "tls-", .lacks = "holds no"}; }
+
+Result<> demand_certificates(SSL_CTX* c, const std::string& client_ca) {
+    if (client_ca.empty()) return {};
+    const PemLoader loader = loader_of(c);
+    TRY(loader.load_authorities("client-ca", client_ca));
+    STACK_OF(X509_NAME)* names = SSL_load_client_CA_file(client_ca.c_str());
+    if (!names) return loader.refuse("client-ca", client_ca, "certificate");
+    SSL_CTX_set_client_CA_list(c, names);
+    SSL_CTX_set_verify(c, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
+    return {};
+}
+
+Result<> use_credentials(SSL_CTX* c, const Credentials& own) {
+    const auto chain = read_certificates(own.certificates);
+    const OwnedKey key = read_key(own.key);
+    bool taken = !chain.empty() && key && SSL_CTX_use_certificate(c, chain[0].get()) == 1 &&
+                 SSL_CTX_use_PrivateKey(c, key.get()) == 1;
+    for (size_t i = 1; taken && i < chain.size(); ++i)
+        taken = SSL_CTX_add1_chain_cert(c, chain[i].get()) == 1;
+    if (taken) return {};
+    return fail(Errc::InvalidArgument,
+                "OpenSSL refuses the certificate: " + last_tls_error("it cannot be read"));
+}
 
 }  // namespace
 
 struct TlsContext::Impl {
     SSL_CTX* context = nullptr;
+    bool between_nodes = false;
+    std::mutex mutex;
+    std::map<std::string, OwnedSession> dialed;  // by address
     ~Impl() { SSL_CTX_free(context); }
 };
 
@@ -32,26 +84,38 @@ TlsContext::TlsContext(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 TlsContext::~TlsContext() = default;
 
 Result<std::shared_ptr<TlsContext>> TlsContext::load(const TlsFiles& files) {
-    ERR_clear_error();
     auto impl = std::make_unique<Impl>();
-    impl->context = SSL_CTX_new(TLS_server_method());
-    CHECK(impl->context, "there is memory for a TLS context");
-    SSL_CTX* c = impl->context;
-    SSL_CTX_set_min_proto_version(c, TLS1_2_VERSION);
-    SSL_CTX_set_options(c, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_NO_TICKET |
-                               SSL_OP_CIPHER_SERVER_PREFERENCE);
-    SSL_CTX_set_num_tickets(c, 0);
-    SSL_CTX_set_session_cache_mode(c, SSL_SESS_CACHE_OFF);
-    SSL_CTX_set_mode(c, SSL_MODE_RELEASE_BUFFERS);
-    const PemLoader loader{.context = c, .settings = "tls-", .lacks = "holds no"};
-    TRY(loader.load_certificate(files.certificate, files.key));
-    if (!files.client_ca.empty()) {
-        TRY(loader.load_authorities("client-ca", files.client_ca));
-        STACK_OF(X509_NAME)* names = SSL_load_client_CA_file(files.client_ca.c_str());
-        if (!names) return loader.refuse("client-ca", files.client_ca, "certificate");
-        SSL_CTX_set_client_CA_list(c, names);
-        SSL_CTX_set_verify(c, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
-    }
+    SSL_CTX* c = impl->context = new_context_for_clients();
+    TRY(loader_of(c).load_certificate(files.certificate, files.key));
+    TRY(demand_certificates(c, files.client_ca));
+    return std::shared_ptr<TlsContext>(new TlsContext(std::move(impl)));
+}
+
+Result<std::shared_ptr<TlsContext>> TlsContext::for_clients(const Credentials& own,
+                                                            const std::string& client_ca) {
+    auto impl = std::make_unique<Impl>();
+    SSL_CTX* c = impl->context = new_context_for_clients();
+    TRY(use_credentials(c, own));
+    TRY(demand_certificates(c, client_ca));
+    return std::shared_ptr<TlsContext>(new TlsContext(std::move(impl)));
+}
+
+Result<std::shared_ptr<TlsContext>> TlsContext::between_nodes(const Credentials& own) {
+    constexpr unsigned char kSessionKind[] = "node";
+    auto impl = std::make_unique<Impl>();
+    impl->between_nodes = true;
+    SSL_CTX* c = impl->context = new_context(TLS_method());
+    SSL_CTX_set_min_proto_version(c, TLS1_3_VERSION);
+    SSL_CTX_set_ciphersuites(c, "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256");
+    // With SSL_OP_NO_TICKET, a ticket only names a session that this context keeps.
+    SSL_CTX_set_num_tickets(c, 1);
+    SSL_CTX_set_session_cache_mode(c, SSL_SESS_CACHE_SERVER);
+    SSL_CTX_sess_set_cache_size(c, kSessionsKept);
+    SSL_CTX_set_session_id_context(c, kSessionKind, sizeof kSessionKind);
+    // The handshake proves that the other side holds the key. The caller judges that key.
+    SSL_CTX_set_verify(c, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
+    SSL_CTX_set_cert_verify_callback(c, [](X509_STORE_CTX*, void*) { return 1; }, nullptr);
+    TRY(use_credentials(c, own));
     return std::shared_ptr<TlsContext>(new TlsContext(std::move(impl)));
 }
 
@@ -68,14 +132,22 @@ Result<std::shared_ptr<Tls>> Tls::load(const TlsFiles& files) {
     return std::shared_ptr<Tls>(new Tls(std::move(context)));
 }
 
-Result<void> Tls::renew(const TlsFiles& files) {
-    auto context = TRY(TlsContext::load(files));
+std::shared_ptr<Tls> Tls::without_certificate() { return std::shared_ptr<Tls>(new Tls(nullptr)); }
+
+void Tls::present(std::shared_ptr<TlsContext> context) {
     const std::lock_guard lock(mutex_);
     context_ = std::move(context);
+}
+
+Result<void> Tls::renew(const TlsFiles& files) {
+    present(TRY(TlsContext::load(files)));
     return {};
 }
 
-WallTime Tls::expires() const { return context()->expires(); }
+WallTime Tls::expires() const {
+    const auto shown = context();
+    return shown ? shown->expires() : WallTime{};
+}
 
 std::shared_ptr<TlsContext> Tls::context() const {
     const std::lock_guard lock(mutex_);
@@ -87,7 +159,8 @@ std::shared_ptr<TlsContext> Tls::context() const {
 struct TlsSession::Impl {
     SSL* ssl = nullptr;
     std::string in, out;
-    size_t taken = 0;  // of `in`
+    size_t taken = 0;     // of `in`
+    std::string address;  // that was dialed, until the session is kept for it
     ~Impl() { SSL_free(ssl); }
 
     static Impl& of(BIO* bio) { return *static_cast<Impl*>(BIO_get_data(bio)); }
@@ -129,6 +202,7 @@ struct TlsSession::Impl {
 
 TlsSession::TlsSession(std::shared_ptr<TlsContext> context)
     : context_(std::move(context)), impl_(std::make_unique<Impl>()) {
+    between_nodes_ = context_->impl_->between_nodes;
     impl_->ssl = SSL_new(context_->impl_->context);
     BIO* bio = BIO_new(Impl::method());
     CHECK(impl_->ssl && bio, "there is memory for a TLS session");
@@ -145,7 +219,36 @@ TlsSession::TlsSession(std::shared_ptr<TlsContext> context)
     });
 }
 
-TlsSession::~TlsSession() = default;
+std::unique_ptr<TlsSession> TlsSession::dial(std::shared_ptr<TlsContext> context,
+                                             std::string address) {
+    TlsContext::Impl& shared = *context->impl_;
+    auto session = std::make_unique<TlsSession>(std::move(context));
+    SSL_set_connect_state(session->impl_->ssl);
+    const std::lock_guard lock(shared.mutex);
+    // A copy, because connections on other threads use the same one.
+    if (const auto last = shared.dialed.find(address); last != shared.dialed.end())
+        SSL_set_session(session->impl_->ssl,
+                        OwnedSession(SSL_SESSION_dup(last->second.get())).get());
+    session->impl_->address = std::move(address);
+    return session;
+}
+
+// OpenSSL would forget the session of a connection that ends without a goodbye, as a Call does.
+TlsSession::~TlsSession() {
+    if (between_nodes_) SSL_set_shutdown(impl_->ssl, SSL_SENT_SHUTDOWN | SSL_RECEIVED_SHUTDOWN);
+}
+
+// The ticket comes before the first data.
+void TlsSession::keep_for_resumption() {
+    const std::string address = std::exchange(impl_->address, {});
+    const SSL_SESSION* session = SSL_get_session(impl_->ssl);
+    if (!session || !SSL_SESSION_is_resumable(session)) return;
+    OwnedSession copy(SSL_SESSION_dup(session));
+    TlsContext::Impl& shared = *context_->impl_;
+    const std::lock_guard lock(shared.mutex);
+    if (shared.dialed.size() >= kSessionsKept) shared.dialed.clear();
+    if (copy) shared.dialed[address] = std::move(copy);
+}
 
 bool TlsSession::failed(int result) {
     const int error = SSL_get_error(impl_->ssl, result);
@@ -200,6 +303,7 @@ ssize_t TlsSession::read(std::span<uint8_t> room) {
         ++records_;
         if (!pending()) break;
     }
+    if (filled > 0 && !impl_->address.empty()) keep_for_resumption();
     if (filled > 0) return static_cast<ssize_t>(filled);
     if (end_ == 0) return 0;
     errno = end_.value_or(EAGAIN);
@@ -238,6 +342,31 @@ std::string TlsSession::subject() const {
     char text[256];
     X509_NAME_oneline(X509_get_subject_name(certificate), text, sizeof text);
     return text;
+}
+
+bool TlsSession::is_resumed() const { return SSL_session_reused(impl_->ssl) == 1; }
+
+std::string TlsSession::key() const {
+    const X509* certificate = SSL_get0_peer_certificate(impl_->ssl);
+    return certificate ? fingerprint_of(certificate) : "";
+}
+
+std::string TlsSession::common_name() const {
+    char text[128] = "";
+    if (const X509* certificate = SSL_get0_peer_certificate(impl_->ssl))
+        X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), NID_commonName, text,
+                                  sizeof text);
+    return without_controls(text);
+}
+
+std::string TlsSession::signer() const {
+    // For the side that dialed, the chain begins with the certificate of the other side.
+    const STACK_OF(X509)* chain = SSL_get_peer_cert_chain(impl_->ssl);
+    if (sk_X509_num(chain) < 2) return "";
+    const X509* authority = sk_X509_value(chain, 1);
+    const bool has_signed = X509_verify(sk_X509_value(chain, 0), X509_get0_pubkey(authority)) == 1;
+    ERR_clear_error();
+    return has_signed ? fingerprint_of(authority) : "";
 }
 
 }  // namespace asterias::runtime

@@ -1,7 +1,8 @@
-// runtime/epoll/tls/tls.h: the layer between a socket's descriptor and its handler, server side.
+// runtime/epoll/tls/tls.h: the layer between a socket's descriptor and its handler.
 // Bytes of the network go in and come out here, in memory; the socket moves them (ADR 0018).
-// TLS 1.2 and 1.3 (RFC 8446), no renegotiation, no compression, no resumption.
-// Threading: a context is immutable and shared; a session is its socket's.
+// TLS 1.2 and 1.3 (RFC 8446), no renegotiation, no compression. Between nodes only TLS 1.3, and
+// only there sessions are resumed, so that a Call costs no signature.
+// Threading: a context is shared; a session is its socket's.
 #pragma once
 
 #include <memory>
@@ -14,6 +15,7 @@
 #include "base/chain.h"
 #include "base/result.h"
 #include "runtime/epoll/runtime.h"
+#include "runtime/epoll/tls/certificates.h"
 
 namespace asterias::runtime {
 
@@ -21,6 +23,10 @@ class TlsContext {
 public:
     // Errors: InvalidArgument: a file that cannot be read, no PEM, a key of another certificate.
     static Result<std::shared_ptr<TlsContext>> load(const TlsFiles& files);
+    // Errors of these two: InvalidArgument. `client_ca` is as in TlsFiles.
+    static Result<std::shared_ptr<TlsContext>> for_clients(const Credentials& own,
+                                                           const std::string& client_ca);
+    static Result<std::shared_ptr<TlsContext>> between_nodes(const Credentials& own);
     ~TlsContext();
 
     // The end of the certificate itself, not of those between it and its root.
@@ -36,6 +42,9 @@ private:
 class TlsSession {
 public:
     explicit TlsSession(std::shared_ptr<TlsContext> context);
+    // The side that dials. It resumes the last session with `address`, unless that is empty.
+    static std::unique_ptr<TlsSession> dial(std::shared_ptr<TlsContext> context,
+                                            std::string address);
     ~TlsSession();
 
     enum class Step : unsigned char { Done, More, Failed };
@@ -61,12 +70,22 @@ public:
     // The subject of the other side's certificate, if one was asked for and checked.
     std::string subject() const;
 
+    bool is_resumed() const;
+    bool is_between_nodes() const { return between_nodes_; }
+    // Of the other node's certificate: the fingerprint of its key, the name that it claims, and the
+    // fingerprint of the authority that signed it and was sent with it (or empty).
+    std::string key() const;
+    std::string common_name() const;
+    std::string signer() const;
+
 private:
     struct Impl;
     bool failed(int result);
     bool overdone();
+    void keep_for_resumption();
     std::shared_ptr<TlsContext> context_;
     std::unique_ptr<Impl> impl_;
+    bool between_nodes_ = false;
     std::string failure_;
     std::optional<int> end_;  // what read() says from now on: 0, or an errno
     size_t barren_ = 0;       // bytes of the network since the last that brought data

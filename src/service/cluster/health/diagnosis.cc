@@ -36,6 +36,11 @@ port::Task<std::vector<Finding>> Diagnoser::own_findings(std::string keyspace) {
                               space.value_or(port::Space{}), access_.shard().clock().wall(),
                               access_.engine().cache_use(), clocks_, certificate_});
     found.insert(found.end(), balancer_.findings().begin(), balancer_.findings().end());
+    for (const Source& source : sources_)
+        for (Finding& finding : source()) {
+            finding.node = access_.self();
+            found.push_back(std::move(finding));
+        }
     if (!keyspace.empty())
         std::erase_if(found, [&](const Finding& f) { return f.group && f.keyspace != keyspace; });
     co_return found;

@@ -19,6 +19,9 @@ public:
 
     // The certificate that the Redis port presents from now on.
     void set_certificate(Certificate certificate) { certificate_ = std::move(certificate); }
+    // For a part above the node that has findings about this node.
+    using Source = std::function<std::vector<Finding>()>;
+    void add_source(Source source) { sources_.push_back(std::move(source)); }
     // If `keyspace` is not empty, the findings of other keyspaces are left out. Errors: NotFound.
     port::Task<Result<admin::Diagnosis>> diagnose(std::string keyspace);
     // The call `why`.
@@ -33,6 +36,7 @@ private:
     const BalanceOptions& options_;
     const Clocks& clocks_;
     Certificate certificate_;
+    std::vector<Source> sources_;
 };
 
 }  // namespace asterias::node

@@ -21,20 +21,6 @@ constexpr const char* kReadOut =
     "The only copy is damaged). It then serves the keys that can be read, and stops at the first "
     "one that cannot.";
 
-// "2026-11-23 15:04:05 UTC"
-std::string utc(WallTime time) {
-    namespace chr = std::chrono;
-    const chr::sys_seconds at{chr::seconds(time.micros / 1'000'000)};
-    const auto day = chr::floor<chr::days>(at);
-    const chr::year_month_day date(day);
-    const chr::hh_mm_ss clock(at - day);
-    char text[64];
-    std::snprintf(text, sizeof text, "%04d-%02u-%02u %02d:%02d:%02d UTC", int(date.year()),
-                  unsigned(date.month()), unsigned(date.day()), int(clock.hours().count()),
-                  int(clock.minutes().count()), int(clock.seconds().count()));
-    return text;
-}
-
 std::string name_of(NodeId node) { return "node " + to_string(node); }
 
 std::string list(const std::vector<NodeId>& nodes) {
@@ -337,6 +323,19 @@ std::vector<Finding> findings_of(const Scene& scene) {
     reporter.look_at(scene.clocks);
     reporter.look_at(scene.certificate);
     return reporter.take();
+}
+
+std::string utc(WallTime time) {
+    namespace chr = std::chrono;
+    const chr::sys_seconds at{chr::seconds(time.micros / 1'000'000)};
+    const auto day = chr::floor<chr::days>(at);
+    const chr::year_month_day date(day);
+    const chr::hh_mm_ss clock(at - day);
+    char text[64];
+    std::snprintf(text, sizeof text, "%04d-%02u-%02u %02d:%02d:%02d UTC", int(date.year()),
+                  unsigned(date.month()), unsigned(date.day()), int(clock.hours().count()),
+                  int(clock.minutes().count()), int(clock.seconds().count()));
+    return text;
 }
 
 std::optional<Finding> finding_of_certificate(const Certificate& certificate, WallTime now) {

@@ -50,6 +50,8 @@ Finding finding_of_silent(const catalogue::Member& member, const Error& error,
 
 // "3600 s ahead of the other nodes"
 std::string describe_ahead(Duration ahead);
+// "2026-11-23 15:04:05 UTC"
+std::string utc(WallTime time);
 // "2026-11-23 15:04:05 UTC, 5 min ago"; the second part as far as the clocks agree.
 std::string since(WallTime then, WallTime now);
 

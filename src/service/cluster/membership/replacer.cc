@@ -149,9 +149,11 @@ port::Task<Result<Joined>> Replacer::give_place(JoinRequest request) {
     const Incarnation before = again ? last : before_life(life_of(last) + 1);
     if (auto noted = co_await note_at_majority(node, {before, request.nonce}); !noted)
         co_return fail(Errc::Unavailable, noted.error().context);
-    const auto stored = co_await access_.change_catalogue([&](const catalogue::Catalogue& now) {
-        return with_new_life(now, request, life_of(before));
-    });
+    const auto stored = co_await access_.change_catalogue(
+        [&](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
+            return trust::enrolled(TRY(with_new_life(now, request, life_of(before))), node,
+                                   request.applicant, access_.shard().clock().wall());
+        });
     if (!stored) co_return fail(Errc::Unavailable, stored.error().context);
     log_.warn("an empty directory takes the place of " + name + ", life " +
               std::to_string(life_of(before)));

@@ -127,12 +127,24 @@ port::Task<Result<Joined>> Roster::admit(JoinRequest request) {
     };
     const auto stored =
         co_await access_.change_catalogue([&](const Catalogue& now) -> Result<Catalogue> {
-            if (entry(now) != now.nodes.end() && entry(now)->life == 0) return now;
+            const auto pinned = [&](const Catalogue& c) {
+                return trust::enrolled(c, entry(c)->node, request.applicant,
+                                       access_.shard().clock().wall());
+            };
+            if (entry(now) != now.nodes.end() && entry(now)->life == 0) {
+                const trust::Trust trust = trust::trust_of(now);
+                if (trust.stage == trust::Stage::Open ||
+                    trust.is_key_of(entry(now)->node, request.applicant.key))
+                    return now;
+                return fail(Errc::Conflict, "the key of this connection is not the key of node " +
+                                                to_string(entry(now)->node));
+            }
             if (entry(now) != now.nodes.end())
                 return fail(Errc::Conflict,
                             "this directory was given a lost place. Start it with --replace " +
                                 to_string(entry(now)->node));
-            return joined(TRY(with_own_entry(now)), member);
+            const Catalogue before = TRY(with_own_entry(now));
+            return pinned(TRY(joined(before, member)));
         });
     if (!stored) co_return std::unexpected(stored.error());
     const NodeId node = entry(*stored)->node;

@@ -10,7 +10,8 @@ namespace {
 
 // Of a founding record. Clusters of the first release have format 1, without a level, and keep it:
 // that release may be started again.
-constexpr uint8_t kFirstFormat = 1, kFormat = 2;
+// Format 3 has sections, and is written only if there are some.
+constexpr uint8_t kFirstFormat = 1, kFormat = 2, kSectionsFormat = 3;
 // The first release reads format 4, which is written for as long as it can hold the identity.
 constexpr uint8_t kFirstIdentityFormat = 4, kIdentityFormat = 5;
 constexpr uint64_t kFirstKeyspaceGroup = 2;  // 1 is the system group
@@ -22,7 +23,7 @@ port::Address read_address(wire::Reader& in) { return {in.bytes().str(), in.u16(
 Founding read_founding(wire::Reader& in) {
     Founding f;
     const uint8_t format = in.u8();
-    if (format != kFirstFormat && format != kFormat) in.set_failed();
+    if (format < kFirstFormat || format > kSectionsFormat) in.set_failed();
     f.cluster = ClusterId(in.u64());
     f.cluster_incarnation = Incarnation(in.u32());
     f.expected = in.u32();
@@ -30,9 +31,16 @@ Founding read_founding(wire::Reader& in) {
         f.members.push_back({NodeId(in.u64()), in.u64(), read_address(in), read_address(in)});
     for (uint64_t n = in.varint(); n > 0 && in.ok(); --n)
         f.keyspaces.push_back(in.bytes().str());
-    const uint8_t level = format == kFormat ? in.u8() : 1;
+    const uint8_t level = format == kFirstFormat ? 1 : in.u8();
     if (level < 1 || level > static_cast<uint8_t>(kv::kNewestLevel)) in.set_failed();
     f.level = static_cast<kv::Level>(level);
+    for (uint64_t n = format == kSectionsFormat ? in.varint() : 0; n > 0 && in.ok(); --n) {
+        const auto which = static_cast<catalogue::Section>(in.u8());
+        const Bytes& bytes = f.sections[which] = in.bytes();
+        if (which < catalogue::Section::Users || which > catalogue::kLastSection || bytes.empty() ||
+            f.level < kv::Level::Sections)
+            in.set_failed();
+    }
     // What follows from it asks for somebody, and for each once.
     if (f.expected == 0 || f.members.size() > f.expected) in.set_failed();
     for (size_t i = 0; i < f.members.size() && in.ok(); ++i)
@@ -44,7 +52,8 @@ Founding read_founding(wire::Reader& in) {
 
 void write_founding(wire::Writer& out, const Founding& f) {
     const bool first = f.level == kv::Level::Strings;
-    out.u8(first ? kFirstFormat : kFormat)
+    const uint8_t later = f.sections.empty() ? kFormat : kSectionsFormat;
+    out.u8(first ? kFirstFormat : later)
         .u64(f.cluster.value)
         .u32(static_cast<uint32_t>(f.cluster_incarnation.value));
     out.u32(f.expected).varint(f.members.size());
@@ -57,6 +66,9 @@ void write_founding(wire::Writer& out, const Founding& f) {
     for (const auto& k : f.keyspaces)
         out.bytes(k);
     if (!first) out.u8(static_cast<uint8_t>(f.level));
+    if (!f.sections.empty()) out.varint(f.sections.size());
+    for (const auto& [which, bytes] : f.sections)
+        out.u8(std::to_underlying(which)).bytes(bytes);
 }
 
 }  // namespace

@@ -11,6 +11,7 @@
 
 #include "base/ids.h"
 #include "base/result.h"
+#include "core/catalogue/catalogue.h"
 #include "core/store/level.h"
 #include "port/disk.h"
 #include "port/net.h"
@@ -31,8 +32,9 @@ struct Founding {
     Incarnation cluster_incarnation{1};
     uint32_t expected = 1;  // members; founded once all are there
     std::vector<FoundingMember> members;
-    std::vector<std::string> keyspaces;  // beside `default`
-    kv::Level level = kv::kNewestLevel;  // that the cluster begins with
+    std::vector<std::string> keyspaces;              // beside `default`
+    kv::Level level = kv::kNewestLevel;              // that the cluster begins with
+    std::map<catalogue::Section, Bytes> sections{};  // of the first catalogue
     bool complete() const { return members.size() == expected; }
     bool operator==(const Founding&) const = default;
 };

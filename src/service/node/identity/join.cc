@@ -20,6 +20,8 @@ Bytes encode(const JoinRequest& r) {
     wire::Writer out;
     out.u64(r.nonce).bytes(r.peer_address.host).u16(r.peer_address.port);
     out.bytes(r.door_address.host).u16(r.door_address.port).u64(r.replace.value).bytes(r.zone);
+    if (const trust::Applicant& a = r.applicant; !a.key.empty())
+        out.bytes(a.key).bytes(a.token).bytes(a.signature);
     return out.take();
 }
 
@@ -31,6 +33,7 @@ Result<JoinRequest> decode_join(const Bytes& bytes) {
     r.door_address = {in.bytes().str(), in.u16()};
     r.replace = NodeId(in.u64());
     r.zone = in.bytes().str();
+    if (!in.at_end()) r.applicant = {in.bytes().str(), in.bytes().str(), in.bytes().str()};
     constexpr size_t kHostMax = 255;
     if (!in.ok() || !in.at_end() || r.nonce == 0 || !catalogue::check_zone(r.zone) ||
         std::max(r.peer_address.host.size(), r.door_address.host.size()) > kHostMax)

@@ -2,6 +2,7 @@
 // (docs/internals/formats/identity.md).
 #pragma once
 
+#include "core/trust/trust.h"
 #include "service/node/identity/identity.h"
 
 namespace asterias::node {
@@ -11,6 +12,7 @@ struct JoinRequest {
     port::Address peer_address, door_address;
     NodeId replace;  // the node whose place it takes, or 0 for a new node
     std::string zone{};
+    trust::Applicant applicant{};
 };
 struct Joined {
     NodeId node;

@@ -36,9 +36,18 @@ Result<catalogue::Catalogue> catalogue_in(const Identity& identity) {
     return read_catalogue(identity.founding, identity.catalogue);
 }
 
+trust::Trust trust_in(const Identity& identity) {
+    const Founding& founding = identity.founding;
+    if (founding.complete())
+        if (const auto known = catalogue_in(identity)) return trust::trust_of(*known);
+    const auto section = founding.sections.find(catalogue::Section::Trust);
+    return trust::trust_in(section == founding.sections.end() ? Bytes() : section->second);
+}
+
 catalogue::Catalogue catalogue_at_birth(const Founding& founding) {
     catalogue::Catalogue c;
     c.level = founding.level;
+    c.sections = founding.sections;
     for (const auto& k : catalogue_of(founding).keyspaces) {
         catalogue::Keyspace made;
         made.id = k.id;

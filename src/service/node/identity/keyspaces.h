@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "core/catalogue/nodes.h"
+#include "core/trust/trust.h"
 #include "service/node/identity/identity.h"
 
 namespace asterias::node {
@@ -21,6 +22,8 @@ catalogue::Catalogue catalogue_at_birth(const Founding& founding);
 Result<catalogue::Catalogue> read_catalogue(const Founding& founding, const Bytes& bytes);
 // The one in the identity file, or that of the founding.
 Result<catalogue::Catalogue> catalogue_in(const Identity& identity);
+// Whom that catalogue trusts. The founding record need not be complete.
+trust::Trust trust_in(const Identity& identity);
 // What routers need of it; a keyspace that is on its way in or out has no group there.
 router::Catalogue routes_of(const catalogue::Catalogue& catalogue);
 // The system group first, then those of the keyspaces, ascending.

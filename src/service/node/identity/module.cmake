@@ -1,1 +1,1 @@
-module(COLD DEPS base wire port core/store core/catalogue service/router)
+module(COLD DEPS base wire port core/store core/catalogue core/trust service/router)

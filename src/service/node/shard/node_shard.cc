@@ -117,6 +117,7 @@ void NodeShard::tick() {
     feed_.channel().tick();
     messages_.tick();
     peers_.relay_around_silent();
+    peers_.replace_plain_link();
     if (!better_leaders_.empty()) replicas_.hand_over(better_leaders_);
     replicas_.pace_flushes();
     replicas_.follow_catalogue();
@@ -217,6 +218,8 @@ void NodeShard::receive_call(const rpc::Peer& from, const rpc::Frame& frame) {
     auto call = rpc::read_call(frame.body);
     if (!call) return answer(std::unexpected(call.error()));
     call->level = from.level;
+    call->key = endpoint_.key_of(from.link);
+    call->standing = peers_.standing_of(call->key);
     if (shard_.id() == ShardId(0)) return context_.node.on_call(std::move(*call), answer);
     shard_.submit(ShardId(0), [this, c = std::move(*call), answer]() mutable {
         context_.node.on_call(std::move(c), [this, answer](Result<Bytes> a) {

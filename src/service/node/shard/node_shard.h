@@ -46,6 +46,9 @@ public:
 
 private:
     // rpc::Receiver
+    Result<void> authenticate(NodeId node, Incarnation start, std::string_view key) override {
+        return peers_.authenticate(node, start, key);
+    }
     Result<void> admit(const rpc::Peer& peer) override { return peers_.admit(peer); }
     Result<void> recognise(const rpc::Peer& peer,
                            const std::vector<Incarnation>& earlier) override {

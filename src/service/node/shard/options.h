@@ -4,6 +4,7 @@
 #include <string>
 
 #include "core/store/level.h"
+#include "port/keyring.h"
 #include "port/net.h"
 #include "service/replica/snapshot/snapshot_send.h"
 #include "service/router/router.h"
@@ -29,6 +30,8 @@ struct Options {
     port::Address join;          // a node of the cluster to join; empty host: none
     NodeId replace;  // joining: in the place of this one, whose directory is lost; 0: no
     std::string zone;
+    std::string join_token;
+    port::Keyring* keyring = nullptr;    // outlives the node; without one, no cluster can be secure
     kv::Level knows = kv::kNewestLevel;  // tests lower it to play an earlier version
     BalanceOptions balance;
     Duration tick = milliseconds(20);

@@ -5,8 +5,14 @@
 #include "service/node/identity/store.h"
 
 namespace asterias::node {
+namespace {
+
+constexpr Duration kLinkReplacementPause = milliseconds(250);
+
+}  // namespace
 
 void Peers::follow_catalogue() {
+    trust_ = trust::trust_of(*catalogue_.known());
     std::vector<NodeId> nodes;
     for (const catalogue::Member& member : catalogue_.known()->nodes) {
         nodes.push_back(member.node);
@@ -20,6 +26,36 @@ void Peers::follow_catalogue() {
         context_.endpoint.remove_peer(entry.first);
         return true;
     });
+    context_.endpoint.authenticate_again();
+}
+
+void Peers::replace_plain_link() {
+    const Instant now = shard_.clock().now();
+    if (trust_.stage != trust::Stage::Mixed || now < next_replacement_) return;
+    next_replacement_ = now + kLinkReplacementPause;
+    context_.endpoint.end_plain_link();
+}
+
+rpc::Standing Peers::standing_of(std::string_view key) const {
+    if (trust_.is_member(key)) return rpc::Standing::Member;
+    return trust_.stage == trust::Stage::Closed ? rpc::Standing::Stranger : rpc::Standing::Unproven;
+}
+
+Result<void> Peers::authenticate(NodeId node, Incarnation start, std::string_view key) const {
+    if (trust_.stage == trust::Stage::Open || trust_.is_key_of(node, key) ||
+        (trust_.stage == trust::Stage::Mixed && key.empty()))
+        return {};
+    const std::string name = "node " + to_string(node);
+    const catalogue::Member* member = catalogue_.known()->find(node);
+    if (catalogue_.known()->has_removed(node)) return fail(Errc::Closed, was_removed(node));
+    if (member && start && member->life > life_of(start))
+        return fail(Errc::Closed, "another directory has taken the place of " + name);
+    if (!member)
+        return fail(Errc::Conflict, name + " is not a member of cluster " +
+                                        to_string(context_.identity.founding.cluster));
+    if (key.empty())
+        return fail(Errc::Conflict, "the cluster is closed, and " + name + " came without TLS");
+    return fail(Errc::Conflict, "the key of this connection is not the key of " + name);
 }
 
 Result<void> Peers::admit(const rpc::Peer& peer) const {
@@ -109,6 +145,7 @@ void Peers::report(ShardStatus& status) const {
     for (const auto& [node, through] : relayed_)
         status.contacts[node].through = through;
     status.refused = refused_;
+    status.plain_links = context_.endpoint.plain_links();
 }
 
 }  // namespace asterias::node

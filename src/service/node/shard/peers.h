@@ -5,6 +5,7 @@
 #include <map>
 #include <vector>
 
+#include "core/trust/trust.h"
 #include "service/node/identity/known_starts.h"
 #include "service/node/shard/catalogue_follower.h"
 #include "service/node/shard/status.h"
@@ -23,7 +24,13 @@ public:
     // Connects to the nodes of the catalogue, and to no others.
     void follow_catalogue();
 
+    // Once the cluster is secure, connections change to TLS one at a time, so that a node never
+    // loses all of them at once.
+    void replace_plain_link();
+    rpc::Standing standing_of(std::string_view key) const;
+
     // As in rpc::Receiver.
+    Result<void> authenticate(NodeId node, Incarnation start, std::string_view key) const;
     Result<void> admit(const rpc::Peer& peer) const;
     Result<void> recognise(const rpc::Peer& peer, const std::vector<Incarnation>& earlier);
     // Another shard saw this start of another node.
@@ -51,6 +58,8 @@ private:
     port::Shard& shard_;
     const CatalogueFollower& catalogue_;
     KnownStarts known_starts_;
+    trust::Trust trust_;  // of the catalogue
+    Instant next_replacement_;
     std::map<NodeId, Contact> contacts_;
     std::map<NodeId, NodeId> relayed_;  // nodes that are reached through another one, and that one
     std::map<NodeId, std::string> refused_;

@@ -26,6 +26,7 @@ struct ShardStatus {
     std::map<NodeId, Contact> contacts;
     std::map<NodeId, std::string> refused;  // old copies that came lately, and why
     port::LoopLoad loop{};
+    size_t plain_links = 0;  // connections with other nodes that have no TLS
 };
 
 // The replica of that group on this node, or nullptr.

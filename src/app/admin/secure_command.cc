@@ -1,0 +1,157 @@
+// asterias secure: closes a running cluster to strangers, and admits machines to a closed one.
+#include <algorithm>
+#include <cstdio>
+
+#include "app/admin/secure_options.h"
+#include "app/admin/secure_steps.h"
+#include "app/config/load.h"
+#include "core/users/section.h"
+#include "service/cluster/services.h"
+
+namespace asterias::app {
+namespace {
+
+// Clients without a password keep their access to data until the cluster is closed.
+Result<catalogue::Catalogue> with_administrator(const catalogue::Catalogue& now,
+                                                const std::string& name, const std::string& hash) {
+    if (users::has_stored_users(now))
+        return fail(Errc::Conflict, "the cluster has users already. Use asterias user add");
+    const Bytes first = TRY(users::first_administrator(name, hash, users::Guests::Data));
+    users::Table table = TRY(users::decode_table(first));
+    const users::Table earlier = TRY(users::decode_table(now.section(catalogue::Section::Users)));
+    table.roles = earlier.roles;
+    table.guests = std::max(table.guests, earlier.guests);
+    table.users.begin()->second.serial = table.last_serial = earlier.last_serial + 1;
+    return with_section(now, catalogue::Section::Users, encode(table));
+}
+
+// Both arguments outlive the task.
+port::Task<Result<void>> add_administrator(const AdminTarget& target, const Arguments& arguments) {
+    const auto name = arguments.required("admin");
+    if (!name) co_return std::unexpected(name.error());
+    if (!runtime::parse_password_hash(arguments.body))
+        co_return fail(Errc::InvalidArgument, "the body must be a hash of asterias user hash");
+    if (target.settings.settings.users.contains(*name))
+        co_return fail(Errc::Conflict, "[users] has a user " + *name +
+                                           " already. Choose another name with --admin");
+    const auto stored = co_await target.cluster.access().change_catalogue(
+        [&](const auto& now) { return with_administrator(now, *name, arguments.body); });
+    if (!stored) co_return std::unexpected(stored.error());
+    co_return Result<void>{};
+}
+
+AdminReply answer_secure(const AdminTarget& target, const Arguments& arguments) {
+    node::TrustKeeper& keeper = target.cluster.trust();
+    const std::string op = arguments.op();
+    Result<void> done;
+    if (op == "begin") done = co_await keeper.begin();
+    if (op == "finish") done = co_await keeper.finish(users::without_guests);
+    if (op == "administrator") done = co_await add_administrator(target, arguments);
+    if (op == "authority") done = co_await keeper.replace_authority(arguments.body);
+    if (op == "revoke") done = co_await keeper.revoke_tokens();
+    if (!done) co_return std::unexpected(done.error());
+    admin::Security state = co_await keeper.survey();
+    state.has_users = users::has_stored_users(*target.cluster.access().catalogue());
+    co_return to_json(state);
+}
+
+AdminReply answer_join_token(const AdminTarget& target, const Arguments& arguments) {
+    const auto lifetime =
+        token_lifetime(arguments.has("ttl") ? arguments.text("ttl") : kUsualTokenLifetime);
+    if (!lifetime) co_return std::unexpected(lifetime.error());
+    co_return json_or_error(co_await target.cluster.trust().make_token(*lifetime));
+}
+
+// Only the token goes to standard output, for $(asterias secure token).
+void print_join_token(const json::Value& reply, const Arguments& arguments) {
+    const auto made = admin::from_json<admin::NewJoinToken>(reply);
+    std::fprintf(stderr,
+                 "One machine can join within %s: asterias serve --host ADDRESS --join %s "
+                 "--join-token TOKEN\n",
+                 arguments.text("ttl").c_str(), made.join.c_str());
+    std::puts(made.token.c_str());
+}
+
+std::vector<Parameter> authority_parameters() {
+    return {{.name = "ca_cert", .help = kCaCertHelp, .local = true},
+            {.name = "ca_key", .help = kCaKeyHelp, .local = true},
+            timeout_parameter("60", "Seconds to wait for the nodes at each step")};
+}
+
+Parameter administrator_parameter() {
+    return {.name = "admin",
+            .help = "Name of the first administrator, if the cluster stores no user yet",
+            .fallback = kFirstAdministrator};
+}
+
+// Not on the command line, which takes these steps for `asterias secure`.
+Operation step(std::string name, std::string help, std::vector<Parameter> parameters = {}) {
+    return {.name = std::move(name),
+            .help = std::move(help),
+            .changes = true,
+            .http_only = true,
+            .parameters = std::move(parameters),
+            .handler = answer_secure};
+}
+
+Operation closing_operation() {
+    std::vector<Parameter> parameters = authority_parameters();
+    parameters.push_back({.name = "finish",
+                          .type = Parameter::Type::Flag,
+                          .help = "End and refuse all connections without TLS or a user",
+                          .local = true});
+    parameters.push_back(administrator_parameter());
+    parameters.back().local = true;
+    return {.parameters = std::move(parameters), .handler = answer_secure, .run = run_secure};
+}
+
+}  // namespace
+
+AdminCommand secure_command() {
+    return {
+        .name = "secure",
+        .help = "Close a running cluster to strangers: TLS, join tokens and an administrator",
+        .footer =
+            "All nodes have to be up. Clients without TLS or a password keep working until "
+            "--finish.\nExample: asterias secure --node 10.0.0.1:8080",
+        .makes_profile = true,
+        .patience = seconds(30),
+        .operations = {
+            closing_operation(),
+            {.name = "status",
+             .help = "Show how far the cluster is closed, and which nodes have plain clients",
+             .footer = "Example: asterias secure status",
+             .handler = answer_secure,
+             .print = print_security},
+            step("begin", "Make an authority, and let all ports take TLS"),
+            step("administrator", "Store the first user; the body is the hash of its password",
+                 {administrator_parameter()}),
+            step("finish", "End and refuse all connections without TLS or a user"),
+            {.name = "token",
+             .help = "Print a token with which one machine can join, or replace a lost directory",
+             .footer = "Example: asterias secure token --ttl 10min",
+             .changes = true,
+             .parameters = {{.name = "ttl",
+                             .help = "Time after which the token expires",
+                             .fallback = kUsualTokenLifetime}},
+             .handler = answer_join_token,
+             .print = print_join_token},
+            {.name = "revoke",
+             .help = "Revoke all join tokens that were not used yet",
+             .footer = "Example: asterias secure revoke",
+             .changes = true,
+             .handler = answer_secure,
+             .print = print_security},
+            {.name = "authority",
+             .help = "Replace the authority with a new one, or with your own (over HTTP: PEM in "
+                     "the body)",
+             .footer =
+                 "Clients have to trust the new authority from then on. Open join tokens are "
+                 "revoked.\nExample: asterias secure authority --ca-cert ca.crt --ca-key ca.key",
+             .changes = true,
+             .parameters = authority_parameters(),
+             .handler = answer_secure,
+             .run = run_replace_authority}}};
+}
+
+}  // namespace asterias::app

@@ -1,0 +1,215 @@
+#include "app/admin/secure_steps.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdio>
+#include <thread>
+
+#include "app/admin/secure_options.h"
+#include "client/console/json_output.h"
+#include "client/console/text.h"
+#include "client/login.h"
+#include "service/cluster/health/findings.h"
+#include "wire/admin/trust.h"
+
+namespace asterias::app {
+namespace {
+
+constexpr Duration kStepTime = seconds(30), kLookPause = milliseconds(100);
+
+std::string date_of(uint64_t seconds_since_1970) {
+    return node::utc({static_cast<int64_t>(seconds_since_1970) * 1'000'000});
+}
+
+class Steps {
+public:
+    using Done = std::expected<void, int>;  // the error is the exit code, and has been printed
+
+    explicit Steps(Invocation& call) : call_(call), address_(call.address()) {}
+
+    Done secure() {
+        TRY(prepare());
+        TRY(order("begin"));
+        TRY(keep_profile(state_.certificates));
+        TRY(wait_for_nodes());
+        if (!state_.has_users) TRY(add_administrator());
+        if (!given_.key.empty() && given_.certificates != state_.certificates)
+            TRY(change_authority());
+        if (!call_.arguments.flag("finish")) return {};
+        TRY(order("finish"));
+        return wait_for_nodes();
+    }
+
+    Done replace_authority() {
+        TRY(prepare());
+        if (state_.stage == "open")
+            return refuse(kRefused, "this cluster is open. Run asterias secure first");
+        TRY(keep_profile(state_.certificates));
+        return change_authority();
+    }
+
+    int report() const {
+        const auto reply = to_json(state_).add("profile", path_);
+        if (call_.caller.json) {
+            print_json(reply);
+        } else {
+            print_security(json::parse_or_null(reply.text()), {});
+            std::printf("The command line logs in as %s, with the profile %s.\n",
+                        profile_.user.c_str(), path_.c_str());
+        }
+        return kDone;
+    }
+
+private:
+    Done refuse(int code, const std::string& why) const {
+        return std::unexpected(call_.caller.fail(code, why));
+    }
+
+    Done take(const Result<HttpAnswer>& answer) {
+        if (!answer) return std::unexpected(unreachable(answer.error(), call_.caller));
+        if (answer->code != 200) return std::unexpected(failed(*answer, call_.caller));
+        state_ = admin::from_text<admin::Security>(answer->body);
+        return {};
+    }
+    Result<HttpAnswer> look() const { return http_ask(address_, "GET", "/v1/secure", kStepTime); }
+    Done order(const std::string& op, const std::string& body = "") {
+        return take(http_ask(address_, "POST", "/v1/secure?op=" + op, kStepTime, body));
+    }
+
+    // Whatever can be refused is refused before the cluster changes.
+    Done prepare() {
+        auto given =
+            authority_in_files(call_.arguments.text("ca_cert"), call_.arguments.text("ca_key"));
+        if (!given) return refuse(kUsage, given.error().context);
+        given_ = std::move(*given);
+        TRY(take(look()));
+        auto profile = profile_of_login(address_.describe());
+        if (!profile) return refuse(kUsage, profile.error().context);
+        profile_ = std::move(*profile);
+        if (const auto free = expect_no_profile(path_); !free && !uses_profile())
+            return refuse(kRefused, free.error().context);
+        for (const admin::NodeSecurity& node : state_.nodes) {
+            if (!node.own_certificate) continue;
+            if (!profile_.tls)
+                return refuse(kUsage, "node " + std::to_string(node.node) +
+                                          " keeps its certificate (tls-cert). Name the authority "
+                                          "of that certificate with --tls-ca FILE");
+            foreign_ = profile_.authority;
+        }
+        return {};
+    }
+
+    // The certificates of the nodes name their own addresses, so the profile has those.
+    Done keep_profile(const std::string& authorities) {
+        const auto& nodes = state_.nodes;
+        if (!std::ranges::all_of(nodes, &admin::NodeSecurity::own_certificate)) {
+            profile_.authority = foreign_.contains(authorities) ? foreign_ : foreign_ + authorities;
+            profile_.nodes.clear();
+            for (const admin::NodeSecurity& node : nodes) {
+                const auto address = port::Address::parse(node.http);
+                if (!address) continue;
+                profile_.nodes += (profile_.nodes.empty() ? "" : ",") + node.http;
+                if (node.node == state_.node) address_ = *address;
+            }
+        }
+        profile_.tls = true;
+        if (const auto kept = write_profile(path_, profile_); !kept)
+            return refuse(kFailed, kept.error().context);
+        log_in_with_profile(profile_);
+        return {};
+    }
+
+    // The password is stored before the user, so that no lost answer leaves it unknown.
+    Done add_administrator() {
+        const NewPassword password = draw_password();
+        Profile next = profile_;
+        next.user = call_.arguments.text("admin");
+        next.password = password.text;
+        if (const auto kept = write_profile(path_, next); !kept)
+            return refuse(kFailed, kept.error().context);
+        const auto answer = http_ask(
+            address_, "POST", "/v1/secure?op=administrator&admin=" + percent_encoded(next.user),
+            kStepTime, password.hash);
+        const bool refused = answer && answer->code / 100 == 4;
+        if (!refused) profile_ = std::move(next);
+        TRY(keep_profile(state_.certificates));
+        return take(answer);
+    }
+
+    // While the nodes change, the profile has both authorities.
+    Done change_authority() {
+        const std::string earlier = state_.certificates;
+        TRY(keep_profile(earlier + given_.certificates));
+        TRY(order("authority", given_.certificates + given_.key));
+        TRY(keep_profile(earlier + state_.certificates));
+        TRY(wait_for_nodes());
+        return keep_profile(state_.certificates);
+    }
+
+    Done wait_for_nodes() {
+        using Clock = std::chrono::steady_clock;
+        const auto end = Clock::now() + seconds(call_.arguments.number("timeout").value_or(0));
+        for (;; std::this_thread::sleep_for(kLookPause)) {
+            const auto answer = look();
+            const bool answered = answer && answer->code == 200;
+            if (answered) TRY(take(answer));
+            if (answered && state_.lag().empty()) return {};
+            if (Clock::now() < end) continue;
+            TRY(take(answer));
+            return refuse(kFailed, "not done within --timeout: " + state_.lag() +
+                                       ". The change continues; asterias secure waits again");
+        }
+    }
+
+    Invocation& call_;
+    port::Address address_;
+    const std::string path_ = login_profile_path();
+    runtime::Credentials given_;
+    admin::Security state_;
+    Profile profile_;
+    std::string foreign_;  // the authorities of nodes with tls-cert
+};
+
+}  // namespace
+
+int run_secure(Invocation& call) {
+    Steps steps(call);
+    const auto done = steps.secure();
+    return done ? steps.report() : done.error();
+}
+
+int run_replace_authority(Invocation& call) {
+    Steps steps(call);
+    const auto done = steps.replace_authority();
+    return done ? steps.report() : done.error();
+}
+
+void print_security(const json::Value& reply, const Arguments&) {
+    const auto state = admin::from_json<admin::Security>(reply);
+    if (state.stage == "open") {
+        std::puts("The cluster is open. To close it, run: asterias secure");
+        return;
+    }
+    const bool closed = state.stage == "closed";
+    std::puts(closed ? "The cluster is closed: it takes only TLS, and only its own nodes."
+                     : "The cluster takes connections with and without TLS.");
+    std::printf("Authority %s, until %s\n", state.authority.c_str(),
+                date_of(state.authority_expires).c_str());
+    for (const admin::NodeSecurity& node : state.nodes) {
+        std::string text = state.lag_of(node);
+        if (text.empty())
+            text = "node " + std::to_string(node.node) + " has a certificate until " +
+                   date_of(node.certificate_expires) + (node.own_certificate ? " (tls-cert)" : "");
+        if (node.plain_clients > 0)
+            text += ", and " + count_text(node.plain_clients, "client") + " without TLS";
+        std::printf("  %s\n", text.c_str());
+    }
+    if (state.tokens > 0)
+        std::printf("Open join tokens: %s\n", std::to_string(state.tokens).c_str());
+    if (!closed)
+        std::puts(
+            "Give the clients the authority (asterias profile authority) and passwords (asterias "
+            "user add).\nThen run: asterias secure --finish");
+}
+
+}  // namespace asterias::app

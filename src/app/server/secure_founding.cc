@@ -1,0 +1,83 @@
+#include "app/server/secure_founding.h"
+
+#include <cstdio>
+#include <unistd.h>
+
+#include "app/admin/secure_options.h"
+#include "app/server/key_files.h"
+#include "core/trust/trust.h"
+#include "core/users/section.h"
+#include "runtime/epoll/system.h"
+#include "runtime/epoll/tls/join_token.h"
+#include "service/cluster/trust/trust_keeper.h"
+
+namespace asterias::app {
+
+Result<SecureFounding> SecureFounding::prepare(const InitOptions& options) {
+    SecureFounding founding(options);
+    if (options.host == "*" || !runtime::numeric_address({options.host, 0}))
+        return fail(Errc::InvalidArgument,
+                    "--host takes the numeric address of this machine, not '" + options.host + "'");
+    founding.token_lifetime_ = TRY(token_lifetime(options.token_ttl));
+    founding.authority_ = TRY(authority_in_files(options.ca_cert, options.ca_key));
+    founding.profile_path_ = profile_path(options.profile);
+    TRY(expect_no_profile(founding.profile_path_));
+    return founding;
+}
+
+Result<std::map<catalogue::Section, Bytes>> SecureFounding::make(ClusterId cluster) {
+    const WallTime now = runtime::wall_now();
+    const KeyFiles files(options_.data);
+    if (authority_.key.empty())
+        authority_ = runtime::make_authority(node::authority_name(cluster), now);
+    TRY(files.keep_authority(authority_));
+    fingerprint_ = TRY(runtime::fingerprint_of_key(authority_.key));
+    trust::Trust trust{.stage = trust::Stage::Closed, .authority = authority_.certificates};
+    const std::string key = TRY(files.make_node_key());
+    trust.keys[NodeId(1)] = TRY(runtime::fingerprint_of_key(key));
+    for (uint32_t i = 1; i < options_.nodes; ++i) {
+        const auto token = runtime::JoinToken::make(fingerprint_);
+        tokens_.push_back(token.text());
+        trust.tokens.push_back({token.id(), {now.micros + token_lifetime_ / microseconds(1)}});
+    }
+    const NewPassword password = draw_password();
+    const Bytes administrator = TRY(users::first_administrator(kFirstAdministrator, password.hash));
+    const Profile profile{.nodes = port::Address{options_.host, options_.http_port}.describe(),
+                          .user = kFirstAdministrator,
+                          .password = password.text,
+                          .tls = true,
+                          .authority = authority_.certificates};
+    TRY(write_profile(profile_path_, profile));
+    wrote_profile_ = true;
+    return std::map<catalogue::Section, Bytes>{{catalogue::Section::Users, administrator},
+                                               {catalogue::Section::Trust, encode(trust)}};
+}
+
+void SecureFounding::forget_profile() const {
+    if (wrote_profile_) ::unlink(profile_path_.c_str());
+}
+
+json::Object SecureFounding::to_json() const {
+    return json::Object()
+        .add("authority", fingerprint_)
+        .add("profile", profile_path_)
+        .add("tokens", json::Array::of(tokens_));
+}
+
+void SecureFounding::print() const {
+    const char* data = options_.data.c_str();
+    std::printf("A closed cluster of %u node%s begins in %s.\n", options_.nodes,
+                options_.nodes == 1 ? "" : "s", data);
+    std::printf("Its address, authority and administrator are in the profile %s.\n",
+                profile_path_.c_str());
+    std::printf("Start it:\n  asterias serve --data %s --host %s\n", data, options_.host.c_str());
+    if (!tokens_.empty())
+        std::printf("Then run one of these lines on each other machine, within %s:\n",
+                    options_.token_ttl.c_str());
+    const std::string join = port::Address{options_.host, options_.peer_port}.describe();
+    for (const std::string& token : tokens_)
+        std::printf("  asterias serve --data %s --host ADDRESS --join %s --join-token %s\n", data,
+                    join.c_str(), token.c_str());
+}
+
+}  // namespace asterias::app

@@ -1,0 +1,1 @@
+module(COLD DEPS base wire core/catalogue TEST_DEPS core/store)
