@@ -59,6 +59,7 @@ constexpr Planted kPlanted[] = {
     {"replica_install_before_begin", "snapshots"},
     {"replica_old_life_revived", "members"},
     {"journal_install_bracket_lost", "snapshots"},
+    {"repair_believes_leader", "scrub"},
     {"replica_orphan_stays", "members"},
     {"engine_install_keeps_old_keys", "snapshots"},
     {"engine_install_not_atomic", "snapshots"},

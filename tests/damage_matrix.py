@@ -245,7 +245,7 @@ def others_name_it(patient):
 def main():
     whole = sys.argv[1:] == ["all"]
     claims = Claims()
-    with Cluster(options=["--memtable-mib", "1"]) as cluster:
+    with Cluster(options=["--memtable-mib", "1", "--repair", "off"]) as cluster:
         write_everything(cluster, whole)
         engine = cluster.nodes[2].data + "/engine"
         poll(lambda: whole_tables(engine), 30, "a table of the engine")

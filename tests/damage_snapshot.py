@@ -449,7 +449,7 @@ def main():
     whole = sys.argv[1:] == ["all"]
     claims = Claims()
     prng = random.Random(SEED)
-    cluster = Cluster(options=["--memtable-mib", "1"])
+    cluster = Cluster(options=["--memtable-mib", "1", "--repair", "off"])
     proxy = _proxy.Proxy(cluster.nodes[2].peer)
     redirect = _proxy.build(cluster.directory)
     disk = _disk.Disk(

@@ -209,7 +209,7 @@ def replaced(cluster, patient):
 
 def main():
     claims = Claims()
-    with Cluster() as cluster:
+    with Cluster(options=["--repair", "off"]) as cluster:
         write_everything(cluster)
         patient = Patient(cluster)
         for case in CASES:

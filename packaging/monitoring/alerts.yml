@@ -77,6 +77,8 @@ groups:
           increase(asterias_journal_damaged_total[1h]) > 0
           or increase(asterias_group_corrupt_entries_total[1h]) > 0
           or asterias_keyspace_damaged == 1
+          or increase(asterias_scrub_differences_total[1h]) > 0
+          or asterias_repairs_refused > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} found bytes that changed on a disk or on the network."

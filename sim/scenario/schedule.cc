@@ -171,7 +171,7 @@ public:
         repeat(f.every, {Duration(0), Duration(0)}, prng, [&](FaultEvent event) {
             event.kind = FaultKind::Rot;
             event.victims = schedule_.doomed;
-            event.what = any_of(kRotWords, f.mode, prng);
+            event.what = any_of(Words(kRotWords).subspan(1), f.mode, prng);
             schedule_.events.push_back(std::move(event));
         });
     }

@@ -70,6 +70,11 @@ Cluster::Cluster(const Profile& profile, ProcessFactory factory, Story story)
         sizes_.replace_after = milliseconds(prng_.between(1500, 8000));
         may_harm_ = false;
     }
+    const auto* rot = profile.fault<RotFault>();
+    sizes_.repairs = (rot && rot->mode == "record") ||
+                     std::ranges::count(profile.script.steps, "record", &Step::what) > 0;
+    // A snapshot from the spoiled copy would make it the majority (docs/internals/weak-spots.md).
+    if (sizes_.repairs) sizes_.log_retained_bytes = Sizes{}.log_retained_bytes;
     const auto name_of = [](uint64_t i) {
         return std::string(1, static_cast<char>('a' + i % 26)) +
                (i < 26 ? "" : std::to_string(i / 26));
@@ -277,6 +282,7 @@ void Cluster::watch() {
     if (!all_were_ready_) all_were_ready_ = ready(founders());
     if (after_look_) after_look_();
     if (faults_on_) clog_some();
+    if (faults_on_ && !sizes_.repairs) compare_copies();
     for (uint32_t i = 0; i < machines_.size(); ++i)
         look_at_lie(i);
     look_at_twin();
@@ -341,6 +347,8 @@ std::string Cluster::settled(const std::vector<uint32_t>& nodes) const {
         const Process* p = process(i);
         if (!p || !p->ready())
             return machines_[i]->name + " is not up: " + machines_[i]->last_reason;
+        if (sizes_.repairs && p->is_spoiled())
+            return machines_[i]->name + " still holds a spoiled record";
         for (const ReplicaView& r : p->replicas()) {
             Seen& seen = groups[r.group];
             seen.leaders += r.leads;
@@ -356,6 +364,8 @@ std::string Cluster::settled(const std::vector<uint32_t>& nodes) const {
             return name + " was dropped, and " + machines_[seen.replicas.front().first]->name +
                    " has a replica of it";
         }
+        if (sizes_.repairs && nodes.size() == machines_.size() && seen.replicas.size() < 3)
+            return name + " has only " + std::to_string(seen.replicas.size()) + " copies";
         if (seen.leaders != 1) return name + " has " + std::to_string(seen.leaders) + " leaders";
         if (std::string missing = members_settled(nodes, group); !missing.empty()) return missing;
         const auto& [i1, first] = *std::ranges::find_if(

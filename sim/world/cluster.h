@@ -152,10 +152,11 @@ private:
         bool banned = false;    // stays down for good
         // It was harmed in a way that may end it: whatever refuses there, by name, is right.
         bool doomed = false;
-        bool fated = false;           // a fault may yet do so
-        bool lying = false;           // its disk was asked to lie about one write
-        bool damaged_blocks = false;  // of its engine
-        uint64_t slow = 1;            // its disk is so much slower
+        bool fated = false;                 // a fault may yet do so
+        bool lying = false;                 // its disk was asked to lie about one write
+        bool damaged_blocks = false;        // of its engine
+        std::map<GroupId, size_t> spoiled;  // how often a record was written behind the log
+        uint64_t slow = 1;                  // its disk is so much slower
         bool no_files = false;
         std::optional<uint64_t> disk_room, engine_room;  // bytes; full then
         Harm next = Harm::None;                          // to its directory when it is down
@@ -179,6 +180,8 @@ private:
 
     // Damage and people (harm.cc).
     void rot(const FaultEvent& event);
+    void spoil(uint32_t machine);
+    void compare_copies();
     void kill_within(uint32_t machine, Duration most);
     void look_at_lie(uint32_t machine);
     void harm_directory(const FaultEvent& event);
@@ -222,6 +225,8 @@ private:
     bool may_harm_ = true;
     std::function<void()> after_look_;
     uint64_t partitions_ = 0;
+    uint64_t comparisons_ = 0;
+    Duration next_comparison_{};
     uint64_t generation_ = 0;  // of heal(): events of before are void
     std::map<std::pair<GroupId, Term>, NodeIndex> leaders_;
     std::vector<std::string> breaches_;

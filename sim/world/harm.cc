@@ -11,6 +11,8 @@ namespace {
 constexpr std::string_view kDirectory = "data";
 constexpr uint64_t kRecentBytes = 4096;
 constexpr uint64_t kWritesAfterLie = 8;  // to the same file: the next batch vouches for the last
+constexpr size_t kSpoilsMax = 3;         // of one copy: so often it is repaired within a day
+constexpr Duration kCompareEvery = seconds(5);
 
 bool wants_twin(const Profile& profile) {
     const auto* fault = profile.fault<DirectoryFault>();
@@ -47,6 +49,10 @@ void Cluster::rot(const FaultEvent& event) {
         Machine& m = *machines_[i];
         Trouble& t = troubles_[i];
         if (t.lying || t.banned) continue;
+        if (event.what == "record") {
+            spoil(i);
+            continue;
+        }
         if (event.what == "journal" || event.what == "recent") {
             const uint64_t within = event.what == "recent" ? kRecentBytes : UINT64_MAX;
             const std::string place = m.image.rot(std::string(kDirectory), prng_, within);
@@ -63,6 +69,29 @@ void Cluster::rot(const FaultEvent& event) {
         }
         t.doomed = true;
     }
+}
+
+void Cluster::spoil(uint32_t i) {
+    Process* p = process(i);
+    if (!p || !p->ready()) return;
+    const auto replicas = p->replicas();
+    if (replicas.empty()) return;
+    const ReplicaView& replica = replicas[prng_.below(replicas.size())];
+    size_t& times = troubles_[i].spoiled[replica.group];
+    if (times >= kSpoilsMax || !replica.membership.votes(replica.self) || !p->spoil(replica.group))
+        return;
+    ++times;
+    world_.faults().hit("engine.spoiled");
+    say("a record appears in " + machines_[i]->name + "'s copy of group " +
+        to_string(replica.group));
+}
+
+// Whatever the faults, no comparison may find copies that differ. The nodes take turns.
+void Cluster::compare_copies() {
+    if (now() < next_comparison_) return;
+    next_comparison_ = now() + kCompareEvery;
+    Process* p = process(comparisons_++ % machines_.size());
+    if (p && p->ready()) p->compare_copies([this](std::string what) { breach(std::move(what)); });
 }
 
 // So that it starts again and sees what it has.

@@ -39,6 +39,7 @@ struct Sizes {
     Duration sync_latency_max = microseconds(1500);
     bool faults_from_birth = false;
     bool nodes_change = false;  // one node founds the cluster, and the balancer is on
+    bool repairs = false;       // and the scrub runs all the time
     Duration balance_after = seconds(30), replace_after = seconds(15 * 60);
 };
 
@@ -157,6 +158,11 @@ public:
     // Turns on the history of each keyspace that has none.
     virtual void keep_histories() {}
     virtual void change_node(const NodeWish&, std::function<void(std::string)>) {}
+    // Compares the copies of all groups, unless it still does, and reports those that differ.
+    virtual void compare_copies(std::function<void(std::string)> /*differ*/) {}
+    // Writes a record that no client reads into this node's copy of the group, behind the log.
+    virtual bool spoil(GroupId) { return false; }
+    virtual bool is_spoiled() const { return false; }
     // Sites that this process counted so far.
     virtual std::map<std::string, uint64_t> counted() const { return {}; }
     // For people who ask why nothing moves; lines.

@@ -26,6 +26,10 @@ std::vector<Bytes> prefixes_of(GroupId group) {
     return prefixes;
 }
 
+Bytes spoiled_key(GroupId group) {
+    return kv::script_key(catalogue::keyspace_of(group), "spoiled");
+}
+
 }  // namespace
 
 RaftProcess::RaftProcess(Birth birth)
@@ -89,6 +93,9 @@ node::Options RaftProcess::options() const {
     o.balance.mode = sizes.nodes_change ? "on" : "off";
     o.balance.after = sizes.balance_after;
     o.balance.replace_after = sizes.replace_after;
+    o.repair.mode = sizes.repairs ? "on" : "off";
+    o.repair.scrub_interval = sizes.repairs ? seconds(1) : Duration();
+    o.repair.scrub_rate = 64 * 1024;  // so that a group has several slices
     return o;
 }
 
@@ -399,6 +406,42 @@ port::Task<> RaftProcess::node_task(node::NodeChange order, std::function<void(s
     done(answer ? to_json(*answer).text() : answer.error().describe());
 }
 
+// -------------------------------------------------------------------------------- comparing
+
+void RaftProcess::compare_copies(std::function<void(std::string)> differ) {
+    if (std::exchange(comparing_, true)) return;
+    birth_.shards[0]->post([this, differ = std::move(differ)]() mutable {
+        scope_->spawn("sim.compare", compare_task(std::move(differ)));
+    });
+}
+
+port::Task<> RaftProcess::compare_task(std::function<void(std::string)> differ) {
+    using State = node::ComparedCopy::State;
+    const auto groups = node::groups_of(*node_->member(ShardId(0)).known_catalogue());
+    const node::ComparePlan plan{.rate = options().repair.scrub_rate};
+    for (const GroupId group : groups) {
+        const auto found = co_await node_->cluster().repairs().comparer().compare(group, plan);
+        if (!found) continue;
+        if (found->nodes(State::Sound).size() > 1) birth_.faults.hit("scrub.equal");
+        if (!found->nodes(State::Differs).empty() || !found->nodes(State::Disputed).empty())
+            differ("group " + to_string(group) + ": " + found->describe());
+    }
+    comparing_ = false;
+}
+
+bool RaftProcess::spoil(GroupId group) {
+    port::EngineBatch batch;
+    batch.put(spoiled_key(group), kv::kPresent);
+    return engine_->write(batch).has_value();
+}
+
+bool RaftProcess::is_spoiled() const {
+    const auto snapshot = engine_->snapshot();
+    return std::ranges::any_of(replicas(), [&](const ReplicaView& replica) {
+        return snapshot->get(spoiled_key(replica.group).view()).value_or(std::nullopt).has_value();
+    });
+}
+
 // The labels are those of service/replica.
 std::map<std::string, uint64_t> RaftProcess::counted() const {
     static constexpr std::pair<const char*, const char*> kCounters[] = {
@@ -410,6 +453,8 @@ std::map<std::string, uint64_t> RaftProcess::counted() const {
     };
     std::map<std::string, uint64_t> out;
     if (!ready()) return out;
+    if (const uint64_t n = registry_.counter("asterias_repairs_total", "").value())
+        out["repair.finished"] = n;
     for (const GroupId group : node::groups_of(*node_->member(ShardId(0)).known_catalogue()))
         for (const auto& [site, name] : kCounters)
             if (const uint64_t n =

@@ -29,6 +29,9 @@ public:
                          std::function<void(std::string)> done) override;
     void keep_histories() override;
     void change_node(const NodeWish& wish, std::function<void(std::string)> done) override;
+    void compare_copies(std::function<void(std::string)> differ) override;
+    bool spoil(GroupId group) override;
+    bool is_spoiled() const override;
     std::map<std::string, uint64_t> counted() const override;
     std::string describe() const override;
 
@@ -43,6 +46,7 @@ private:
     port::Task<> operate_task(Operation operation, std::function<void(std::string)> done);
     port::Task<> keyspace_task(node::KeyspaceChange order, std::function<void(std::string)> done);
     port::Task<> node_task(node::NodeChange order, std::function<void(std::string)> done);
+    port::Task<> compare_task(std::function<void(std::string)> differ);
     ReplicaView view_of(const replica::Status& status) const;
     ContentView content_of(port::EngineSnapshot& snapshot, GroupId group) const;
     node::Options options() const;
@@ -56,6 +60,7 @@ private:
     std::vector<std::unique_ptr<edge::Gateway>> gateways_;
     std::vector<std::unique_ptr<edge::Doors>> doors_;
     size_t open_doors_ = 0;
+    bool comparing_ = false;
     std::unique_ptr<port::Scope> scope_;
 };
 

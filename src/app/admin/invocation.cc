@@ -116,6 +116,10 @@ std::expected<void, int> Invocation::learn_nodes() {
 
 Result<HttpAnswer> Invocation::submit() { return doors_.ask("POST", own_target()); }
 
+Result<HttpAnswer> Invocation::submit(const Arguments& query) {
+    return doors_.ask("POST", target(query));
+}
+
 std::optional<json::Value> Invocation::look(const Arguments& query) {
     const auto answer = doors_.ask("GET", target(query));
     answered_ = answer.has_value();

@@ -53,6 +53,7 @@ public:
     std::expected<void, int> learn_nodes();
     // Sends the request. An error means that it is unknown whether the change was accepted.
     Result<HttpAnswer> submit();
+    Result<HttpAnswer> submit(const Arguments& query);  // another one than that of the operation
     // One GET of the route of the command. After a failure, the next node is asked.
     std::optional<json::Value> look(const Arguments& query);
 

@@ -10,6 +10,7 @@ namespace asterias::app {
     ROW(node)               \
     ROW(nodes)              \
     ROW(replica)            \
+    ROW(verify)             \
     ROW(keyspace)           \
     ROW(secure)             \
     ROW(upgrade)

@@ -94,6 +94,11 @@ const Row kRows[] = {
     {"Balancer", "balance-rate", Kind::Bytes, 0, 16 * kGiB, "", kLive, "Bytes per second at which a new copy is filled, or 0 for no limit", AT(node.balance.rate)},
     {"Balancer", "replace-after", Kind::Time, 0, 720 * kHour, "", kLive, "Time after which the copies of a node that is away are made anew on other nodes, or 0 for never", AT(node.balance.replace_after)},
 
+    {"Repair", "repair", Kind::Choice, 0, 0, "on|off", kLive, "Whether a damaged copy or directory is made anew from the other copies, if those are a healthy majority", AT(node.repair.mode)},
+    {"Repair", "repair-wait", Kind::Time, 0, 720 * kHour, "", kStart, "Time for which a node with a damaged directory waits for healthy copies elsewhere before it refuses to start", AT(node.repair.wait)},
+    {"Repair", "scrub-interval", Kind::Time, 0, 8760 * kHour, "", kLive, "Time between two passes in which the copies of all keyspaces are compared, or 0 for no scrub", AT(node.repair.scrub_interval)},
+    {"Repair", "scrub-rate", Kind::Bytes, 0, 16 * kGiB, "", kLive, "Bytes per second that each copy reads for the scrub and for asterias verify, or 0 for no limit", AT(node.repair.scrub_rate)},
+
     {"Groups", "router-inflight-max", Kind::Number, 1, 10'000'000, "", kStart, "Unanswered commands from a shard to a group before further ones are refused with -TRYAGAIN", AT(node.router.inflight_max)},
     {"Groups", "replica-queue-max", Kind::Number, 1, 10'000'000, "", kStart, "Commands that wait at the leader of a group before further ones are refused with -TRYAGAIN", AT(node.replica_queue_max)},
     {"Groups", "replica-queue-bytes-max", Kind::Bytes, kMiB, 16 * kGiB, "", kStart, "Size of the commands that wait at the leader of a group before further ones are refused with -TRYAGAIN", AT(node.replica_queue_bytes_max)},

@@ -8,6 +8,7 @@
 #include "app/server/serve.h"
 #include "client/console/json_output.h"
 #include "client/console/log_sink.h"
+#include "client/console/version.h"
 #include "client/operate.h"
 #include "runtime/epoll/runtime.h"
 #include "service/node/bootstrap.h"

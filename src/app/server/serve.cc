@@ -1,6 +1,7 @@
 // asterias serve: one node on the real runtime.
 #include "app/server/serve.h"
 
+#include <atomic>
 #include <cstdio>
 #include <filesystem>
 #include <signal.h>
@@ -17,14 +18,17 @@
 #include "app/server/keyring.h"
 #include "app/server/parameters.h"
 #include "app/server/protection.h"
+#include "app/server/restart.h"
 #include "app/server/routes.h"
 #include "client/console/log_sink.h"
+#include "client/console/version.h"
 #include "client/operate.h"
 #include "edge/dashboard/node_dashboard.h"
 #include "engine/rocks/engine.h"
 #include "runtime/epoll/runtime.h"
 #include "runtime/epoll/system.h"
 #include "service/cluster/health/findings.h"
+#include "service/cluster/services.h"
 #include "service/node/identity/join.h"
 #include "service/node/node.h"
 
@@ -35,6 +39,8 @@ namespace {
 constexpr int kAgain = -1;
 constexpr int kAuthorityLooks = 100;
 constexpr Duration kAuthorityPause = milliseconds(20);
+// The node has stopped to renew its directory. No exit code either.
+constexpr int kRenew = -2;
 
 LogLevel parse_level(const std::string& text) {
     if (text == "debug") return LogLevel::Debug;
@@ -53,10 +59,12 @@ bool is_empty(const std::string& directory) {
 // The composition root of one serving process.
 class Server {
 public:
-    Server(const ConfigOptions& given, const config::Loaded& loaded, const ConnectionLimits& limits,
-           std::shared_ptr<runtime::Tls> tls, std::shared_ptr<runtime::PeerTls> peers,
-           runtime::Runtime& runtime, Registry& registry, Log log)
+    Server(const ConfigOptions& given, const Restart& restart, const config::Loaded& loaded,
+           const ConnectionLimits& limits, std::shared_ptr<runtime::Tls> tls,
+           std::shared_ptr<runtime::PeerTls> peers, runtime::Runtime& runtime, Registry& registry,
+           Log log)
         : given_(given),
+          restart_(restart),
           options_(loaded.settings),
           running_(loaded),
           tls_(std::move(tls)),
@@ -82,6 +90,8 @@ public:
         if (!options.join.empty())
             node_options.join = *node::peer_address_of(options.join, config::kUsualPeerPort);
         node_options.replace = NodeId(options.replace);
+        node_options.repair = take_repair_options();
+        node_options.damage = restart_.damage();
         if (const auto capacity = disk_capacity(options.data))
             fit_to_disk(node_options, *capacity, options.shards);
         const uint64_t cache = options.cache > 0 ? options.cache : default_cache(memory_allowed());
@@ -105,6 +115,11 @@ public:
             log_.warn(why.context);
             if (!stopping_) on_signal(SIGTERM);
         });
+        node_->cluster().repairs().on_renewal([this] {
+            if (stopping_) return;
+            result_ = kRenew;
+            on_signal(SIGTERM);
+        });
         node_->on_settings([this](const auto& settings) { take_from_cluster(settings); });
         node_->cluster().diagnoser().add_source([this] { return keyring_.findings(); });
         node_->cluster().diagnoser().add_source([this] {
@@ -123,6 +138,7 @@ public:
     }
     void on_signal(int signal) {
         if (signal == SIGHUP) return reload();
+        if (stopping_ && result_ == kRenew) result_ = kDone;  // the next start renews it
         if (!node_->started() || std::exchange(stopping_, true)) return runtime_.stop();
         scope_->spawn("serve.stop", stop_task());
     }
@@ -151,6 +167,7 @@ private:
         guard_.replace(running_.settings.users, running_.settings.read_only_users);
         parameters_.replace(running_.settings);
         if (node_->started()) node_->tune(running_.settings.node.balance);
+        node_->cluster().repairs().tune(take_repair_options());
         log_.info("SIGHUP: " + std::to_string(running_.settings.users.size()) + " users" +
                   (tls_ ? ", certificate and key" : ""));
         certificate_loaded();
@@ -161,7 +178,15 @@ private:
         running_ = config::with_cluster(running_, settings, config::Moment::Running);
         parameters_.replace(running_.settings);
         node_->tune(running_.settings.node.balance);
+        node_->cluster().repairs().tune(take_repair_options());
         tell_unused();
+    }
+    // An operator who salvages wants the directory as it is.
+    node::RepairOptions take_repair_options() {
+        node::RepairOptions repair = running_.settings.node.repair;
+        if (options_.salvage) repair.mode = "off";
+        repairs_ = repair.repairs();
+        return repair;
     }
     void tell_unused() {
         for (const auto& [name, why] : running_.unused)
@@ -192,6 +217,8 @@ private:
         if (started) started = co_await node_->start();
         if (!started) {
             const Error& error = started.error();
+            // A node that has opened half of its files cannot be closed, so a new start repairs it.
+            if (settings && error.code == Errc::Corrupt && repairs_) restart_.run(error.context);
             if (is_about_peer_port(shard, error)) co_return fail_to_listen(error, "peer");
             co_return is_hopeless(error) ? refuse(error) : fail(error);
         }
@@ -255,15 +282,15 @@ private:
     }
     // From a thread of the engine, at any time: as a kill would end it.
     [[noreturn]] void end_damaged(const Error& error) const {
-        std::fprintf(
-            stderr,
-            "asterias serve: %s\nA table of the engine is damaged, and restarting the node does "
+        const std::string advice =
+            "\nA table of the engine is damaged, and restarting the node does "
             "not help. If other copies are up, remove the copies of this node from their keyspaces "
             "(asterias replica remove), and start it on an empty directory with --replace. If this "
             "node has the only copy of a keyspace, keep the directory, and start the node with "
-            "--salvage: it then serves the keys that can be read.\n"
-            "The directory of this node is %s\n",
-            error.describe().c_str(), options_.data.c_str());
+            "--salvage: it then serves the keys that can be read.";
+        if (repairs_) restart_.run(error.context + advice);
+        std::fprintf(stderr, "asterias serve: %s%s\nThe directory of this node is %s\n",
+                     error.describe().c_str(), advice.c_str(), options_.data.c_str());
         ::_exit(kRefused);
     }
     // A node tries its peer port before it reads its directory, and the codes of both overlap.
@@ -289,6 +316,8 @@ private:
     }
 
     const ConfigOptions& given_;
+    const Restart& restart_;
+    std::atomic<bool> repairs_ = false;        // the setting, for the threads of the engine
     const config::Settings options_;           // of the start
     config::Loaded running_;                   // what is live is newer
     const std::shared_ptr<runtime::Tls> tls_;  // null without tls-cert
@@ -333,6 +362,7 @@ static int serve_once(const ConfigOptions& given) {
     pthread_sigmask(SIG_BLOCK, &stops, nullptr);
     // Whoever read the log is gone: that must not end a node.
     ::signal(SIGPIPE, SIG_IGN);
+    const Restart restart;
     const config::Loaded loaded = configure(given);
     if (!loaded.problems.empty()) return tell_problems("serve", loaded);
     const config::Settings& options = loaded.settings;
@@ -369,8 +399,8 @@ static int serve_once(const ConfigOptions& given) {
         return kUsage;
     }
     tell_fewer_clients(options, limits, log);
-    auto server = std::make_unique<Server>(given, loaded, limits, *tls, runtime_options.peers,
-                                           **runtime, registry, log);
+    auto server = std::make_unique<Server>(given, restart, loaded, limits, *tls,
+                                           runtime_options.peers, **runtime, registry, log);
     if (auto armed = (*runtime)->on_signal([&server](int signal) { server->on_signal(signal); });
         !armed) {
         std::fprintf(stderr, "asterias serve: %s\n", armed.error().describe().c_str());
@@ -382,6 +412,12 @@ static int serve_once(const ConfigOptions& given) {
     const int result = server->result();
     if (server->closed()) {
         server.reset();
+        if (result == kRenew) {
+            restart.run("");
+            log.error(
+                "the program cannot be executed again. Start the node to continue the repair");
+            return kFailed;
+        }
         log.info(result == kAgain ? "joined, and starting with the settings of the cluster"
                                   : "stopped");
         return result;

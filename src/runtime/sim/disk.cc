@@ -534,6 +534,27 @@ port::Task<Result<void>> SimDisk::remove(std::string path) {
 
 port::Task<Result<void>> SimDisk::rename(std::string from, std::string to) {
     co_await port::sleep(shard_, draw(faults_.write_latency));
+    if (image_.directories_.contains(from)) {
+        // Like the creation of a directory, this is durable at once.
+        const auto move = [&](std::string& path) {
+            if (path == from || path.starts_with(from + "/")) path.replace(0, from.size(), to);
+        };
+        for (auto* names : {&image_.names_, &image_.durable_names_})
+            for (auto old = std::exchange(*names, {}); !old.empty();) {
+                auto entry = old.extract(old.begin());
+                move(entry.key());
+                names->insert(std::move(entry));
+            }
+        for (std::string path : std::exchange(image_.directories_, {})) {
+            move(path);
+            image_.directories_.insert(std::move(path));
+        }
+        for (auto& op : image_.unsynced_ops_) {
+            move(op.from);
+            move(op.to);
+        }
+        co_return Result<void>();
+    }
     auto found = image_.names_.find(from);
     if (found == image_.names_.end()) co_return fail(Errc::NotFound, from);
     image_.change({DiskImage::DirectoryOp::Kind::Rename, from, to, found->second});

@@ -31,8 +31,9 @@ ClusterServices::ClusterServices(ClusterAccess& access, IdentityStore& identity,
       roster_(access, surveyor_, balance_, log),
       replacer_(access, identity, roster_, log),
       replicas_(access, surveyor_, log),
+      repairs_({access, identity, surveyor_, replicas_, replacer_, balance_}, calls, registry, log),
       keyspaces_(access, replicas_, log),
-      diagnoser_(access, surveyor_, balancer_, balance_, clocks_.clocks()),
+      diagnoser_(access, surveyor_, balancer_, balance_, clocks_.clocks(), repairs_),
       trust_(access, log) {
     add_calls(calls);
 }
@@ -63,6 +64,7 @@ void ClusterServices::start() {
     scope.spawn("node.gossip", gossip_.run());
     scope.spawn("node.surveyor", surveyor_.run());
     scope.spawn("node.balancer", balancer_.run());
+    repairs_.start();
     scope.spawn("node.clock_watch", clocks_.run());
     if (options.keyring) scope.spawn("node.authority", trust_.fetch_authority());
     scope.spawn("node.own_entry",

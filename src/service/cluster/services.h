@@ -10,6 +10,7 @@
 #include "service/cluster/keyspaces/keyspace_changer.h"
 #include "service/cluster/keyspaces/mover.h"
 #include "service/cluster/membership/replacer.h"
+#include "service/cluster/repair/repairs.h"
 #include "service/cluster/trust/trust_keeper.h"
 
 namespace asterias::node {
@@ -27,6 +28,7 @@ public:
     ClusterAccess& access() { return access_; }
     Roster& roster() { return roster_; }
     ReplicaChanger& replicas() { return replicas_; }
+    Repairs& repairs() { return repairs_; }
     KeyspaceChanger& keyspaces() { return keyspaces_; }
     Diagnoser& diagnoser() { return diagnoser_; }
     TrustKeeper& trust() { return trust_; }
@@ -48,6 +50,7 @@ private:
     Roster roster_;
     Replacer replacer_;
     ReplicaChanger replicas_;
+    Repairs repairs_;
     KeyspaceChanger keyspaces_;
     Diagnoser diagnoser_;
     TrustKeeper trust_;

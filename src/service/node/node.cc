@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "port/engine_owner.h"
+#include "service/cluster/repair/renewal.h"
 #include "service/cluster/services.h"
 #include "service/node/shard/reshard.h"
 #include "wire/reader.h"
@@ -41,6 +42,7 @@ Node::Node(std::vector<port::Shard*> shards, Options options, EngineFactory engi
       cluster_(std::make_unique<ClusterServices>(access_, identity_, options_.balance, calls_,
                                                  registry, log_)),
       steps_changed_(*shards_[0]) {
+    cluster_->repairs().tune(options_.repair);
     calls_.add(kCursor, std::bind_front(&Node::answer_cursor, this));
 }
 
@@ -65,6 +67,10 @@ port::Task<Result<catalogue::ClusterSettings>> Node::enter() {
     if (auto probe = shards_[0]->net().listen(options_.peer_address, [](const auto&) {}); !probe)
         co_return std::unexpected(probe.error());
     if (auto known = co_await bootstrap_.run(); !known) co_return std::unexpected(known.error());
+    if (auto whole = co_await renew_if_damaged(access_, identity_, options_,
+                                               static_cast<uint32_t>(shards_.size()), log_);
+        !whole)
+        co_return std::unexpected(whole.error());
     const auto known = catalogue_in(identity());
     if (!known) co_return std::unexpected(known.error());
     co_return known->settings;

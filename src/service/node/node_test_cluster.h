@@ -108,6 +108,8 @@ public:
     uint64_t compact_entries = 1000;
     NodeId replace;
     BalanceOptions balance{.mode = "off"};
+    RepairOptions repair{.mode = "off", .scrub_interval = {}};
+    std::string damage;
     std::string zone;
     uint64_t segment_bytes = 4 * 1024 * 1024;
     Duration read_delay{};                // of their engines; 0: the usual
@@ -125,6 +127,8 @@ public:
             options.door_address = {"n" + std::to_string(i), 8};
             if (i > 0 && join) options.join = {"n0", 7};
             options.balance = balance;
+            options.repair = repair;
+            options.damage = damage;
             options.zone = zone;
             options.knows = knows;
             options.replace = replace;

@@ -5,6 +5,7 @@
 #include "service/cluster/calls.h"
 #include "service/cluster/membership/leader_change.h"
 #include "service/cluster/membership/replica_change.h"
+#include "service/cluster/repair/ledger.h"
 
 namespace asterias::node {
 namespace {
@@ -182,7 +183,11 @@ void Balancer::add_pace(ClusterView& seen) {
     view.spread_leaders = view.spread_copies && now >= leads_held_until_;
     for (auto* until : {&refused_until_, &resting_until_})
         std::erase_if(*until, [now](const auto& entry) { return entry.second <= now; });
+    const Ledger ledger = ledger_of(*seen.catalogue);
     for (placement::Group& group : view.groups) {
+        // A repair brings the copy back to its node, where it also replaces a stopped one.
+        for (const placement::Node& node : view.nodes)
+            group.refused |= node.up() && node.active && ledger.open_repair(group.id, node.id);
         group.refused |= refused_until_.contains(group.id);
         group.resting = resting_until_.contains(group.id);
     }

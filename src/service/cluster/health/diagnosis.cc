@@ -1,7 +1,10 @@
 #include "service/cluster/health/diagnosis.h"
 
+#include <algorithm>
+
 #include "service/cluster/calls.h"
 #include "service/cluster/health/causes.h"
+#include "service/cluster/repair/repairs.h"
 
 namespace asterias::node {
 namespace {
@@ -41,6 +44,7 @@ port::Task<std::vector<Finding>> Diagnoser::own_findings(std::string keyspace) {
             finding.node = access_.self();
             found.push_back(std::move(finding));
         }
+    std::ranges::move(co_await repairs_.findings(), std::back_inserter(found));
     if (!keyspace.empty())
         std::erase_if(found, [&](const Finding& f) { return f.group && f.keyspace != keyspace; });
     co_return found;

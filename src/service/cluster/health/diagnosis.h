@@ -6,16 +6,19 @@
 
 namespace asterias::node {
 
+class Repairs;
+
 class Diagnoser {
 public:
     // The referenced objects outlive this one.
     Diagnoser(ClusterAccess& access, Surveyor& surveyor, const Balancer& balancer,
-              const BalanceOptions& options, const Clocks& clocks)
+              const BalanceOptions& options, const Clocks& clocks, Repairs& repairs)
         : access_(access),
           surveyor_(surveyor),
           balancer_(balancer),
           options_(options),
-          clocks_(clocks) {}
+          clocks_(clocks),
+          repairs_(repairs) {}
 
     // The certificate that the Redis port presents from now on.
     void set_certificate(Certificate certificate) { certificate_ = std::move(certificate); }
@@ -35,6 +38,7 @@ private:
     const Balancer& balancer_;
     const BalanceOptions& options_;
     const Clocks& clocks_;
+    Repairs& repairs_;
     Certificate certificate_;
     std::vector<Source> sources_;
 };

@@ -4,6 +4,7 @@
 
 #include "service/cluster/balancer/balancer.h"
 #include "service/cluster/membership/node_list.h"
+#include "service/cluster/repair/ledger.h"
 #include "service/node/identity/keyspaces.h"
 
 namespace asterias::node {
@@ -164,8 +165,9 @@ port::Task<Result<void>> Roster::vacate(NodeId node) {
                                "the leader of " + g.name + " still hears node " + to_string(node));
     }
     if (is_empty(seen.view, node)) co_return Result<void>{};
-    // Without the balancer, no copies would be made in their place.
-    if (!held.empty() && (!options_.repairs() || !check_changeable(*seen.catalogue)))
+    // Without the balancer or a repair, no copies would be made in their place.
+    const bool refills = options_.repairs() || ledger_of(*seen.catalogue).open_renewal(node);
+    if (!held.empty() && (!refills || !check_changeable(*seen.catalogue)))
         co_return fail(Errc::Conflict,
                        "node " + to_string(node) + " still holds a copy of " + held +
                            ". First remove each of these copies: asterias replica remove "

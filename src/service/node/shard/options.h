@@ -22,6 +22,15 @@ struct BalanceOptions {
     bool spreads() const { return mode == "on"; }
 };
 
+// These, too, may change while the node runs.
+struct RepairOptions {
+    std::string mode = "on";                       // or "off": faults are only reported
+    Duration wait = seconds(30);                   // of a damaged directory, for healthy peers
+    Duration scrub_interval = seconds(24 * 3600);  // between two passes, or 0 for no scrub
+    uint64_t scrub_rate = 8 * 1024 * 1024;         // bytes per second, or 0 for no limit
+    bool repairs() const { return mode != "off"; }
+};
+
 struct Options {
     std::string directory;
     port::Address peer_address;  // where other nodes reach this one
@@ -34,6 +43,8 @@ struct Options {
     port::Keyring* keyring = nullptr;    // outlives the node; without one, no cluster can be secure
     kv::Level knows = kv::kNewestLevel;  // tests lower it to play an earlier version
     BalanceOptions balance;
+    RepairOptions repair;
+    std::string damage;  // that the last start found in the journal or the engine, or empty
     Duration tick = milliseconds(20);
     Duration election_timeout_min = milliseconds(600);
     Duration election_timeout_max = milliseconds(900);

@@ -165,7 +165,8 @@ void Applier::apply_committed() {
     try {
         // A poisonous entry stops this group, not the node.
         CheckTrap trap;
-        while (!to_apply_.empty() && slice_.entries < kSliceEntries && slice_.bytes < kSliceBytes) {
+        while (!to_apply_.empty() && slice_.entries < kSliceEntries && slice_.bytes < kSliceBytes &&
+               !is_held()) {
             const wire::Entry& entry = to_apply_.front();
             if (quarantine_.holds(entry.index)) return;
             apply_entry(entry);

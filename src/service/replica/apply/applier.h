@@ -45,8 +45,15 @@ public:
     void apply_committed();
     // While the engine stalls the next tick is soon enough.
     bool wants_turn() const {
-        return !to_apply_.empty() && !engine_stalled_ && !is_ahead_of_engine() && !still_to_come();
+        return !to_apply_.empty() && !engine_stalled_ && !is_ahead_of_engine() &&
+               !still_to_come() && !is_held();
     }
+    // Until that time nothing is applied behind the returned index, which is `at_least` or later.
+    LogIndex hold(LogIndex at_least, Instant until) {
+        held_until_ = until;
+        return held_at_ = std::max(at_least, applied_.index);
+    }
+    void release() { held_until_ = {}; }
     // These return true if the engine has all that was applied, and background work may begin.
     // `needs_all`: some of that work is due.
     bool tick(bool needs_all);
@@ -89,6 +96,9 @@ private:
     void apply_entry(const wire::Entry& entry);
     void apply_effects(const wire::Entry& entry);
     bool still_to_come() const;
+    bool is_held() const {
+        return held_until_ != Instant() && applied_.index >= held_at_ && group_.now() < held_until_;
+    }
     size_t window_bytes() const;
     bool has_unwritten() const { return unwritten_.through || !indexes_.empty(); }
     bool is_ahead_of_engine() const;
@@ -133,6 +143,8 @@ private:
     std::deque<std::pair<port::EngineSeq, LogIndex>> flushing_;
     LogIndex durable_applied_;
     bool installing_ = false;
+    LogIndex held_at_;
+    Instant held_until_;
     Quarantine quarantine_{group_};
     Counter& applied_count_ =
         group_.counter("asterias_group_applied_entries_total", "Log entries applied on this node.");

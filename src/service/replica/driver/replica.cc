@@ -147,6 +147,28 @@ void Replica::write_to_engine() {
     if (!group_->stopped() && !applier_->is_installing()) (void)applier_->write_to_engine();
 }
 
+LogIndex Replica::hold(LogIndex at_least, Instant until) {
+    group_->wake();  // it may have been held at an earlier index
+    return applier_->hold(at_least, until);
+}
+
+std::shared_ptr<port::EngineSnapshot> Replica::view_at(LogIndex index) {
+    if (group_->stopped() || applier_->is_installing() || applier_->applied().index != index)
+        return nullptr;
+    if (in_engine() != index) (void)applier_->catch_up();
+    if (in_engine() != index) return nullptr;
+    return group_->parts.engine.snapshot();
+}
+
+void Replica::release() {
+    applier_->release();
+    group_->wake();
+}
+
+void Replica::note_damage(const Error& error) {
+    group_->note_damage("the engine cannot read its keys", error);
+}
+
 void Replica::drain() {
     while (group_->core->has_output() && !group_->stopped()) {
         raft::Output out = group_->core->take_output();
@@ -184,6 +206,7 @@ void Replica::note_role(const raft::RoleChange& change) {
         outgoing_->end("this node lost its leadership");
     }
     group_->leading = change.role == raft::Role::Leader;
+    applier_->release();
     evaluator_->removals().reset();
     group_->term_seen = change.term;
     group_->parts.host.on_leader(group_->id(), change.leader, group_->term_seen);

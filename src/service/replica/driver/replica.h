@@ -105,6 +105,14 @@ public:
     void open_first_election();
     // Writes what is applied to the engine now, not at the next tick.
     void write_to_engine();
+    // For a comparison with the other copies. hold() applies nothing behind the returned index,
+    // which is `at_least` or later, until that time, release(), or a change of role. view_at() is
+    // null unless the engine has exactly the entries up to `index`; ask again.
+    LogIndex hold(LogIndex at_least, Instant until);
+    std::shared_ptr<port::EngineSnapshot> view_at(LogIndex index);
+    void release();
+    // A reader outside the replica has found its state unreadable.
+    void note_damage(const Error& error);
     // At least every 20 ms: time for the core, writes that the engine refused, expiry.
     void tick();
     // Everything staged in batches up to `through` is durable.

@@ -1,0 +1,179 @@
+// asterias verify: compares the copies of keyspaces now, and repairs those that are faulty.
+#include <algorithm>
+#include <cstdio>
+
+#include "app/admin/invocation.h"
+#include "client/console/json_output.h"
+#include "client/console/text.h"
+#include "service/cluster/services.h"
+
+namespace asterias::app {
+namespace {
+
+using admin::Verification;
+using admin::VerifiedKeyspace;
+
+constexpr int kVerifyStartsMax = 4;
+constexpr uint64_t kProgressBytes = 16 * 1024 * 1024;  // between two lines about one keyspace
+
+AdminReply answer_verify_start(const AdminTarget& target, const Arguments& arguments) {
+    node::VerifyOrder order{arguments.text("keyspace"), arguments.flag("report_only")};
+    const auto rate = arguments.number("rate");
+    if (!rate) co_return std::unexpected(rate.error());
+    if (arguments.has("rate")) order.rate = *rate;
+    co_return json_or_error(target.cluster.repairs().verifier().start(std::move(order)));
+}
+
+AdminReply answer_verify_progress(const AdminTarget& target, const Arguments& arguments) {
+    const auto id = arguments.number("id");
+    if (!id) co_return std::unexpected(id.error());
+    co_return to_json(co_await target.cluster.repairs().verifier().progress(*id));
+}
+
+// ------------------------------------------------------------------------------- command line
+
+std::string amount_of(const VerifiedKeyspace& k) {
+    return count_text(k.records, "record") + ", " + size_text(k.bytes);
+}
+
+std::string result_of(const VerifiedKeyspace& k) {
+    if (k.state == VerifiedKeyspace::kMended) return "mended: " + k.what + ", and was made anew";
+    if (k.state != VerifiedKeyspace::kEqual) return k.state + ": " + k.what;
+    return (k.sound.size() == 1 ? "the only copy is readable"
+                                : std::to_string(k.sound.size()) + " copies are equal") +
+           " (" + amount_of(k) + ")";
+}
+
+void print_verify_start(const json::Value& reply, const Arguments&) {
+    const auto started = admin::from_json<Verification>(reply);
+    std::printf(
+        "Node %s runs the verification. To follow it, ask that node: asterias verify --id %s\n",
+        std::to_string(started.node).c_str(), std::to_string(started.id).c_str());
+}
+
+class VerifyRun {
+public:
+    explicit VerifyRun(Invocation& call) : call_(call) {}
+
+    // Returns the exit code.
+    int run() {
+        if (const auto learnt = call_.learn_nodes(); !learnt) return learnt.error();
+        Arguments query{{{"id", call_.arguments.text("id")}}};
+        // A node forgets its verification if it starts again, as it does to renew its directory.
+        for (int starts = 0; starts < kVerifyStartsMax; ++starts) {
+            if (!call_.arguments.has("id")) {
+                const auto id = start();
+                if (!id) return id.error();
+                query.values["id"] = std::to_string(*id);
+            }
+            const Invocation::Pace pace{.pause = milliseconds(100),
+                                        .endless = call_.arguments.number("timeout") == 0u};
+            const auto ended = call_.follow(query, pace, std::bind_front(&VerifyRun::judge, this));
+            if (!ended)
+                return call_.caller.fail(ended.error().exit_code,
+                                         ended.error().why +
+                                             ". To go on waiting, run asterias verify --id " +
+                                             query.text("id") + " --node " + runs_at_);
+            if (*ended != kLost) return *ended;
+            if (call_.arguments.has("id")) break;
+            call_.caller.tell("the node that ran the verification has stopped; starting it again");
+        }
+        return call_.caller.fail(
+            kFailed, call_.address().describe() +
+                         " does not know this verification. Run asterias verify to start one");
+    }
+
+private:
+    static constexpr int kLost = -1;
+
+    std::expected<uint64_t, int> start() {
+        Arguments order{{{"op", "start"}}};
+        for (const char* name : {"keyspace", "report_only", "rate"})
+            order.values[name] = call_.arguments.text(name);
+        const auto answer = call_.submit(order);
+        if (!answer) return std::unexpected(unreachable(answer.error(), call_.caller));
+        if (answer->code != 200) return std::unexpected(failed(*answer, call_.caller));
+        runs_at_ = call_.address().describe();
+        return admin::from_text<Verification>(answer->body).id;
+    }
+
+    std::optional<int> judge(const json::Value& reply) {
+        const auto seen = admin::from_json<Verification>(reply);
+        if (!seen.id) return kLost;
+        for (const VerifiedKeyspace& k : seen.keyspaces)
+            show(k);
+        if (!seen.done) return std::nullopt;
+        if (call_.caller.json) print_json(to_json(seen));
+        return std::ranges::all_of(seen.keyspaces, &VerifiedKeyspace::is_well) ? kDone
+                                                                               : kCheckFailed;
+    }
+
+    void show(const VerifiedKeyspace& k) {
+        VerifiedKeyspace& shown = shown_[k.keyspace];
+        const bool is_new = shown.state != k.state;
+        if (k.state == VerifiedKeyspace::kComparing) {
+            if (k.bytes == 0 || (!is_new && k.bytes < shown.bytes + kProgressBytes)) return;
+            call_.caller.tell(k.keyspace + ": comparing, " + amount_of(k) + " so far");
+        } else if (is_new && k.state == VerifiedKeyspace::kMending) {
+            call_.caller.tell(k.keyspace + ": " + k.what + "; making it anew");
+        } else if (is_new && k.is_final() && !call_.caller.json) {
+            std::printf("%s: %s\n", k.keyspace.c_str(), result_of(k).c_str());
+            std::fflush(stdout);
+        }
+        shown = k;
+    }
+
+    Invocation& call_;
+    std::string runs_at_ = call_.address().describe();
+    std::map<std::string, VerifiedKeyspace> shown_;
+};
+
+int run_verify(Invocation& call) { return VerifyRun(call).run(); }
+
+// ------------------------------------------------------------------------------- the row
+
+std::vector<Parameter> verify_parameters(bool local) {
+    return {{.name = "keyspace",
+             .help = "Name of the keyspace: `default`, `system`, or another one; by default, all",
+             .position = "KEYSPACE",
+             .local = local},
+            {.name = "report_only",
+             .type = Parameter::Type::Flag,
+             .help = "Report faulty copies, and do not repair them",
+             .local = local},
+            {.name = "rate",
+             .type = Parameter::Type::Size,
+             .help = "Bytes per second that each copy reads, or 0 for no limit; by default, the "
+                     "setting scrub-rate",
+             .local = local}};
+}
+
+}  // namespace
+
+AdminCommand verify_command() {
+    std::vector<Parameter> to_follow = verify_parameters(true);
+    to_follow.push_back({.name = "id",
+                         .type = Parameter::Type::Number,
+                         .help = "Follow the verification with this id, and start none"});
+    to_follow.push_back(
+        timeout_parameter("0", "Seconds to wait, or 0 for no limit; the verification continues"));
+    return {.name = "verify",
+            .help = "Compare the copies of keyspaces now, and make faulty ones anew",
+            .footer =
+                "A copy is made anew only if a majority of the copies is healthy and equal.\n"
+                "Exit code 0 if all copies are equal in the end. Exit code 4 if a copy is still\n"
+                "faulty, or could not be compared.\n"
+                "Example: asterias verify orders --report-only",
+            .operations = {{.parameters = std::move(to_follow),
+                            .handler = answer_verify_progress,
+                            .run = run_verify},
+                           {.name = "start",
+                            .help = "Start a verification, and do not wait for it",
+                            .footer = "Example: asterias verify start orders",
+                            .changes = true,
+                            .parameters = verify_parameters(false),
+                            .handler = answer_verify_start,
+                            .print = print_verify_start}}};
+}
+
+}  // namespace asterias::app

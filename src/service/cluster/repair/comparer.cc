@@ -1,0 +1,244 @@
+#include "service/cluster/repair/comparer.h"
+
+#include <algorithm>
+
+#include "service/cluster/calls.h"
+#include "service/cluster/repair/copy_reader.h"
+
+namespace asterias::node {
+namespace {
+
+using Found = ComparedCopy::State;
+
+constexpr uint64_t kSliceBytesLeast = 16 * 1024;
+constexpr Duration kLookTime = seconds(1), kFreezeTime = milliseconds(2500);
+constexpr Duration kReadTime = seconds(60);
+constexpr int kFailuresMax = 3;   // of a copy in one slice, before the others go on without it
+constexpr int kAttemptsMax = 40;  // for one slice
+constexpr Duration kAttemptPause = milliseconds(250);
+
+Duration time_for(ScrubRequest::Step step) {
+    if (step == ScrubRequest::Step::Freeze) return kFreezeTime;
+    const bool reads = step == ScrubRequest::Step::Digest || step == ScrubRequest::Step::Keep;
+    return reads ? kReadTime : kLookTime;
+}
+
+std::vector<NodeId> nodes_where(const Comparison& comparison, const auto& fits) {
+    std::vector<NodeId> nodes;
+    for (const ComparedCopy& copy : comparison.copies)
+        if (fits(copy)) nodes.push_back(copy.node);
+    return nodes;
+}
+
+void leave_out(ComparedCopy& copy, const Error& why) {
+    copy.state = Found::Absent;
+    copy.why = short_reason(why.context);
+}
+
+void take_health(ComparedCopy& copy, const ScrubReply& reply) {
+    copy.repairs = reply.repairs;
+    if (reply.health == ScrubReply::Health::Well || copy.state == Found::Unreadable) return;
+    copy.state = reply.health == ScrubReply::Health::Damaged ? Found::Damaged : Found::Unreadable;
+    copy.why = short_reason(reply.why);
+}
+
+// Returns the first error of a copy that is still needed.
+Result<void> count_failures(Comparison& comparison,
+                            const std::map<NodeId, Result<ScrubReply>>& replies,
+                            std::map<NodeId, int>& failures) {
+    Result<void> first;
+    for (const auto& [node, reply] : replies) {
+        if (reply) continue;
+        if (reply.error().code != Errc::Limit && ++failures[node] >= kFailuresMax)
+            leave_out(*comparison.on(node), reply.error());
+        else if (first)
+            first =
+                fail(Errc::Unavailable, "node " + to_string(node) + ": " + reply.error().context);
+    }
+    return first;
+}
+
+}  // namespace
+
+Comparer::Comparer(ClusterAccess& access, ReplicaChanger& replicas, Registry& registry)
+    : access_(access),
+      replicas_(replicas),
+      comparisons_(registry.counter("asterias_scrub_comparisons_total",
+                                    "Comparisons of the copies of a keyspace that this node ran.")),
+      differences_(registry.counter("asterias_scrub_differences_total",
+                                    "Of these, the comparisons that found copies that differ.")) {}
+
+port::Task<Result<admin::GroupMembers>> Comparer::members_of(GroupId group) {
+    const std::string name = keyspace_name(*access_.catalogue(), group);
+    if (name.empty()) co_return fail(Errc::NotFound, "the keyspace was dropped");
+    auto members = co_await replicas_.members(name);
+    if (members && members->group != group.value)
+        co_return fail(Errc::NotFound, "the keyspace was dropped");
+    co_return members;
+}
+
+port::Task<Result<Comparison>> Comparer::compare(GroupId group, ComparePlan plan) {
+    const auto members = co_await members_of(group);
+    if (!members) co_return std::unexpected(members.error());
+    Comparison found = comparison_of(*members);
+    if (plan.damaged && !found.on(plan.damaged)) co_return found;
+    if (plan.damaged) found.on(plan.damaged)->state = Found::Unreadable;
+    const uint64_t slice_bytes =
+        plan.rate ? std::clamp(plan.rate / 2, kSliceBytesLeast, kSliceBytesMax) : kSliceBytesMax;
+    ScrubRequest request{.cluster = access_.identity().founding.cluster,
+                         .group = group,
+                         .replica = {},
+                         .slice = {{}, slice_bytes},
+                         .notes_damage = plan.notes_damage};
+    const auto asked = nodes_where(found, [](const auto& c) { return !c.is_faulty(); });
+    const Replies looks = co_await ask(found, asked, request);
+    for (const auto& [node, reply] : looks)
+        if (!reply) leave_out(*found.on(node), reply.error());
+    while (!plan.needs_quorum || found.check_quorum()) {
+        const Instant began = access_.now();
+        const auto digests = co_await agreed_digests(found, request);
+        if (!digests) co_return std::unexpected(digests.error());
+        if (digests->empty()) break;
+        const auto right = judge_slice(found, *digests, request.slice);
+        if (!right) break;
+        found.records += right->records;
+        found.bytes += right->bytes;
+        if (plan.progress) plan.progress(found);
+        if (right->next.empty()) break;
+        if (right->next <= request.slice.from)
+            co_return fail(Errc::Unavailable, "a node named an impossible end of a slice");
+        request.slice.from = right->next;
+        co_await access_.pause(began + time_at_rate(right->bytes, plan.rate) - access_.now());
+    }
+    comparisons_.add();
+    if (!found.nodes(Found::Differs).empty() || !found.nodes(Found::Disputed).empty())
+        differences_.add();
+    co_return found;
+}
+
+port::Task<Result<Digests>> Comparer::agreed_digests(Comparison& comparison, ScrubRequest request) {
+    std::map<NodeId, int> failures;
+    Digests before;
+    std::string trouble = "the copies keep changing their answers";
+    for (int attempt = 0; attempt < kAttemptsMax; ++attempt) {
+        if (access_.closing()) co_return fail(Errc::Closed, "this node is stopping");
+        request.token = access_.shard().entropy().next();
+        auto digests = co_await take_digests(comparison, request, failures);
+        if (digests && (are_equal(*digests) || split_alike(before, *digests))) co_return digests;
+        if (digests) {
+            before = std::move(*digests);
+            continue;
+        }
+        trouble = digests.error().context;
+        // Copies that are still held go on. The pause is drawn, because two comparisons may meet.
+        request.step = ScrubRequest::Step::Release;
+        co_await ask(comparison,
+                     nodes_where(comparison,
+                                 [&](const ComparedCopy& c) {
+                                     return c.is_read() || c.node == comparison.leader;
+                                 }),
+                     request);
+        co_await access_.pause(kAttemptPause * static_cast<int64_t>(request.token % 64 + 1) / 64);
+        if (auto led = co_await follow_leader(comparison); !led)
+            co_return std::unexpected(led.error());
+    }
+    co_return fail(Errc::Unavailable, "the copies met at no log position: " + trouble);
+}
+
+port::Task<Result<void>> Comparer::follow_leader(Comparison& comparison) {
+    const auto members = co_await members_of(comparison.group);
+    if (!members) co_return std::unexpected(members.error());
+    comparison.leader = NodeId(members->leader);
+    const ComparedCopy* copy = comparison.on(comparison.leader);
+    const auto* member = members->on(members->leader);
+    if (!copy || !member || copy->replica.value != member->replica)
+        co_return fail(Errc::Unavailable, "the members of the keyspace have changed");
+    co_return Result<void>{};
+}
+
+// The followers stop first. The leader is ahead of them or soon will be, so all can reach the
+// position at which it takes its view.
+port::Task<Result<Digests>> Comparer::take_digests(Comparison& comparison, ScrubRequest request,
+                                                   std::map<NodeId, int>& failures) {
+    const NodeId leader = comparison.leader;
+    if (std::ranges::none_of(comparison.copies, &ComparedCopy::is_read)) co_return Digests{};
+    request.step = ScrubRequest::Step::Hold;
+    const auto followers = nodes_where(
+        comparison, [leader](const ComparedCopy& c) { return c.is_read() && c.node != leader; });
+    const Replies held = co_await ask(comparison, followers, request);
+    if (auto all = count_failures(comparison, held, failures); !all)
+        co_return std::unexpected(all.error());
+    for (const auto& [node, reply] : held)
+        if (reply) request.index = std::max(request.index, reply->index);
+
+    request.step = ScrubRequest::Step::Freeze;
+    const Replies frozen = co_await ask(comparison, std::vector(1, leader), request);
+    const Result<ScrubReply>& position = frozen.at(leader);
+    if (!position || !position->index)
+        co_return fail(Errc::Unavailable, "the leader named no log position" +
+                                              (position ? "" : ": " + position.error().context));
+    request.index = position->index;
+
+    request.step = ScrubRequest::Step::Digest;
+    const Replies read = co_await ask(
+        comparison, nodes_where(comparison, std::mem_fn(&ComparedCopy::is_read)), request);
+    if (!read.contains(leader)) {
+        request.step = ScrubRequest::Step::Release;
+        co_await ask(comparison, std::vector(1, leader), request);
+    }
+    if (auto all = count_failures(comparison, read, failures); !all)
+        co_return std::unexpected(all.error());
+    Digests digests;
+    for (const auto& [node, reply] : read)
+        if (reply && comparison.on(node)->is_read()) digests[node] = reply->digest;
+    co_return digests;
+}
+
+port::Task<Comparer::Replies> Comparer::ask(Comparison& comparison, std::vector<NodeId> nodes,
+                                            ScrubRequest request) {
+    Replies replies;
+    port::Signal changed(access_.shard());
+    size_t left = nodes.size();
+    for (const NodeId node : nodes) {
+        const ComparedCopy* copy = comparison.on(node);
+        request.replica = copy ? copy->replica : ReplicaId();
+        access_.scope().spawn("node.compare",
+                              ask_one(node, request, &replies[node], &left, &changed));
+    }
+    while (left > 0)
+        co_await changed.wait();
+    for (const auto& [node, reply] : replies)
+        if (ComparedCopy* copy = comparison.on(node); copy && reply) take_health(*copy, *reply);
+    co_return replies;
+}
+
+port::Task<> Comparer::ask_one(NodeId node, ScrubRequest request, Result<ScrubReply>* reply,
+                               size_t* left, port::Signal* changed) {
+    const auto member = member_named(*access_.catalogue(), node);
+    Result<Bytes> answer = fail(Errc::Unavailable, "the node was removed");
+    if (member)
+        answer = co_await access_.call(*member, kScrub, encode(request), time_for(request.step));
+    *reply = answer ? decode_scrub_reply(*answer) : std::unexpected(answer.error());
+    --*left;
+    changed->notify();
+}
+
+port::Task<Result<void>> Comparer::keep_differing(GroupId group, ComparedCopy copy) {
+    Comparison one{group, {}, {copy}};
+    for (size_t i = 0; i < copy.differing.size(); ++i) {
+        const ScrubRequest request{.step = ScrubRequest::Step::Keep,
+                                   .cluster = access_.identity().founding.cluster,
+                                   .group = group,
+                                   .replica = copy.replica,
+                                   .index = LogIndex(i),
+                                   .slice = copy.differing[i]};
+        const Replies kept = co_await ask(one, std::vector(1, copy.node), request);
+        if (const auto& reply = kept.at(copy.node); !reply)
+            co_return fail(Errc::Unavailable, "node " + to_string(copy.node) +
+                                                  " could not set the differing records aside: " +
+                                                  short_reason(reply.error().context));
+    }
+    co_return Result<void>{};
+}
+
+}  // namespace asterias::node

@@ -1,0 +1,232 @@
+#include "service/cluster/repair/copy_reader.h"
+
+#include "service/cluster/home_shard.h"
+#include "service/cluster/repair/verdict.h"
+
+namespace asterias::node {
+namespace {
+
+using ScrubStep = ScrubRequest::Step;
+using CopyHealth = ScrubReply::Health;
+
+// For a copy to apply the entries up to a log position.
+constexpr Duration kReachTime = seconds(2);
+constexpr Duration kFirstLook = microseconds(200), kLastLook = milliseconds(10);
+
+struct Stop {
+    ScrubReply reply;
+    std::shared_ptr<port::EngineSnapshot> view{};
+};
+
+ScrubReply damaged_copy(std::string_view why) { return {CopyHealth::Damaged, short_reason(why)}; }
+
+// Errors: Unavailable, unless this node holds that replica.
+Result<ScrubReply> health_of(NodeShard& home, const ScrubRequest& request) {
+    const Error elsewhere{Errc::Unavailable, "the node does not hold this copy"};
+    if (home.context().closing || home.replicas().changing(request.group))
+        return std::unexpected(elsewhere);
+    if (const replica::Replica* held = home.replicas().find(request.group)) {
+        const replica::Status status = held->status();
+        if (status.removed || status.self != request.replica) return std::unexpected(elsewhere);
+        if (status.stopped) return damaged_copy(status.stopped_why);
+        return status.damage.empty() ? ScrubReply{} : damaged_copy(status.damage);
+    }
+    for (const replica::Status& unopened : home.status().groups)
+        if (unopened.group == request.group) return damaged_copy(unopened.stopped_why);
+    return std::unexpected(elsewhere);
+}
+
+port::Task<Result<Stop>> stop_at_position(NodeShard& home, ScrubRequest request) {
+    port::Clock& clock = home.shard().clock();
+    const Instant deadline = clock.now() + kReachTime;
+    std::optional<LogIndex> at;
+    for (Duration rest = kFirstLook;; rest = std::min(2 * rest, kLastLook)) {
+        auto health = health_of(home, request);
+        if (!health) co_return std::unexpected(health.error());
+        // A damaged leader still names the position for the others.
+        const bool names_position = request.step == ScrubStep::Freeze;
+        replica::Replica* const copy = home.replicas().find(request.group);
+        if (request.step == ScrubStep::Look || !copy || copy->status().stopped ||
+            (health->health != CopyHealth::Well && !names_position))
+            co_return Stop{std::move(*health)};
+        if (request.step == ScrubStep::Release) {
+            copy->release();
+            co_return Stop{std::move(*health)};
+        }
+        if (request.step == ScrubStep::Hold) {
+            if (copy->status().raft.role == raft::Role::Leader)
+                co_return fail(Errc::Unavailable, "the leader has changed");
+            health->index = copy->hold({}, clock.now() + kHoldTime);
+            co_return Stop{std::move(*health)};
+        }
+        if (!at) at = copy->hold(request.index, deadline);
+        health->index = *at;
+        const bool passed = copy->status().raft.applied > *at ||
+                            (request.step == ScrubStep::Digest && *at != request.index);
+        auto view = passed ? nullptr : copy->view_at(*at);
+        if (view || passed || clock.now() >= deadline) {
+            copy->release();
+            if (view) co_return Stop{std::move(*health), std::move(view)};
+            co_return fail(Errc::Unavailable, passed ? "it has passed the log position"
+                                                     : "it is behind the other copies");
+        }
+        co_await port::sleep(home.shard(), rest);
+    }
+}
+
+port::Task<bool> mark_damaged(NodeShard& home, ScrubRequest request, Error damage) {
+    const auto health = health_of(home, request);
+    replica::Replica* const copy = home.replicas().find(request.group);
+    if (health && copy) copy->note_damage(damage);
+    co_return health&& copy;
+}
+
+// A false alarm costs a good copy, so the view itself has to say where it stands.
+Result<replica::Digest> digest_at(port::EngineSnapshot& view, const ScrubRequest& request) {
+    const auto stored = TRY(view.get(replica::applied_key(request.group).view()));
+    const auto applied = stored ? replica::decode_applied(*stored) : replica::Applied{};
+    if (!applied || applied->index != request.index)
+        return fail(Errc::Unavailable, "its engine is at another log position");
+    return replica::digest_of(view, request.group, request.slice);
+}
+
+void append_hex(std::string& out, const Bytes& bytes) {
+    out += "0x";
+    for (const uint8_t byte : bytes.span())
+        out.append({"0123456789ABCDEF"[byte >> 4], "0123456789ABCDEF"[byte & 15]});
+}
+
+// One line for each record, as RocksDB's `ldb dump --hex` writes it.
+Result<Bytes> slice_as_text(port::EngineSnapshot& view, const ScrubRequest& request) {
+    std::string text;
+    TRY(replica::digest_of(view, request.group, request.slice, [&text](const auto& record) {
+        append_hex(text, record.key);
+        text += " ==> ";
+        append_hex(text, record.value);
+        text += '\n';
+    }));
+    return Bytes::copy(text);
+}
+
+// `access` outlives the task.
+template <typename T>
+port::Task<Result<T>> read_view(ClusterAccess& access, std::shared_ptr<port::EngineSnapshot> view,
+                                std::function<Result<T>(port::EngineSnapshot&)> read) {
+    const auto result = std::make_shared<Result<T>>();
+    port::Engine::Work work = [result, read = std::move(read)](port::EngineSnapshot& frozen) {
+        *result = read(frozen);
+    };
+    co_await access.engine().visit(access.shard(), std::move(view), std::move(work));
+    co_return std::move(*result);
+}
+
+}  // namespace
+
+Duration time_at_rate(uint64_t bytes, uint64_t rate) {
+    return rate ? microseconds(static_cast<int64_t>(bytes * 1'000'000 / rate)) : Duration();
+}
+
+CopyReader::CopyReader(ClusterAccess& access, const RepairOptions& options, Registry& registry)
+    : access_(access),
+      options_(options),
+      bytes_read_(registry.counter("asterias_scrub_read_bytes_total",
+                                   "Bytes that this node read to compare its copies.")) {}
+
+port::Task<Result<Bytes>> CopyReader::answer(Bytes payload) {
+    const auto request = decode_scrub_request(payload);
+    if (!request) co_return std::unexpected(request.error());
+    if (request->cluster != access_.identity().founding.cluster)
+        co_return fail(Errc::Unavailable, "a node of another cluster answers at its address");
+    auto reply = co_await serve(*request);
+    if (!reply) co_return std::unexpected(reply.error());
+    reply->repairs = options_.repairs();
+    co_return encode(*reply);
+}
+
+void CopyReader::forget_old() {
+    std::erase_if(visits_, [this](const auto& entry) {
+        return access_.closing() || entry.second.until <= access_.now();
+    });
+}
+
+port::Task<Result<ScrubReply>> CopyReader::serve(ScrubRequest request) {
+    forget_old();
+    const GroupId group = request.group;
+    if (request.step != ScrubStep::Look && request.step != ScrubStep::Keep) {
+        Visit& visit = visits_.try_emplace(group, Visit{request.token, {}}).first->second;
+        if (visit.token != request.token)
+            co_return fail(Errc::Limit, "another comparison holds the copy");
+        visit.until = access_.now() + kHoldTime;
+        if (request.step == ScrubStep::Digest && visit.view && visit.index == request.index) {
+            auto view = std::move(visit.view);
+            visits_.erase(group);
+            co_return co_await digest(request, std::move(view));
+        }
+    }
+    ScrubRequest at_home = request;
+    if (request.step == ScrubStep::Keep) at_home.step = ScrubStep::Look;
+    auto stop = co_await on_home_shard<Result<Stop>>(
+        access_.first(), group,
+        [at_home](NodeShard& home) { return stop_at_position(home, at_home); });
+    if (const auto it = visits_.find(group);
+        it != visits_.end() && it->second.token == request.token) {
+        if (stop && request.step == ScrubStep::Freeze && !access_.closing())
+            it->second = {request.token, access_.now() + kHoldTime, stop->reply.index, stop->view};
+        if (!stop || request.step == ScrubStep::Digest || request.step == ScrubStep::Release)
+            visits_.erase(it);
+    }
+    if (!stop) co_return std::unexpected(stop.error());
+    if (request.step == ScrubStep::Keep) co_return co_await keep(request);
+    if (request.step != ScrubStep::Digest || !stop->view) co_return std::move(stop->reply);
+    co_return co_await digest(request, std::move(stop->view));
+}
+
+port::Task<Result<ScrubReply>> CopyReader::digest(ScrubRequest request,
+                                                  std::shared_ptr<port::EngineSnapshot> view) {
+    auto made = co_await read_view<replica::Digest>(
+        access_, std::move(view),
+        [request](port::EngineSnapshot& frozen) { return digest_at(frozen, request); });
+    if (made) {
+        bytes_read_.add(made->bytes);
+        co_return ScrubReply{.index = request.index, .digest = std::move(*made)};
+    }
+    const Error error = made.error();
+    if (error.code != Errc::Corrupt) co_return fail(Errc::Unavailable, error.context);
+    if (request.notes_damage && !access_.closing())
+        co_await on_home_shard<bool>(
+            access_.first(), request.group,
+            [request, error](NodeShard& home) { return mark_damaged(home, request, error); });
+    co_return ScrubReply{CopyHealth::Unreadable, short_reason(error.describe())};
+}
+
+port::Task<Result<ScrubReply>> CopyReader::keep(ScrubRequest request) {
+    if (request.index.value >= kKeptSlicesMax)
+        co_return fail(Errc::InvalidArgument, "so many slices are not kept");
+    auto text = co_await read_view<Bytes>(
+        access_, access_.engine().snapshot(),
+        [request](port::EngineSnapshot& frozen) { return slice_as_text(frozen, request); });
+    if (!text) co_return std::unexpected(text.error());
+    const std::string name =
+        std::string(kDifferingPrefix) + to_string(request.group) + "." + to_string(request.index);
+    const auto stored = co_await port::replace_file(
+        access_.shard().disk(), access_.options().directory, name, std::move(*text));
+    if (!stored) co_return std::unexpected(stored.error());
+    co_return ScrubReply{};
+}
+
+port::Task<Result<void>> CopyReader::read_whole(GroupId group, uint64_t rate) {
+    for (replica::SliceBounds slice{{}, kSliceBytesMax}; !access_.closing();) {
+        const Instant began = access_.now();
+        auto next = co_await read_view<Bytes>(access_, access_.engine().snapshot(),
+                                              [group, slice](port::EngineSnapshot& frozen) {
+                                                  return read_through(frozen, group, slice);
+                                              });
+        if (!next) co_return std::unexpected(next.error());
+        if (next->empty()) co_return Result<void>{};
+        slice.from = std::move(*next);
+        co_await access_.pause(began + time_at_rate(slice.bytes, rate) - access_.now());
+    }
+    co_return fail(Errc::Closed, "this node is stopping");
+}
+
+}  // namespace asterias::node

@@ -1,0 +1,92 @@
+// service/cluster/repair/ledger.h: what the cluster remembers about repairs and the scrub, in the
+// section Scrub of the catalogue (docs/internals/formats/repair.md). A repair is stored before it
+// begins, so any leader of the system group can finish it. Threading: values.
+#pragma once
+
+#include "base/time.h"
+#include "core/catalogue/catalogue.h"
+#include "wire/admin/fields.h"
+
+namespace asterias::node {
+
+// A fault that comes back after so many repairs is not one of the copy.
+inline constexpr size_t kRepairsInADayMax = 3;
+inline constexpr Duration kRepairRemembered = seconds(24 * 3600);
+inline constexpr size_t kLedgerEntriesMax = 64;  // finished repairs, and as many doubts
+inline constexpr size_t kReasonBytesMax = 400;
+
+struct FaultyCopy {
+    GroupId group;
+    ReplicaId replica;
+    bool witness = false;
+    uint64_t voters = 0;             // that the group has after the repair
+    std::vector<ReplicaId> sound{};  // the voters that were found healthy
+    JSON_FIELDS(group, replica, witness, voters, sound)
+    bool operator==(const FaultyCopy&) const = default;
+};
+
+// One copy on `node` is made anew, or its whole directory.
+struct Repair {
+    NodeId node;
+    std::optional<uint64_t> life{};  // of a damaged directory
+    int64_t at_ms = 0;
+    std::string why{};
+    std::vector<FaultyCopy> copies{};
+    bool done = false;
+    JSON_FIELDS(node, life, at_ms, why, copies, done)
+    bool operator==(const Repair&) const = default;
+
+    bool is_of(GroupId group) const {
+        return !life && copies.size() == 1 && copies[0].group == group;
+    }
+};
+
+// A fault that was found and is not being repaired. It ends with a comparison that finds nothing,
+// or when one of `replicas` leaves the group.
+struct Doubt {
+    GroupId group;
+    NodeId node;
+    std::vector<ReplicaId> replicas{};
+    std::string what{}, next{};
+    JSON_FIELDS(group, node, replicas, what, next)
+    bool operator==(const Doubt&) const = default;
+};
+
+struct Ledger {
+    int64_t scrubbed_ms = 0;  // when the last pass of the scrub ended, or 0
+    GroupId resume_at;        // the next group of an unfinished pass, or 0
+    std::vector<Repair> repairs;
+    std::vector<Doubt> doubts;
+    JSON_FIELDS(scrubbed_ms, resume_at, repairs, doubts)
+    bool operator==(const Ledger&) const = default;
+
+    // These return nullptr if there is none.
+    const Repair* open_repair(GroupId group, NodeId node) const;
+    const Repair* open_renewal(NodeId node) const;
+    const Doubt* doubt_about(GroupId group) const;
+
+    // A repair of the same replica is not added twice, and one of an earlier replica or directory
+    // ends. Errors: Limit (kRepairsInADayMax).
+    Result<void> add(Repair repair);
+    void finish(const Repair& repair);
+    // Replaces the doubt about the same group.
+    void add(Doubt doubt);
+    void clear_doubt(GroupId group);
+    // Drops what is old, or concerns a node or a group that is gone.
+    void prune(const catalogue::Catalogue& catalogue, WallTime now);
+};
+
+Ledger ledger_of(const catalogue::Catalogue& catalogue);
+// The same generation if nothing has changed. Errors: those of with_section().
+Result<catalogue::Catalogue> with_ledger(const catalogue::Catalogue& catalogue,
+                                         const Ledger& ledger);
+// Errors: Conflict, before `asterias upgrade finalize`.
+Result<void> check_repairable(const catalogue::Catalogue& catalogue);
+
+inline int64_t millis_of(WallTime time) { return time.micros / 1000; }
+// A time in the future counts like one in the past, because the clock that gave it was wrong.
+Duration age_of(int64_t at_ms, WallTime now);
+// The first line of a text from an engine or another node, fit to be stored and shown.
+std::string short_reason(std::string_view text);
+
+}  // namespace asterias::node

@@ -1,0 +1,210 @@
+#include "service/cluster/repair/renewal.h"
+
+#include <algorithm>
+
+#include "service/cluster/calls.h"
+#include "service/cluster/repair/ledger.h"
+#include "service/cluster/repair/messages.h"
+#include "service/node/identity/join.h"
+
+namespace asterias::node {
+namespace {
+
+constexpr const char* kRenewalFile = "renewal";
+constexpr Duration kRenewalPause = milliseconds(200);
+constexpr Duration kApprovalAnswerTime = seconds(2), kPlaceTime = seconds(15);
+
+struct Decision {
+    uint64_t nonce = 0;  // of the new identity
+    std::string folder, why;
+    JSON_FIELDS(nonce, folder, why)
+};
+
+bool holds_state(std::string_view name) {
+    return name == "engine" || name.starts_with("journal-") || name.starts_with("poison-") ||
+           name.starts_with("damaged-");
+}
+
+class Renewal {
+public:
+    Renewal(ClusterAccess& access, IdentityStore& store, const Options& options, Log log)
+        : access_(access),
+          store_(store),
+          options_(options),
+          disk_(access.shard().disk()),
+          log_(log.named("repair")) {}
+
+    port::Task<Result<void>> run(uint32_t shards) {
+        auto decision = co_await load();
+        if (!decision) co_return std::unexpected(decision.error());
+        const bool is_over = *decision && (*decision)->nonce == store_.get().nonce;
+        if (is_over || (*decision && !options_.repair.repairs())) {
+            if (auto forgotten = co_await forget(); !forgotten) co_return forgotten;
+            decision->reset();
+        }
+        if (!*decision && options_.damage.empty()) co_return Result<void>{};
+        damage_ = *decision ? (*decision)->why : options_.damage;
+        if (!*decision) {
+            if (auto approved = co_await decide(); !approved) co_return refusal(approved.error());
+            decision = co_await load();
+            if (!decision) co_return std::unexpected(decision.error());
+        }
+        const Decision decided = decision->value();
+        const auto joined = co_await take_place(decided);
+        if (!joined) co_return refusal(joined.error());
+        if (auto moved = co_await set_aside(decided.folder); !moved) co_return moved;
+        begin_life(*joined, decided.nonce, shards);
+        if (auto stored = co_await store_.write(); !stored) co_return stored;
+        log_.warn("the damaged files are in " + path_of(decided.folder) +
+                  ", and this node gets its copies anew from the others");
+        co_return co_await forget();
+    }
+
+private:
+    std::string path_of(std::string_view name) const {
+        return options_.directory + "/" + std::string(name);
+    }
+    std::unexpected<Error> refusal(const Error& why) const {
+        return fail(Errc::Corrupt,
+                    damage_ + "\nThe directory was not repaired, because " + why.context + ".");
+    }
+
+    port::Task<Result<std::optional<Decision>>> load() {
+        const auto text = co_await port::read_file(disk_, path_of(kRenewalFile));
+        if (!text && text.error().code == Errc::NotFound) co_return std::nullopt;
+        if (!text) co_return std::unexpected(text.error());
+        auto decision = admin::from_text<Decision>(text->view());
+        if (!decision.nonce || !decision.folder.starts_with(kSetAsidePrefix) ||
+            decision.folder.contains('/'))
+            co_return fail(Errc::Corrupt,
+                           path_of(kRenewalFile) + " is damaged. Delete it, and start again");
+        co_return std::move(decision);
+    }
+    port::Task<Result<void>> forget() {
+        if (auto removed = co_await disk_.remove(path_of(kRenewalFile)); !removed)
+            co_return removed;
+        co_return co_await disk_.sync_directory(options_.directory);
+    }
+
+    port::Task<Result<void>> decide() {
+        const auto known = catalogue_in(store_.get());
+        if (!known) co_return std::unexpected(known.error());
+        if (!options_.repair.repairs()) co_return fail(Errc::Conflict, "the setting repair is off");
+        if (known->nodes.size() < 3)
+            co_return fail(Errc::Conflict, "the other nodes are no majority without this one");
+        if (auto fine = check_repairable(*known); !fine) co_return fine;
+        if (auto folder = co_await free_folder(disk_, options_.directory); !folder)
+            co_return std::unexpected(folder.error());
+        log_.error(short_reason(damage_) +
+                   "; asking the other nodes whether their copies are healthy");
+        const auto approved = co_await ask({}, access_.now() + options_.repair.wait);
+        if (!approved) co_return std::unexpected(approved.error());
+        co_return co_await decide_renewal(access_.shard(), options_.directory, damage_);
+    }
+
+    // Some copies may have left their groups already, so this waits without an end, like a join.
+    port::Task<Result<Joined>> take_place(Decision decision) {
+        const JoinRequest request{decision.nonce, options_.peer_address, options_.door_address,
+                                  store_.get().node, options_.zone};
+        const auto answer = co_await ask(encode(request), std::nullopt);
+        if (!answer) co_return std::unexpected(answer.error());
+        auto joined = decode_joined(*answer);
+        if (joined && (joined->node != store_.get().node ||
+                       joined->founding.cluster != store_.get().founding.cluster))
+            co_return fail(Errc::Corrupt,
+                           "another node answered with a place that is not this one");
+        co_return joined;
+    }
+
+    // Stays with a node that works on the answer, and otherwise asks one after another.
+    port::Task<Result<Bytes>> ask(Bytes join, std::optional<Instant> deadline) {
+        const Identity& own = store_.get();
+        auto others = catalogue_in(own).value().nodes;
+        std::erase_if(others, [&own](const auto& member) { return member.node == own.node; });
+        if (others.empty()) co_return fail(Errc::Conflict, "there is no other node");
+        const Duration within = join.empty() ? kApprovalAnswerTime : kPlaceTime;
+        const Bytes request = encode(RenewRequest{own.founding.cluster, own.node, own.incarnation,
+                                                  short_reason(damage_), std::move(join)});
+        std::string obstacle = "no other node answers", told = obstacle;
+        for (size_t turn = 0;; co_await port::sleep(access_.shard(), kRenewalPause)) {
+            auto answer =
+                co_await access_.call(others[turn % others.size()], kRenew, request, within);
+            if (answer || answer.error().code == Errc::Conflict) co_return answer;
+            const Error& error = answer.error();
+            if (error.code == Errc::Limit) continue;
+            if (error.code == Errc::NotFound || !deadline) obstacle = error.context;
+            if (std::exchange(told, obstacle) != obstacle)
+                log_.warn("not repaired yet: " + obstacle);
+            if (++turn >= others.size() && deadline && access_.now() >= *deadline)
+                co_return fail(Errc::Unavailable, obstacle);
+        }
+    }
+
+    port::Task<Result<void>> set_aside(std::string name) {
+        const std::string folder = path_of(name);
+        const auto names = co_await disk_.list(options_.directory);
+        if (!names) co_return std::unexpected(names.error());
+        if (auto made = co_await disk_.create_directories(folder); !made) co_return made;
+        if (auto synced = co_await disk_.sync_directory(options_.directory); !synced)
+            co_return synced;
+        for (const std::string& each : *names)
+            if (holds_state(each))
+                if (auto moved = co_await disk_.rename(path_of(each), folder + "/" + each); !moved)
+                    co_return moved;
+        // With its identity the folder is a whole directory, which the other nodes refuse.
+        if (auto kept = co_await store_identity(disk_, folder, store_.get()); !kept) co_return kept;
+        co_return co_await disk_.sync_directory(options_.directory);
+    }
+
+    void begin_life(const Joined& joined, uint64_t nonce, uint32_t shards) {
+        Identity& own = store_.edit();
+        own.incarnation = joined.before;
+        own.earlier.clear();
+        own.nonce = nonce;
+        own.shards = shards;
+        own.founding = joined.founding;
+        own.born = false;
+        own.fenced.clear();
+        own.held.clear();
+        own.catalogue = joined.catalogue;
+        own.journal_set = 0;
+    }
+
+    ClusterAccess& access_;
+    IdentityStore& store_;
+    const Options& options_;
+    port::Disk& disk_;
+    Log log_;
+    std::string damage_;
+};
+
+}  // namespace
+
+port::Task<Result<std::string>> free_folder(port::Disk& disk, std::string directory) {
+    const auto names = co_await disk.list(directory);
+    if (!names) co_return std::unexpected(names.error());
+    for (size_t number = 1; number <= kSetAsideMax; ++number)
+        if (std::string name = std::string(kSetAsidePrefix) + std::to_string(number);
+            !std::ranges::binary_search(*names, name))
+            co_return name;
+    co_return fail(Errc::Conflict, "it already holds the files of " + std::to_string(kSetAsideMax) +
+                                       " repairs. Check the disk, and delete the folders " +
+                                       directory + "/" + std::string(kSetAsidePrefix) + "*");
+}
+
+port::Task<Result<void>> decide_renewal(port::Shard& shard, std::string directory,
+                                        std::string why) {
+    const auto folder = co_await free_folder(shard.disk(), directory);
+    if (!folder) co_return std::unexpected(folder.error());
+    const Decision decision{shard.entropy().next() | 1, *folder, short_reason(why)};
+    co_return co_await port::replace_file(shard.disk(), directory, kRenewalFile,
+                                          Bytes::copy(admin::to_json(decision).text()));
+}
+
+port::Task<Result<void>> renew_if_damaged(ClusterAccess& access, IdentityStore& store,
+                                          const Options& options, uint32_t shards, Log log) {
+    Renewal renewal(access, store, options, log);
+    co_return co_await renewal.run(shards);
+}
+
+}  // namespace asterias::node

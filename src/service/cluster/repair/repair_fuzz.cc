@@ -1,0 +1,34 @@
+// The payloads of `scrub` and `renew`, and a ledger, from a peer that says anything. What is read
+// can be written, and is read again as the same.
+#include <cstdlib>
+
+#include "service/cluster/repair/ledger.h"
+#include "service/cluster/repair/messages.h"
+
+using namespace asterias;
+using namespace asterias::node;
+
+namespace {
+
+template <typename T>
+void read_twice(const Bytes& bytes, Result<T> (*decode)(const Bytes&)) {
+    const auto read = decode(bytes);
+    if (read && decode(encode(*read)) != *read) std::abort();
+}
+
+}  // namespace
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
+    const Bytes data = Bytes::copy({reinterpret_cast<const char*>(bytes), size});
+    read_twice(data, decode_scrub_request);
+    read_twice(data, decode_scrub_reply);
+    read_twice(data, decode_renew_request);
+    catalogue::Catalogue known;
+    known.nodes.push_back({.node = NodeId(1)});
+    known.sections[catalogue::Section::Scrub] = data;
+    Ledger ledger = ledger_of(known);
+    ledger.prune(known, {});
+    for (const Repair& repair : std::vector(ledger.repairs))
+        (void)ledger.add(repair);
+    return 0;
+}

@@ -1,0 +1,171 @@
+#include "service/cluster/repair/repairs.h"
+
+#include <algorithm>
+
+#include "service/cluster/health/findings.h"
+#include "service/cluster/repair/renewal.h"
+
+namespace asterias::node {
+namespace {
+
+constexpr Duration kWatchPause = seconds(1);
+constexpr Duration kHealPauseLeast = seconds(1), kHealPauseMax = seconds(60);
+constexpr int kHealingPart = 5;  // of the time, at most, is spent on attempts that fail
+
+Finding finding_of(const Repair& repair, const catalogue::Catalogue& known, WallTime now) {
+    const GroupId group = repair.life ? GroupId() : repair.copies.at(0).group;
+    const std::string subject = repair.life ? "the damaged directory" : "this copy";
+    Finding finding{repair.node, group, group ? keyspace_name(known, group) : "", {}, {}};
+    if (repair.done) {
+        finding.severity = Severity::Advice;
+        finding.what = subject + " was made anew from the other copies (" +
+                       since(WallTime{repair.at_ms * 1000}, now) + "): " + repair.why;
+        finding.next = "Check the disk and the memory of this machine.";
+    } else {
+        finding.severity = Severity::Note;
+        finding.what = subject + " is being made anew from the other copies: " + repair.why;
+        finding.next =
+            "Keep the node running, with room for its copies. asterias replica list shows the "
+            "progress.";
+    }
+    return finding;
+}
+
+Finding finding_of(const Doubt& doubt, const catalogue::Catalogue& known) {
+    return {doubt.node, doubt.group, keyspace_name(known, doubt.group),
+            doubt.what, doubt.next,  Severity::Critical};
+}
+
+}  // namespace
+
+Repairs::Repairs(Parts parts, CallTable& calls, Registry& registry, Log log)
+    : access_(parts.access),
+      replicas_(parts.replicas),
+      balance_(parts.balance),
+      log_(log.named("repair")),
+      reader_(access_, options_, registry),
+      comparer_(access_, replicas_, registry),
+      verifier_(access_, comparer_, replicas_, options_, log),
+      mender_(access_, parts.surveyor, replicas_, options_, registry, log),
+      sponsor_(access_, comparer_, parts.replacer, parts.identity, options_, balance_) {
+    calls.add(kScrub, std::bind_front(&CopyReader::answer, &reader_));
+    calls.add(kRenew, std::bind_front(&Sponsor::answer, &sponsor_));
+}
+
+void Repairs::start() {
+    access_.scope().spawn("node.watch_copies", watch());
+    access_.scope().spawn("node.mender", mender_.run());
+    access_.scope().spawn("node.scrub", verifier_.scrub());
+}
+
+port::Task<> Repairs::watch() {
+    for (; !access_.closing() && !renewing_; co_await access_.pause(kWatchPause)) {
+        reader_.forget_old();
+        if (!options_.repairs() || !check_repairable(*access_.catalogue())) continue;
+        std::map<std::pair<GroupId, ReplicaId>, Attempt> faulty;
+        const auto shards = co_await access_.status();
+        for (const ShardStatus& shard : shards)
+            for (const replica::Status& g : shard.groups)
+                if (!g.removed && (g.stopped || !g.damage.empty()))
+                    faulty[{g.group, g.self}] = attempts_[{g.group, g.self}];
+        attempts_ = std::move(faulty);
+        for (auto& [copy, attempt] : attempts_) {
+            const auto has_doubt = [this, group = copy.first] {
+                return ledger_of(*access_.catalogue()).doubt_about(group) != nullptr;
+            };
+            // A verification that finds a healthy quorum takes the doubt away.
+            const bool due = attempt.next <= access_.now() || (attempt.doubted && !has_doubt());
+            if (!due || access_.closing() || renewing_) continue;
+            const Instant began = access_.now();
+            co_await heal(copy.first);
+            attempt.pause = std::clamp(2 * attempt.pause, kHealPauseLeast, kHealPauseMax);
+            attempt.next = access_.now() + attempt.pause + (access_.now() - began) * kHealingPart;
+            attempt.doubted = has_doubt();
+        }
+    }
+    reader_.forget_old();
+}
+
+port::Task<> Repairs::heal(GroupId group) {
+    const uint64_t rate = urgent_rate(options_, balance_);
+    if (engine_damage_.empty())
+        if (const auto read = co_await reader_.read_whole(group, rate); !read) {
+            if (read.error().code != Errc::Corrupt) co_return;
+            engine_damage_ = access_.options().directory + "/engine: " + read.error().context;
+        }
+    const auto members = co_await replicas_.members(keyspace_name(*access_.catalogue(), group));
+    const auto* own = members ? members->on(access_.self().value) : nullptr;
+    if (!own || access_.closing()) co_return;
+    const ReplicaId replica(own->replica);
+    if (engine_damage_.empty()) {
+        const Ledger ledger = ledger_of(*access_.catalogue());
+        const Repair* open = ledger.open_repair(group, access_.self());
+        const ComparePlan plan{.rate = rate, .notes_damage = true, .needs_quorum = true};
+        if (!open || open->copies[0].replica != replica)
+            co_await verifier_.verify(group, plan, true);
+        co_return;
+    }
+    const auto renewed = co_await renew(engine_damage_);
+    if (renewed || access_.closing()) co_return;
+    const Doubt doubt{group,
+                      access_.self(),
+                      {replica},
+                      "the engine is damaged (" + short_reason(engine_damage_) +
+                          "). The directory is not repaired, because " + renewed.error().context,
+                      "Keep the directory, and see docs/operate/recover.md, Damage that is not "
+                      "repaired."};
+    log_.error(doubt.what);
+    (void)co_await change_ledger(access_, [doubt](Ledger& ledger) -> Result<void> {
+        ledger.add(doubt);
+        return {};
+    });
+}
+
+port::Task<Result<void>> Repairs::renew(std::string damage) {
+    const std::string directory = access_.options().directory;
+    if (const auto folder = co_await free_folder(access_.shard().disk(), directory); !folder)
+        co_return std::unexpected(folder.error());
+    const Identity& own = access_.identity();
+    const RenewRequest request{own.founding.cluster, own.node, own.incarnation, damage};
+    if (auto approved = co_await sponsor_.approve(request); !approved) co_return approved;
+    if (auto decided = co_await decide_renewal(access_.shard(), directory, damage); !decided)
+        co_return decided;
+    log_.error(short_reason(damage) +
+               "; the other copies are healthy, so this node starts again and makes its own anew");
+    renewing_ = true;
+    if (!restart_) access_.shard().fatal("the node has to start again to renew its directory");
+    if (restart_ && !access_.closing()) restart_();
+    co_return Result<void>{};
+}
+
+// The leader of the system group reports the ledger, so that each entry is shown once.
+port::Task<std::vector<admin::Finding>> Repairs::findings() {
+    std::vector<Finding> found;
+    const CataloguePtr known = access_.catalogue();
+    if (const Doubt* doubt = verifier_.own_doubt()) found.push_back(finding_of(*doubt, *known));
+    if (co_await access_.leads_system()) {
+        const WallTime now = access_.shard().clock().wall();
+        Ledger ledger = ledger_of(*known);
+        ledger.prune(*known, now);
+        for (const Doubt& doubt : ledger.doubts)
+            found.push_back(finding_of(doubt, *known));
+        for (const Repair& repair : ledger.repairs)
+            found.push_back(finding_of(repair, *known, now));
+    }
+    const std::string directory = access_.options().directory;
+    const auto names = co_await access_.shard().disk().list(directory);
+    std::string kept;
+    for (const std::string& name : names.value_or(std::vector<std::string>()))
+        if (name.starts_with(kSetAsidePrefix) || name.starts_with(kDifferingPrefix))
+            kept += (kept.empty() ? "" : ", ") + name;
+    if (!kept.empty())
+        found.push_back({access_.self(),
+                         {},
+                         "",
+                         "a repair has set files aside in " + directory + ": " + short_reason(kept),
+                         "Delete them when all is well, and you no longer want to examine them.",
+                         Severity::Advice});
+    co_return found;
+}
+
+}  // namespace asterias::node

@@ -1,0 +1,99 @@
+#include "service/cluster/repair/sponsor.h"
+
+#include "service/node/identity/known_starts.h"
+
+namespace asterias::node {
+namespace {
+
+constexpr Duration kApprovalValid = seconds(600);
+
+}  // namespace
+
+uint64_t urgent_rate(const RepairOptions& repair, const BalanceOptions& balance) {
+    return repair.scrub_rate && balance.rate ? std::max(repair.scrub_rate, balance.rate) : 0;
+}
+
+Result<void> Sponsor::check(const RenewRequest& request) const {
+    if (request.cluster != access_.identity().founding.cluster)
+        return fail(Errc::Unavailable, "a node of another cluster answers at that address");
+    TRY(check_repairable(*access_.catalogue()));
+    if (const auto member = member_named(*access_.catalogue(), request.node); !member)
+        return fail(Errc::Conflict, member.error().context);
+    if (!options_.repairs())
+        return fail(Errc::Conflict,
+                    "the setting repair is off on node " + to_string(access_.self()));
+    // The directory that the node used last may be whole. A life that has not started yet has none.
+    const Incarnation last = store_.last_start(request.node);
+    if (last > request.start && count_of(last) > 0)
+        return fail(Errc::Conflict,
+                    "it is an old copy of the directory of node " + to_string(request.node));
+    return {};
+}
+
+port::Task<Result<Bytes>> Sponsor::answer(Bytes payload) {
+    const auto request = decode_renew_request(payload);
+    if (!request) co_return std::unexpected(request.error());
+    if (auto fine = check(*request); !fine) co_return std::unexpected(fine.error());
+    const Ledger ledger = ledger_of(*access_.catalogue());
+    const Repair* approved = ledger.open_renewal(request->node);
+    const bool is_recent = approved && approved->life >= life_of(request->start) &&
+                           age_of(approved->at_ms, access_.shard().clock().wall()) < kApprovalValid;
+    if (is_recent && request->join.empty()) co_return Bytes();
+    if (is_recent) {
+        auto join = decode_join(request->join);
+        if (!join) co_return std::unexpected(join.error());
+        join->replace = request->node;
+        // The node keeps its key, so it needs no token, and no other key can get the place.
+        join->applicant = {trust::trust_of(*access_.catalogue()).keys[request->node], {}, {}};
+        const auto joined = co_await replacer_.give_place(std::move(*join));
+        if (!joined) co_return std::unexpected(joined.error());
+        co_return encode(*joined);
+    }
+    const auto [running, is_new] = approvals_.try_emplace(request->node);
+    if (is_new) {
+        access_.scope().spawn("node.approve", approve_aside(*request));
+    } else if (running->second) {
+        const Error refusal = *running->second;
+        approvals_.erase(running);
+        co_return std::unexpected(refusal);
+    }
+    co_return fail(Errc::Limit, "node " + to_string(access_.self()) + " compares the other copies");
+}
+
+port::Task<> Sponsor::approve_aside(RenewRequest request) {
+    if (auto approved = co_await approve(request); approved)
+        approvals_.erase(request.node);
+    else
+        approvals_[request.node] = std::move(approved.error());
+}
+
+port::Task<Result<void>> Sponsor::approve(RenewRequest request) {
+    if (auto fine = check(request); !fine) co_return fine;
+    Repair repair{.node = request.node, .why = short_reason(request.why)};
+    const ComparePlan plan{.rate = urgent_rate(options_, balance_),
+                           .notes_damage = true,
+                           .needs_quorum = true,
+                           .damaged = request.node};
+    const CataloguePtr known = access_.catalogue();
+    const auto groups = groups_of(*known);
+    for (const GroupId group : groups) {
+        const std::string name = "keyspace " + keyspace_name(*known, group);
+        auto found = co_await comparer_.compare(group, plan);
+        if (!found && found.error().code == Errc::NotFound) continue;
+        if (!found)
+            co_return fail(Errc::NotFound,
+                           name + " is not served without this node, or cannot be compared now");
+        const ComparedCopy* copy = found->on(request.node);
+        if (!copy) continue;
+        if (const auto healthy = found->check_quorum(); !healthy)
+            co_return fail(Errc::NotFound, name + " needs it: " + healthy.error().context);
+        repair.copies.push_back(found->to_repair(*copy));
+        repair.copies.back().sound.clear();
+    }
+    repair.life = life_of(request.start);
+    repair.at_ms = millis_of(access_.shard().clock().wall());
+    co_return co_await change_ledger(access_,
+                                     [repair](Ledger& ledger) { return ledger.add(repair); });
+}
+
+}  // namespace asterias::node

@@ -1,0 +1,335 @@
+#include "service/cluster/repair/verifier.h"
+
+#include <algorithm>
+
+#include "service/cluster/repair/copy_reader.h"
+
+namespace asterias::node {
+namespace {
+
+using Report = admin::VerifiedKeyspace;
+using Seen = ComparedCopy::State;
+
+constexpr size_t kRunsRemembered = 16;
+constexpr int kComparisonsMax = 3;  // of a group whose leader or members change meanwhile
+constexpr Duration kScrubLook = seconds(1);
+constexpr Duration kFirstScrub = seconds(3600);    // after the start, if there never was a pass
+constexpr Duration kScrubBookmark = seconds(300);  // between two notes of how far a pass is
+
+Report report_about(std::string keyspace, const Comparison& found) {
+    Report report{.keyspace = std::move(keyspace),
+                  .records = found.records,
+                  .bytes = found.bytes,
+                  .what = found.describe()};
+    for (const NodeId node : found.nodes(Seen::Sound))
+        report.sound.push_back(node.value);
+    for (const NodeId node : found.nodes(Seen::Absent))
+        report.absent.push_back(node.value);
+    for (const ComparedCopy& copy : found.copies)
+        if (copy.is_faulty()) report.faulty.push_back(copy.node.value);
+    report.state = found.has_fault()       ? Report::kFaulty
+                   : report.absent.empty() ? Report::kEqual
+                                           : Report::kIncomplete;
+    return report;
+}
+
+Result<void> check_allowed(const Comparison& found, const RepairOptions& options) {
+    TRY(found.check_quorum());
+    for (const ComparedCopy& copy : found.copies)
+        if (copy.is_faulty() && (!copy.repairs || !options.repairs()))
+            return fail(Errc::Conflict, "the setting repair is off");
+    return {};
+}
+
+// A copy that is missing because it is being made anew belongs to the result.
+void await_open_repairs(const Ledger& ledger, Comparison& found, Verifier::Verified& out) {
+    for (const Repair& repair : ledger.repairs) {
+        const auto copy = std::ranges::find(repair.copies, found.group, &FaultyCopy::group);
+        const ComparedCopy* now = found.on(repair.node);
+        if (repair.done || copy == repair.copies.end() ||
+            (now && now->votes && now->state == Seen::Sound))
+            continue;
+        out.awaited.push_back({.node = repair.node, .replica = copy->replica});
+        out.voters = copy->voters;
+        out.report.state = Report::kMending;
+        out.report.faulty.push_back(repair.node.value);
+        std::erase(out.report.absent, repair.node.value);
+        out.report.what =
+            "the copy on node " + to_string(repair.node) + " is faulty (" + repair.why + ")";
+    }
+}
+
+}  // namespace
+
+port::Task<Result<void>> change_ledger(ClusterAccess& access,
+                                       std::function<Result<void>(Ledger&)> change) {
+    const ClusterAccess::Change whole =
+        [&](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
+        Ledger ledger = ledger_of(now);
+        ledger.prune(now, access.shard().clock().wall());
+        TRY(change(ledger));
+        return with_ledger(now, ledger);
+    };
+    const auto stored = co_await access.change_catalogue(whole);
+    if (!stored) co_return std::unexpected(stored.error());
+    co_return Result<void>{};
+}
+
+// ------------------------------------------------------------------------------- one group
+
+port::Task<Verifier::Verified> Verifier::verify(GroupId group, ComparePlan plan, bool own_copy) {
+    const std::string name = keyspace_name(*access_.catalogue(), group);
+    auto found = co_await comparer_.compare(group, plan);
+    for (int i = 1; i < kComparisonsMax && !found && found.error().code == Errc::Unavailable &&
+                    access_.first().router().leader_of(group) && !access_.closing();
+         ++i)
+        found = co_await comparer_.compare(group, plan);
+    if (!found)
+        co_return Verified{{.keyspace = name,
+                            .state = std::string(Report::kIncomplete),
+                            .what = found.error().context}};
+    Verified out{report_about(name, *found)};
+    if (out.report.state == Report::kEqual) {
+        if (group == kSystemGroup) own_doubt_.reset();
+        if (ledger_of(*access_.catalogue()).doubt_about(group))
+            (void)co_await change_ledger(access_, [group](Ledger& ledger) -> Result<void> {
+                ledger.clear_doubt(group);
+                return {};
+            });
+    }
+    if (!found->has_fault()) {
+        await_open_repairs(ledger_of(*access_.catalogue()), *found, out);
+        co_return out;
+    }
+    log_.error("keyspace " + name + ": " + out.report.what);
+    Result<void> ordered = check_allowed(*found, options_);
+    const bool could = ordered.has_value();
+    if (could && !plan.notes_damage) ordered = fail(Errc::Conflict, "only a report was asked for");
+    if (ordered) ordered = co_await order_repairs(*found, own_copy);
+    if (!ordered) {
+        out.report.what += ". Nothing was repaired, because " + ordered.error().context;
+        co_await note_doubt(*found, out.report.what,
+                            could && !plan.notes_damage
+                                ? "To repair it, run asterias verify " + name + "."
+                                : "Keep the directories of these nodes, and see "
+                                  "docs/operate/recover.md, Damage that is not repaired.");
+        co_return out;
+    }
+    out.report.state = Report::kMending;
+    for (const ComparedCopy& copy : found->copies) {
+        out.voters += copy.votes;
+        if (copy.is_faulty()) out.awaited.push_back(copy);
+    }
+    co_return out;
+}
+
+// A change of the catalogue begins with what the leader of the system group reads. A leader that
+// differs would so write its version into all copies.
+port::Task<Result<void>> Verifier::move_system_lead(Comparison found) {
+    const auto members = co_await replicas_.members("system");
+    if (!members) co_return std::unexpected(members.error());
+    const auto sound = found.nodes(Seen::Sound);
+    if (std::ranges::count(sound, NodeId(members->leader))) co_return Result<void>{};
+    const ReplicaChange order{ReplicaChange::What::Transfer, "system", sound.front(), {}};
+    const auto moved = co_await replicas_.apply(order);
+    if (moved && moved->done) co_return Result<void>{};
+    co_return fail(Errc::Unavailable, "the faulty copy could not give up its leadership");
+}
+
+port::Task<Result<void>> Verifier::order_repairs(Comparison found, bool own_copy) {
+    if (found.group == kSystemGroup)
+        if (auto moved = co_await move_system_lead(found); !moved) co_return moved;
+    for (const ComparedCopy& copy : found.copies) {
+        const bool own = own_copy && copy.state == Seen::Damaged && copy.node == access_.self();
+        if (copy.state != Seen::Differs && !own) continue;
+        if (!ledger_of(*access_.catalogue()).open_repair(found.group, copy.node))
+            if (auto kept = co_await comparer_.keep_differing(found.group, copy); !kept)
+                co_return kept;
+        const Repair repair{.node = copy.node,
+                            .at_ms = millis_of(access_.shard().clock().wall()),
+                            .why = own ? copy.why : "it differed from " + copy.why,
+                            .copies = {found.to_repair(copy)}};
+        auto stored = co_await change_ledger(
+            access_, [repair](Ledger& ledger) { return ledger.add(repair); });
+        if (!stored) co_return stored;
+    }
+    // An earlier report may have left a doubt, and the nodes of damaged copies now try again.
+    co_return co_await change_ledger(access_,
+                                     [group = found.group](Ledger& ledger) -> Result<void> {
+                                         ledger.clear_doubt(group);
+                                         return {};
+                                     });
+}
+
+port::Task<> Verifier::note_doubt(Comparison found, std::string what, std::string next) {
+    Doubt doubt{found.group, {}, {}, std::move(what), std::move(next)};
+    for (const ComparedCopy& copy : found.copies) {
+        if (!copy.is_faulty()) continue;
+        if (!doubt.node) doubt.node = copy.node;
+        doubt.replicas.push_back(copy.replica);
+    }
+    const ComparedCopy* leader = found.on(found.leader);
+    if (found.group == kSystemGroup && leader && leader->is_faulty()) {
+        own_doubt_ = std::move(doubt);
+        doubted_generation_ = access_.catalogue()->generation;
+        co_return;
+    }
+    (void)co_await change_ledger(access_, [doubt](Ledger& ledger) -> Result<void> {
+        ledger.add(doubt);
+        return {};
+    });
+}
+
+const Doubt* Verifier::own_doubt() const {
+    const bool stands = own_doubt_ && doubted_generation_ == access_.catalogue()->generation;
+    return stands ? &*own_doubt_ : nullptr;
+}
+
+// ------------------------------------------------------------------------------- asterias verify
+
+Result<admin::Verification> Verifier::start(VerifyOrder order) {
+    const CataloguePtr known = access_.catalogue();
+    TRY(check_repairable(*known));
+    std::vector<GroupId> groups = groups_of(*known);
+    if (!order.keyspace.empty()) groups = {TRY(access_.group_named(order.keyspace))};
+    size_t running = 0;
+    for (const auto& run : runs_) {
+        if (run->running && run->order == order) return report_of(*run);
+        running += run->running;
+    }
+    if (running >= kVerificationsMax)
+        return fail(Errc::Limit, "this node already runs " + std::to_string(running) +
+                                     " verifications. Wait until one of them has ended");
+    if (runs_.size() >= kRunsRemembered)
+        runs_.erase(std::ranges::find_if(runs_, [](const auto& run) { return !run->running; }));
+    // Drawn, so that no run is taken for one of another node, or of an earlier start.
+    const uint64_t id = access_.shard().entropy().next() % 999'999'999 + 1;
+    const auto run = runs_.emplace_back(std::make_shared<Run>(Run{id, std::move(order)}));
+    for (const GroupId group : groups)
+        run->groups.emplace_back(group, Verified{{.keyspace = keyspace_name(*known, group)}});
+    access_.scope().spawn("node.verify", carry_out(run));
+    return report_of(*run);
+}
+
+port::Task<> Verifier::carry_out(std::shared_ptr<Run> run) {
+    for (auto& [group, verified] : run->groups) {
+        if (access_.closing()) break;
+        Report& report = verified.report;
+        report.state = Report::kComparing;
+        const ComparePlan plan{.rate = run->order.rate.value_or(options_.scrub_rate),
+                               .notes_damage = !run->order.report_only,
+                               .progress = [&report](const Comparison& found) {
+                                   report.records = found.records;
+                                   report.bytes = found.bytes;
+                               }};
+        Verified result = co_await verify(group, plan);
+        if (access_.closing()) break;  // another node runs it again
+        result.report.keyspace = report.keyspace;
+        verified = std::move(result);
+    }
+    run->running = false;
+}
+
+port::Task<> Verifier::look_at_repair(GroupId group, Verified* verified) {
+    Report& report = verified->report;
+    const auto members = co_await replicas_.members(report.keyspace);
+    if (report.state != Report::kMending) co_return;
+    if (!members && members.error().code == Errc::NotFound) report.state = Report::kIncomplete;
+    if (!members) co_return;
+    const bool replaced = std::ranges::none_of(verified->awaited, [&](const ComparedCopy& copy) {
+        const auto* held = members->on(copy.node.value);
+        return held && held->replica == copy.replica.value;
+    });
+    const auto voters =
+        std::ranges::count_if(members->members, &admin::GroupMembers::Member::is_voter);
+    if (replaced && members->settled && static_cast<uint64_t>(voters) >= verified->voters) {
+        report.state = Report::kMended;
+        co_return;
+    }
+    const Ledger ledger = ledger_of(*access_.catalogue());
+    const Doubt* doubt = ledger.doubt_about(group);
+    const bool dropped = std::ranges::any_of(verified->awaited, [&](const ComparedCopy& copy) {
+        return copy.state == Seen::Differs && !ledger.open_repair(group, copy.node);
+    });
+    if (replaced || (!doubt && !dropped)) co_return;
+    report.state = Report::kFaulty;
+    report.what = doubt ? doubt->what : report.what + ". The repair was given up";
+}
+
+admin::Verification Verifier::report_of(const Run& run) const {
+    admin::Verification out{run.id, access_.self().value, run.order.report_only};
+    for (const auto& [group, verified] : run.groups)
+        out.keyspaces.push_back(verified.report);
+    out.done = std::ranges::all_of(out.keyspaces, &Report::is_final);
+    return out;
+}
+
+port::Task<admin::Verification> Verifier::progress(uint64_t id) {
+    std::shared_ptr<Run> run;
+    for (const auto& each : runs_)
+        if (id == 0 || each->id == id) run = each;
+    if (!run) co_return admin::Verification{.node = access_.self().value};
+    for (auto& [group, verified] : run->groups)
+        if (verified.report.state == Report::kMending && !access_.closing())
+            co_await look_at_repair(group, &verified);
+    co_return report_of(*run);
+}
+
+// ------------------------------------------------------------------------------- the scrub
+
+bool Verifier::is_due(Instant started) const {
+    const Duration interval = options_.scrub_interval;
+    if (interval == Duration() || !check_repairable(*access_.catalogue())) return false;
+    const Ledger ledger = ledger_of(*access_.catalogue());
+    if (ledger.resume_at) return true;
+    if (!ledger.scrubbed_ms) return access_.now() - started >= std::min(interval, kFirstScrub);
+    return age_of(ledger.scrubbed_ms, access_.shard().clock().wall()) >= interval;
+}
+
+port::Task<> Verifier::scrub() {
+    const Instant started = access_.now();
+    for (std::optional<Instant> ended; !access_.closing(); co_await access_.pause(kScrubLook)) {
+        // The end of a pass may not have been stored.
+        if (ended && access_.now() - *ended < options_.scrub_interval) continue;
+        if (!is_due(started) || !co_await access_.leads_system()) continue;
+        if (co_await scrub_pass()) ended = access_.now();
+    }
+}
+
+// False if the pass is left to another node, or to a later time.
+port::Task<bool> Verifier::scrub_pass() {
+    const GroupId first = ledger_of(*access_.catalogue()).resume_at;
+    const auto groups = groups_of(*access_.catalogue());
+    Instant noted = access_.now();
+    for (const GroupId group : groups) {
+        if (group < first) continue;
+        if (options_.scrub_interval == Duration() || !co_await access_.leads_system())
+            co_return false;
+        if (access_.now() - noted >= kScrubBookmark && !own_doubt()) {
+            noted = access_.now();
+            (void)co_await change_ledger(access_, [group](Ledger& ledger) -> Result<void> {
+                ledger.resume_at = group;
+                return {};
+            });
+        }
+        const ComparePlan plan{.rate = options_.scrub_rate, .notes_damage = true};
+        const Instant began = access_.now();
+        const Verified verified = co_await verify(group, plan);
+        if (access_.closing()) co_return false;
+        if (verified.report.state == Report::kIncomplete)
+            log_.warn("keyspace " + verified.report.keyspace + ": " + verified.report.what);
+        // Many small keyspaces keep to the rate, too.
+        co_await access_.pause(began + time_at_rate(verified.report.bytes, plan.rate) -
+                               access_.now());
+    }
+    if (own_doubt()) co_return true;
+    const int64_t now_ms = millis_of(access_.shard().clock().wall());
+    (void)co_await change_ledger(access_, [now_ms](Ledger& ledger) -> Result<void> {
+        ledger.scrubbed_ms = now_ms;
+        ledger.resume_at = {};
+        return {};
+    });
+    co_return true;
+}
+
+}  // namespace asterias::node

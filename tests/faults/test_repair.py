@@ -1,0 +1,371 @@
+"""Damage is found and mended without a person: records that are changed with RocksDB's own `ldb`,
+and bits that flip in the files of a node."""
+import json
+import pathlib
+import random
+import subprocess
+import threading
+
+import pytest
+from _cluster import run
+from _damage import flip, is_table, records, table_places
+from _resp import Error, encode
+from _tap import poll
+
+DONE, CHECK_FAILED, REFUSED = 0, 4, 5
+KEYS = 200
+DEFAULT, SYSTEM = 1, 0xFFFFFFFF  # the numbers of keyspaces in the engine
+
+
+def asterias(node, *words):
+    return run(*words, "--node", "{}:{}".format(*node.http), timeout=120)
+
+
+def verify(node, *words):
+    """(exit code, {keyspace: result})"""
+    told = asterias(node, "verify", "--json", *words)
+    assert told.stdout, told.stderr
+    return told.returncode, {k["keyspace"]: k for k in json.loads(told.stdout)["keyspaces"]}
+
+
+def value_of(i):
+    return random.Random(i).randbytes(100).hex().encode()
+
+
+def fill(cluster, prefix=""):
+    with cluster.nodes[0].resp_client() as client:
+        client.send(b"".join(encode("SET", f"{prefix}key{i}", value_of(i)) for i in range(KEYS)))
+        assert [client.reply() for _ in range(KEYS)] == KEYS * ["OK"]
+    assert verify(cluster.nodes[0])[0] == DONE  # so every copy has applied everything
+
+
+def replicas(cluster, keyspace="default"):
+    """{node: replica} of the voters, once no change is under way."""
+
+    def listed():
+        door = "{}:{}".format(*cluster.running()[0].http)
+        told = run("replica", "list", "--keyspace", keyspace, "--json", "--node-address", door)
+        group = json.loads(told.stdout) if told.returncode == DONE else {}
+        return group.get("settled") and {m["node"]: m["replica"] for m in group["members"]}
+
+    return poll(listed, 60, f"the members of {keyspace}")
+
+
+def order(cluster, what, number, *more, keyspace="default"):
+    door = "{}:{}".format(*cluster.running()[0].http)
+    words = ["replica", what, "--keyspace", keyspace, "--node", number, "--node-address", door]
+    poll(lambda: run(*words, *more).returncode == DONE, 60, f"replica {what}")
+
+
+def number_of(node):
+    return node.index + 1
+
+
+def holds_everything(cluster, node):
+    """Only a leader reads its engine for clients."""
+    order(cluster, "transfer", number_of(node))
+    with node.resp_client() as client:
+        client.send(b"".join(encode("GET", f"key{i}") for i in range(KEYS)))
+        assert [client.reply() for _ in range(KEYS)] == [value_of(i) for i in range(KEYS)]
+
+
+def is_made_anew(cluster, node, before, keyspace="default"):
+    def is_new():
+        now = replicas(cluster, keyspace)
+        return now.keys() == before.keys() and now != before and now
+
+    after = poll(is_new, 90, f"a new copy of {keyspace} on {node}")
+    assert [n for n in before if before[n] != after[n]] == [number_of(node)]
+
+
+def engine_key(key, keyspace=DEFAULT):
+    return b"d" + keyspace.to_bytes(4, "big") + bytes(2) + key
+
+
+def ldb(node, *words):
+    engine = [f"--db={node.data}/engine", "--ignore_unknown_options", "--hex"]
+    return subprocess.check_output(["ldb", *engine, *words], text=True)
+
+
+def change_record(cluster, node, key, change):
+    """Behind the back of the node, and with a valid checksum."""
+    assert node.terminate() == DONE
+    name = "0x" + key.hex()
+    record = bytes.fromhex(ldb(node, "get", name).strip()[2:])
+    ldb(node, "put", name, "0x" + change(record).hex())
+    node.start()
+    cluster.wait_ready()
+
+
+def ending_in(byte):
+    return lambda record: record[:-1] + byte
+
+
+def flush(cluster, node):
+    """Afterwards the records are in a table that the node has no reason to read."""
+    assert node.terminate() == DONE
+    ldb(node, "compact")
+    node.start()
+    cluster.wait_ready()
+
+
+def damage_table(node):
+    tables = [path for path in pathlib.Path(node.data, "engine").glob("*.sst") if is_table(path)]
+    largest = max(tables, key=lambda path: path.stat().st_size)
+    flip(largest, table_places(largest)[1][1])
+    return largest.name
+
+
+def damage_journal(node):
+    node.kill()
+    segment = min(pathlib.Path(node.data).glob("journal-0/*.journal"))
+    flip(segment, records(segment)[0].offset + 20)
+    return segment
+
+
+def refuses(node, *texts):
+    node.start()
+    assert node.process.wait(60) == REFUSED
+    node.process = None
+    for text in texts:
+        assert text in node.log()
+    assert not list(pathlib.Path(node.data).glob("set-aside-*"))
+
+
+def all_is_well(cluster):
+    poll(lambda: asterias(cluster.nodes[0], "why").returncode == DONE, 60, "all is well")
+    return asterias(cluster.nodes[0], "why").stdout
+
+
+def test_a_changed_record_of_the_leader_is_reported_and_then_mended(cluster):
+    fill(cluster)
+    victim, other = cluster.nodes[1], cluster.nodes[0]
+    change_record(cluster, victim, engine_key(b"key7"), ending_in(b"!"))
+    order(cluster, "transfer", 2)
+    with other.resp_client() as client:
+        assert client.call("GET", "key7").endswith(b"!")
+    before = replicas(cluster)
+
+    code, found = verify(other, "--report-only")
+    assert (code, found["system"]["state"]) == (CHECK_FAILED, "equal")
+    default = found["default"]
+    assert (default["state"], default["faulty"], default["sound"]) == ("faulty", [2], [1, 3])
+    poll(lambda: "run asterias verify default" in asterias(other, "why").stdout, 20, "a finding")
+    assert replicas(cluster) == before
+
+    told = asterias(other, "verify", "default")
+    assert told.returncode == DONE, told.stderr
+    assert told.stdout.startswith("default: mended: the copy on node 2 differs from those on")
+    is_made_anew(cluster, victim, before)
+    holds_everything(cluster, victim)
+    kept = pathlib.Path(victim.data, "differing-2.0").read_text()
+    assert (value_of(7)[:-1] + b"!").hex().upper() + "\n" in kept
+    assert "was made anew" in all_is_well(cluster)
+    assert verify(victim)[0] == DONE
+    assert other.metric("asterias_scrub_differences_total") == 2
+
+
+@pytest.mark.cluster(shards=2, options=["--balance", "off"])
+def test_the_scrub_mends_a_lost_record_and_a_foreign_one_in_the_system_keyspace(cluster):
+    fill(cluster)
+    victim = cluster.nodes[2]
+    before = {name: replicas(cluster, name) for name in ("default", "system")}
+    assert victim.terminate() == DONE
+    ldb(victim, "delete", "0x" + engine_key(b"key3").hex())
+    record = ldb(victim, "get", "0x" + engine_key(b"key4").hex()).strip()
+    ldb(victim, "put", "0x" + engine_key(b"foreign", SYSTEM).hex(), record)
+    victim.start()
+    cluster.wait_ready()
+    order(cluster, "transfer", 3, keyspace="system")
+    assert asterias(cluster.nodes[0], "config", "set", "scrub-interval", "1s").returncode == DONE
+    for name, members in before.items():
+        is_made_anew(cluster, victim, members, name)
+    holds_everything(cluster, victim)
+    poll(lambda: victim.metric("asterias_scrub_last_pass_seconds"), 30, "the end of a pass")
+
+
+def test_without_a_majority_that_agrees_nothing_is_guessed(cluster):
+    fill(cluster)
+    before = replicas(cluster)
+    change_record(cluster, cluster.nodes[1], engine_key(b"key7"), ending_in(b"!"))
+    cluster.nodes[2].terminate()
+    code, found = verify(cluster.nodes[0], "default")
+    assert code == CHECK_FAILED
+    assert (found["default"]["faulty"], found["default"]["absent"]) == ([1, 2], [3])
+    cluster.nodes[2].start()
+    cluster.wait_ready()
+    change_record(cluster, cluster.nodes[2], engine_key(b"key7"), ending_in(b"?"))
+    told = asterias(cluster.nodes[0], "verify", "default")
+    assert told.returncode == CHECK_FAILED
+    assert "the copies on nodes 1, 2 and 3 differ" in told.stdout
+    poll(lambda: "no majority of the copies" in asterias(cluster.nodes[1], "why").stdout, 20, "why")
+    assert replicas(cluster) == before
+
+
+def test_a_copy_that_stops_at_a_record_that_it_cannot_decode_is_made_anew(cluster):
+    fill(cluster)
+    victim = cluster.nodes[1]
+    change_record(cluster, victim, engine_key(b"key7"), lambda record: record[:2])
+    order(cluster, "transfer", 2)
+    before = replicas(cluster)
+    assert poll(lambda: read(cluster.nodes[0], "key7"), 30, "an answer") == value_of(7)
+    is_made_anew(cluster, victim, before)
+    holds_everything(cluster, victim)
+    assert not list(pathlib.Path(victim.data).glob("set-aside-*"))
+
+
+def read(node, key):
+    try:
+        with node.resp_client() as client:
+            return client.call("GET", key)
+    except (OSError, Error):
+        return None
+
+
+def test_a_node_that_meets_a_damaged_table_renews_its_directory_in_the_same_process(cluster):
+    fill(cluster)
+    victim, before = cluster.nodes[2], replicas(cluster)
+    flush(cluster, victim)
+    table = damage_table(victim)
+    told = asterias(victim, "verify")
+    assert told.returncode == DONE, told.stdout + told.stderr
+    is_made_anew(cluster, victim, before)
+    holds_everything(cluster, victim)
+    assert pathlib.Path(victim.data, "set-aside-1/engine", table).exists()
+    assert "the other copies are healthy, so this node starts again" in victim.log()
+    assert "set-aside-1" in all_is_well(cluster)
+
+
+def test_a_node_whose_compaction_meets_a_damaged_table_renews_its_directory(cluster):
+    fill(cluster)
+    victim, before = cluster.nodes[2], replicas(cluster)
+    victim.options = [*victim.options, "--memtable-mib", "1"]
+    flush(cluster, victim)
+    order(cluster, "transfer", 1)
+    damage_table(victim)
+
+    def is_compacted():
+        with cluster.nodes[0].resp_client() as client:
+            client.call("SET", "key100-filler", random.randbytes(1 << 20))
+        return "engine compaction" in victim.log()
+
+    poll(is_compacted, 60, "a compaction")
+    is_made_anew(cluster, victim, before)
+    holds_everything(cluster, victim)
+
+
+@pytest.mark.cluster(options=["--balance", "off", "--repair-wait", "1s"])
+def test_a_damaged_journal_is_set_aside_only_when_the_other_copies_are_healthy(cluster):
+    fill(cluster)
+    victim, before = cluster.nodes[2], replicas(cluster)
+    segment = damage_journal(victim)
+    damaged, options = segment.read_bytes(), victim.options
+    victim.options = [*options, "--repair", "off"]
+    refuses(victim, segment.name)
+    victim.options = options
+    cluster.nodes[1].kill()
+    refuses(victim, "was not repaired, because keyspace system")
+    cluster.nodes[1].start()
+    cluster.wait_ready()
+
+    victim.start()
+    is_made_anew(cluster, victim, before)
+    assert pathlib.Path(victim.data, "set-aside-1/journal-0", segment.name).read_bytes() == damaged
+    all_is_well(cluster)
+    cluster.nodes[0].kill()
+    holds_everything(cluster, victim)
+
+
+@pytest.mark.cluster(options=["--repair-wait", "1s"])
+def test_the_directory_with_the_only_copy_of_a_keyspace_is_left_as_it_is(cluster):
+    made = asterias(cluster.nodes[0], "keyspace", "create", "solo", "--copies", 1)
+    assert made.returncode == DONE, made.stderr
+    fill(cluster, "solo:")
+    (number,) = replicas(cluster, "solo")
+    victim = cluster.nodes[number - 1]
+    flush(cluster, victim)
+    damage_table(victim)
+    code, found = verify(victim, "solo")
+    assert (code, found["solo"]["state"]) == (CHECK_FAILED, "faulty")
+    poll(lambda: "solo needs it" in asterias(victim, "why").stdout, 30, "the reason")
+    damage_journal(victim)
+    refuses(victim, "was not repaired, because keyspace solo")
+
+
+def churn(node, prng, stop, errors):
+    """Collections that are spread over records lose their keys in every way."""
+    many = [f"m{i}" for i in range(150)]
+    pairs = [word for i, member in enumerate(many) for word in (i, member)]
+    script = "redis.call('del', KEYS[1]) return redis.call('sadd', KEYS[1], unpack(ARGV))"
+    while not stop.is_set():
+        prefix = prng.choice(["", "cache:"])
+        key, other = (f"{prefix}k{prng.randrange(12)}" for _ in range(2))
+        commands = [
+            ("HSET", key, *pairs),
+            ("SADD", key, *many),
+            ("ZADD", key, *pairs),
+            ("RPUSH", key, *many, 2000 * "x"),
+            ("XADD", key, "MAXLEN", 3, "*", "f", 3000 * "x"),
+            ("SET", key, 60_000 * "x"),
+            ("SET", key, "short"),
+            ("SET", f"cache:{prng.random()}", 30_000 * "x"),
+            ("DEL", key),
+            ("PEXPIRE", key, prng.randrange(1, 200)),
+            ("RENAME", key, other),
+            ("COPY", key, other, "REPLACE"),
+            ("EVAL", script, 1, key, *many),
+            ("SCRIPT", "LOAD", f"return {prng.randrange(100)}"),
+            ("ASTERIAS.REQUEST", "churn", prng.randrange(1, 1 << 30), "INCR", f"{prefix}n"),
+        ]
+        try:
+            with node.resp_client() as client:
+                client.call(*(("FLUSHALL",) if prng.random() < 0.01 else prng.choice(commands)))
+        except Error:
+            pass  # the key has another type, or the keyspace is full
+        except OSError as error:
+            errors.append(error)
+
+
+@pytest.mark.cluster(
+    keyspaces=["cache"], options=["--scrub-rate", "1MiB", "--log-retained-bytes-max", "1MiB"]
+)
+def test_churn_of_every_kind_raises_no_false_alarm(cluster, seed):
+    first = cluster.nodes[0]
+    limits = ["--bytes-max", "300KiB", "--evict", "--history", "1s"]
+    limited = asterias(first, "keyspace", "set", "cache", *limits)
+    assert limited.returncode == DONE, limited.stderr
+    stop, errors = threading.Event(), []
+    writer = threading.Thread(target=churn, args=(first, random.Random(seed), stop, errors))
+    writer.start()
+    try:
+        for turn in range(8):
+            if turn == 3:  # a new copy has garbage and indexes of another age
+                order(cluster, "remove", 3, "--force")
+                order(cluster, "add", 3)
+            if turn == 5:
+                cluster.nodes[1].kill()
+                cluster.nodes[1].start()
+                cluster.wait_ready()
+            _, found = verify(cluster.nodes[turn % 3], "--report-only")
+            assert not [k for k in found.values() if k["faulty"]]
+    finally:
+        stop.set()
+        writer.join()
+    code, found = verify(first, "--rate", "0")
+    assert (code, errors) == (DONE, [])
+    assert all(k["sound"] == [1, 2, 3] for k in found.values())
+
+
+@pytest.mark.cluster(nodes=1)
+def test_bad_orders_are_refused_by_name(cluster):
+    node = cluster.nodes[0]
+    for words, text in [
+        (["nothing"], "there is no keyspace 'nothing'"),
+        (["--rate", "fast"], "--rate takes a size"),
+        (["--id", 5], "does not know this verification"),
+    ]:
+        told = asterias(node, "verify", *words)
+        assert told.returncode != DONE and text in told.stderr
+    started = json.loads(asterias(node, "verify", "start", "default", "--json").stdout)
+    followed = asterias(node, "verify", "--id", started["id"])
+    assert followed.stdout.startswith("default: the only copy is readable")
