@@ -67,6 +67,7 @@ def ways(cluster):
         ("config", "unset"): ([["replace-after", "--node", http]], DONE),
         ("config", "list"): ([["--node", http]], DONE),
         ("upgrade", "finalize"): ([["--node-address", http]], DONE),
+        ("verify", "cancel"): ([["--node", http]], DONE),
         ("verify", "start"): ([["--node", http]], DONE),
         ("keyspace", "drop"): ([["--node-address", http, "cart"]], DONE),
         ("demo",): ([[f"{d}/text", "--nodes", 1, "--chaos", "none"]], DONE),

@@ -418,7 +418,7 @@ void RaftProcess::compare_copies(std::function<void(std::string)> differ) {
 port::Task<> RaftProcess::compare_task(std::function<void(std::string)> differ) {
     using State = node::ComparedCopy::State;
     const auto groups = node::groups_of(*node_->member(ShardId(0)).known_catalogue());
-    const node::ComparePlan plan{.rate = options().repair.scrub_rate};
+    const node::ComparePlan plan{.pace = node::steady_pace(options().repair.scrub_rate)};
     for (const GroupId group : groups) {
         const auto found = co_await node_->cluster().repairs().comparer().compare(group, plan);
         if (!found) continue;

@@ -357,7 +357,7 @@ def test_churn_of_every_kind_raises_no_false_alarm(cluster, seed):
 
 
 @pytest.mark.cluster(nodes=1)
-def test_bad_orders_are_refused_by_name(cluster):
+def test_bad_orders_are_refused_by_name_and_a_slow_verification_can_be_cancelled(cluster):
     node = cluster.nodes[0]
     for words, text in [
         (["nothing"], "there is no keyspace 'nothing'"),
@@ -369,3 +369,8 @@ def test_bad_orders_are_refused_by_name(cluster):
     started = json.loads(asterias(node, "verify", "start", "default", "--json").stdout)
     followed = asterias(node, "verify", "--id", started["id"])
     assert followed.stdout.startswith("default: the only copy is readable")
+    fill(cluster)
+    slow = json.loads(asterias(node, "verify", "start", "default", "--rate", 1, "--json").stdout)
+    assert asterias(node, "verify", "cancel").stdout == "cancelled: 1\n"
+    followed = asterias(node, "verify", "--id", slow["id"])
+    assert (followed.returncode, "cancelled" in followed.stdout) == (CHECK_FAILED, True)

@@ -24,6 +24,10 @@ AdminReply answer_verify_start(const AdminTarget& target, const Arguments& argum
     co_return json_or_error(target.cluster.repairs().verifier().start(std::move(order)));
 }
 
+AdminReply answer_verify_cancel(const AdminTarget& target, const Arguments&) {
+    co_return json::Object().add("cancelled", target.cluster.repairs().verifier().cancel());
+}
+
 AdminReply answer_verify_progress(const AdminTarget& target, const Arguments& arguments) {
     const auto id = arguments.number("id");
     if (!id) co_return std::unexpected(id.error());
@@ -173,7 +177,12 @@ AdminCommand verify_command() {
                             .changes = true,
                             .parameters = verify_parameters(false),
                             .handler = answer_verify_start,
-                            .print = print_verify_start}}};
+                            .print = print_verify_start},
+                           {.name = "cancel",
+                            .help = "End the verifications that a node runs; repairs continue",
+                            .footer = "Example: asterias verify cancel",
+                            .changes = true,
+                            .handler = answer_verify_cancel}}};
 }
 
 }  // namespace asterias::app

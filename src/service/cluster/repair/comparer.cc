@@ -12,6 +12,7 @@ using Found = ComparedCopy::State;
 
 constexpr uint64_t kSliceBytesLeast = 16 * 1024;
 constexpr Duration kLookTime = seconds(1), kFreezeTime = milliseconds(2500);
+constexpr Duration kPaceLook = seconds(1);
 constexpr Duration kReadTime = seconds(60);
 constexpr int kFailuresMax = 3;   // of a copy in one slice, before the others go on without it
 constexpr int kAttemptsMax = 40;  // for one slice
@@ -83,19 +84,21 @@ port::Task<Result<Comparison>> Comparer::compare(GroupId group, ComparePlan plan
     Comparison found = comparison_of(*members);
     if (plan.damaged && !found.on(plan.damaged)) co_return found;
     if (plan.damaged) found.on(plan.damaged)->state = Found::Unreadable;
-    const uint64_t slice_bytes =
-        plan.rate ? std::clamp(plan.rate / 2, kSliceBytesLeast, kSliceBytesMax) : kSliceBytesMax;
     ScrubRequest request{.cluster = access_.identity().founding.cluster,
                          .group = group,
                          .replica = {},
-                         .slice = {{}, slice_bytes},
                          .notes_damage = plan.notes_damage};
     const auto asked = nodes_where(found, [](const auto& c) { return !c.is_faulty(); });
     const Replies looks = co_await ask(found, asked, request);
     for (const auto& [node, reply] : looks)
-        if (!reply) leave_out(*found.on(node), reply.error());
+        if (!reply && !(reply.error().code == Errc::Timeout && found.on(node)->is_read() &&
+                        members->on(node.value)->heard == true))  // it is busy, and asked again
+            leave_out(*found.on(node), reply.error());
     while (!plan.needs_quorum || found.check_quorum()) {
         const Instant began = access_.now();
+        const uint64_t rate = plan.pace().value_or(0);
+        request.slice.bytes =
+            rate ? std::clamp(rate / 2, kSliceBytesLeast, kSliceBytesMax) : kSliceBytesMax;
         const auto digests = co_await agreed_digests(found, request);
         if (!digests) co_return std::unexpected(digests.error());
         if (digests->empty()) break;
@@ -108,12 +111,22 @@ port::Task<Result<Comparison>> Comparer::compare(GroupId group, ComparePlan plan
         if (right->next <= request.slice.from)
             co_return fail(Errc::Unavailable, "a node named an impossible end of a slice");
         request.slice.from = right->next;
-        co_await access_.pause(began + time_at_rate(right->bytes, plan.rate) - access_.now());
+        if (!co_await keep_pace(plan.pace, began, right->bytes))
+            co_return fail(Errc::Cancelled, "the comparison was cancelled");
     }
     comparisons_.add();
     if (!found.nodes(Found::Differs).empty() || !found.nodes(Found::Disputed).empty())
         differences_.add();
     co_return found;
+}
+
+port::Task<bool> Comparer::keep_pace(ComparePace pace, Instant began, uint64_t bytes) {
+    for (auto rate = pace(); rate && !access_.closing(); rate = pace()) {
+        const Duration left = began + time_at_rate(bytes, *rate) - access_.now();
+        if (left <= Duration()) co_return true;
+        co_await access_.pause(std::min(left, kPaceLook));
+    }
+    co_return false;
 }
 
 port::Task<Result<Digests>> Comparer::agreed_digests(Comparison& comparison, ScrubRequest request) {

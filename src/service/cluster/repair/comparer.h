@@ -9,8 +9,15 @@
 
 namespace asterias::node {
 
+// The bytes per second that each copy reads, or 0 for no limit. It is asked at least every second,
+// and without a value the comparison ends.
+using ComparePace = std::function<std::optional<uint64_t>()>;
+inline ComparePace steady_pace(uint64_t rate) {
+    return [rate] { return rate; };
+}
+
 struct ComparePlan {
-    uint64_t rate = 0;          // bytes per second that each copy reads, or 0 for no limit
+    ComparePace pace = steady_pace(0);
     bool notes_damage = false;  // as in ScrubRequest
     bool needs_quorum = false;  // the comparison ends as soon as no repair could follow from it
     NodeId damaged{};           // a node whose directory is known to be damaged
@@ -22,8 +29,10 @@ public:
     // The referenced objects outlive this one.
     Comparer(ClusterAccess& access, ReplicaChanger& replicas, Registry& registry);
 
-    // Errors: NotFound (the keyspace was dropped), Unavailable (try again later), Closed.
+    // Errors: NotFound (the keyspace was dropped), Unavailable (try again later), Cancelled, Closed.
     port::Task<Result<Comparison>> compare(GroupId group, ComparePlan plan);
+    // Waits until `bytes` that were read since `began` keep to the pace. False: the pace has ended.
+    port::Task<bool> keep_pace(ComparePace pace, Instant began, uint64_t bytes);
     // Has the node write the slices in which its copy differed into files.
     port::Task<Result<void>> keep_differing(GroupId group, ComparedCopy copy);
 

@@ -45,23 +45,26 @@ port::Task<> Mender::run() {
         open_.set(open);
         doubts_.set(std::ssize(ledger.doubts));
         scrubbed_.set(ledger.scrubbed_ms / 1000);
+        bool at_work = false;
         if ((open > 0 || !ledger.doubts.empty()) && co_await access_.leads_system()) {
-            if (open > 0) co_await round(ledger);
+            if (open > 0) at_work = co_await round(ledger);
             co_await review(ledger);
         }
-        co_await access_.pause(open > 0 ? kMenderAtWork : kMenderAtRest, known->generation);
+        co_await access_.pause(at_work ? kMenderAtWork : kMenderAtRest, known->generation);
     }
 }
 
-port::Task<> Mender::round(Ledger ledger) {
+// False if all repairs wait for nodes that are down.
+port::Task<bool> Mender::round(Ledger ledger) {
     const ClusterView seen = co_await surveyor_.survey();
     std::set<GroupId> busy;
+    bool at_work = false;
     for (const Repair& repair : ledger.repairs) {
         const placement::Node* node = seen.view.find(repair.node);
         if (repair.done || !node || access_.closing()) continue;
-        // The balancer takes the copies of a node that leaves, or is lost.
-        Next step = Next::GiveUp;
         if (node->active && !node->up()) continue;
+        at_work = true;
+        Next step = Next::GiveUp;  // the balancer takes the copies of a node that leaves
         if (node->active && repair.life)
             step = co_await refill_directory(seen, repair);
         else if (node->active && !repair.copies.empty())
@@ -79,6 +82,7 @@ port::Task<> Mender::round(Ledger ledger) {
         log_.warn("the repair on node " + to_string(repair.node) + " is " +
                   (step == Next::Done ? "complete" : "given up") + ". Its cause: " + repair.why);
     }
+    co_return at_work;
 }
 
 // The survey comes before the list of members. If they change in between, the order is refused.

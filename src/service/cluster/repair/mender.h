@@ -22,7 +22,7 @@ private:
     port::Task<RepairStep::Kind> mend_copy(const ClusterView& seen, Repair repair);
     port::Task<RepairStep::Kind> refill_directory(const ClusterView& seen, Repair repair);
     port::Task<> give(const ClusterView& seen, GroupId group, ReplicaChange order);
-    port::Task<> round(Ledger ledger);
+    port::Task<bool> round(Ledger ledger);
     port::Task<> review(Ledger ledger);
 
     ClusterAccess& access_;

@@ -106,6 +106,9 @@ private:
     port::Task<Result<Joined>> take_place(Decision decision) {
         const JoinRequest request{decision.nonce, options_.peer_address, options_.door_address,
                                   store_.get().node, options_.zone};
+        log_.warn(
+            "this node asks for its place in a new life. To use its old files instead, start it "
+            "with --repair off before it gets that place");
         const auto answer = co_await ask(encode(request), std::nullopt);
         if (!answer) co_return std::unexpected(answer.error());
         auto joined = decode_joined(*answer);

@@ -100,7 +100,8 @@ port::Task<> Repairs::heal(GroupId group) {
     if (engine_damage_.empty()) {
         const Ledger ledger = ledger_of(*access_.catalogue());
         const Repair* open = ledger.open_repair(group, access_.self());
-        const ComparePlan plan{.rate = rate, .notes_damage = true, .needs_quorum = true};
+        const ComparePlan plan{
+            .pace = steady_pace(rate), .notes_damage = true, .needs_quorum = true};
         if (!open || open->copies[0].replica != replica)
             co_await verifier_.verify(group, plan, true);
         co_return;

@@ -70,7 +70,7 @@ port::Task<> Sponsor::approve_aside(RenewRequest request) {
 port::Task<Result<void>> Sponsor::approve(RenewRequest request) {
     if (auto fine = check(request); !fine) co_return fine;
     Repair repair{.node = request.node, .why = short_reason(request.why)};
-    const ComparePlan plan{.rate = urgent_rate(options_, balance_),
+    const ComparePlan plan{.pace = steady_pace(urgent_rate(options_, balance_)),
                            .notes_damage = true,
                            .needs_quorum = true,
                            .damaged = request.node};

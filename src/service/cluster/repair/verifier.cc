@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "service/cluster/repair/copy_reader.h"
-
 namespace asterias::node {
 namespace {
 
@@ -194,12 +192,12 @@ Result<admin::Verification> Verifier::start(VerifyOrder order) {
     if (!order.keyspace.empty()) groups = {TRY(access_.group_named(order.keyspace))};
     size_t running = 0;
     for (const auto& run : runs_) {
-        if (run->running && run->order == order) return report_of(*run);
+        if (run->running && !run->cancelled && run->order == order) return report_of(*run);
         running += run->running;
     }
     if (running >= kVerificationsMax)
         return fail(Errc::Limit, "this node already runs " + std::to_string(running) +
-                                     " verifications. Wait until one of them has ended");
+                                     " verifications. Wait, or run asterias verify cancel");
     if (runs_.size() >= kRunsRemembered)
         runs_.erase(std::ranges::find_if(runs_, [](const auto& run) { return !run->running; }));
     // Drawn, so that no run is taken for one of another node, or of an earlier start.
@@ -211,12 +209,28 @@ Result<admin::Verification> Verifier::start(VerifyOrder order) {
     return report_of(*run);
 }
 
+size_t Verifier::cancel() {
+    size_t cancelled = 0;
+    for (const auto& run : runs_)
+        cancelled += run->running && !std::exchange(run->cancelled, true);
+    return cancelled;
+}
+
 port::Task<> Verifier::carry_out(std::shared_ptr<Run> run) {
+    const ComparePace pace = [this, run]() -> std::optional<uint64_t> {
+        if (run->cancelled) return std::nullopt;
+        return run->order.rate.value_or(options_.scrub_rate);
+    };
     for (auto& [group, verified] : run->groups) {
         if (access_.closing()) break;
         Report& report = verified.report;
+        if (run->cancelled) {
+            report.state = Report::kIncomplete;
+            report.what = "the comparison was cancelled";
+            continue;
+        }
         report.state = Report::kComparing;
-        const ComparePlan plan{.rate = run->order.rate.value_or(options_.scrub_rate),
+        const ComparePlan plan{.pace = pace,
                                .notes_damage = !run->order.report_only,
                                .progress = [&report](const Comparison& found) {
                                    report.records = found.records;
@@ -300,11 +314,14 @@ port::Task<> Verifier::scrub() {
 port::Task<bool> Verifier::scrub_pass() {
     const GroupId first = ledger_of(*access_.catalogue()).resume_at;
     const auto groups = groups_of(*access_.catalogue());
+    const ComparePace pace = [this]() -> std::optional<uint64_t> {
+        if (options_.scrub_interval == Duration()) return std::nullopt;
+        return options_.scrub_rate;
+    };
     Instant noted = access_.now();
     for (const GroupId group : groups) {
         if (group < first) continue;
-        if (options_.scrub_interval == Duration() || !co_await access_.leads_system())
-            co_return false;
+        if (!co_await access_.leads_system()) co_return false;
         if (access_.now() - noted >= kScrubBookmark && !own_doubt()) {
             noted = access_.now();
             (void)co_await change_ledger(access_, [group](Ledger& ledger) -> Result<void> {
@@ -312,15 +329,13 @@ port::Task<bool> Verifier::scrub_pass() {
                 return {};
             });
         }
-        const ComparePlan plan{.rate = options_.scrub_rate, .notes_damage = true};
+        const ComparePlan plan{.pace = pace, .notes_damage = true};
         const Instant began = access_.now();
         const Verified verified = co_await verify(group, plan);
-        if (access_.closing()) co_return false;
+        // Many small keyspaces keep to the rate, too.
+        if (!co_await comparer_.keep_pace(pace, began, verified.report.bytes)) co_return false;
         if (verified.report.state == Report::kIncomplete)
             log_.warn("keyspace " + verified.report.keyspace + ": " + verified.report.what);
-        // Many small keyspaces keep to the rate, too.
-        co_await access_.pause(began + time_at_rate(verified.report.bytes, plan.rate) -
-                               access_.now());
     }
     if (own_doubt()) co_return true;
     const int64_t now_ms = millis_of(access_.shard().clock().wall());

@@ -47,6 +47,8 @@ public:
 
     // The same order twice is one verification. Errors: NotFound, Conflict (not finalized), Limit.
     Result<admin::Verification> start(VerifyOrder order);
+    // Ends the verifications that this node runs, and returns their number. Repairs continue.
+    size_t cancel();
     // Of the verification with this id, or with 0 of the last one.
     port::Task<admin::Verification> progress(uint64_t id);
 
@@ -60,7 +62,7 @@ private:
         uint64_t id = 0;
         VerifyOrder order;
         std::vector<std::pair<GroupId, Verified>> groups{};
-        bool running = true;
+        bool running = true, cancelled = false;
     };
     port::Task<Result<void>> order_repairs(Comparison found, bool own_copy);
     port::Task<Result<void>> move_system_lead(Comparison found);
