@@ -9,6 +9,7 @@ import threading
 import pytest
 from _cluster import run
 from _damage import flip, is_table, records, table_places
+from _released import FOLDER, Released
 from _resp import Error, encode
 from _tap import poll
 
@@ -374,3 +375,12 @@ def test_bad_orders_are_refused_by_name_and_a_slow_verification_can_be_cancelled
     assert asterias(node, "verify", "cancel").stdout == "cancelled: 1\n"
     followed = asterias(node, "verify", "--id", slow["id"])
     assert (followed.returncode, "cancelled" in followed.stdout) == (CHECK_FAILED, True)
+
+
+def test_the_copies_that_the_first_release_wrote_are_equal_once_the_upgrade_is_finalized():
+    with Released(FOLDER / "a61f4af.tar.xz", "three") as cluster:
+        node = cluster.nodes[0]
+        assert "only after asterias upgrade finalize" in asterias(node, "verify").stderr
+        poll(lambda: asterias(node, "upgrade", "finalize").returncode == DONE, 30, "finalized")
+        code, found = verify(node, "--report-only")
+        assert (code, found["default"]["sound"]) == (DONE, [1, 2, 3])
