@@ -74,7 +74,7 @@ case "$1" in
             export ASTERIAS_RESP_PORT=%(resp)s ASTERIAS_HTTP_PORT=%(http)s
             export ASTERIAS_PEER_PORT=%(peer)s
         fi ;;
-    why | status | node) names --node "$@" || flags=(--node 127.0.0.1:%(http)s) ;;
+    why | status | node | verify) names --node "$@" || flags=(--node 127.0.0.1:%(http)s) ;;
     replica | keyspace)
         names --node-address "$@" || flags=(--node-address 127.0.0.1:%(http)s) ;;
 esac
