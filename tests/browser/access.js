@@ -2,7 +2,19 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
-import { audit, claim, confirm, dialog, fill, page, places, press, redis, see } from "./harness.js";
+import {
+  audit,
+  card,
+  claim,
+  confirm,
+  dialog,
+  fill,
+  page,
+  places,
+  press,
+  redis,
+  see,
+} from "./harness.js";
 
 const WRITE = JSON.stringify(["SET", "secret", "changed"]);
 
@@ -97,4 +109,25 @@ await claim(
     await see("NOPERM", dialog);
   },
   /status of 40[13]/,
+);
+
+await claim(
+  "an administrator adds, turns off and removes a user, and the audit log shows it",
+  async () => {
+    await page.goto(`${places.locked}?again#users`);
+    await fill({ User: "ann", Password: places.password }, page);
+    await press("Sign in");
+    await press("Add user");
+    await confirm("Add", { Name: "shop", Password: "s3cret", Keys: "shop:*" });
+    await see("writer~shop:*", card("Users"));
+    await see("add user shop on >(redacted)", card("Audit log of this node"));
+    await audit();
+    const row = page.getByRole("row", { name: /^shop/ });
+    await press("Turn off", row);
+    await confirm("Turn off");
+    await press("Remove", row);
+    await confirm("Remove");
+    await row.waitFor({ state: "detached" });
+  },
+  /status of 401/,
 );

@@ -20,6 +20,10 @@ ENCODINGS = "list-compress-depth|(hash|list|set|zset|stream-node|hll-sparse)-max
 SETTING = f"^config set ({FILES}|{ENCODINGS}) "
 UNLESS_SETTING = "    if {[regexp {%s} [lrange $args 0 3]]} {return OK}\n" % SETTING
 
+# The first server of these units has default settings, so any server will do for it.
+SKIPPED = " external:skip"
+OWN_SERVER = 'start_server {tags {"acl%s"}} {' % SKIPPED
+
 
 class Suite:
     """A copy of the checkout's tests, changed in that place; gone with the context."""
@@ -36,6 +40,8 @@ class Suite:
             if found := shutil.which(client):
                 (self.root / "src" / client).symlink_to(found)
         self.change("tests/test_helper.tcl", SEND, SEND + UNLESS_SETTING)
+        for unit in ("acl", "acl-v2"):
+            self.change(f"tests/unit/{unit}.tcl", OWN_SERVER, OWN_SERVER.replace(SKIPPED, ""))
         return self
 
     def change(self, name, line, replacement):

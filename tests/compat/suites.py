@@ -114,13 +114,13 @@ def folded(text, width=100):
 def main():
     found = options(sys.argv[1:])
     out, enough = [], True
-    with server(found.get("against")) as (address, alive):
-        for name in [name for name in TABLES if name in found]:
+    for name in [name for name in TABLES if name in found]:
+        with server(found.get("against")) as (address, alive):  # a suite leaves users behind
             suite = run_suite(name, found[name], found["unit"], address, alive)
-            lines, total, passed = chapter(name, *suite)
-            out += lines
-            enough &= passed >= SHARE_MIN * total
-            say(f"{name}: {passed} of {total} counted tests passed")
+        lines, total, passed = chapter(name, *suite)
+        out += lines
+        enough &= passed >= SHARE_MIN * total
+        say(f"{name}: {passed} of {total} counted tests passed")
     if len(TABLES.keys() & found.keys()) == 2 and not found["unit"] and "against" not in found:
         head = (HERE / "redis-suite.head.md").read_text().rstrip("\n").splitlines()
         DOCUMENT.write_text("\n".join([*head, *out]) + "\n")

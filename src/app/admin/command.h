@@ -16,6 +16,9 @@
 namespace asterias::config {
 struct Loaded;
 }
+namespace asterias::edge {
+class Guard;
+}
 namespace asterias::node {
 class ClusterServices;
 }
@@ -43,6 +46,8 @@ struct Parameter {
     int most = 0;            // if not 0, a Number is from 1 to this
     bool local = false;      // only the command line uses the value
     std::string fallback{};  // the value if none is given
+    bool secret = false;     // it travels in a JSON body, and never in a URL; needs Rights::Users
+    bool http_only = false;  // the command line computes the value
 
     std::string option() const;
 };
@@ -51,6 +56,8 @@ struct Parameter {
 struct AdminTarget {
     node::ClusterServices& cluster;
     const config::Loaded& settings;  // with which the node runs now
+    edge::Guard& guard;
+    std::string user{}, address{};  // of the client
 };
 
 // Errors: InvalidArgument, NotFound, Conflict (refused), Timeout and Closed (the change may have
@@ -79,9 +86,10 @@ struct Operation {
     int (*run)(Invocation&) = nullptr;
 };
 
-// Who may use /v1/NAME. /v1/admin/NAME always has the rights Operator.
+// Who may use /v1/NAME. /v1/admin/NAME always needs a user.
 enum class Rights : uint8_t {
-    Operator,  // a user; to change something, one with all rights
+    Operator,  // a user with asterias.view; to change something, with asterias.operate
+    Users,     // a user who may run ACL LIST; to change something, ACL SETUSER
     HttpOpen,  // as the setting http-open says; only for routes that were released without users
 };
 

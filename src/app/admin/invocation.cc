@@ -96,13 +96,18 @@ std::string Invocation::target(const Arguments& query) const {
 std::string Invocation::own_target() const {
     Arguments query = arguments;
     for (const Parameter& parameter : options_.command->parameters_of(*options_.operation))
-        if (parameter.local) query.values.erase(parameter.name);
+        if (parameter.local || parameter.secret) query.values.erase(parameter.name);
     return target(query);
 }
 
 std::expected<std::string, int> Invocation::ask() {
+    std::optional<json::Object> body;
+    for (const Parameter& parameter : options_.command->parameters_of(*options_.operation))
+        if (parameter.secret)
+            body =
+                body.value_or(json::Object()).add(parameter.name, arguments.text(parameter.name));
     auto answer = http_ask(address(), options_.operation->changes ? "POST" : "GET", own_target(),
-                           options_.command->patience);
+                           options_.command->patience, body ? body->text() : "");
     if (!answer) return std::unexpected(unreachable(answer.error(), caller));
     if (answer->code != 200) return std::unexpected(failed(*answer, caller));
     return std::move(answer->body);

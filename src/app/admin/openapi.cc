@@ -33,7 +33,7 @@ std::vector<QueryParameter> query_of(const AdminCommand& command,
     std::vector<QueryParameter> query;
     for (const Operation* operation : operations)
         for (const Parameter& parameter : command.parameters_of(*operation)) {
-            if (parameter.local) continue;
+            if (parameter.local || parameter.secret) continue;
             auto merged = std::ranges::find(query, parameter.name, &QueryParameter::name);
             if (merged == query.end()) merged = query.insert(query.end(), {parameter.name});
             if (std::string schema = schema_of(parameter).text();
@@ -57,6 +57,23 @@ json::Object in_query(const std::string& name, const std::string& description, b
         .add("required", required);
 }
 
+// The secret parameters.
+std::optional<json::Object> body_of(const AdminCommand& command,
+                                    const std::vector<const Operation*>& operations) {
+    std::map<std::string, std::string> described;
+    for (const Operation* operation : operations)
+        for (const Parameter& parameter : command.parameters_of(*operation))
+            if (parameter.secret)
+                described[parameter.name] += operation->name + ": " + parameter.help + "\n\n";
+    if (described.empty()) return std::nullopt;
+    json::Object members;
+    for (const auto& [name, text] : described)
+        members.add(name, json::Object().add("type", "string").add("description", text));
+    const auto schema = json::Object().add("type", "object").add("properties", members);
+    return json::Object().add(
+        "content", json::Object().add("application/json", json::Object().add("schema", schema)));
+}
+
 json::Object method_of(const AdminCommand& command,
                        const std::vector<const Operation*>& operations) {
     std::string each;
@@ -78,8 +95,9 @@ json::Object method_of(const AdminCommand& command,
                            .add("schema", json::Raw{schema}));
     }
     const auto response = [](const char* text) { return json::Object().add("description", text); };
-    return json::Object()
-        .add("summary", command.help)
+    json::Object method;
+    if (const auto body = body_of(command, operations)) method.add("requestBody", *body);
+    return method.add("summary", command.help)
         .add("parameters", parameters)
         .add("responses",
              json::Object()

@@ -5,6 +5,8 @@ namespace asterias::app {
 // NAME_command.cc defines NAME_command().
 #define ADMIN_COMMANDS(ROW) \
     ROW(config)             \
+    ROW(user)               \
+    ROW(audit)              \
     ROW(status)             \
     ROW(why)                \
     ROW(node)               \

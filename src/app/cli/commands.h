@@ -13,10 +13,13 @@ namespace asterias::app {
 
 struct UserOptions {
     std::string user = "default";
+    std::string data = "asterias-data";  // of a node, for reset
     bool json = false;
 };
 // Reads a password from standard input and prints the line for [users].
 int run_user_hash(const UserOptions& options);
+// Reads a password from standard input, and has the node make the user an administrator with it.
+int run_user_reset(const UserOptions& options);
 
 struct KvOptions {
     std::string op;  // get | put | del | scan | watch

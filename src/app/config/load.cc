@@ -71,6 +71,7 @@ public:
                 doubt(row.name);
         }
         loaded_.settings.secure = said_.is_secure && said_.is_secure(loaded_.settings);
+        loaded_.settings.stores_users = said_.stores_users && said_.stores_users(loaded_.settings);
         return std::move(loaded_);
     }
 
@@ -362,9 +363,9 @@ std::string document() {
         "\n"
         "The table `[users]` of the file has the name of each user, and the hash that\n"
         "`asterias user hash` prints for the password. A node reads it again on SIGHUP.\n"
-        "`AUTH password` without a name logs in as `default`. If there are no users, no port\n"
-        "asks for a password. A Redis connection and an event stream keep their user and rights\n"
-        "when the user is changed or removed. `read-only-users` names those who may only read.\n"
+        "`AUTH password` without a name logs in as `default`. A Redis connection and an event\n"
+        "stream keep their user and rights when the table changes. `read-only-users` names those\n"
+        "who may only read. [Stored users](../operate/users.md) need no file.\n"
         "\n"
         "```toml\n"
         "[users]\n"

@@ -30,6 +30,7 @@ struct Said {
     std::string default_data;                  // replaces the default of `data`, unless empty
     // For Settings::secure, by what the data directory holds. Empty function: no.
     std::function<bool(const Settings&)> is_secure;
+    std::function<bool(const Settings&)> stores_users;  // the same for Settings::stores_users
 };
 
 enum class Source : unsigned char { Default, Cluster, File, Environment, Flag };

@@ -44,10 +44,12 @@ const Row kRows[] = {
     {"Node", "insecure", Kind::Flag, 0, 0, "", kStart, "Allow the node to listen beyond loopback although its cluster is open to strangers", AT(insecure)},
     {"Node", "private-network", Kind::Flag, 0, 0, "", kStart, "For a cluster that is not secure: confirm that only nodes and operators reach the peer port and the open routes of the HTTP port", AT(private_network)},
     {"Node", "read-only-users", Kind::Text, 0, 0, "", kLive, "Users of [users] who may only read, separated by commas; all others may do everything", AT(read_only_users)},
+    {"Node", "aclfile", Kind::Text, 0, 0, "", kStart, "File that ACL LOAD reads and ACL SAVE writes; a start does not read it, because the cluster stores its users", AT(aclfile)},
 
     {"Log", "name", Kind::Text, 0, 0, "", kStart, "Name of the node in log lines", AT(name)},
     {"Log", "log-level", Kind::Choice, 0, 0, "debug|info|warn|error", kStart, "Lowest level that is logged", AT(log_level)},
     {"Log", "log-format", Kind::Choice, 0, 0, "human|json", kStart, "Format of the log: lines for people, or one JSON object per line", AT(log_format)},
+    {"Log", "audit-file", Kind::Text, 0, 0, "", kStart, "File that receives one JSON line for each event of the audit log; without it, the lines go to the log at level info", AT(audit_file)},
 
     {"Redis port", "maxclients", Kind::Number, 1, 1'000'000, "", kStart, "Client connections per shard; fewer if the process has too few file descriptors", AT(gateway.connections_max)},
     {"Redis port", "databases", Kind::Number, 1, 16, "", kStart, "Number of databases for SELECT, numbered from 0", AT(gateway.databases)},
@@ -68,6 +70,7 @@ const Row kRows[] = {
     {"Redis port", "timeout", Kind::Number, 0, kMost, "", kRunning, "Seconds without a command after which a connection without subscriptions is closed, or 0 for never", AT(gateway.idle_timeout)},
     {"Redis port", "slowlog-log-slower-than", Kind::Signed, ~uint64_t{0}, kMost, "", kRunning, "Duration in microseconds from which SLOWLOG records a command, 0 for all commands, or -1 for none", AT(gateway.slowlog_slower_than)},
     {"Redis port", "slowlog-max-len", Kind::Number, 0, 10'000, "", kRunning, "Number of entries that SLOWLOG keeps", AT(gateway.slowlog_max_len)},
+    {"Redis port", "acllog-max-len", Kind::Number, 0, 10'000, "", kRunning, "Number of entries that ACL LOG keeps", AT(gateway.acllog_max_len)},
     {"Redis port", "latency-monitor-threshold", Kind::Number, 0, kMost, "", kRunning, "Duration in milliseconds from which LATENCY records a command, or 0 for none", AT(gateway.latency_threshold)},
     {"Redis port", "notify-keyspace-events", Kind::Text, 0, 0, "", kRunning, "Keyspace notifications that the subscribers of this node receive, as letters of `AKEg$lshzxet` like in Redis", AT(gateway.notify_keyspace_events), edge::event_letters},
     {"Redis port", "tracking-table-max-keys", Kind::Number, 0, kMost, "", kRunning, "Keys that CLIENT TRACKING remembers per shard, or 0 for no limit; beyond it, keys are invalidated early", AT(gateway.tracked_keys_max)},

@@ -44,11 +44,13 @@ struct Settings : edge::DoorSettings {
     bool private_network = false;
     std::string tls_cert, tls_key, tls_client_ca;  // PEM files; tls_cert: the Redis door speaks TLS
     Duration certificate_lifetime = std::chrono::hours(168);
-    bool secure = false;  // not a row: the node belongs to a secure cluster, or joins one
+    bool stores_users = false;  // not a row: the data directory has stored users
+    bool secure = false;        // not a row: the node belongs to a secure cluster, or joins one
     Duration tls_handshake_timeout = runtime::RuntimeOptions{}.tls_handshake_timeout;
     size_t tls_handshakes_max = runtime::RuntimeOptions{}.tls_handshakes_max;
     std::map<std::string, runtime::PasswordHash> users;  // not a row: the table [users] of the file
     std::string read_only_users;                         // names, with commas
+    std::string aclfile, audit_file;
     std::string enable_debug_command = "no";
     std::string cut_links_file;
     edge::Options gateway;

@@ -27,6 +27,7 @@ CLI::Validator node_number() {
 
 void declare_parameter(CLI::App& app, const Parameter& parameter, Arguments& arguments) {
     using Type = Parameter::Type;
+    if (parameter.http_only) return;
     const std::string name = parameter.position.empty() ? parameter.option() : parameter.position;
     const auto set = [&arguments, key = parameter.name](const std::string& value) {
         arguments.values[key] = value;

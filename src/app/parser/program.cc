@@ -232,7 +232,7 @@ CLI::App* add_demo(CLI::App& app, DemoOptions& demo) {
 }
 
 CLI::App* add_user(CLI::App& app, UserOptions& user) {
-    auto* command = app.add_subcommand("user", "Users of the Redis port and the HTTP port");
+    auto* command = app.add_subcommand("user", "Users, roles and tokens, for all ports");
     command->require_subcommand(1);
     auto* hash = command->add_subcommand(
         "hash",
@@ -242,6 +242,14 @@ CLI::App* add_user(CLI::App& app, UserOptions& user) {
         ->capture_default_str();
     hash->add_flag("--json", user.json, "Print JSON");
     hash->footer("Example: asterias user hash --name orders < secret >> node.toml");
+    auto* reset = command->add_subcommand(
+        "reset",
+        "On the machine of a node: give an administrator a new password from standard input");
+    reset->add_option("name", user.user, "Name of the user; it gets the role admin")->required();
+    reset->add_option("--data", user.data, "Data directory of the node, which must be running")
+        ->capture_default_str();
+    reset->add_flag("--json", user.json, "Print JSON");
+    reset->footer("Example: sudo asterias user reset admin --data /var/lib/asterias");
     return command;
 }
 
@@ -328,6 +336,7 @@ int run_program(int argc, char** argv) {
     if (admin.operation) return run_admin(admin);
     if (config_command->parsed()) return run_config(config);
     if (check_config_command->parsed()) return run_check_config(check);
+    if (user_command->got_subcommand("reset")) return run_user_reset(user);
     if (user_command->parsed()) return run_user_hash(user);
     if (dev_command->parsed()) return run_dev(dev);
     if (const auto code = users.run(app)) return *code;

@@ -96,6 +96,10 @@ bool is_secure(const config::Settings& settings) {
     return protection_for(settings).stage != trust::Stage::Open;
 }
 
+bool stores_users(const config::Settings& settings) {
+    return protection_for(settings).stored_users;
+}
+
 // Kubernetes sets such variables in pods beside a service named asterias, and Docker in containers
 // linked to one of that name. They are no settings.
 bool of_a_service(std::string_view name, std::string_view value) {
@@ -136,6 +140,7 @@ std::string read_all(const ConfigOptions& options, config::Said& said) {
     said.environment = variable;
     said.variables = variables();
     said.is_secure = is_secure;
+    said.stores_users = stores_users;
     if (options.file.empty()) return "";
     const std::string trouble = read_file(options.file, said);
     return trouble.empty() ? "" : "--config " + trouble;
@@ -207,6 +212,7 @@ int run_check_config(const ConfigOptions& options) {
     config::Said said;
     said.default_data = options.default_data;
     said.is_secure = is_secure;
+    said.stores_users = stores_users;
     config::Loaded loaded;
     if (const std::string trouble = read_file(file, said); !trouble.empty())
         loaded.problems.push_back(trouble);

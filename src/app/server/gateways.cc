@@ -138,6 +138,13 @@ void Gateways::tune() {
         });
 }
 
+void Gateways::review_users() {
+    for (size_t i = 0; i < opened_.size(); ++i)
+        home().submit(ShardId(i), [this, i] {
+            if (opened_[i].gateway) opened_[i].gateway->review_users();
+        });
+}
+
 port::Task<> Gateways::close() {
     closing_ = true;
     port::Signal closed(home());

@@ -38,6 +38,8 @@ public:
     edge::Doors& open(ShardId shard);
     // On any shard. A gateway takes what holds when it comes to it, so the last change wins.
     void tune();
+    // On shard 0: the users have changed.
+    void review_users();
     // On shard 0. What was accepted is answered, as far as that is possible soon.
     port::Task<> close();
 

@@ -30,6 +30,21 @@ int status_of(Errc code) {
     }
 }
 
+// Adds the secret parameters, which are the members of the body.
+Result<void> take_secrets(const AdminCommand& command, const Operation& operation,
+                          const Request& request, Arguments& arguments) {
+    for (const Parameter& parameter : command.parameters_of(operation)) {
+        if (!parameter.secret) continue;
+        const auto body = json::parse(request.body.empty() ? Bytes::literal("{}") : request.body);
+        if (arguments.has(parameter.name) || !body || body->kind != json::Value::Kind::Object)
+            return fail(
+                Errc::InvalidArgument,
+                parameter.name + " may have secrets, so it belongs into a JSON object in the body");
+        arguments.values[parameter.name] = body->string(parameter.name);
+    }
+    return {};
+}
+
 // The command and the request outlive this task, and the next one.
 AdminReply dispatch(const AdminCommand& command, AdminTarget target, const Request& request) {
     Arguments arguments{request.query, request.body.str()};
@@ -37,6 +52,10 @@ AdminReply dispatch(const AdminCommand& command, AdminTarget target, const Reque
     if (!operation) co_return std::unexpected(operation.error());
     if (!*operation) co_return fail(Errc::NotFound, "there is no page " + request.path);
     arguments.values["op"] = (*operation)->name;
+    if (auto taken = take_secrets(command, **operation, request, arguments); !taken)
+        co_return std::unexpected(taken.error());
+    target.user = request.user.shown_name();
+    target.address = request.peer.address;
     co_return co_await (*operation)->handler(target, arguments);
 }
 
@@ -68,9 +87,9 @@ port::Task<std::vector<edge_http::Check>> checks(port::Task<std::vector<node::Ch
 }  // namespace
 
 void add_operator_routes(edge_http::Door& door, node::Node& node, const config::Loaded& running,
-                         std::function<std::string()> metrics) {
+                         edge::Guard& guard, std::function<std::string()> metrics) {
     node::ClusterAccess& access = node.cluster().access();
-    const AdminTarget target{node.cluster(), running};
+    const AdminTarget target{node.cluster(), running, guard};
     add_pages(door, {.metrics = std::move(metrics),
                      .status = [target] { return status_text(target); },
                      .live = [&access] { return checks(node::check_live(access)); },
@@ -83,8 +102,9 @@ void add_operator_routes(edge_http::Door& door, node::Node& node, const config::
                      return respond(command, target, rule, request);
                  }});
         };
-        add(command.path(), command.rights == Rights::HttpOpen ? Rule::Order : Rule::Operator);
-        add(command.admin_path(), Rule::Operator);
+        const Rule closed = command.rights == Rights::Users ? Rule::Users : Rule::Operator;
+        add(command.path(), command.rights == Rights::HttpOpen ? Rule::Order : closed);
+        add(command.admin_path(), closed);
     }
 }
 

@@ -13,13 +13,14 @@
 #include "app/server/cut_links.h"
 #include "app/server/disk_size.h"
 #include "app/server/gateways.h"
-#include "app/server/guard.h"
 #include "app/server/hopeless.h"
 #include "app/server/keyring.h"
 #include "app/server/parameters.h"
 #include "app/server/protection.h"
 #include "app/server/restart.h"
 #include "app/server/routes.h"
+#include "app/server/users/guard.h"
+#include "app/server/users/keeper.h"
 #include "client/console/log_sink.h"
 #include "client/console/version.h"
 #include "client/operate.h"
@@ -71,7 +72,6 @@ public:
           runtime_(runtime),
           registry_(registry),
           log_(log),
-          users_(loaded.settings.users),
           parameters_(loaded.settings, [this] { gateways_->tune(); }),
           keyring_({runtime, std::move(peers), door_tls_, running_, registry, log}) {
         const config::Settings& options = options_;
@@ -120,7 +120,10 @@ public:
             result_ = kRenew;
             on_signal(SIGTERM);
         });
-        node_->on_settings([this](const auto& settings) { take_from_cluster(settings); });
+        node_->on_settings([this](const auto& settings) {
+            take_from_cluster(settings);
+            if (keeper_) keeper_->on_catalogue();
+        });
         node_->cluster().diagnoser().add_source([this] { return keyring_.findings(); });
         node_->cluster().diagnoser().add_source([this] {
             return findings_of_open_ways(running_.settings, *node_->cluster().access().catalogue());
@@ -164,7 +167,7 @@ private:
         for (const auto& waiting : said.waiting)
             log_.warn("SIGHUP: " + waiting);
         running_ = std::move(said.loaded);
-        guard_.replace(running_.settings.users, running_.settings.read_only_users);
+        guard_.configure(running_.settings);
         parameters_.replace(running_.settings);
         if (node_->started()) node_->tune(running_.settings.node.balance);
         node_->cluster().repairs().tune(take_repair_options());
@@ -227,6 +230,8 @@ private:
         for (int i = 0; i < kAuthorityLooks && keyring_.awaits_authority() && !stopping_; ++i)
             co_await port::sleep(shard, kAuthorityPause);
         if (stopping_) co_return;
+        keeper_.emplace(UserKeeper::Parts{runtime_, *node_, guard_, options_,
+                                          [this] { gateways_->review_users(); }, log_});
         open_doors(ShardId(0));
         for (size_t i = 1; i < runtime_.shard_count() && result_ == kDone; ++i)
             shard.submit(ShardId(i), [this, i] { open_doors(ShardId(i)); });
@@ -250,11 +255,12 @@ private:
     }
 
     void add_routes(edge_http::Door& http) {
-        if (guard_.required() && options_.http.changes_are_open())
+        if (guard_.required() && !guard_.directory()->is_closed() &&
+            options_.http.changes_are_open())
             log_.warn(
                 "keyspaces can be changed and dropped over HTTP without a user; "
                 "to prevent that, set http-open");
-        add_operator_routes(http, *node_, running_, [this] {
+        add_operator_routes(http, *node_, running_, guard_, [this] {
             count_cache();
             return registry_.print();
         });
@@ -268,6 +274,7 @@ private:
         node_->give_up_orders();
         if (dashboard_) co_await dashboard_->close();
         co_await gateways_->close();
+        if (keeper_) co_await keeper_->close();
         co_await node_->close();
         closed_ = true;
         runtime_.stop();
@@ -337,13 +344,13 @@ private:
         "asterias_tls_certificate_expires_seconds",
         "End of the certificate of the Redis port, in seconds since 1970, or 0 without TLS.");
     Log log_;
-    runtime::Users users_;
-    Guard guard_{users_, options_.read_only_users};
+    Guard guard_{options_, [this] { return parameters_.live().acllog_max_len; }, registry_, log_};
     Parameters parameters_;
     NodeKeyring keyring_;
     std::vector<std::unique_ptr<port::Shard>> cutting_;  // only with cut-links-file
     std::unique_ptr<node::Node> node_;
     std::unique_ptr<Gateways> gateways_;
+    std::optional<UserKeeper> keeper_;
     std::unique_ptr<dashboard::NodeDashboard> dashboard_;
     std::unique_ptr<port::Scope> scope_;
     bool stopping_ = false, closed_ = false;

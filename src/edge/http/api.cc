@@ -85,8 +85,8 @@ port::Task<Response> list_or_serve_key(Calls& calls, Request& request) {
 port::Task<Response> show_user(const Request& request) {
     const edge::User& user = request.user;
     const auto name = user.name.empty() ? std::nullopt : std::optional(user.name);
-    return at_once(json_response(
-        json::Object().add("user", name).add("rights", user.reads_only ? "read" : "all").text()));
+    const char* rights = user.restrictions() ? "rules" : user.reads_only ? "read" : "all";
+    return at_once(json_response(json::Object().add("user", name).add("rights", rights).text()));
 }
 
 }  // namespace

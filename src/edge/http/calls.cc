@@ -24,6 +24,7 @@ int status_of(std::string_view error) {
         {"NOPERM ", 403},    {"WRONGTYPE ", 409}, {"BUSYKEY ", 409},  {"UNBLOCKED ", 409},
         {"COMPACTED ", 410}, {"REUSED ", 422},    {"TRYAGAIN ", 503}, {"CLUSTERDOWN ", 503},
         {"LOADING ", 503},   {"UNKNOWN ", 504},   {"OOM ", 507},      {"ERR value is longer ", 413},
+        {"THROTTLED ", 429},
     };
     for (const auto& [start, status] : kStatus)
         if (error.starts_with(start)) return status;

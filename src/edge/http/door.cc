@@ -66,6 +66,11 @@ void Door::shed() {
         if (!newest->second.finishing()) return newest->second.finish();
 }
 
+void Door::tune() {
+    for (auto& [id, session] : parts_->sessions)
+        session.review();
+}
+
 void Door::accept(bool encrypted, std::unique_ptr<port::Connection> connection) {
     if (parts_->sessions.size() >= room() && !close_idle()) return parts_->turn_away(*connection);
     const uint64_t id = next_session_++;

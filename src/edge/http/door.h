@@ -28,6 +28,7 @@ public:
     port::Address address() const override;
     size_t connections() const override;
     void shed() override;
+    void tune() override;
     // Waits for the handlers that run.
     port::Task<> close() override;
 

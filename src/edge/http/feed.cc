@@ -3,6 +3,7 @@
 // then goes on from the cursor of that page.
 #include "edge/http/calls.h"
 #include "edge/http/events.h"
+#include "facet/rights/check.h"
 
 namespace asterias::edge_http {
 namespace {
@@ -24,10 +25,11 @@ std::string change_text(const kv::Reply& event) {
 class FeedStream final : public EventSource {
 public:
     FeedStream(edge::Gateway& gateway, std::unique_ptr<feed::Reader> reader,
-               const std::string& first)
+               const std::string& first, resp::Request asked)
         : gateway_(gateway),
           reader_(std::move(reader)),
           first_(Bytes::copy(first)),
+          asked_(std::move(asked)),
           timer_(gateway.shard) {}
 
     void start(Viewer& viewer) override {
@@ -36,6 +38,10 @@ public:
         reader_->on_news = [this] { send_soon(); };
         progress_ = gateway_.now();
         send_soon();
+    }
+
+    bool is_within(const users::Rights& rules) const override {
+        return !rights::check(rules, resp::command_spec(resp::CommandId::AsteriasFeed), asked_);
     }
 
 private:
@@ -92,6 +98,7 @@ private:
     edge::Gateway& gateway_;
     std::unique_ptr<feed::Reader> reader_;
     Bytes first_;
+    const resp::Request asked_;
     Viewer* viewer_ = nullptr;
     bool has_turn_ = false;
     size_t unsent_ = 0;  // at the last look
@@ -126,7 +133,8 @@ std::expected<resp::Request, std::string> feed_command(Request& request, bool st
 
 // `page` has the members cursor, history and events.
 Response stream_behind(const kv::Reply& page, edge::Gateway& gateway, Request& request,
-                       const std::string& began) {
+                       resp::Request asked) {
+    const std::string began = asked[4].str();
     using enum feed::Filter::Kind;
     auto& query = request.query;
     const bool is_key = query.contains("key");
@@ -146,7 +154,8 @@ Response stream_behind(const kv::Reply& page, edge::Gateway& gateway, Request& r
     return {.type = "text/event-stream",
             .headers = "X-Accel-Buffering: no\r\n",
             .stream = true,
-            .source = std::make_shared<FeedStream>(gateway, std::move(*reader), first)};
+            .source =
+                std::make_shared<FeedStream>(gateway, std::move(*reader), first, std::move(asked))};
 }
 
 }  // namespace
@@ -159,13 +168,12 @@ port::Task<Response> serve_feed(Calls& calls, Request& request) {
         http::lower(request.header("accept").value_or("")).contains("text/event-stream");
     auto words = feed_command(request, streams);
     if (!words) co_return problem(400, words.error());
-    const std::string began = (*words)[4].str();
     edge::Call call;
-    call.commands.push_back(std::move(*words));
+    call.commands.push_back(edge::compacted(*words));
     const edge::Answer answer = co_await calls.run(request, std::move(call));
     if (answer.failed()) co_return response_of(answer);
     const kv::Reply& page = answer.reply;
-    if (streams) co_return stream_behind(page, calls.gateway(), request, began);
+    if (streams) co_return stream_behind(page, calls.gateway(), request, std::move(*words));
     const std::string events = json_of(page.items[5]);
     co_return json_response(json::Object()
                                 .add("cursor", page.items[1].text.view())

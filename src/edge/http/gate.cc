@@ -1,7 +1,9 @@
 #include "edge/http/gate.h"
 
 #include <algorithm>
+#include <array>
 
+#include "facet/rights/check.h"
 #include "port/sync.h"
 #include "proto/resp/errors.h"
 #include "wire/json/json.h"
@@ -10,6 +12,13 @@ namespace asterias::edge_http {
 namespace {
 
 constexpr std::string_view kPageHeader = "asterias-page";
+constexpr std::string_view kNeedsUser =
+    "NOAUTH Authentication required. Send a user and password with HTTP Basic (curl -u NAME), or a "
+    "token with Bearer.";
+constexpr std::string_view kNeedsOperator =
+    "NOAUTH Authentication required, because the cluster stores users. Send a user and password "
+    "with HTTP Basic (curl -u NAME). On a node's machine, asterias user reset makes an "
+    "administrator.";
 
 // The name in "Node.example.:8080", or in a pasted URL.
 std::string name_of(std::string_view host) {
@@ -39,25 +48,63 @@ Response unauthorized(const Request& request, std::string_view detail) {
     return response;
 }
 
-// "user:password" (RFC 7617).
+// "user:password" (RFC 7617). A token (RFC 6750) is a password without a user.
 std::optional<std::string> credentials_of(const Request& request) {
-    constexpr std::string_view kScheme = "basic ";
     const std::string_view given = request.header("authorization").value_or("");
-    if (http::lower(given.substr(0, kScheme.size())) != kScheme) return std::nullopt;
-    auto decoded = json::from_base64(http::trimmed(given.substr(kScheme.size())));
+    const size_t blank = std::min(given.find(' '), given.size());
+    const std::string scheme = http::lower(given.substr(0, blank));
+    const std::string_view rest = http::trimmed(given.substr(blank));
+    if (scheme == "bearer" && !edge::token_id_of(rest).empty()) return ":" + std::string(rest);
+    if (scheme != "basic") return std::nullopt;
+    auto decoded = json::from_base64(rest);
     return decoded && decoded->contains(':') ? decoded : std::nullopt;
+}
+
+// The right that a user lacks for a route of operators, or nothing.
+std::string_view missing_right(const Request& request, Rule rule) {
+    const bool is_about_users = rule == Rule::Users;
+    const users::Rights* rules = request.user.restrictions();
+    const auto has = [&](size_t command) {
+        return rules ? rules->runs(command) : !request.user.reads_only;
+    };
+    if (is_about_users && request.changes())
+        return has(static_cast<size_t>(resp::CommandId::AclSetUser)) ? "" : "acl|setuser";
+    if (is_about_users) return has(static_cast<size_t>(resp::CommandId::AclList)) ? "" : "acl|list";
+    if (!request.changes()) return !rules || has(rights::kView) ? "" : "asterias.view";
+    return (rules ? rights::may_operate(*rules) : has(rights::kOperate)) ? "" : "asterias.operate";
+}
+
+// Secrets belong into a body, but a client may have put one into the query.
+std::string described(const Request& request) {
+    std::string text = request.method + " " + request.path;
+    for (const auto& [name, value] : request.query) {
+        const bool is_secret =
+            std::ranges::any_of(std::array{"token", "pass", "secret", "rules"},
+                                [&name](const char* word) { return name.contains(word); });
+        text += " " + name + "=" + (is_secret ? "(redacted)" : value);
+    }
+    return text;
 }
 
 }  // namespace
 
+bool Gate::is_closed() const {
+    const edge::DirectoryPtr known = logins_.directory();
+    return known && known->is_closed();
+}
+
 bool Gate::is_protected(const Request& request, Rule rule) const {
     if (rule >= Rule::File) return rule != Rule::File;
     if (rule == Rule::Probe) return options_.open == "none";
+    if (is_closed()) return true;
     return !options_.changes_are_open() && (request.changes() || options_.open != "status");
 }
 
 bool Gate::needs_user(const Request& request, Rule rule) const {
-    return options_.guard && is_protected(request, rule) && options_.guard->required();
+    if (!options_.guard || !is_protected(request, rule)) return false;
+    const edge::DirectoryPtr known = logins_.directory();
+    return options_.guard->required() ||
+           (known && (known->is_closed() || !known->table().users.empty()));
 }
 
 // Any numeric address will do: DNS cannot change its meaning, and ports get forwarded.
@@ -114,26 +161,68 @@ std::optional<Response> Gate::check(const Request& request, Rule rule) const {
 port::Task<std::optional<Response>> Gate::authenticate(Request& request, Rule rule) {
     using Verdict = edge::Guard::Verdict;
     const auto given = credentials_of(request);
-    if (!given)
-        co_return unauthorized(request,
-                               std::string(resp::kAuthenticationRequired) +
-                                   " Send a user and password with HTTP Basic (curl -u NAME).");
+    if (!given) {
+        auto user = logins_.without_password(request.peer);
+        if (!user || request.header("authorization")) co_return unauthorized(request, kNeedsUser);
+        request.user = std::move(*user);
+        if (request.user.is_guest) request.user.name.clear();
+        co_return authorize(request, rule);
+    }
     const size_t colon = given->find(':');
-    const std::string user = colon == 0 ? edge::kDefaultUser : given->substr(0, colon);
+    const std::string name = colon == 0 ? edge::kDefaultUser : given->substr(0, colon);
+    const std::string password = given->substr(colon + 1);
     port::OneShot<Verdict> checked(shard_);
-    options_.guard->check(shard_, edge::host_of(request.peer), user, given->substr(colon + 1),
-                          [&checked](Verdict verdict) { checked.set(verdict); });
+    logins_.check(request.peer, name, password,
+                  [&checked](Verdict verdict) { checked.set(verdict); });
     const Verdict verdict = co_await checked;
     if (verdict == Verdict::Busy) co_return problem(503, edge::kBusyPasswords);
-    if (verdict == Verdict::Wrong) {
+    auto user =
+        verdict == Verdict::Right ? logins_.admit(request.peer, name, password) : std::nullopt;
+    if (!user) {
         wrong_passwords_.add(request.peer.address, shard_.clock().now());
+        logins_.record_wrong_password(request.peer, name);
         co_await port::sleep(shard_, edge::wait_after_wrong_password(1));
         co_return unauthorized(request, resp::kWrongPassword);
     }
-    request.user = {user, options_.guard->reads_only(user)};
-    if (request.user.reads_only && request.changes() && rule != Rule::Data)
-        co_return problem(403, "NOPERM this user may only read (read-only-users)");
-    co_return std::nullopt;
+    request.user = std::move(*user);
+    co_return authorize(request, rule);
+}
+
+std::optional<Response> Gate::authorize(const Request& request, Rule rule) const {
+    if (rule == Rule::Data) return std::nullopt;
+    const edge::User& user = request.user;
+    if (user.is_guest && user.shown_name() == edge::kDefaultUser && is_closed())
+        return unauthorized(request, kNeedsOperator);
+    const std::string right(missing_right(request, rule));
+    if (right.empty()) return std::nullopt;
+    logins_.record_refusal(request.peer,
+                           {"command", "toplevel", request.method + " " + request.path,
+                            std::string(user.shown_name())});
+    if (user.reads_only) return problem(403, "NOPERM this user may only read (read-only-users)");
+    return problem(403, "NOPERM this user lacks the right +" + right +
+                            (right == "asterias.operate" ? " with all keys" : "") +
+                            ", which the role admin has");
+}
+
+std::optional<Response> Gate::seat(const Request& request, edge::Seat& seat) const {
+    if (seat.take(request.user)) return std::nullopt;
+    logins_.record_limit(request.user, request.peer, "connections-max");
+    return problem(429, edge::kTooManyConnections);
+}
+
+bool Gate::review(Request& request, Rule rule) const {
+    if (!is_protected(request, rule)) return true;
+    auto user = logins_.renewed(request.user);
+    if (!user) return false;
+    request.user = std::move(*user);
+    return !authorize(request, rule);
+}
+
+// A change of users is recorded where it is made, with what it does.
+void Gate::record(const Request& request, Rule rule, int status) const {
+    if (rule == Rule::Data || !request.changes() || (rule == Rule::Users && status == 200)) return;
+    logins_.record({edge::AuditEvent::Kind::Change, logins_.actor(request.user, request.peer),
+                    described(request), "status " + std::to_string(status)});
 }
 
 }  // namespace asterias::edge_http

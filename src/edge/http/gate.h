@@ -13,27 +13,40 @@
 
 #include "edge/http/options.h"
 #include "edge/http/route.h"
+#include "edge/shared/users/logins.h"
 
 namespace asterias::edge_http {
 
 class Gate {
 public:
     Gate(port::Shard& shard, const Options& options, const Log& log)
-        : shard_(shard), options_(options), wrong_passwords_(log) {}
+        : shard_(shard),
+          options_(options),
+          logins_(shard, options.guard, "http"),
+          wrong_passwords_(log) {}
 
     // These return the refusal, if there is one. The first checks all but the user.
     std::optional<Response> check(const Request& request, Rule rule) const;
     // Sets Request::user. The request outlives the task.
     port::Task<std::optional<Response>> authenticate(Request& request, Rule rule);
     bool needs_user(const Request& request, Rule rule) const;
+    // Counts a request against the connections of its user.
+    std::optional<Response> seat(const Request& request, edge::Seat& seat) const;
+    // Gives the user of a request its present rights. Returns false if the request has to end.
+    bool review(Request& request, Rule rule) const;
+    // Tells the audit log of an operator's change.
+    void record(const Request& request, Rule rule, int status) const;
 
 private:
+    std::optional<Response> authorize(const Request& request, Rule rule) const;
+    bool is_closed() const;
     bool is_protected(const Request& request, Rule rule) const;
     bool is_own(std::string_view host) const;
     std::optional<Response> check_origin(const Request& request, std::string_view host) const;
 
     port::Shard& shard_;
     const Options& options_;
+    const edge::Logins logins_;
     edge::WrongPasswordLog wrong_passwords_;
 };
 

@@ -19,7 +19,7 @@ Response problem(int code, std::string_view detail, const json::Object& members)
     body.add("title", http::reason_of(code)).add("status", code).add("code", coded ? word : "ERR");
     Response response = json_response(body.add("detail", detail).merge(members).text(), code);
     response.type = kProblem;
-    if (code == 503) response.headers = "Retry-After: 1\r\n";
+    if (code == 503 || code == 429) response.headers = "Retry-After: 1\r\n";
     return response;
 }
 

@@ -44,6 +44,8 @@ class EventSource {
 public:
     virtual ~EventSource() = default;
     virtual void start(Viewer& viewer) = 0;
+    // Whether a user with these new rights may go on reading.
+    virtual bool is_within(const users::Rights& /*rules*/) const { return true; }
 };
 
 struct Response {
@@ -66,10 +68,11 @@ port::Task<Response> at_once(Response response);
 // Which requests reach a route; see gate.h.
 enum class Rule : uint8_t {
     Probe,     // open, as Options::open says
-    Status,    // the same
+    Status,    // the same, until the cluster stores a user
     Order,     // GET as Status; a POST must not come from a web page
     File,      // a known Host
-    Operator,  // a known Host, no other origin, a user; to change something, one with all rights
+    Operator,  // a known Host, no other origin, a user with asterias.view or asterias.operate
+    Users,     // the same, but with ACL LIST or ACL SETUSER
     Data,      // the same, but the commands check the rights
 };
 

@@ -106,6 +106,7 @@ bool Session::read_head(const Bytes& input, size_t& at) {
     static_cast<http::Head&>(request_) = std::move(**head);
     request_.peer = connection_->peer();
     request_.encrypted = encrypted_;
+    request_.user = {.is_guest = true};
     enter(Stage::Working);
     if (const auto refusal = route())
         request_.has_body() || refusal->code == 405 ? refuse(*refusal) : answer(*refusal);
@@ -137,12 +138,22 @@ std::optional<Response> Session::route() {
 }
 
 port::Task<> Session::authenticate() {
-    const auto refusal = co_await door_.gate.authenticate(request_, route_->rule);
+    auto refusal = co_await door_.gate.authenticate(request_, route_->rule);
+    if (!refusal) refusal = door_.gate.seat(request_, seat_);
     if (!refusal) co_return admit();
     request_.has_body() ? refuse(*refusal) : answer(*refusal);
 }
 
+// A handler that runs still answers: the gateway ends its commands itself.
+void Session::review() {
+    if (!is_admitted_ || stage_ == Stage::Ended) return;
+    const bool is_allowed = door_.gate.review(request_, route_->rule);
+    const users::Rights* rules = request_.user.restrictions();
+    if (!is_allowed || (source_ && rules && !source_->is_within(*rules))) finish();
+}
+
 void Session::admit() {
+    is_admitted_ = true;
     if (!request_.has_body()) return door_.scope.spawn("http.request", handle());
     if (closing_) return end();
     body_ = {request_, door_.options.body_bytes_max};
@@ -173,6 +184,7 @@ bool Session::read_body(const Bytes& input, size_t& at) {
 
 port::Task<> Session::handle() {
     Response response = co_await route_->handler(request_);
+    door_.gate.record(request_, route_->rule, response.code);
     const size_t most = door_.options.buffers_bytes_max * (response.took_effect ? 2 : 1);
     if (response.body.size() > kSmallBytes && door_.unread_bytes > most &&
         route_->rule == Rule::Data)
@@ -197,14 +209,20 @@ void Session::answer(const Response& response) {
     if (streams) {
         enter(Stage::Streaming);
         if ((source_ = response.source)) {
-            const bool old_version = request_.old_version;
-            request_ = {};  // a stream may last for long
-            request_.old_version = old_version;
-            return source_->start(*this);
+            Request kept;  // only a little, because a stream may last for long
+            kept.peer = request_.peer;
+            kept.user = request_.user;
+            kept.old_version = request_.old_version;
+            kept.method = request_.method;
+            request_ = std::move(kept);
+            review();  // the rights may have changed since the first page was read
+            return stage_ == Stage::Streaming ? source_->start(*this) : void();
         }
         return door_.events.add(id_, [this](const Bytes& text) { send_event(text); });
     }
     request_ = {};
+    is_admitted_ = false;
+    seat_.leave();
     enter(Stage::Sending);
     progress_ = door_.shard.clock().now();
     watch_output();

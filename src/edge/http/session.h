@@ -21,6 +21,8 @@ public:
     bool idle() const { return stage_ == Stage::Head && connection_->unsent() == 0; }
     // Takes no more requests, and ends when it has answered the present one.
     void finish() override;
+    // The users have changed: ends a stream or a request that its user may no longer have.
+    void review();
     bool finishing() const { return closing_ && stage_ != Stage::Streaming; }
 
 private:
@@ -61,6 +63,8 @@ private:
     Stage stage_ = Stage::Head;
     bool in_head_ = false;  // a part of it has arrived
     bool closing_ = false, lost_ = false;
+    bool is_admitted_ = false;  // the present request, so it has its user
+    edge::Seat seat_;
     http::HeadReader head_;
     http::BodyReader body_;
     Request request_;

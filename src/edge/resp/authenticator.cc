@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "edge/resp/client.h"
+#include "edge/shared/commands/admin.h"
 #include "proto/resp/errors.h"
 
 namespace asterias::edge_resp {
@@ -47,24 +48,40 @@ Authenticator::Authenticator(Client& client, resp::Parser& parser)
 }
 
 void Authenticator::reset() {
-    Guard* guard = gateway_.options.guard;
-    authenticated_ = !guard || !guard->required();
+    auto user = client_.logins().without_password(client_.connection->peer());
+    const uint32_t failures = failures_;
+    const bool is_admitted = user && admit(std::move(*user));
+    failures_ = failures;  // RESET must not shorten the wait after a wrong password
+    if (is_admitted) return;
+    lacks_seat_ = user.has_value();
+    seat_.leave();
+    authenticated_ = client_.is_logged_in = false;
     client_.user = {edge::kDefaultUser};
-    was_user_ = was_user_ || authenticated_;
-    parser_.set_authenticated(authenticated_);
-    if (!authenticated_ && !timeout_.running())
-        timeout_.start(gateway_.options.auth_timeout, [this] { timed_out(); });
+    parser_.set_authenticated(false);
+    if (!timeout_.running()) timeout_.start(gateway_.options.auth_timeout, [this] { timed_out(); });
 }
 
-void Authenticator::admit(edge::User user) {
-    authenticated_ = was_user_ = true;
+bool Authenticator::admit(edge::User user) {
+    if (!seat_.take(user)) {
+        client_.logins().record_limit(user, client_.connection->peer(), "connections-max");
+        return false;
+    }
+    authenticated_ = was_user_ = client_.is_logged_in = true;
     client_.user = std::move(user);
     failures_ = 0;
     parser_.set_authenticated(true);
     timeout_.cancel();
+    return true;
 }
 
+std::string_view Authenticator::why_not() const {
+    return lacks_seat_ ? edge::kTooManyConnections : resp::kAuthenticationRequired;
+}
+
+void Authenticator::on_rights() { seat_.take(client_.user, true); }
+
 void Authenticator::end() {
+    seat_.leave();
     if (give_up_) give_up_();
 }
 
@@ -103,8 +120,8 @@ std::variant<Authenticator::Credentials, std::string_view> Authenticator::creden
     }
     if (request.size() > 3) return resp::kSyntaxError;
     if (request.size() == 3) return Credentials{request[1].str(), request[2].str(), {}};
-    if (!gateway_.options.guard || !gateway_.options.guard->required())
-        return resp::kNoPasswordConfigured;
+    const bool is_open = !gateway_.options.guard || !gateway_.options.guard->required();
+    if (is_open && edge::token_id_of(request[1].view()).empty()) return resp::kNoPasswordConfigured;
     return Credentials{std::string(edge::kDefaultUser), request[1].str(), {}};
 }
 
@@ -114,14 +131,13 @@ void Authenticator::auth(const resp::CommandSpec& spec, const resp::Request& req
     auto& credentials = std::get<Credentials>(given);
     const uint64_t number = client_.replies.next();
     client_.replies.add();
-    check(credentials, [this, number, user = credentials.user,
-                        options = credentials.hello](Guard::Verdict verdict) {
+    check(credentials, [this, number, credentials](Guard::Verdict verdict) {
         Chain reply;
         resp::ReplyWriter out(reply, client_.version, &gateway_.recorder);
-        take_verdict(verdict, user, options, out);
+        const bool is_admitted = take_verdict(verdict, credentials, out);
         Slot& slot = client_.replies.at(number);
         slot.raw = reply.flatten();
-        slot.noted.failed = verdict != Guard::Verdict::Right;
+        slot.noted.failed = !is_admitted;
         slot.ready = true;
         client_.replies.charge(slot.raw.size());
         client_.replies.write_ready();
@@ -133,8 +149,7 @@ void Authenticator::auth_in_exec(const Queued& part, resp::ReplyWriter& out) {
     if (auto* error = std::get_if<std::string_view>(&given)) return out.error(*error);
     // The first user was configured while EXEC waited for earlier commands.
     if (!part.verdict) return out.error(resp::kNoPasswordConfigured);
-    auto& credentials = std::get<Credentials>(given);
-    take_verdict(*part.verdict, credentials.user, credentials.hello, out);
+    take_verdict(*part.verdict, std::get<Credentials>(given), out);
 }
 
 // Answers in the version that it switches to, as Redis does.
@@ -150,21 +165,19 @@ void Authenticator::hello(const resp::Request& request, resp::ReplyWriter& out) 
 void Authenticator::check(const Credentials& credentials, Guard::Done done) {
     done_ = std::move(done);
     client_.intake.hold(Hold::Password);
-    Guard* guard = gateway_.options.guard;
-    // If no users are configured, there is only the default user, and any password is right.
-    if (!guard || !guard->required())
-        return on_verdict(credentials.user == edge::kDefaultUser ? Guard::Verdict::Right
-                                                                 : Guard::Verdict::Wrong);
-    auto give_up =
-        guard->check(gateway_.shard, edge::host_of(client_.connection->peer()), credentials.user,
-                     credentials.password,
-                     client_.while_alive([this](Guard::Verdict verdict) { on_verdict(verdict); }));
+    auto give_up = client_.logins().check(
+        client_.connection->peer(), credentials.user, credentials.password,
+        client_.while_alive([this, user = credentials.user](Guard::Verdict verdict) {
+            on_verdict(verdict, user);
+        }));
     if (done_) give_up_ = std::move(give_up);
 }
 
-void Authenticator::on_verdict(Guard::Verdict verdict) {
+void Authenticator::on_verdict(Guard::Verdict verdict, const std::string& user) {
     if (verdict != Guard::Verdict::Wrong) return answer(verdict);
     door_.metrics.wrong_passwords.add();
+    client_.logins().record_wrong_password(client_.connection->peer(), user,
+                                           edge::client_line(client_));
     // The log does not show the user name, because people type their password there by mistake.
     if (failures_ == 0)
         door_.wrong_password_log.add(client_.connection->peer().address, gateway_.now());
@@ -181,22 +194,24 @@ void Authenticator::answer(Guard::Verdict verdict) {
 }
 
 // A HELLO is answered in the version that it switches to.
-void Authenticator::take_verdict(Guard::Verdict verdict, const std::string& user,
-                                 const std::optional<resp::HelloOptions>& hello,
+bool Authenticator::take_verdict(Guard::Verdict verdict, const Credentials& credentials,
                                  resp::ReplyWriter& out) {
-    if (verdict == Guard::Verdict::Right) {
-        admit({user, gateway_.options.guard && gateway_.options.guard->reads_only(user)});
-        if (hello) adopt(client_, *hello);
-    }
+    std::optional<edge::User> user;
+    if (verdict == Guard::Verdict::Right)
+        user = client_.logins().admit(client_.connection->peer(), credentials.user,
+                                      credentials.password);
+    const bool is_admitted = user && admit(std::move(*user));
+    if (is_admitted && credentials.hello) adopt(client_, *credentials.hello);
     out.speak(client_.version);
-    if (verdict == Guard::Verdict::Wrong)
-        out.error(resp::kWrongPassword);
-    else if (verdict == Guard::Verdict::Busy)
+    if (verdict == Guard::Verdict::Busy)
         out.error(edge::kBusyPasswords);
-    else if (hello)
+    else if (!is_admitted)
+        out.error(user ? edge::kTooManyConnections : resp::kWrongPassword);
+    else if (credentials.hello)
         greet(client_, out);
     else
         out.ok();
+    return is_admitted;
 }
 
 }  // namespace asterias::edge_resp

@@ -25,7 +25,11 @@ public:
     // Returns false, and closes the connection, if it has never authenticated, and has sent too
     // many commands or does not read its replies.
     bool may_still_ask() { return was_user_ || guest_may_ask(); }
+    // The error for a command of a connection that is not authenticated.
+    std::string_view why_not() const;
+    // The connection becomes the user of its certificate, or `default`, if that needs no password.
     void reset();
+    void on_rights();
     void end();
 
     static bool asks_password(const resp::CommandSpec& spec, const resp::Request& request) {
@@ -44,19 +48,23 @@ public:
 
 private:
     static bool has_credentials(const resp::Request& hello);
-    void admit(edge::User user);
+    // Returns false, and changes nothing, if the user has no connection left.
+    bool admit(edge::User user);
     bool guest_may_ask();
     void timed_out();
-    void on_verdict(Guard::Verdict verdict);
+    void on_verdict(Guard::Verdict verdict, const std::string& user);
     void answer(Guard::Verdict verdict);
-    void take_verdict(Guard::Verdict verdict, const std::string& user,
-                      const std::optional<resp::HelloOptions>& hello, resp::ReplyWriter& out);
+    // Returns whether the connection has become that user.
+    bool take_verdict(Guard::Verdict verdict, const Credentials& credentials,
+                      resp::ReplyWriter& out);
 
     DoorParts& door_;
     Gateway& gateway_;
     Client& client_;
     resp::Parser& parser_;
     bool authenticated_ = true, was_user_ = false;
+    bool lacks_seat_ = false;  // that is why it is not authenticated
+    edge::Seat seat_;
     uint32_t failures_ = 0;  // in a row
     uint32_t guest_commands_ = 0;
     Guard::Done done_;  // set while a password is checked

@@ -17,6 +17,7 @@ enum class Hold : uint8_t {
     Refusal = 16,  // the outcome of the commands behind a refused one
     Turn = 32,     // TurnBudget
     Memory = 64,   // RequestBudget
+    Rate = 128,    // the commands-per-second of its user
 };
 
 class Intake {

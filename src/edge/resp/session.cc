@@ -2,6 +2,7 @@
 
 #include "edge/shared/commands/admin.h"
 #include "edge/shared/commands/messages.h"
+#include "edge/shared/users/permits.h"
 #include "proto/resp/command_info.h"
 #include "proto/resp/errors.h"
 
@@ -33,6 +34,7 @@ port::Consumed Session::on_data(const Bytes& available) {
     intake.begin_reading();
     while (!ending && !ended) {
         if (share == 0 && at < available.size()) intake.wait_for_turn();
+        if (user.has_rate() && at < available.size()) keep_rate();
         if (intake.full()) {
             // The rest stays unread until replies are out; reading goes on in regulate().
             const size_t wanted = intake.keep({parser_.held_bytes(), available.size() - at, 0});
@@ -62,7 +64,21 @@ port::Consumed Session::on_data(const Bytes& available) {
     return {available.size(), 0};
 }
 
+// A command beyond the rate waits. An error would make some clients send a whole pipeline again.
+void Session::keep_rate() {
+    if (std::exchange(is_counted_, true)) return;
+    const Duration delay = user.account->spend(1, gateway.now());
+    if (delay == Duration::zero()) return;
+    logins().record_limit(user, peer(), "commands-per-second");
+    intake.hold(Hold::Rate);
+    after(delay, [this] {
+        intake.release(Hold::Rate);
+        intake.regulate();
+    });
+}
+
 void Session::run(resp::Request request) {
+    is_counted_ = false;
     gateway.metrics.commands.add();
     active = gateway.now();
     mode.next_command();
@@ -74,7 +90,7 @@ void Session::run(resp::Request request) {
     if (!authenticator_.authenticated() && !(spec.flags & resp::kNoAuth)) {
         gateway.recorder.reject(request);
         return replies.error(spec.id == CommandId::Exec ? kExecUnauthenticated
-                                                        : resp::kAuthenticationRequired);
+                                                        : authenticator_.why_not());
     }
     if (const auto error = refusal(spec, request)) return reject(request, *error);
     last_command = &spec;
@@ -106,7 +122,8 @@ void Session::resume(const resp::CommandSpec& spec, resp::Request&& request) {
     spend(request.content_bytes());
     intake.read_again();
     active = gateway.now();  // the time of the command begins here
-    perform(spec, std::move(request));
+    const auto error = edge::check_rules(*this, spec, request);  // they may have changed
+    error ? reject(request, *error) : perform(spec, std::move(request));
     ending ? replies.write_ready() : intake.regulate();
 }
 
@@ -263,6 +280,15 @@ void Session::on_end() {
     gateway.shard.post(while_alive([this] { door.self.remove(id); }));
 }
 
+void Session::on_rights() {
+    authenticator_.on_rights();
+    const users::Rights* rules = user.restrictions();
+    if (!rules) return;
+    const bool may_monitor =
+        !monitoring || !rights::check(*rules, resp::command_spec(CommandId::Monitor), {});
+    if (!may_monitor || !subscriber_.is_within(*rules)) end();
+}
+
 void Session::reset() {
     version = resp::ProtocolVersion::Resp2;
     database = 0;
@@ -277,7 +303,7 @@ void Session::reset() {
 
 bool Session::idle() const {
     return !subscriber_.subscribed() && !monitoring && replies.empty() &&
-           !intake.holds(Hold::Pause) && !intake.holds(Hold::Exec);
+           !intake.holds(Hold::Pause) && !intake.holds(Hold::Exec) && !intake.holds(Hold::Rate);
 }
 
 Session::Details Session::details() const {

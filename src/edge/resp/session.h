@@ -31,8 +31,10 @@ private:
     void run_part(const Queued& part, resp::ReplyWriter& out, bool silent) override;
     void resume(const resp::CommandSpec& spec, resp::Request&& request) override;
     void on_end() override;
+    void on_rights() override;
     Details details() const override;
 
+    void keep_rate();
     void run(resp::Request request);
     bool shares_refusal(const resp::CommandSpec& spec) const;
     bool is_paused(const resp::CommandSpec& spec) const {
@@ -52,7 +54,8 @@ private:
     Authenticator authenticator_{*this, parser_};
     Transaction transaction_{*this, authenticator_};
     Subscriber subscriber_{*this};
-    size_t query_bytes_ = 0;  // of requests that have arrived, the one that runs among them
+    bool is_counted_ = false;  // the next command, against the rate of its user
+    size_t query_bytes_ = 0;   // of requests that have arrived, the one that runs among them
 };
 
 }  // namespace asterias::edge_resp

@@ -1,6 +1,7 @@
 #include "edge/resp/subscriber.h"
 
 #include "edge/shared/commands/messages.h"
+#include "facet/rights/check.h"
 
 namespace asterias::edge_resp {
 
@@ -67,6 +68,17 @@ void Subscriber::leave_all() {
     for (const Kind kind : {Kind::Channel, Kind::Pattern, Kind::Shard})
         for (const auto& name : std::exchange(names_of(kind), {}))
             gateway_.about.messages->unsubscribe(client_.id, kind, name);
+}
+
+bool Subscriber::is_within(const users::Rights& rules) const {
+    for (const CommandId id : {CommandId::Subscribe, CommandId::PSubscribe, CommandId::SSubscribe})
+        for (const std::string& name : subscriptions_[static_cast<size_t>(verb_of(id).kind) - 1]) {
+            resp::Request request;
+            request.push_back(Bytes::literal(verb_of(id).name));
+            request.push_back(Bytes::copy(name));
+            if (rights::check(rules, resp::command_spec(id), request)) return false;
+        }
+    return true;
 }
 
 // A command whose turn has not come, or whose subscription is not yet known on every node.
@@ -214,6 +226,9 @@ void Subscriber::stop_listening(CommandId id, const resp::Request& request,
 // Not in the middle of a reply, nor ahead of the notice that a subscription stands.
 void Subscriber::on_message(const pubsub::Message& message, const std::string* pattern) {
     if (client_.ended) return;
+    const users::Rights* rules = client_.user.restrictions();
+    if (rules && !rights::may_receive(*rules, message.channel.view(), message.payload.view()))
+        return;
     const bool shard = message.kind == Kind::Shard;
     resp::ReplyWriter out(client_.pushes.out(), client_.version);
     out.push(pattern ? 4 : 3);

@@ -30,6 +30,8 @@ public:
         return client_.version == resp::ProtocolVersion::Resp2 && subscribed();
     }
     void leave_all();
+    // Whether these rights would allow all of its subscriptions.
+    bool is_within(const users::Rights& rules) const;
 
     void run(const resp::CommandSpec& spec, resp::Request request);
     // As a part of EXEC, or when no reply is owed before it. Call ask_listeners() first.

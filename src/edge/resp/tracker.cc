@@ -222,6 +222,13 @@ void Tracker::on_open() {
 // If too much is held, one invalidation of everything stands for it.
 void Tracker::hold(std::optional<std::vector<Bytes>> keys) {
     if (client_.ended) return;
+    if (const users::Rights* rules = client_.user.restrictions();
+        rules && keys && options_.broadcast) {
+        std::erase_if(*keys, [rules](const Bytes& key) {
+            return !rules->allows(users::Space::Key, users::kRead, key.view());
+        });
+        if (keys->empty()) return;
+    }
     for (const Bytes& key : keys.value_or(std::vector<Bytes>()))
         held_bytes_ += sizeof(Held) + key.size();
     if (!keys || held_bytes_ > client_.gateway.options.pubsub_unsent_bytes_max) {

@@ -1,8 +1,8 @@
 // edge/resp/tracking.h: which connections of a door cache which keys (CLIENT TRACKING).
 // 1. While any connection tracks, the door subscribes to the names of all keys that change.
 // 2. A key is remembered before its read leaves, so a later write finds it.
-// 3. When the subscription to a keyspace is lost, and again when it is back, all caches are told to drop
-//    everything.
+// 3. When the subscription to a keyspace is lost, and again when it is back, all caches are told
+//    to drop everything.
 #pragma once
 
 #include <map>

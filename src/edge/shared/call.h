@@ -24,9 +24,10 @@ struct Call {
     bool transaction = false;
     uint16_t database = 0;
     port::PeerIdentity peer;
-    User user;               // the door has checked the password
-    kv::ClientRequest once;  // as ASTERIAS.REQUEST; only if all commands are on keys
-    Bytes trace;             // as kv::Command::trace
+    std::string_view door = "http";  // a literal, for the audit log
+    User user;                       // the door has checked the password
+    kv::ClientRequest once;          // as ASTERIAS.REQUEST; only if all commands are on keys
+    Bytes trace;                     // as kv::Command::trace
     // For one command on one key. It runs only if the key has `if_version`, else its reply is null.
     bool wants_version = false;
     std::optional<int64_t> if_version;

@@ -5,13 +5,15 @@
 #include "edge/shared/commands/admin.h"
 #include "edge/shared/commands/messages.h"
 #include "edge/shared/gateway.h"
+#include "edge/shared/users/permits.h"
 #include "service/execute/fingerprint.h"
 
 namespace asterias::edge {
 namespace {
 
 constexpr std::string_view kEnded =
-    "UNKNOWN the command may or may not take effect: CLIENT KILL ended it, or the node is stopping";
+    "UNKNOWN the command may or may not take effect: CLIENT KILL or a change of its user ended it, "
+    "or the node is stopping";
 
 resp::Request request_of(std::string_view literal) {
     resp::Request request;
@@ -47,7 +49,8 @@ kv::Command with_version(kv::Command command, std::optional<int64_t> condition) 
 
 Caller::Caller(Gateway& owner, const resp::CommandSpec& spec, Call&& call, Answered&& done)
     : Client(owner), spec_(spec), call_(std::move(call)), done_(std::move(done)) {
-    if (!call_.user.name.empty()) user = call_.user;
+    user = call_.user;
+    user.name = call_.user.shown_name();
     database = call_.database;
     may_wait = call_.once.client.empty();
     keeps_cursor = call_.keeps_cursor;
@@ -133,6 +136,9 @@ void Caller::record_discarded() {
 void Caller::resume(const resp::CommandSpec& spec, resp::Request&& request) {
     if (gateway.pause.holds(spec, queue_.commands))
         return ending ? end() : postponed.keep(spec, request);
+    // Its rights may have changed during a pause.
+    if (active != gateway.now())
+        if (const auto error = check_rules(*this, spec, request)) return refuse(*error);
     active = gateway.now();
     notes.begin(spec, request);
     const uint64_t errors = gateway.recorder.errors();

@@ -29,6 +29,7 @@ private:
     void on_room() override { take_turn(false); }
     void on_turn() override;
     void on_end() override;
+    std::string_view door_name() const override { return call_.door; }
     const port::PeerIdentity& peer() const override { return call_.peer; }
 
     void put(kv::Reply&& reply, Show show) override;

@@ -4,6 +4,8 @@
 
 #include "edge/shared/feed/feed_command.h"
 #include "edge/shared/gateway.h"
+#include "edge/shared/users/acl.h"
+#include "edge/shared/users/permits.h"
 #include "facet/stream/blocking.h"
 
 namespace asterias::edge {
@@ -32,22 +34,31 @@ void Client::end() {
     on_end();
 }
 
+void Client::end_wait(const Blocked* command) {
+    if (wait != command) return;
+    wait = nullptr;
+    waits_with.reset();
+}
+
 void Client::spend(size_t bytes) { share -= gateway.turn_budget.spend(share, bytes); }
 
 void Client::after(Duration delay, std::function<void()> action) const {
     gateway.shard.timers().after(delay, while_alive(std::move(action)));
 }
 
+Logins Client::logins() const { return {gateway.shard, gateway.options.guard, door_name()}; }
+
 std::optional<std::string> Client::refusal(const resp::CommandSpec& spec,
                                            const resp::Request& request) const {
-    if (user.reads_only && needs_all_rights(spec))
-        return "NOPERM this user has no permissions to run the '" + std::string(spec.name) +
-               "' command";
+    if (user.reads_only || user.restrictions())
+        if (auto error = check_rules(*this, spec, request)) return error;
     const size_t largest = gateway.argument_bytes_max();
     if (request.content_bytes() > largest &&
         std::ranges::any_of(request, [&](const Bytes& a) { return a.size() > largest; }))
         return "ERR value is longer than value-bytes-max (" +
                std::to_string(gateway.options.value_bytes_max) + " bytes)";
+    if (is_audited(spec)) [[unlikely]]
+        record_admin_command(*this, spec, request);
     return std::nullopt;
 }
 
@@ -60,11 +71,14 @@ bool Client::start(const resp::CommandSpec& spec, const resp::Request& request) 
         start_numbered(request);
     else if (spec.id == resp::CommandId::AsteriasFeed)
         read_feed(*this, request);
+    else if (awaits_users(spec))
+        run_acl_change(*this, spec, request);
     else if (spec.id == resp::CommandId::Info && Info::tells_keyspaces(request) &&
              !gateway.command_budget.full())
         run_info(*this, request);
     else
         return false;
+    if (wait) waits_with = std::make_unique<Queued>(Queued{&spec, compacted(request)});
     return true;
 }
 
@@ -99,6 +113,11 @@ void Client::start_numbered(const resp::Request& request) {
     auto resolved = resp::resolve_command(inner);
     if (auto* refused = std::get_if<resp::CommandRefused>(&resolved)) return refuse(refused->text);
     kv::ClientRequest identity{request[1], static_cast<uint64_t>(std::get<int64_t>(sequence))};
+    // No user may receive the stored replies of another one, or use up its sequence numbers.
+    if (user.account && user.name != kDefaultUser)
+        identity.client = Bytes::copy("user " + user.name + " " + identity.client.str());
+    else if (user.restrictions() && identity.client.view().starts_with("user "))
+        return refuse("NOPERM client ids that begin with 'user ' belong to other users");
     start_on_keys(*std::get<const resp::CommandSpec*>(resolved), inner, &identity);
 }
 
@@ -118,7 +137,10 @@ void Client::execute(uint32_t tag, kv::Command&& command, size_t held) {
             if (!owner.get()) return;
             owner.get()->command_budget.release(bytes);
             owner.get()->reply_budget.answered(outcome.reply.content_bytes());
-            if (client.get()) client.get()->on_outcome(tag, std::move(outcome));
+            if (!client.get()) return;
+            if (client.get()->user.restrictions())
+                record_script_denials(*client.get(), outcome.reply);
+            client.get()->on_outcome(tag, std::move(outcome));
         });
 }
 

@@ -10,6 +10,8 @@
 
 #include "edge/shared/pause.h"
 #include "edge/shared/records/recorder.h"
+#include "edge/shared/request.h"
+#include "edge/shared/users/logins.h"
 
 namespace asterias::edge {
 
@@ -62,7 +64,9 @@ public:
     Client(const Client&) = delete;
     virtual ~Client();
 
-    // The error if the user may not run the command, or if an argument is too long.
+    Logins logins() const;
+    // The error if the user may not run the command, or if an argument is too long. The audit log
+    // records a refusal, and the command of an administrator.
     std::optional<std::string> refusal(const resp::CommandSpec& spec,
                                        const resp::Request& request) const;
     // Starts a command that needs the store; its reply comes through one of the methods below.
@@ -73,6 +77,8 @@ public:
     void execute(uint32_t tag, kv::Command&& command, size_t held);
     // Counts the work on so many bytes against `share`.
     void spend(size_t bytes);
+    // `command` no longer waits.
+    void end_wait(const Blocked* command);
     // Ends at once. The client is destroyed later, never inside this call.
     void end();
     // Wraps a callback, so that it does nothing once this client is destroyed.
@@ -101,12 +107,17 @@ public:
     virtual void on_room() = 0;
     virtual void on_turn() = 0;
     virtual void on_end() = 0;
+    // The rights of its user may have changed. It ends if it has subscriptions beyond them.
+    virtual void on_rights() {}
+    virtual std::string_view door_name() const { return "resp"; }  // a literal
     virtual const port::PeerIdentity& peer() const = 0;
     virtual Details details() const { return {}; }
 
     Gateway& gateway;
     const uint64_t id;
     User user{kDefaultUser};
+    bool is_logged_in = true;        // else `user` means nothing
+    bool is_changing_users = false;  // until its ACL command is answered
     std::string name;
     uint16_t database = 0;
     bool may_wait = true;       // false: BLPOP answers at once
@@ -119,6 +130,7 @@ public:
     const resp::CommandSpec* last_command = nullptr;
     size_t share = 0;  // of TurnBudget: what it may still spend in this turn
     Blocked* wait = nullptr;
+    std::unique_ptr<Queued> waits_with;  // the command of `wait`, for a change of rights
     Notes notes;
     Postponed postponed{*this};
     Anchor<Client> anchor{*this};

@@ -37,8 +37,10 @@ struct Context {
 
     Instant now() const { return shard.clock().now(); }
     kv::TranslateLimits limits(const User& user) const {
-        return {options.key_bytes_max, options.value_bytes_max, options.databases,
-                static_cast<uint32_t>(options.script_timeout / milliseconds(1)), user.reads_only};
+        return {
+            options.key_bytes_max, options.value_bytes_max,
+            options.databases,     static_cast<uint32_t>(options.script_timeout / milliseconds(1)),
+            user.reads_only,       user.account ? user.account->script_rights.view() : ""};
     }
     size_t argument_bytes_max() const {
         return std::max(options.key_bytes_max, options.value_bytes_max);

@@ -1,10 +1,14 @@
 #include "edge/shared/gateway.h"
 
 #include "edge/shared/caller.h"
+#include "edge/shared/users/permits.h"
 #include "proto/resp/errors.h"
 
 namespace asterias::edge {
 namespace {
+
+constexpr std::string_view kTooManyCommands =
+    "THROTTLED nothing was done: this user has reached its commands-per-second";
 
 // The row of a command that can be part of a call.
 std::variant<const resp::CommandSpec*, resp::CommandRefused> resolve_in_call(
@@ -62,6 +66,14 @@ GiveUp Gateway::run(Call call, Answered done) {
         spec = std::get<const resp::CommandSpec*>(resolved);
     }
     if (call.transaction) spec = &resp::command_spec(resp::CommandId::Exec);
+    if (call.user.has_rate()) {
+        if (call.user.account->backlog(now()) > Duration::zero()) {
+            Logins(shard, options.guard, call.door)
+                .record_limit(call.user, call.peer, "commands-per-second");
+            return refuse(kTooManyCommands);
+        }
+        call.user.account->spend(std::max<size_t>(call.commands.size(), 1), now());
+    }
     if (!call.trace.empty() && about.carries_traces && !about.carries_traces()) call.trace = {};
     Caller& caller = calls_.emplace_front(*this, *spec, std::move(call), std::move(done));
     caller.admit(calls_.begin());
@@ -82,6 +94,13 @@ void Gateway::tune(const Live& live) {
     static_cast<Live&>(options) = live;
     recorder.tune();
     notifications.tune();
+    if (on_tuned) on_tuned();
+}
+
+// A client that ends is destroyed later, so the map stays as it is.
+void Gateway::review_users() {
+    for (const auto& [id, client] : clients)
+        review(*client);
     if (on_tuned) on_tuned();
 }
 

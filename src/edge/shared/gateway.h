@@ -33,10 +33,12 @@ public:
     // Refuses further calls. Those that run wait for no element, and end after drain_timeout.
     void drain();
     void tune(const Live& live);
+    // The users have changed, or a token has expired.
+    void review_users();
     // Null if there is no such client.
     Client* find(uint64_t id) const;
 
-    std::function<void()> on_tuned;
+    std::function<void()> on_tuned;  // also after review_users()
     Recorder recorder{*this};
     Info info{*this, recorder};
     CommandBudget command_budget{*this};

@@ -1,5 +1,5 @@
-// edge/shared/guard.h: who may come in. The door asks; how passwords are kept and compared is the
-// composition root's. Threading: called on any shard with a door.
+// edge/shared/guard.h: who may come in. The door asks; how passwords are compared, and how
+// users are stored, is the composition root's. Threading: called on any shard with a door.
 #pragma once
 
 #include <functional>
@@ -7,6 +7,9 @@
 #include <string>
 
 #include "base/log.h"
+#include "core/users/change.h"
+#include "edge/shared/users/account.h"
+#include "edge/shared/users/audit.h"
 #include "port/net.h"
 #include "port/shard.h"
 
@@ -18,11 +21,6 @@ inline constexpr const char* kDefaultUser = "default";
 inline constexpr std::string_view kBusyPasswords =
     "TRYAGAIN nothing was done: too many passwords are being checked; send the command again";
 
-struct User {
-    std::string name;  // empty if no users are configured
-    bool reads_only = false;
-};
-
 class Guard {
 public:
     enum class Verdict : unsigned char {
@@ -33,17 +31,34 @@ public:
     using Done = std::move_only_function<void(Verdict)>;
 
     virtual ~Guard() = default;
-    // Whether there are users. Without any, every connection may do everything.
+    // Whether a client has to log in.
     virtual bool required() const = 0;
     // Whether there is such a user.
     virtual bool knows(const std::string& user) const = 0;
-    virtual bool reads_only(const std::string& /*user*/) const { return false; }
     // Tells that nobody waits for the verdict any more; on the shard that asked, at any time.
     using GiveUp = std::move_only_function<void()>;
     // Calls `done` once, on `shard`, maybe before this returns; also when it was given up. `host`:
     // of the client.
     virtual GiveUp check(port::Shard& shard, std::string host, std::string user,
                          std::string password, Done done) = 0;
+
+    // The present users. If this is null, the guard stores none, and need not have what follows.
+    virtual DirectoryPtr directory() const { return nullptr; }
+    // SHA-256, in hexadecimal digits.
+    virtual std::string digest(std::string_view /*token*/) const { return {}; }
+    virtual std::string random_digits(size_t /*count*/) const { return {}; }
+    virtual void with_audit(const std::function<void(Audit&)>& /*use*/) {}
+    virtual size_t acl_log_entries_max() const { return 0; }
+
+    // Called once, on the shard that asked, never inside the call. It receives the number of users
+    // that were removed, when the nodes that are up enforce the change. Errors: those of
+    // users::changed(); Timeout (the outcome is unknown); Unavailable, Closed (nothing was done).
+    using Changed = std::move_only_function<void(Result<size_t>)>;
+    // Its rules may have passwords, as >password and <password.
+    virtual void change(port::Shard&, Actor, users::Change, Changed) {}
+    // These two use the setting aclfile.
+    virtual void load_file(port::Shard&, Actor, Changed) {}
+    virtual void save_file(port::Shard&, Changed) {}
 };
 
 // The delay of the answer, which doubles with each failure in a row.

@@ -1,3 +1,3 @@
 module(DEPS base port core/store facet/all facet/stream facet/lua facet/script proto/resp
-            service/execute service/pubsub core/feed service/feed
+            service/execute service/pubsub core/feed service/feed wire/json core/users facet/rights
        TEST_DEPS runtime/sim)

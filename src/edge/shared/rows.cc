@@ -19,11 +19,21 @@ bool needs_all_rights(const resp::CommandSpec& spec) {
     return (writes(spec) && !spec.runs_script()) || spec.flags & resp::kAdmin;
 }
 
+bool changes_users(const resp::CommandSpec& spec) {
+    return spec.id == CommandId::AclSetUser || spec.id == CommandId::AclDelUser ||
+           spec.id == CommandId::AclLoad;
+}
+
+bool awaits_users(const resp::CommandSpec& spec) {
+    return changes_users(spec) || spec.id == CommandId::AclSave;
+}
+
 // The commands that no script may run are those about a connection, and those of administrators.
 bool needs_connection(const resp::CommandSpec& spec) {
     if (spec.id == CommandId::Select || spec.id == CommandId::Monitor) return true;
     const bool stored = spec.by == resp::CommandClass::Keyed || spec.by == resp::CommandClass::Span;
-    if (stored || spec.id == CommandId::AsteriasRequest || spec.id == CommandId::AsteriasFeed)
+    if (stored || spec.id == CommandId::AsteriasRequest || spec.id == CommandId::AsteriasFeed ||
+        spec.container == CommandId::Acl)
         return false;
     return spec.flags & resp::kNoScript && !(spec.flags & resp::kAdmin);
 }

@@ -12,6 +12,10 @@ namespace asterias::edge {
 bool writes(const resp::CommandSpec& spec);
 // A user who may only read cannot run it.
 bool needs_all_rights(const resp::CommandSpec& spec);
+// It changes the stored users.
+bool changes_users(const resp::CommandSpec& spec);
+// That, or it writes them to a file; its reply comes later.
+bool awaits_users(const resp::CommandSpec& spec);
 // It changes or uses the state of its connection, so it has no meaning in a Call.
 bool needs_connection(const resp::CommandSpec& spec);
 

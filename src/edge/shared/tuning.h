@@ -23,6 +23,7 @@ struct Live {
     size_t pubsub_unsent_bytes_max = 32 * 1024 * 1024;
     int64_t slowlog_slower_than = 10'000;  // slowlog-log-slower-than, in microseconds; -1: nothing
     uint64_t slowlog_max_len = 128;        // slowlog-max-len
+    uint64_t acllog_max_len = 128;         // acllog-max-len
     uint64_t latency_threshold = 0;        // latency-monitor-threshold, in milliseconds; 0: nothing
     std::string notify_keyspace_events;    // as event_letters() of feed/notifications.h returns it
     uint64_t tracked_keys_max = 1'000'000;  // tracking-table-max-keys; 0: no limit

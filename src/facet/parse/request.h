@@ -35,7 +35,8 @@ struct TranslateLimits {
     size_t key_bytes_max, value_bytes_max;
     uint16_t databases;
     uint32_t script_timeout_ms = 1000;
-    bool reads_only = false;  // the user, whose scripts then may only read
+    bool reads_only = false;    // the user, whose scripts then may only read
+    std::string_view rights{};  // of its scripts, as users::encode() makes them; empty for all
 };
 
 using Translation = std::variant<Translated, Refused>;

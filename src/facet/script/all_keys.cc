@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/prng.h"
 #include "core/store/span.h"
+#include "facet/rights/check.h"
 #include "facet/script/script_run.h"
 
 namespace asterias::kv {
@@ -59,11 +60,13 @@ std::optional<Bytes> walk_keys(ScriptRun& script, Walk walk, Take take) {
     return std::nullopt;
 }
 
-std::pair<Reply, std::optional<Bytes>> list_keys(ScriptRun& script, const Walk& walk) {
+std::pair<Reply, std::optional<Bytes>> list_keys(ScriptRun& script, resp::CommandId command,
+                                                 const Walk& walk) {
     if (walk.pattern.size() > kGlobBytesMax) return {Reply::error(kGlobTooLong), {}};
     Reply keys = Reply::list();
     size_t bytes = 0;
     auto next = walk_keys(script, walk, [&](const Bytes& key) {
+        if (script.rules && !rights::may_list(*script.rules, command, key.view())) return;
         bytes += sizeof(Reply) + key.size();
         if (bytes > kSpanReplyBytesMax) throw Aborted{Reply::error(kSpanReplyTooLong)};
         keys.items.push_back(Reply::bulk(Bytes::copy(key.view())));
@@ -110,7 +113,7 @@ Reply scan_keys(ScriptRun& script, const resp::Request& words) {
     auto place = take_place(script.host, cursor);
     if (!place) return Reply::error(kLostPlace);
     walk.from = std::move(*place);
-    auto [keys, next] = list_keys(script, walk);
+    auto [keys, next] = list_keys(script, resp::CommandId::Scan, walk);
     if (keys.kind == Reply::Kind::Error) return std::move(keys);
     cursor = next ? cursor_of(*next) : 0;
     if (next) script.host.places[cursor] = std::move(*next);
@@ -125,7 +128,7 @@ Reply scan_keys(ScriptRun& script, const resp::Request& words) {
 Reply read_all_keys(ScriptRun& script, const resp::CommandSpec& spec, const resp::Request& words) {
     if (spec.id == resp::CommandId::Scan) return scan_keys(script, words);
     if (spec.id == resp::CommandId::Keys)
-        return list_keys(script, {.pattern = words[1].view()}).first;
+        return list_keys(script, spec.id, {.pattern = words[1].view()}).first;
     Prng random(script.seed());
     uint64_t count = 0;
     Reply chosen = Reply::nil();

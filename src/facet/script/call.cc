@@ -9,7 +9,7 @@ namespace {
 Bytes terms_of(const TranslateLimits& limits) {
     wire::Writer out(24);
     out.varint(limits.key_bytes_max).varint(limits.value_bytes_max).u16(limits.databases);
-    return out.u32(limits.script_timeout_ms).u8(limits.reads_only).take();
+    return out.u32(limits.script_timeout_ms).u8(limits.reads_only).raw(limits.rights).take();
 }
 
 Command command_of_row(resp::CommandId id, std::vector<Bytes> values) {
@@ -21,8 +21,11 @@ Command command_of_row(resp::CommandId id, std::vector<Bytes> values) {
 TranslateLimits decode_terms(const Bytes& terms) {
     wire::Reader in(terms);
     const TranslateLimits limits{std::min<size_t>(in.varint(), kEffectsBytesMax),
-                                 std::min<size_t>(in.varint(), kValueBytesMax), in.u16(), in.u32(),
-                                 in.u8() != 0};
+                                 std::min<size_t>(in.varint(), kValueBytesMax),
+                                 in.u16(),
+                                 in.u32(),
+                                 in.u8() != 0,
+                                 terms.view().substr(in.position())};
     CHECK(in.ok(), "a gateway sends its limits with a script");
     return limits;
 }

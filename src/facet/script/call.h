@@ -45,7 +45,7 @@ inline NamedBy named_by(const Command& command) {
     return static_cast<NamedBy>((command.number - kFirstScriptRow) / 2);
 }
 
-// Fails a CHECK if the bytes are not terms.
+// Fails a CHECK if the bytes are not terms. The result points into them.
 TranslateLimits decode_terms(const Bytes& terms);
 
 // The commands below are for the keyspace `default`. Each requires a translated `call`.

@@ -1,5 +1,6 @@
 #include "facet/script/script_run.h"
 
+#include "facet/rights/check.h"
 #include "facet/script/shebang.h"
 #include "facet/stream/blocking.h"
 
@@ -39,12 +40,22 @@ Reply why_unresolved(const resp::Request& words) {
 
 }  // namespace
 
+// Rights that cannot be read allow nothing.
+ScriptRun::ScriptRun(const Run& run)
+    : TimedHost(run, "script"), keyspace(run.keyspace()), database(run.c.database) {
+    if (limits.rights.empty()) return;
+    const auto selectors = users::decode_selectors(Bytes::copy(limits.rights));
+    rules.emplace(selectors.value_or(users::Selectors()), rights::vocabulary());
+}
+
 Reply ScriptRun::call(const resp::Request& words) {
     const auto resolved = resp::resolve_command(words);
     const auto* found = std::get_if<const resp::CommandSpec*>(&resolved);
     if (!found) return why_unresolved(words);
     const resp::CommandSpec& spec = **found;
     if (spec.flags & resp::kNoScript) return Reply::error(kNotFromScript);
+    if (const auto denial = rules ? rights::check(*rules, spec, words) : std::nullopt)
+        return error_of(denial->error_in_script());
     if (reads_only && changes_something(spec))
         return limits.reads_only
                    ? error_of("NOPERM this user has no permissions to run the '" +
@@ -60,7 +71,9 @@ std::optional<bool> ScriptRun::may_call(const resp::Request& words) {
     const resp::CommandSpec* spec = resp::find_command(words[0].view());
     if (!spec) return std::nullopt;
     const auto resolved = resp::resolve_command(words);
-    if (const auto* found = std::get_if<const resp::CommandSpec*>(&resolved)) spec = *found;
+    const auto* found = std::get_if<const resp::CommandSpec*>(&resolved);
+    if (found) spec = *found;
+    if (rules) return found && !rights::check(*rules, *spec, words);
     return !limits.reads_only || !(changes_something(*spec) || spec->flags & resp::kAdmin);
 }
 

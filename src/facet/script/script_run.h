@@ -2,14 +2,14 @@
 // Sequence, like the commands of a transaction. The others are answered here.
 #pragma once
 
+#include "core/users/rights.h"
 #include "facet/script/budget.h"
 
 namespace asterias::kv {
 
 class ScriptRun final : public TimedHost {
 public:
-    explicit ScriptRun(const Run& run)
-        : TimedHost(run, "script"), keyspace(run.keyspace()), database(run.c.database) {}
+    explicit ScriptRun(const Run& run);
 
     Reply call(const resp::Request& words) override;
     std::optional<bool> may_call(const resp::Request& words) override;
@@ -17,6 +17,7 @@ public:
     const KeyspaceId keyspace;
     uint16_t database;  // SELECT changes it only for this script
     bool reads_only = false;
+    std::optional<users::Rights> rules;  // of its user, unless that may do everything
 
 private:
     Reply call_on_keys(const resp::CommandSpec& spec, const resp::Request& words);

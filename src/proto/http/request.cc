@@ -264,6 +264,7 @@ std::string_view reason_of(int code) {
         {413, "Content Too Large"},
         {415, "Unsupported Media Type"},
         {422, "Unprocessable Content"},
+        {429, "Too Many Requests"},
         {431, "Request Header Fields Too Large"},
         {502, "Bad Gateway"},
         {503, "Service Unavailable"},

@@ -54,39 +54,6 @@ uint32_t shown_flags(const CommandSpec& spec) {
     }
 }
 
-std::vector<std::string_view> categories(const CommandSpec& spec) {
-    std::vector<std::string_view> names;
-    if (shown_flags(spec) & kWrite) names.push_back("@write");
-    if (spec.flags & kReadOnly && !spec.runs_script()) names.push_back("@read");
-    const bool command = spec.container == CommandId::Command;
-    const bool container = !spec.is_subcommand() && !subcommands(spec).empty() && !command;
-    if (!container) {
-        const bool all_keys = spec.by == CommandClass::Span;
-        if (spec.id == CommandId::Sort || spec.id == CommandId::SortRo)
-            names.insert(names.end(), {"@set", "@sortedset", "@list"});
-        else if (spec.group == CommandGroup::Generic || all_keys)
-            names.push_back("@keyspace");
-        if (spec.group == CommandGroup::String) names.push_back("@string");
-        if (spec.group == CommandGroup::Bitmap) names.push_back("@bitmap");
-        if (spec.group == CommandGroup::HyperLogLog) names.push_back("@hyperloglog");
-        if (spec.group == CommandGroup::Geo) names.push_back("@geo");
-        if (spec.group == CommandGroup::Hash) names.push_back("@hash");
-        if (spec.group == CommandGroup::List) names.push_back("@list");
-        if (spec.group == CommandGroup::Set) names.push_back("@set");
-        if (spec.group == CommandGroup::SortedSet) names.push_back("@sortedset");
-        if (spec.group == CommandGroup::Stream) names.push_back("@stream");
-        if (spec.group == CommandGroup::Connection || command) names.push_back("@connection");
-        if (spec.group == CommandGroup::Scripting) names.push_back("@scripting");
-        if (spec.group == CommandGroup::Transactions) names.push_back("@transaction");
-    }
-    if (spec.flags & kPubSub) names.push_back("@pubsub");
-    if (spec.flags & kAdmin) names.push_back("@admin");
-    if (spec.flags & kBlocking) names.push_back("@blocking");
-    names.push_back(spec.flags & kFast ? "@fast" : "@slow");
-    if (spec.flags & (kAdmin | kDangerous)) names.push_back("@dangerous");
-    return names;
-}
-
 void write_info(ReplyWriter& out, const CommandSpec& spec) {
     out.array(10);
     out.bulk(spec.name);
@@ -224,6 +191,39 @@ void write_list(ReplyWriter& out, const Request& request) {
 }
 
 }  // namespace
+
+std::vector<std::string_view> categories(const CommandSpec& spec) {
+    std::vector<std::string_view> names;
+    if (shown_flags(spec) & kWrite) names.push_back("@write");
+    if (spec.flags & kReadOnly && !spec.runs_script()) names.push_back("@read");
+    const bool command = spec.container == CommandId::Command;
+    const bool container = !spec.is_subcommand() && !subcommands(spec).empty() && !command;
+    if (!container) {
+        const bool all_keys = spec.by == CommandClass::Span;
+        if (spec.id == CommandId::Sort || spec.id == CommandId::SortRo)
+            names.insert(names.end(), {"@set", "@sortedset", "@list"});
+        else if (spec.group == CommandGroup::Generic || all_keys)
+            names.push_back("@keyspace");
+        if (spec.group == CommandGroup::String) names.push_back("@string");
+        if (spec.group == CommandGroup::Bitmap) names.push_back("@bitmap");
+        if (spec.group == CommandGroup::HyperLogLog) names.push_back("@hyperloglog");
+        if (spec.group == CommandGroup::Geo) names.push_back("@geo");
+        if (spec.group == CommandGroup::Hash) names.push_back("@hash");
+        if (spec.group == CommandGroup::List) names.push_back("@list");
+        if (spec.group == CommandGroup::Set) names.push_back("@set");
+        if (spec.group == CommandGroup::SortedSet) names.push_back("@sortedset");
+        if (spec.group == CommandGroup::Stream) names.push_back("@stream");
+        if (spec.group == CommandGroup::Connection || command) names.push_back("@connection");
+        if (spec.group == CommandGroup::Scripting) names.push_back("@scripting");
+        if (spec.group == CommandGroup::Transactions) names.push_back("@transaction");
+    }
+    if (spec.flags & kPubSub) names.push_back("@pubsub");
+    if (spec.flags & kAdmin) names.push_back("@admin");
+    if (spec.flags & kBlocking) names.push_back("@blocking");
+    names.push_back(spec.flags & kFast ? "@fast" : "@slow");
+    if (spec.flags & (kAdmin | kDangerous)) names.push_back("@dangerous");
+    return names;
+}
 
 std::string_view group_name(CommandGroup group) {
     switch (group) {

@@ -15,6 +15,9 @@ namespace asterias::resp {
 // resolve_command() gave for `request`.
 void write_command_reply(ReplyWriter& out, const CommandSpec& spec, const Request& request);
 
+// Those of ACL rules, such as "@read".
+std::vector<std::string_view> categories(const CommandSpec& spec);
+
 // As COMMAND DOCS shows it: "sorted-set".
 std::string_view group_name(CommandGroup group);
 

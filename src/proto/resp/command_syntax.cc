@@ -16,6 +16,13 @@ struct Syntax {
     std::string_view text;
 };
 constexpr Syntax kSyntaxes[] = {
+    {CommandId::AclCat, "[category]"},
+    {CommandId::AclDelUser, "username..."},
+    {CommandId::AclDryRun, "username command [argument...]"},
+    {CommandId::AclGenPass, "[bits]"},
+    {CommandId::AclGetUser, "username"},
+    {CommandId::AclLog, "[count-or-reset]"},
+    {CommandId::AclSetUser, "username [rule...]"},
     {CommandId::AsteriasBackup, "keyspace generation step view [cursor...]"},
     {CommandId::AsteriasFeed,
      "key-or-prefix-or-keyspace text [CURSOR cursor] [COUNT count] [BLOCK milliseconds]"},

@@ -31,6 +31,20 @@ constexpr uint32_t kEarly = kSession | kFast | kNoAuth | kAllowBusy;
 
 // clang-format off
 constexpr std::array<CommandSpec, kCommandCount> kListed = {{
+    {Acl, "acl", -2, 0, 0, 0, 0, kServer, kLocal, "Groups commands about users and their rights", Acl},
+    {AclCat, "acl|cat", -2, kSession, 0, 0, 0, kServer, kLocal, "Returns the categories of commands, or the commands of one", Acl},
+    {AclDelUser, "acl|deluser", -3, kAdmin | kSession, 0, 0, 0, kServer, kLocal, "Removes users, and ends their connections on all nodes", Acl},
+    {AclDryRun, "acl|dryrun", -4, kAdmin | kSession, 0, 0, 0, kServer, kLocal, "Tells whether a user may run a command", Acl},
+    {AclGenPass, "acl|genpass", -2, kSession, 0, 0, 0, kServer, kLocal, "Returns a random password", Acl},
+    {AclGetUser, "acl|getuser", 3, kAdmin | kSession, 0, 0, 0, kServer, kLocal, "Returns the rules of a user", Acl},
+    {AclHelp, "acl|help", 2, kAlways, 0, 0, 0, kServer, kLocal, "Lists the subcommands", Acl},
+    {AclList, "acl|list", 2, kAdmin | kSession, 0, 0, 0, kServer, kLocal, "Returns all users with their rules", Acl},
+    {AclLoad, "acl|load", 2, kAdmin | kSession, 0, 0, 0, kServer, kLocal, "Replaces the stored users by those in aclfile", Acl},
+    {AclLog, "acl|log", -2, kAdmin | kSession, 0, 0, 0, kServer, kLocal, "Returns or forgets the latest refusals on this node", Acl},
+    {AclSave, "acl|save", 2, kAdmin | kSession, 0, 0, 0, kServer, kLocal, "Writes the stored users to aclfile, if that is set", Acl},
+    {AclSetUser, "acl|setuser", -3, kAdmin | kSession, 0, 0, 0, kServer, kLocal, "Creates or changes a user on all nodes", Acl},
+    {AclUsers, "acl|users", 2, kAdmin | kSession, 0, 0, 0, kServer, kLocal, "Returns the names of all users", Acl},
+    {AclWhoAmI, "acl|whoami", 2, kSession, 0, 0, 0, kServer, kLocal, "Returns the user of this connection", Acl},
     {AsteriasBackup, "asterias.backup", -5, kReadOnly | kNoScript | kDangerous, 0, 0, 0, kServer, kSpan, "Reads a frozen view of a keyspace; only for the command asterias backup", AsteriasBackup},
     {AsteriasFeed, "asterias.feed", -3, kReadOnly | kNoScript | kBlocking, 0, 0, 0, kServer, kLocal, "Returns the changes of a key, a prefix or a keyspace since a cursor, and can wait for them", AsteriasFeed},
     {AsteriasRequest, "asterias.request", -4, kNoScript | kFast, 0, 0, 0, kConn, kLocal, "Runs a command with a client ID and a sequence number, so that a repeated request takes effect only once", AsteriasRequest},

@@ -17,6 +17,20 @@
 namespace asterias::resp {
 
 enum class CommandId : uint16_t {
+    Acl,
+    AclCat,
+    AclDelUser,
+    AclDryRun,
+    AclGenPass,
+    AclGetUser,
+    AclHelp,
+    AclList,
+    AclLoad,
+    AclLog,
+    AclSave,
+    AclSetUser,
+    AclUsers,
+    AclWhoAmI,
     AsteriasBackup,
     AsteriasFeed,
     AsteriasRequest,

@@ -14,8 +14,6 @@ constexpr std::string_view kSentinel =
 constexpr std::string_view kReplication =
     "replication is managed with the command asterias replica, not by clients";
 constexpr std::string_view kSaved = "a write is already on disk when it is answered";
-constexpr std::string_view kUsers =
-    "users are defined in the configuration, and may do everything or can only read";
 constexpr std::string_view kModules = "there are no modules";
 constexpr std::string_view kSwap =
     "databases cannot be swapped, because each stored key contains the number of its database";
@@ -95,20 +93,6 @@ constexpr UnsupportedCommand kUnsupportedTable[] = {
     {"lastsave", kSaved},
     {"save", kSaved},
     {"wait", kSaved},
-    {"acl", kUsers},
-    {"acl|cat", kUsers},
-    {"acl|deluser", kUsers},
-    {"acl|dryrun", kUsers},
-    {"acl|genpass", kUsers},
-    {"acl|getuser", kUsers},
-    {"acl|help", kUsers},
-    {"acl|list", kUsers},
-    {"acl|load", kUsers},
-    {"acl|log", kUsers},
-    {"acl|save", kUsers},
-    {"acl|setuser", kUsers},
-    {"acl|users", kUsers},
-    {"acl|whoami", kUsers},
     {"module", kModules},
     {"module|help", kModules},
     {"module|list", kModules},

@@ -7,6 +7,7 @@
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <openssl/rand.h>
+#include <openssl/sha.h>
 #include <span>
 #include <tuple>
 #include <vector>
@@ -54,6 +55,10 @@ uint64_t memory_of(const PasswordHash& hash) {
 
 std::array<uint8_t, 32> derive(const PasswordHash& hash, std::string_view password) {
     std::array<uint8_t, 32> key;
+    if (hash.log_n == 0) {
+        SHA256(reinterpret_cast<const uint8_t*>(password.data()), password.size(), key.data());
+        return key;
+    }
     const int done = EVP_PBE_scrypt(password.data(), password.size(), hash.salt.data(),
                                     hash.salt.size(), uint64_t{1} << hash.log_n, hash.r, hash.p,
                                     2 * kMemoryMax, key.data(), key.size());
@@ -87,6 +92,19 @@ Result<PasswordHash> parse_password_hash(std::string_view text) {
     return hash;
 }
 
+Result<PasswordHash> parse_stored_hash(std::string_view text) {
+    PasswordHash plain{.log_n = 0};
+    return parse_hex(text, plain.key) ? plain : parse_password_hash(text);
+}
+
+std::string sha256_digits(std::string_view text) { return hex(derive({.log_n = 0}, text)); }
+
+std::string random_digits(size_t count) {
+    std::vector<uint8_t> bytes((count + 1) / 2);
+    draw(bytes);
+    return hex(bytes).substr(0, count);
+}
+
 std::string describe(const PasswordHash& hash) {
     return "scrypt$" + std::to_string(hash.log_n) + "$" + std::to_string(hash.r) + "$" +
            std::to_string(hash.p) + "$" + hex(hash.salt) + "$" + hex(hash.key);
@@ -110,7 +128,7 @@ bool matches(const PasswordHash& hash, std::string_view password) {
 // Shared with the jobs, which may outlive who asked.
 struct Users::Impl {
     using Mac = std::array<uint8_t, 32>;
-    // The user, the key of the hash that is compared, and the password.
+    // The user, the key of its newest hash, and the password.
     using Question = std::tuple<std::string, decltype(PasswordHash::key), Mac>;
     struct Caller {
         port::Shard* shard;
@@ -120,8 +138,9 @@ struct Users::Impl {
         bool waits() const { return !asker.gone || !asker.gone->load(std::memory_order_relaxed); }
     };
     mutable std::mutex mutex;
-    Table table;                       // under mutex
-    std::map<std::string, Mac> right;  // under mutex: of the last right password of each user
+    Lists table;  // under mutex
+    // Under mutex: of the right password, by the user and the key of its hash.
+    std::map<std::pair<std::string, decltype(PasswordHash::key)>, Mac> right;
     std::map<Question, std::vector<Caller>> waiting;  // under mutex
     std::map<std::string, size_t> waiting_of;  // under mutex: questions, by the first caller's host
     PasswordHash nobody;                       // under mutex: compared when there is no such user
@@ -148,19 +167,27 @@ struct Users::Impl {
     }
 
     // On the thread.
-    void compute(const Question& question, const PasswordHash& hash, std::string_view password) {
+    void compute(const Question& question, const std::vector<PasswordHash>& hashes,
+                 std::string_view password) {
         std::unique_lock lock(mutex);
         if (std::ranges::none_of(waiting.at(question), &Caller::waits))
             return answer(question, Verdict::Busy);
         lock.unlock();
-        const bool matched = matches(hash, password);
+        const auto matched = std::ranges::find_if(
+            hashes, [password](const PasswordHash& hash) { return matches(hash, password); });
         lock.lock();
         // A table that came meanwhile may not know this password any more.
-        const auto it = table.find(std::get<std::string>(question));
-        if (!matched || it == table.end() || it->second != hash)
+        const auto& user = std::get<std::string>(question);
+        if (matched == hashes.end() || !has(user, matched->key))
             return answer(question, Verdict::Wrong);
-        right[it->first] = mac(password);
+        right[{user, matched->key}] = mac(password);
         answer(question, Verdict::Right);
+    }
+
+    // Under mutex.
+    bool has(const std::string& user, const decltype(PasswordHash::key)& key) const {
+        const auto it = table.find(user);
+        return it != table.end() && std::ranges::count(it->second, key, &PasswordHash::key) > 0;
     }
 
     Mac mac(std::string_view password) const {
@@ -172,9 +199,9 @@ struct Users::Impl {
     }
 };
 
-Users::Users(Table table) : impl_(std::make_shared<Impl>()) {
+Users::Users(const Table& table) : impl_(std::make_shared<Impl>()) {
     draw(impl_->secret);
-    replace(std::move(table));
+    replace(table);
 }
 
 Users::~Users() { impl_->thread.join(); }
@@ -191,15 +218,23 @@ PasswordHash Users::nobody_among(const Table& table) {
     return nobody;
 }
 
-void Users::replace(Table table) {
+void Users::replace(const Table& table) {
+    Lists lists;
+    for (const auto& [user, hash] : table)
+        lists[user] = {hash};
+    replace_lists(std::move(lists));
+}
+
+void Users::replace_lists(Lists lists) {
+    Table slow;
+    for (const auto& [user, hashes] : lists)
+        if (hashes.back().log_n > 0) slow[user] = hashes.back();
     const std::lock_guard lock(impl_->mutex);
+    impl_->nobody = nobody_among(slow);
+    impl_->table = std::move(lists);
     // A flood of wrong passwords must not lock out who was right before the table was read again.
-    std::erase_if(impl_->right, [&](const auto& one) {
-        const auto before = impl_->table.find(one.first), now = table.find(one.first);
-        return now == table.end() || before == impl_->table.end() || before->second != now->second;
-    });
-    impl_->nobody = nobody_among(table);
-    impl_->table = std::move(table);
+    std::erase_if(impl_->right,
+                  [&](const auto& one) { return !impl_->has(one.first.first, one.first.second); });
 }
 
 bool Users::empty() const {
@@ -221,11 +256,17 @@ void Users::check(port::Shard& shard, Asker asker, std::string user, std::string
         lock.unlock();
         done(verdict);
     };
-    const auto right = impl_->right.find(user);
-    if (right != impl_->right.end() && equal(right->second, mac)) return at_once(Verdict::Right);
     const auto known = impl_->table.find(user);
-    const PasswordHash hash = known == impl_->table.end() ? impl_->nobody : known->second;
-    Impl::Question question{std::move(user), hash.key, mac};
+    auto hashes = known == impl_->table.end() ? std::vector<PasswordHash>() : known->second;
+    for (const PasswordHash& hash : hashes)
+        if (const auto right = impl_->right.find({user, hash.key});
+            right != impl_->right.end() && equal(right->second, mac))
+            return at_once(Verdict::Right);
+    Impl::Question question{std::move(user), (hashes.empty() ? impl_->nobody : hashes.back()).key,
+                            mac};
+    // A wrong password costs one scrypt at least, or its time would show which users exist.
+    if (std::ranges::all_of(hashes, [](const PasswordHash& hash) { return hash.log_n == 0; }))
+        hashes.push_back(impl_->nobody);
     const auto same = impl_->waiting.find(question);
     const bool first = same == impl_->waiting.end();
     if (first ? !impl_->enter(asker.host) : same->second.size() >= kPasswordSharersMax)
@@ -233,9 +274,9 @@ void Users::check(port::Shard& shard, Asker asker, std::string user, std::string
     impl_->waiting[question].push_back({&shard, std::move(asker), std::move(done)});
     lock.unlock();
     if (!first) return;
-    impl_->thread.push([impl = impl_.get(), question = std::move(question), hash,
-                        password = std::move(password)]() mutable {
-        impl->compute(question, hash, password);
+    impl_->thread.push([impl = impl_.get(), question = std::move(question),
+                        hashes = std::move(hashes), password = std::move(password)]() mutable {
+        impl->compute(question, hashes, password);
         OPENSSL_cleanse(password.data(), password.size());
     });
 }

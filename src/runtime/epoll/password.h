@@ -12,6 +12,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/result.h"
 #include "port/shard.h"
@@ -21,7 +22,7 @@ namespace asterias::runtime {
 inline constexpr size_t kPasswordBytesMax = 1024;
 
 struct PasswordHash {
-    // 16 MiB and some 40 ms: RFC 7914's choice for logins.
+    // 16 MiB and some 40 ms: RFC 7914's choice for logins. With log_n 0, `key` is a plain SHA-256.
     uint32_t log_n = 14, r = 8, p = 1;
     std::array<uint8_t, 16> salt{};
     std::array<uint8_t, 32> key{};
@@ -31,11 +32,17 @@ struct PasswordHash {
 
 // Errors: InvalidArgument, also for what would take more than 64 MiB or a second.
 Result<PasswordHash> parse_password_hash(std::string_view text);
+// The same, or the 64 digits of an unsalted SHA-256, as an ACL file of Redis has them.
+Result<PasswordHash> parse_stored_hash(std::string_view text);
 std::string describe(const PasswordHash& hash);
 
 // Both are slow: not for a shard's loop. Errors: InvalidArgument (empty, or too long).
 Result<PasswordHash> hash_password(std::string_view password);
 bool matches(const PasswordHash& hash, std::string_view password);
+
+// Both in hexadecimal digits, for tokens.
+std::string sha256_digits(std::string_view text);
+std::string random_digits(size_t count);
 
 // Who asks for a check.
 struct Asker {
@@ -50,19 +57,22 @@ struct Asker {
 class Users {
 public:
     using Table = std::map<std::string, PasswordHash>;
+    using Lists = std::map<std::string, std::vector<PasswordHash>>;  // none is empty
     enum class Verdict : unsigned char { Right, Wrong, Busy };
     // Computations on their way to the thread, beyond which the verdict is Busy.
     static constexpr size_t kWaitingMax = 64;
     static constexpr size_t kWaitingOfHostMax = 8;         // of them, of one host
     static constexpr size_t kPasswordSharersMax = 16'384;  // calls that share one computation
 
-    explicit Users(Table table);
+    explicit Users(const Table& table);
     ~Users();
     Users(const Users&) = delete;
     Users& operator=(const Users&) = delete;
 
     // Who is remembered stays so, if their hash is the same.
-    void replace(Table table);
+    void replace(const Table& table);
+    // The same for users with several passwords.
+    void replace_lists(Lists lists);
     bool empty() const;
     bool knows(const std::string& user) const;
     // Calls `done` on `shard`: at once if it is remembered or hopeless, else later.

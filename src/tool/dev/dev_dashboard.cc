@@ -45,9 +45,9 @@ DevDashboard::DevDashboard(port::Shard& shard, LocalCluster& cluster, edge_http:
     dashboard::serve_files(door);
     door.add({"/v1/dev", "POST", Rule::Operator, [this](Request& r) { return obey(r.query); }});
     const auto pass_on = [this](Request& r) {
-        return forward_to(
-            shard_, best_nodes(),
-            {r.changes() ? "POST" : "GET", std::string(r.target), r.body, kOrderTime});
+        return forward_to(shard_, best_nodes(),
+                          {r.changes() ? "POST" : "GET", std::string(r.target), r.body, kOrderTime,
+                           std::string(r.header("authorization").value_or(""))});
     };
     door.add({"/v1/admin/*", "GET, POST", Rule::Operator, pass_on});
     for (const char* path : {"/v1/command", "/v1/transaction"})

@@ -42,7 +42,8 @@ port::Task<edge_http::Response> forward_to(port::Shard& shard, std::vector<port:
         if (!connection) continue;
         Chain& out = (*connection)->out();
         out.append(request.method + " " + request.target + " HTTP/1.1\r\nHost: " + node.describe() +
-                   "\r\nConnection: close\r\nContent-Length: " +
+                   (request.authorization.empty() ? "" : "\r\nAuthorization: ") +
+                   request.authorization + "\r\nConnection: close\r\nContent-Length: " +
                    std::to_string(request.body.size()) + "\r\n\r\n");
         out.append(request.body);
         (*connection)->start(reader);

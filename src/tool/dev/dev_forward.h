@@ -13,6 +13,7 @@ struct Forwarded {
     std::string method, target;
     Bytes body;
     Duration timeout;
+    std::string authorization{};  // the value of that header, or empty
 };
 
 // Asks the first of `nodes` that accepts a connection, for an answer in JSON. The request is sent

@@ -25,6 +25,7 @@
 #include "app/config/ports.h"
 #include "client/client.h"
 #include "client/console/version.h"
+#include "client/http_exchange.h"
 #include "runtime/epoll/disk.h"
 #include "service/node/identity/keyspaces.h"
 #include "service/node/identity/store.h"
@@ -108,6 +109,18 @@ std::string last_words(const std::string& file, uintmax_t from) {
 bool all_have_leaders(const json::Value& status) {
     const auto has_leader = [](const json::Value& group) { return group.number("leader") != 0; };
     return status.has("groups") && std::ranges::all_of(status.array("groups"), has_leader);
+}
+
+// Nothing if the node does not answer. It sends no password: with stored users, the probe must do.
+std::optional<bool> is_ready(const port::Address& http) {
+    const auto get = [&http](const char* path) {
+        return http_exchange({http, "GET", path, {"Host: " + http.describe()}, {}, seconds(1)});
+    };
+    const auto status = get("/status");
+    if (!status) return std::nullopt;
+    if (status->code == 200) return all_have_leaders(json::parse_or_null(status->body));
+    const auto probe = get("/readyz");
+    return denies_access(*status) && probe && probe->code == 200;
 }
 
 }  // namespace
@@ -391,10 +404,7 @@ bool LocalCluster::wait_ready(Duration timeout) {
     const auto deadline = SteadyClock::now() + timeout;
     for (size_t i = 0; i < pids_.size();) {
         if (SteadyClock::now() > deadline) return false;
-        auto status = http_get(http(i), "/status", seconds(1));
-        bool ready = status ? all_have_leaders(json::parse_or_null(*status))
-                            : !running(i) && was_removed(*this, i);
-        if (ready) {
+        if (is_ready(http(i)).value_or(!running(i) && was_removed(*this, i))) {
             ++i;
             continue;
         }

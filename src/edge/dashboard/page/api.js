@@ -5,7 +5,11 @@ const ROOT = new URL("..", import.meta.url); // a proxy may serve the node under
 
 export let authorization = "";
 
+// The stream of `asterias dev` needs no user, but its nodes may.
+export let refusal = "";
+
 export function useCredentials(user, password) {
+  refusal = "";
   authorization = `Basic ${base64Of(`${user}:${password}`)}`;
 }
 
@@ -37,11 +41,17 @@ function refusalOfProxy(status, body) {
   return body ? `${answered} A change may or may not have taken effect.` : answered;
 }
 
-const json = async (path, query, body) =>
-  (await request(`v1/${path}?${new URLSearchParams(query)}`, { body })).json();
+async function json(path, query, body) {
+  try {
+    return (await request(`v1/${path}?${new URLSearchParams(query)}`, { body })).json();
+  } catch (error) {
+    if (error.code === "NOAUTH" || error.code === "WRONGPASS") refusal = error.code;
+    throw error;
+  }
+}
 
 export const look = (page) => json(`admin/${page}`, {});
-export const order = (page, query) => json(`admin/${page}`, query, {});
+export const order = (page, query, body = {}) => json(`admin/${page}`, query, body);
 export const orderDev = (query) => json("dev", query, {});
 const command = async (db, words) => (await json("command", { db }, words)).result;
 export const runIn =

@@ -1,5 +1,5 @@
 // The frame around the pages: navigation, theme, signing in, and the state of the connection.
-import { useCredentials } from "./api.js";
+import { refusal, useCredentials } from "./api.js";
 import { dataPage, search } from "./data.js";
 import { h, patch, redraw } from "./dom.js";
 import { eventsPage } from "./events.js";
@@ -9,12 +9,14 @@ import { linkTo, nodesPage } from "./nodes.js";
 import { overviewPage } from "./overview.js";
 import { actions, attempt, badge, button, field, heading, icon, input, notice } from "./parts.js";
 import { follow, live } from "./stream.js";
+import { usersPage } from "./users.js";
 
 const PAGES = {
   overview: overviewPage,
   nodes: nodesPage,
   keyspaces: keyspacesPage,
   data: dataPage,
+  users: usersPage,
   events: eventsPage,
 };
 const main = document.querySelector("main");
@@ -74,7 +76,8 @@ function signInPage() {
     h(
       "div",
       { role: "alert" },
-      user !== null && !!live.trouble && notice("critical", "The user or the password is wrong."),
+      user !== null && !!(live.trouble || refusal === "WRONGPASS") &&
+        notice("critical", "The user or the password is wrong."),
     ),
     !isSecureContext &&
       notice(
@@ -102,7 +105,8 @@ function lostNotice() {
 
 function draw() {
   const name = Object.keys(PAGES).find((page) => location.hash === `#${page}`) ?? "overview";
-  const page = live.connection === "locked" ? signInPage : live.sample ? PAGES[name] : waitingPage;
+  const locked = live.connection === "locked" || refusal;
+  const page = locked ? signInPage : live.sample ? PAGES[name] : waitingPage;
   if (page !== drawn) {
     drawn = page;
     main.replaceChildren();

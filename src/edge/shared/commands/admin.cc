@@ -5,6 +5,7 @@
 
 #include "base/glob.h"
 #include "edge/shared/gateway.h"
+#include "edge/shared/users/acl.h"
 #include "proto/resp/command_info.h"
 #include "proto/resp/errors.h"
 #include "proto/resp/reply_parser.h"
@@ -14,9 +15,6 @@ namespace asterias::edge {
 using resp::CommandId;
 
 namespace {
-
-constexpr std::string_view kTooManyArguments =
-    "ERR too many arguments: a command about the node takes at most 1000 (local-arguments-max)";
 
 // proto/resp makes the replies of COMMAND and HELP only as bytes.
 kv::Reply from_value(const resp::Value& value) {
@@ -143,6 +141,8 @@ kv::Reply run_local(Client& client, const resp::CommandSpec& spec, const resp::R
             return bulk_of(gateway.info.text(request));
         case CommandId::Lolwut:
             return lolwut(gateway, request);
+        case CommandId::Acl:
+            return acl_command(client, spec, request);
         case CommandId::Client:
             return client_command(client, spec, request);
         case CommandId::Config:

@@ -8,6 +8,8 @@
 namespace asterias::edge {
 
 inline constexpr size_t kLocalArgumentsMax = 1000;  // local-arguments-max
+inline constexpr std::string_view kTooManyArguments =
+    "ERR too many arguments: a command about the node takes at most 1000 (local-arguments-max)";
 inline constexpr size_t kWorkOfLocal = 16 * 1024;
 
 // Requires: DEBUG SLEEP has slept.
@@ -21,6 +23,8 @@ size_t work_of(const Gateway& gateway, const resp::CommandSpec& spec, size_t wri
 kv::Reply help_of(resp::CommandId container);
 kv::Reply client_command(Client& client, const resp::CommandSpec& spec,
                          const resp::Request& request);
+// Its line of CLIENT LIST, without the end of the line.
+std::string client_line(const Client& client);
 kv::Reply slow_log(Gateway& gateway, const resp::CommandSpec& spec, const resp::Request& request);
 kv::Reply latency(Gateway& gateway, const resp::CommandSpec& spec, const resp::Request& request);
 kv::Reply memory(const Gateway& gateway, const resp::CommandSpec& spec);

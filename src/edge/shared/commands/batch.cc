@@ -3,6 +3,7 @@
 #include "edge/shared/commands/admin.h"
 #include "edge/shared/commands/messages.h"
 #include "edge/shared/gateway.h"
+#include "edge/shared/users/permits.h"
 
 namespace asterias::edge {
 
@@ -72,7 +73,7 @@ std::optional<std::string> Queue::refusal(const resp::CommandSpec& spec,
                                           const resp::Request& request) {
     if (const auto wrong = check_names(spec, request); !wrong.empty()) return std::string(wrong);
     const bool reads_all = spec.by == CommandClass::Span && !(spec.flags & resp::kWrite);
-    if (reads_all || spec.id == CommandId::AsteriasRequest ||
+    if (reads_all || awaits_users(spec) || spec.id == CommandId::AsteriasRequest ||
         spec.id == CommandId::AsteriasRestore || spec.id == CommandId::AsteriasFeed ||
         spec.id == CommandId::ClientReply || spec.id == CommandId::ClientTracking)
         return "ERR '" + std::string(spec.name) + "' cannot be used inside MULTI";
@@ -101,6 +102,7 @@ std::variant<Batch::Prepared, Refused> Batch::prepare(Client& client, std::vecto
                                                       Queue queue, const resp::Request& exec) {
     Gateway& gateway = client.gateway;
     gateway.command_budget.release(queue.bytes);
+    if (auto error = check_rules(client, queue.commands)) return Refused{std::move(*error)};
     if (queue.local_commands > 0) client.spend(queue.local_commands * kWorkOfLocal);
     Prepared prepared{{.op = kv::Op::Batch}, {}};
     auto& [command, batch] = prepared;

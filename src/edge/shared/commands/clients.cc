@@ -209,6 +209,12 @@ kv::Reply unblock_client(Client& client, const resp::Request& request) {
 
 }  // namespace
 
+std::string client_line(const Client& client) {
+    std::string line = describe(client);
+    line.pop_back();
+    return line;
+}
+
 kv::Reply client_command(Client& client, const resp::CommandSpec& spec,
                          const resp::Request& request) {
     switch (spec.id) {

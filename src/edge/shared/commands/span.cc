@@ -8,6 +8,7 @@
 #include "edge/shared/commands/admin.h"
 #include "edge/shared/commands/backup.h"
 #include "edge/shared/gateway.h"
+#include "facet/rights/check.h"
 #include "proto/resp/errors.h"
 
 namespace asterias::edge {
@@ -174,6 +175,7 @@ public:
 private:
     void find_place();
     void ask_first();
+    void leave_out_foreign_keys(kv::Reply& reply) const;
     bool goes_on(kv::Reply& reply, const execute::Listing* listing);
 
     Gateway& gateway_;
@@ -205,8 +207,19 @@ void Span::ask_first() {
     client_.ask(tag, kv::Command(span_.command), span_.bytes);
 }
 
+void Span::leave_out_foreign_keys(kv::Reply& reply) const {
+    const users::Rights* rules = client_.user.restrictions();
+    const bool scans = span_.command.op == kv::Op::Scan;
+    if (!rules || (!scans && span_.command.op != kv::Op::Keys) || reply.items.empty()) return;
+    std::erase_if(scans ? reply.items.back().items : reply.items, [&](const kv::Reply& key) {
+        return !rights::may_list(*rules, scans ? CommandId::Scan : CommandId::Keys,
+                                 key.text.view());
+    });
+}
+
 // Returns true if another group was asked.
 bool Span::goes_on(kv::Reply& reply, const execute::Listing* listing) {
+    leave_out_foreign_keys(reply);
     if (!span_.take(std::move(reply), listing, gateway_.shard.entropy().next())) {
         span_.command.keyspace = span_.behind.front();
         span_.command.generation = span_.generation;

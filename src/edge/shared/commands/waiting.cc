@@ -155,7 +155,7 @@ void Wait::begin_to_wait() {
 }
 
 void Wait::leave(size_t called) {
-    if (client_.wait == this) client_.wait = nullptr;
+    client_.end_wait(this);
     if (!ticket_) return;
     timer_.cancel();
     gateway_.waiters.remove(keys_, std::exchange(ticket_, 0));

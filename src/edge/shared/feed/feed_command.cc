@@ -161,7 +161,7 @@ kv::Reply FeedPage::page() {
 }
 
 void FeedPage::drop() {
-    if (client_.wait == this) client_.wait = nullptr;
+    client_.end_wait(this);
     gateway_.metrics.blocked.add(-std::exchange(waits_, false));
 }
 

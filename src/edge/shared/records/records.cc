@@ -54,10 +54,12 @@ Secrets::Secrets(const resp::CommandSpec& spec, const resp::Request& request) {
     using resp::CommandId;
     if (spec.id == CommandId::Auth) {
         from_ = 1;
+    } else if (spec.id == CommandId::AclSetUser || spec.id == CommandId::AclDryRun) {
+        from_ = 2;
     } else if (spec.id == CommandId::Hello) {
         look_at_hello(request);
     } else if (spec.id == CommandId::AsteriasRequest && request.size() > 4) {
-        for (const char* name : {"auth", "hello"})
+        for (const char* name : {"auth", "hello", "acl"})
             if (resp::equals_ignoring_case(name, request[3].view())) from_ = 4;
     }
 }

@@ -339,9 +339,11 @@ bool TlsSession::take_output(Chain& to) {
 std::string TlsSession::subject() const {
     X509* certificate = SSL_get0_peer_certificate(impl_->ssl);
     if (!certificate || SSL_get_verify_result(impl_->ssl) != X509_V_OK) return "";
-    char text[256];
-    X509_NAME_oneline(X509_get_subject_name(certificate), text, sizeof text);
-    return text;
+    // Not cut short, or it could be taken for the subject of another user.
+    char* text = X509_NAME_oneline(X509_get_subject_name(certificate), nullptr, 0);
+    std::string subject = text ? text : "";
+    OPENSSL_free(text);
+    return subject;
 }
 
 bool TlsSession::is_resumed() const { return SSL_session_reused(impl_->ssl) == 1; }

@@ -1,0 +1,363 @@
+// asterias user: the users, roles and tokens that the cluster stores. The command line turns its
+// options into rules, and sends only the hash of a password.
+#include <algorithm>
+#include <cstdio>
+#include <fstream>
+#include <unistd.h>
+
+#include "app/admin/invocation.h"
+#include "app/admin/printer.h"
+#include "client/console/secret.h"
+#include "core/users/roles.h"
+#include "core/users/rules.h"
+#include "edge/shared/users/logins.h"
+#include "port/sync.h"
+#include "proto/http/request.h"
+#include "runtime/epoll/password.h"
+#include "service/cluster/services.h"
+#include "wire/admin/users.h"
+
+namespace asterias::app {
+namespace {
+
+using EditKind = users::Edit::Kind;
+using Type = Parameter::Type;
+
+// ------------------------------------------------------------------------------- on a node
+
+admin::User record_of(const edge::Account& account) {
+    const users::User& user = account.user;
+    const bool is_implied = !account.is_stored() && user.roles.empty();
+    admin::User record{.name = account.name,
+                       .source = account.is_stored() ? "cluster"
+                                 : is_implied        ? "built-in"
+                                                     : "file",
+                       .enabled = user.enabled,
+                       .no_password = user.no_password,
+                       .passwords = user.passwords.size(),
+                       .subjects = user.subjects,
+                       .connections = account.usage->connections.load(),
+                       .connections_max = user.connections_max,
+                       .commands_per_second = user.commands_per_second};
+    if (user.selectors != users::Selectors(1)) record.rules = users::describe(user.selectors);
+    for (const users::Binding& binding : user.roles)
+        for (const std::string& rule : users::split_rules(users::describe(binding)))
+            record.roles.push_back(rule.substr(rule.find('=') + 1));
+    for (const users::Token& token : user.tokens)
+        record.tokens.push_back({token.id, token.created, token.expires});
+    return record;
+}
+
+AdminReply list_users(const AdminTarget& target, const Arguments&) {
+    const edge::DirectoryPtr known = target.guard.directory();
+    admin::Users reply{.open = known->admits_guests()};
+    for (const auto& [name, account] : known->accounts())
+        reply.users.push_back(record_of(*account));
+    for (const std::string_view name : users::kBuiltInRoles)
+        reply.roles.push_back(
+            {std::string(name), true, users::describe(users::find_role({}, name).value())});
+    for (const auto& [name, selectors] : known->table().roles)
+        reply.roles.push_back({name, false, users::describe(selectors)});
+    co_return to_json(reply);
+}
+
+Result<users::Change> change_of(const Arguments& arguments) {
+    const std::string op = arguments.op(), text = arguments.text("rules");
+    if (text.size() > 2 * users::kUsersBytesMax)
+        return fail(Errc::InvalidArgument, "the rules are longer than 1 MiB (users-bytes-max)");
+    if (op == "import") return users::parse_acl_file(TRY(arguments.required("rules")));
+    users::Edit edit{EditKind::EditUser, TRY(arguments.required("name")),
+                     TRY(users::join_selectors(users::split_rules(text)))};
+    if (op == "add") edit.kind = EditKind::AddUser;
+    if (op == "remove") edit.kind = EditKind::RemoveUser;
+    if (op == "role")
+        edit.kind = arguments.flag("remove") ? EditKind::RemoveRole : EditKind::SetRole;
+    if (edit.kind == EditKind::SetRole) TRY(arguments.required("rules"));
+    if (op == "token") {
+        edit.kind = arguments.has("revoke") ? EditKind::RevokeToken : EditKind::AddToken;
+        edit.token.id = arguments.text("revoke");
+    }
+    return users::Change{{std::move(edit)}};
+}
+
+// A number with one of the units s, min, h and d.
+Result<int64_t> seconds_of(const std::string& text) {
+    constexpr std::pair<std::string_view, int64_t> kUnits[] = {
+        {"s", 1}, {"min", 60}, {"h", 3600}, {"d", 86'400}};
+    for (const auto& [unit, length] : kUnits)
+        if (text.ends_with(unit))
+            if (const auto count = whole_number(text.substr(0, text.size() - unit.size()));
+                count && *count > 0 && *count < 1'000'000'000)
+                return static_cast<int64_t>(*count) * length;
+    return fail(Errc::InvalidArgument, "expires takes a time such as 90s, 30min, 12h or 30d");
+}
+
+// Fills in `token`, and returns its text.
+Result<std::string> make_token(const AdminTarget& target, const Arguments& arguments,
+                               users::Token& token) {
+    token.id = runtime::random_digits(edge::kTokenIdDigits);
+    token.created = target.cluster.access().shard().clock().wall().millis() / 1000;
+    if (arguments.has("expires"))
+        token.expires = token.created + TRY(seconds_of(arguments.text("expires")));
+    std::string text = "ast_" + token.id + "_" + runtime::random_digits(edge::kTokenSecretDigits);
+    token.digest = runtime::sha256_digits(text);
+    return text;
+}
+
+AdminReply change_users(const AdminTarget& target, const Arguments& arguments) {
+    auto change = change_of(arguments);
+    if (!change) co_return fail(Errc::InvalidArgument, change.error().context);
+    const std::string op = arguments.op();
+    change->demotes_guests =
+        (op == "add" || op == "import") && target.guard.directory()->table().users.empty();
+    admin::UserChange reply{.name = arguments.text("name"), .edits = change->edits.size()};
+    if (op == "token" && !arguments.has("revoke")) {
+        users::Token& token = change->edits[0].token;
+        const auto text = make_token(target, arguments, token);
+        if (!text) co_return std::unexpected(text.error());
+        reply.token = *text;
+        reply.token_id = token.id;
+    }
+    port::Shard& shard = target.cluster.access().shard();
+    port::OneShot<Result<size_t>> changed(shard);
+    target.guard.change(shard, {target.user, target.address, "http"}, std::move(*change),
+                        [&changed](Result<size_t> result) { changed.set(std::move(result)); });
+    auto removed = co_await changed;
+    if (!removed && removed.error().code == Errc::Limit) removed.error().code = Errc::Conflict;
+    if (!removed) co_return std::unexpected(removed.error());
+    if (op == "remove" && *removed == 0)
+        co_return fail(Errc::NotFound, "there is no user '" + reply.name + "'");
+    reply.open = target.guard.directory()->admits_guests();
+    co_return to_json(reply);
+}
+
+// ------------------------------------------------------------------------------- command line
+
+Result<std::string> role_rules(const Arguments& arguments) {
+    const std::string roles = arguments.text("role"), keys = arguments.text("keys");
+    if (roles.empty() && !keys.empty())
+        return fail(Errc::InvalidArgument, "--keys narrows a role, so it needs --role");
+    if (users::split_rules(roles).size() > 1 || users::split_rules(keys).size() > 1)
+        return fail(Errc::InvalidArgument,
+                    "--role and --keys take lists with commas and no spaces");
+    std::string rules = roles.empty() ? "" : " resetroles";
+    for (const std::string_view role : http::items_of(roles)) {
+        if (keys.empty()) rules.append(" role=").append(role);
+        for (const std::string_view scope : http::items_of(keys))
+            rules.append(" role=").append(role).append("~").append(scope);
+    }
+    return rules;
+}
+
+Result<std::string> rules_of_options(const Arguments& arguments) {
+    const bool adds = arguments.op() == "add";
+    if (adds && !arguments.has("role") && !arguments.has("rules"))
+        return fail(Errc::InvalidArgument,
+                    "give --role (admin, writer, reader or observer), or --rules");
+    for (const std::string& rule : users::split_rules(arguments.text("rules")))
+        if (rule[0] == '>' || rule[0] == '<')
+            return fail(Errc::InvalidArgument,
+                        "--rules takes no password, because ps would show it. It is read from "
+                        "standard input");
+    std::string rules = TRY(role_rules(arguments));
+    if (adds || arguments.has("login")) rules += adds || arguments.flag("login") ? " on" : " off";
+    if (arguments.has("subject"))
+        rules += " subject=" + users::subject_word(arguments.text("subject"));
+    if (arguments.has("connections_max"))
+        rules += " connections-max=" + arguments.text("connections_max");
+    if (arguments.has("commands_per_second"))
+        rules += " commands-per-second=" + arguments.text("commands_per_second");
+    if (adds ? !arguments.flag("no_password") : arguments.flag("new_password")) {
+        const auto password =
+            read_secret(STDIN_FILENO, "New password of " + arguments.text("name"));
+        if (!password)
+            return fail(Errc::InvalidArgument, "no password was entered on standard input");
+        rules += " resetpass #" + runtime::describe(TRY(runtime::hash_password(*password)));
+    }
+    if (arguments.has("rules")) rules += " " + arguments.text("rules");
+    if (rules.empty())
+        return fail(Errc::InvalidArgument, "give an option that says what to change");
+    return rules;
+}
+
+Result<std::string> rules_of_file(const std::string& path) {
+    std::string text(2 * users::kUsersBytesMax + 1, '\0');
+    std::ifstream file(path);
+    file.read(text.data(), std::ssize(text));
+    text.resize(static_cast<size_t>(file.gcount()));
+    if (!text.empty()) return text;
+    return fail(Errc::InvalidArgument, path + " cannot be read, or is empty");
+}
+
+void print_change(const json::Value& value, const Arguments& arguments) {
+    const auto reply = admin::from_json<admin::UserChange>(value);
+    const std::string op = arguments.op();
+    if (reply.token) {
+        std::fprintf(stderr, "Token %s of user %s. It is shown only now:\n",
+                     reply.token_id.value_or("").c_str(), reply.name.c_str());
+        std::puts(reply.token->c_str());
+    } else if (op == "import") {
+        std::printf("Imported %s users and roles.\n", std::to_string(reply.edits).c_str());
+    } else if (op == "token") {
+        std::puts("The token is revoked.");
+    } else {
+        const bool removes = op == "remove" || arguments.flag("remove");
+        std::printf("%s %s is %s.\n", op == "role" ? "Role" : "User", reply.name.c_str(),
+                    removes ? "removed" : "stored");
+    }
+    if (reply.open && (op == "add" || op == "import"))
+        std::puts(
+            "Clients without a password can still use the keys. To end that, run: asterias user "
+            "set default --no-login");
+}
+
+int run_change(Invocation& call) {
+    const auto rules = call.arguments.op() == "import" ? rules_of_file(call.arguments.text("file"))
+                                                       : rules_of_options(call.arguments);
+    if (!rules) return call.caller.fail(kUsage, rules.error().context);
+    call.arguments.values["rules"] = *rules;
+    const auto body = call.ask();
+    if (!body) return body.error();
+    call.caller.json ? void(std::fputs(body->c_str(), stdout))
+                     : print_change(json::parse_or_null(*body), call.arguments);
+    return kDone;
+}
+
+std::string logins_of(const admin::User& user) {
+    if (!user.enabled) return "off";
+    if (user.no_password) return "without password";
+    std::string text = user.passwords > 0 ? ", password" : "";
+    for (const std::string& subject : user.subjects)
+        text += ", " + subject;
+    for (const admin::Token& token : user.tokens)
+        text += ", token " + token.id;
+    return text.empty() ? "none" : text.substr(2);
+}
+
+void print_users(const json::Value& value, const Arguments&) {
+    const auto reply = admin::from_json<admin::Users>(value);
+    json::Array people, roles;
+    for (const admin::User& user : reply.users) {
+        std::string rights = user.rules;
+        for (const std::string& role : user.roles)
+            rights += (rights.empty() ? "" : " ") + role;
+        if (user.connections_max)
+            rights += " connections-max=" + std::to_string(user.connections_max);
+        if (user.commands_per_second)
+            rights += " commands-per-second=" + std::to_string(user.commands_per_second);
+        people.add(json::Object()
+                       .add("name", user.name)
+                       .add("source", user.source)
+                       .add("login", logins_of(user))
+                       .add("rights", rights));
+    }
+    for (const admin::Role& role : reply.roles)
+        if (!role.built_in)
+            roles.add(json::Object().add("name", role.name).add("rules", role.rules));
+    const auto tables = json::Object().add("users", people).add("roles", roles);
+    std::fputs(generic_text(json::parse_or_null(tables.text())).c_str(), stdout);
+}
+
+Parameter name_parameter(const char* help = "Name of the user") {
+    return {.name = "name", .help = help, .position = "name", .required = true};
+}
+
+Parameter rules_parameter(const char* help) {
+    return {.name = "rules", .help = help, .secret = true};
+}
+
+std::vector<Parameter> user_parameters(std::vector<Parameter> more) {
+    std::vector<Parameter> all{
+        name_parameter(),
+        {.name = "role",
+         .help = "Its roles, with commas: admin, writer, reader, observer, or a stored one",
+         .local = true},
+        {.name = "keys",
+         .help = "Narrow the roles to the keys and channels that match these patterns, with commas",
+         .local = true},
+        rules_parameter("Further rules, as ACL SETUSER takes them"),
+        {.name = "subject",
+         .help = "Subject of a client certificate that logs in as this user, such as /CN=shop",
+         .local = true},
+        {.name = "connections_max",
+         .type = Type::Number,
+         .help = "Its connections to each node, or 0 for no limit",
+         .local = true},
+        {.name = "commands_per_second",
+         .type = Type::Number,
+         .help = "Its commands per second on each node, or 0 for no limit",
+         .local = true}};
+    all.insert(all.end(), more.begin(), more.end());
+    return all;
+}
+
+Operation user_change(const char* name, const char* help, const char* example,
+                      std::vector<Parameter> parameters, int (*run)(Invocation&) = nullptr) {
+    return {.name = name,
+            .help = help,
+            .footer = std::string("Example: asterias user ") + example,
+            .changes = true,
+            .parameters = std::move(parameters),
+            .handler = change_users,
+            .print = print_change,
+            .run = run};
+}
+
+}  // namespace
+
+AdminCommand user_command() {
+    const Parameter no_password{.name = "no_password",
+                                .type = Type::Flag,
+                                .help = "Read no password; only tokens and certificates log in",
+                                .local = true};
+    const Parameter new_password{.name = "new_password",
+                                 .type = Type::Flag,
+                                 .help = "Replace its passwords by one from standard input",
+                                 .local = true};
+    const Parameter login{.name = "login",
+                          .type = Type::Switch,
+                          .help = "Turn the user on",
+                          .off_help = "Turn the user off, and end its connections",
+                          .local = true};
+    const Parameter file{
+        .name = "file", .help = "ACL file", .position = "file", .required = true, .local = true};
+    return {
+        .name = "user",
+        .help = "Users, roles and tokens",
+        .rights = Rights::Users,
+        .patience = seconds(120),
+        .operations = {
+            user_change("add", "Store a new user; its password is read from standard input",
+                        "add shop --role writer --keys 'shop:*'", user_parameters({no_password}),
+                        run_change),
+            user_change("set", "Change a user; the change holds at once on all nodes",
+                        "set shop --commands-per-second 5000",
+                        user_parameters({new_password, login}), run_change),
+            user_change("remove", "Remove a user, and end its connections on all nodes",
+                        "remove shop", {name_parameter()}),
+            {.name = "list",
+             .help = "List the users and roles",
+             .footer = "Example: asterias user list",
+             .handler = list_users,
+             .print = print_users},
+            user_change("token", "Make a token that logs in as a user, or revoke one",
+                        "token shop --expires 30d",
+                        {name_parameter(),
+                         {.name = "expires", .help = "Its life, such as 12h or 30d; else for ever"},
+                         {.name = "revoke", .help = "Revoke the token with this id"}}),
+            user_change("role", "Store a role, or remove it",
+                        "role billing --rules '%R~orders:* ~bills:* +@read +@write'",
+                        {name_parameter("Name of the role"),
+                         rules_parameter("Its rules about commands, keys and channels"),
+                         {.name = "remove", .type = Type::Flag, .help = "Remove the role"}}),
+            user_change("import", "Store the users of an ACL file of Redis; others stay",
+                        "import users.acl",
+                        {file,
+                         {.name = "rules",
+                          .help = "The text of the file",
+                          .secret = true,
+                          .http_only = true}},
+                        run_change)}};
+}
+
+}  // namespace asterias::app

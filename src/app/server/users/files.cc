@@ -1,0 +1,121 @@
+#include "app/server/users/files.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <system_error>
+#include <unistd.h>
+
+#include "app/config/reset_file.h"
+#include "core/users/rules.h"
+#include "runtime/epoll/password.h"
+
+namespace asterias::app {
+namespace {
+
+std::unexpected<Error> file_error(const std::string& path, int number) {
+    return fail(Errc::InvalidArgument, path + ": " + std::generic_category().message(number));
+}
+
+Result<std::string> read_small_file(const std::string& path) {
+    const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (file < 0) return file_error(path, errno);
+    std::string text(2 * users::kUsersBytesMax, '\0');
+    const ssize_t size = ::read(file, text.data(), text.size());
+    const int number = size < 0 ? errno : EFBIG;
+    ::close(file);
+    if (size < 0 || size == std::ssize(text)) return file_error(path, number);
+    text.resize(static_cast<size_t>(size));
+    return text;
+}
+
+// A reader sees the old content or the new one.
+Result<void> replace_small_file(const std::string& path, const std::string& text) {
+    const std::string aside = path + ".new";
+    ::unlink(aside.c_str());
+    const int file = ::open(aside.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (file < 0) return file_error(aside, errno);
+    errno = ENOSPC;  // for a short write
+    const bool is_done = ::write(file, text.data(), text.size()) == std::ssize(text) &&
+                         ::fsync(file) == 0 && std::rename(aside.c_str(), path.c_str()) == 0;
+    const int number = errno;
+    ::close(file);
+    return is_done ? Result<void>() : file_error(path, number);
+}
+
+Result<void> hash_rule(std::string& rule, std::vector<std::string>& hashes) {
+    const std::string_view password = std::string_view(rule).substr(1);
+    const auto known = std::ranges::find_if(hashes, [password](const std::string& text) {
+        const auto hash = runtime::parse_stored_hash(text);
+        return hash && runtime::matches(*hash, password);
+    });
+    if (rule[0] == '<') {
+        rule = "!" + (known == hashes.end() ? "scrypt$none" : *known);
+    } else if (known != hashes.end()) {
+        rule = "#" + *known;
+    } else {
+        hashes.push_back(runtime::describe(TRY(runtime::hash_password(password))));
+        rule = "#" + hashes.back();
+    }
+    return {};
+}
+
+}  // namespace
+
+Result<users::Change> with_hashes(users::Change change, const edge::Directory& known,
+                                  const std::atomic<bool>& stops) {
+    for (users::Edit& edit : change.edits) {
+        const edge::AccountPtr account = known.find(edit.name);
+        auto hashes = account ? account->user.passwords : std::vector<std::string>();
+        size_t computed = 0;
+        for (std::string& rule : edit.rules) {
+            if (rule.starts_with("#scrypt") && !runtime::parse_stored_hash(rule.substr(1)))
+                return fail(Errc::InvalidArgument,
+                            "Error in ACL SETUSER modifier '#(redacted)': this is no hash of "
+                            "asterias user hash");
+            if (!rule.starts_with('>') && !rule.starts_with('<')) continue;
+            if (++computed > 2 * users::kUserPasswordsMax)
+                return fail(Errc::Limit,
+                            "a user may have at most 8 passwords (user-passwords-max)");
+            if (stops) return fail(Errc::Closed, "nothing was done: this node is stopping");
+            TRY(hash_rule(rule, hashes));
+        }
+    }
+    return change;
+}
+
+Result<users::Change> read_acl_file(const std::string& path) {
+    auto change = users::parse_acl_file(TRY(read_small_file(path)));
+    if (!change) return fail(Errc::InvalidArgument, path + ", " + change.error().context);
+    change->removes_others = true;
+    return change;
+}
+
+Result<void> write_acl_file(const std::string& path, const users::Table& table) {
+    return replace_small_file(path, users::acl_file_of(table));
+}
+
+std::optional<Result<users::Change>> take_reset_request(const std::string& directory) {
+    const std::string path = directory + config::kResetRequestFile;
+    struct stat about{};
+    if (::lstat(path.c_str(), &about) != 0) return std::nullopt;
+    const auto text = read_small_file(path);
+    // The command line withdraws its request by removing the file.
+    if (::unlink(path.c_str()) != 0) return std::nullopt;
+    if (!S_ISREG(about.st_mode) || (about.st_uid != ::geteuid() && about.st_uid != 0))
+        return fail(Errc::InvalidArgument, "only root and the user that runs the node may do this");
+    if (!text) return std::unexpected(text.error());
+    const std::vector<std::string> words = users::split_rules(*text);
+    if (words.size() != 2) return fail(Errc::InvalidArgument, path + " is not a request");
+    return users::Change{{{users::Edit::Kind::SetUser,
+                           words[0],
+                           {"on", "resetpass", "#" + words[1], "role=admin", "connections-max=0",
+                            "commands-per-second=0"}}}};
+}
+
+Result<void> answer_reset_request(const std::string& directory, const std::string& error) {
+    return replace_small_file(directory + config::kResetAnswerFile, error);
+}
+
+}  // namespace asterias::app

@@ -1,0 +1,58 @@
+// app/server/users/guard.h: the users of a process as its doors ask for them: those of the settings
+// file and those of the cluster, their passwords (runtime/epoll/password.h), and the audit log.
+// Threading: any shard, unless a method says otherwise.
+#pragma once
+
+#include <mutex>
+
+#include "app/config/settings.h"
+#include "app/server/users/audit_lines.h"
+#include "edge/shared/guard.h"
+#include "runtime/epoll/password.h"
+
+namespace asterias::app {
+
+class UserKeeper;
+
+class Guard final : public edge::Guard {
+public:
+    // `acl_log_max` returns the present value of acllog-max-len.
+    Guard(const config::Settings& settings, std::function<size_t()> acl_log_max, Registry& registry,
+          const Log& log);
+
+    // These four on shard 0. The first takes [users] and read-only-users.
+    void configure(const config::Settings& settings);
+    void take(users::Table stored);
+    const users::UserMap& configured() const { return configured_; }
+    // Before the doors open. The keeper outlives them.
+    void set_keeper(UserKeeper& keeper) { keeper_ = &keeper; }
+
+    bool required() const override { return !directory()->admits_guests(); }
+    bool knows(const std::string& user) const override {
+        return directory()->find(user) != nullptr;
+    }
+    GiveUp check(port::Shard& shard, std::string host, std::string user, std::string password,
+                 Done done) override;
+    edge::DirectoryPtr directory() const override;
+    std::string digest(std::string_view token) const override;
+    std::string random_digits(size_t count) const override;
+    void with_audit(const std::function<void(edge::Audit&)>& use) override;
+    size_t acl_log_entries_max() const override { return acl_log_max_(); }
+    void change(port::Shard& shard, edge::Actor actor, users::Change change, Changed done) override;
+    void load_file(port::Shard& shard, edge::Actor actor, Changed done) override;
+    void save_file(port::Shard& shard, Changed done) override;
+
+private:
+    runtime::Users passwords_{{}};
+    const std::function<size_t()> acl_log_max_;
+    Gauge& stored_users_;
+    users::UserMap configured_;
+    UserKeeper* keeper_ = nullptr;
+    mutable std::mutex directory_mutex_;
+    edge::DirectoryPtr directory_;
+    AuditLines lines_;
+    std::mutex audit_mutex_;
+    edge::Audit audit_;
+};
+
+}  // namespace asterias::app

@@ -1,0 +1,158 @@
+#include "edge/shared/users/account.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/users/roles.h"
+#include "core/users/rules.h"
+#include "facet/rights/check.h"
+
+namespace asterias::edge {
+namespace {
+
+constexpr Duration kBurst = seconds(1);
+
+AccountPtr compile(const std::string& name, users::User user, const users::Table& table,
+                   const AccountPtr& before) {
+    const users::Selectors selectors = users::selectors_of(table, user);
+    users::Rights rights(selectors, rights::vocabulary());
+    Bytes script_rights = rights.is_unrestricted() ? Bytes() : users::encode(selectors);
+    auto usage =
+        before && before->user.serial == user.serial ? before->usage : std::make_shared<Usage>();
+    if (before && before->user.commands_per_second != user.commands_per_second)
+        usage->busy_until.store(0, std::memory_order_relaxed);
+    return std::make_shared<Account>(Account{name, std::move(user), std::move(rights),
+                                             std::move(script_rights), std::move(usage)});
+}
+
+const users::Token* token_of(const Account& account, std::string_view id, int64_t second) {
+    const auto found = std::ranges::find(account.user.tokens, id, &users::Token::id);
+    return found != account.user.tokens.end() && found->is_valid_at(second) ? &*found : nullptr;
+}
+
+// Takes the same time wherever the texts differ.
+bool is_same_digest(std::string_view a, std::string_view b) {
+    unsigned difference = a.size() != b.size();
+    for (size_t i = 0; i < std::min(a.size(), b.size()); ++i)
+        difference |= static_cast<unsigned char>(a[i] ^ b[i]);
+    return difference == 0;
+}
+
+}  // namespace
+
+Duration Account::backlog(Instant now) const {
+    const Duration busy_until(usage->busy_until.load(std::memory_order_relaxed));
+    return std::max(busy_until - now.time_since_epoch() - kBurst, Duration::zero());
+}
+
+Duration Account::spend(size_t commands, Instant now) const {
+    const int64_t at = now.time_since_epoch().count();
+    const auto cost = static_cast<int64_t>(commands * kBurst.count() / user.commands_per_second);
+    int64_t before = usage->busy_until.load(std::memory_order_relaxed);
+    while (!usage->busy_until.compare_exchange_weak(before, std::max(before, at) + cost,
+                                                    std::memory_order_relaxed)) {
+    }
+    return std::max(Duration(before - at) - kBurst, Duration::zero());
+}
+
+Directory::Directory(users::Table stored, const users::UserMap& configured,
+                     const Directory* earlier)
+    : table_(std::move(stored)) {
+    for (auto& [name, user] : users::all_users(table_, configured)) {
+        const AccountPtr account = accounts_[name] =
+            compile(name, std::move(user), table_, earlier ? earlier->find(name) : nullptr);
+        for (const std::string& subject : account->user.subjects)
+            subjects_[subject] = account;
+        for (const users::Token& token : account->user.tokens)
+            tokens_[token.id] = account;
+    }
+    // A stored `default` that lets everybody administer protects nothing.
+    const bool has_default = table_.users.contains(users::kDefault);
+    const bool is_open =
+        admits_guests() && find(users::kDefault)->rights.runs(rights::vocabulary().edits_users);
+    is_closed_ = table_.users.size() > size_t{has_default} ||
+                 (has_default ? !is_open : table_.guests != users::Guests::Everything);
+}
+
+AccountPtr Directory::find(std::string_view name) const {
+    const auto found = accounts_.find(name);
+    return found == accounts_.end() ? nullptr : found->second;
+}
+
+bool Directory::has_expiry_within(int64_t from, int64_t to) const {
+    return std::ranges::any_of(tokens_, [=](const auto& one) {
+        return token_of(*one.second, one.first, from) && !token_of(*one.second, one.first, to);
+    });
+}
+
+std::optional<User> Directory::user_of(const AccountPtr& account) const {
+    if (!account || !account->user.enabled) return std::nullopt;
+    User user{.name = account->name, .is_guest = account->user.no_password};
+    if (account->is_stored() || (user.is_guest && table_.guests != users::Guests::Everything))
+        user.account = account;
+    else
+        user.reads_only = !account->rights.runs(rights::vocabulary().edits_users);
+    return user;
+}
+
+std::optional<User> Directory::by_name(std::string_view name) const { return user_of(find(name)); }
+
+std::optional<User> Directory::by_subject(std::string_view subject) const {
+    const auto found = subjects_.find(users::subject_word(subject));
+    auto user = found == subjects_.end() ? std::nullopt : user_of(found->second);
+    if (user) user->is_guest = false;
+    return user;
+}
+
+std::optional<User> Directory::by_token(std::string_view id, std::string_view digest,
+                                        int64_t second) const {
+    const auto found = tokens_.find(id);
+    const users::Token* token =
+        found == tokens_.end() ? nullptr : token_of(*found->second, id, second);
+    if (!token || !is_same_digest(token->digest, digest)) return std::nullopt;
+    auto user = user_of(found->second);
+    if (user) {
+        user->token = id;
+        user->is_guest = false;
+    }
+    return user;
+}
+
+std::optional<User> Directory::renewed(User user, int64_t second, bool is_author) const {
+    const AccountPtr now = find(user.shown_name()), before = user.account;
+    // A change of the settings file ends no connection.
+    if (!before && !(now && now->is_stored()) &&
+        !(user.is_guest && (is_closed_ || table_.guests != users::Guests::Everything)))
+        return user;
+    if (!now || (before && before->is_stored() && before->user.serial != now->user.serial))
+        return std::nullopt;
+    if (!user.token.empty() && !token_of(*now, user.token, second)) return std::nullopt;
+    const bool is_turned_off = !now->user.enabled && (!before || before->user.enabled);
+    const bool needs_password = user.is_guest && !now->user.no_password;
+    if ((is_turned_off || needs_password) && !is_author) return std::nullopt;
+    user.is_guest = user.is_guest && !needs_password;
+    user.reads_only = false;
+    user.account = now;
+    return user;
+}
+
+bool Seat::take(const User& user, bool has_right) {
+    const std::shared_ptr<Usage> usage = user.account ? user.account->usage : nullptr;
+    if (usage == usage_) return true;
+    if (usage) {
+        const uint64_t most = has_right ? 0 : user.account->user.connections_max;
+        if (usage->connections.fetch_add(1, std::memory_order_relaxed) >= most && most > 0) {
+            usage->connections.fetch_sub(1, std::memory_order_relaxed);
+            return false;
+        }
+    }
+    leave();
+    usage_ = usage;
+    return true;
+}
+
+void Seat::leave() {
+    if (usage_) std::exchange(usage_, nullptr)->connections.fetch_sub(1, std::memory_order_relaxed);
+}
+
+}  // namespace asterias::edge

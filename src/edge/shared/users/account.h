@@ -1,0 +1,105 @@
+// edge/shared/users/account.h: the users of a node in the form that its doors check.
+// 1. A Directory is made anew for each change, and is immutable. A client keeps a pointer to its
+//    Account, so the check of a command takes no lock.
+// 2. The Usage of a user outlives the changes of its rights.
+// Threading: any shard.
+#pragma once
+
+#include <atomic>
+#include <memory>
+
+#include "base/time.h"
+#include "core/users/rights.h"
+
+namespace asterias::edge {
+
+// What a user takes of this node, over all shards and doors.
+struct Usage {
+    std::atomic<uint64_t> connections{0};
+    std::atomic<int64_t> busy_until{0};  // nanoseconds of Instant: its commands, at its rate
+};
+
+struct Account {
+    std::string name;
+    users::User user;
+    users::Rights rights;
+    Bytes script_rights;  // empty if a script may do everything
+    std::shared_ptr<Usage> usage;
+
+    bool is_stored() const { return user.serial != 0; }
+    // These two require a limit of commands per second. The user may send those of one second at
+    // once. Returns how long the next command has to wait.
+    Duration backlog(Instant now) const;
+    // Counts commands, and returns how long the first of them has to wait.
+    Duration spend(size_t commands, Instant now) const;
+};
+using AccountPtr = std::shared_ptr<const Account>;
+
+// Who a client is.
+struct User {
+    std::string name;         // empty for a request over HTTP that names no user
+    bool reads_only = false;  // by the setting read-only-users
+    // Null for a user of the settings file, and for `default` while nothing restricts it.
+    AccountPtr account{};
+    std::string token{};    // the id of the one that it has logged in with
+    bool is_guest = false;  // it has needed no password
+
+    std::string_view shown_name() const { return name.empty() ? users::kDefault : name; }
+    // Null if it needs no check of rules.
+    const users::Rights* restrictions() const {
+        return account && !account->rights.is_unrestricted() ? &account->rights : nullptr;
+    }
+    bool has_rate() const { return account && account->user.commands_per_second > 0; }
+};
+
+class Directory {
+public:
+    // `configured` are the users of the settings file. `earlier` may be null.
+    Directory(users::Table stored, const users::UserMap& configured, const Directory* earlier);
+
+    const users::Table& table() const { return table_; }
+    const std::map<std::string, AccountPtr, std::less<>>& accounts() const { return accounts_; }
+    // Null if there is none.
+    AccountPtr find(std::string_view name) const;
+    // A client needs no password.
+    bool admits_guests() const { return find(users::kDefault)->user.is_open(); }
+    // The routes for operators need a user, whatever the setting http-open says.
+    bool is_closed() const { return is_closed_; }
+    // Whether a token stops being valid after `from`, and until `to`.
+    bool has_expiry_within(int64_t from, int64_t to) const;
+
+    // Each of these returns nothing if the user does not exist, or is off.
+    std::optional<User> by_name(std::string_view name) const;
+    std::optional<User> by_subject(std::string_view subject) const;
+    std::optional<User> by_token(std::string_view id, std::string_view digest,
+                                 int64_t second) const;
+    // The same client with its present rights, or nothing if its login has ended. `is_author`: it
+    // has made this change, which may take its password away or turn it off, and it stays.
+    std::optional<User> renewed(User user, int64_t second, bool is_author = false) const;
+
+private:
+    std::optional<User> user_of(const AccountPtr& account) const;
+
+    users::Table table_;
+    std::map<std::string, AccountPtr, std::less<>> accounts_, subjects_, tokens_;
+    bool is_closed_ = false;
+};
+using DirectoryPtr = std::shared_ptr<const Directory>;
+
+// One connection, counted against the limit of its user.
+class Seat {
+public:
+    Seat() = default;
+    Seat(const Seat&) = delete;
+    ~Seat() { leave(); }
+
+    // Returns false, and changes nothing, if the user has no connection left. `has_right`: the
+    // connection is that user's already.
+    bool take(const User& user, bool has_right = false);
+    void leave();
+
+private:
+    std::shared_ptr<Usage> usage_;
+};
+
+}  // namespace asterias::edge

@@ -1,0 +1,249 @@
+#include "edge/shared/users/acl.h"
+
+#include "core/users/rules.h"
+#include "edge/shared/commands/admin.h"
+#include "edge/shared/gateway.h"
+#include "facet/rights/check.h"
+
+namespace asterias::edge {
+namespace {
+
+using resp::CommandId;
+using Shape = kv::Reply::Kind;
+
+constexpr std::string_view kNoUserStore = "ERR this node cannot store users";
+
+kv::Reply texts_of(const std::vector<std::string>& texts) {
+    kv::Reply reply = kv::Reply::list();
+    for (const std::string& text : texts)
+        reply.items.push_back(bulk_of(text));
+    return reply;
+}
+
+void add_member(kv::Reply& map, std::string_view name, kv::Reply value) {
+    map.items.push_back(bulk_of(name));
+    map.items.push_back(std::move(value));
+}
+
+// ------------------------------------------------------------------------------- changes
+
+kv::Reply reply_to_change(const Error& error) {
+    if (error.code == Errc::Timeout) return error_of("UNKNOWN " + error.context);
+    const bool passes = error.code == Errc::Unavailable || error.code == Errc::Closed;
+    return error_of((passes ? "TRYAGAIN " : "ERR ") + error.context);
+}
+
+Result<users::Change> change_of(const resp::CommandSpec& spec, const resp::Request& request) {
+    using Kind = users::Edit::Kind;
+    users::Change change;
+    std::vector<std::string> words;
+    for (const Bytes& argument : request.arguments().subspan(2))
+        words.push_back(argument.str());
+    if (spec.id == CommandId::AclSetUser)
+        change.edits.push_back(
+            {Kind::SetUser, words[0], TRY(users::join_selectors(std::span(words).subspan(1)))});
+    else
+        for (std::string& name : words)
+            change.edits.push_back({Kind::RemoveUser, std::move(name)});
+    return change;
+}
+
+class UserChange final : public Steps {
+public:
+    UserChange(Client& client, CommandId command, users::Change change)
+        : client_(client), command_(command), change_(std::move(change)) {}
+
+    void begin() override {
+        Guard& guard = *client_.gateway.options.guard;
+        port::Shard& shard = client_.gateway.shard;
+        const Actor actor = client_.logins().actor(client_.user, client_.peer());
+        auto done = client_.while_alive([this](Result<size_t> removed) { finish(removed); });
+        client_.is_changing_users = true;
+        if (command_ == CommandId::AclSave) return guard.save_file(shard, std::move(done));
+        if (command_ == CommandId::AclLoad) return guard.load_file(shard, actor, std::move(done));
+        guard.change(shard, actor, std::move(change_), std::move(done));
+    }
+    bool take(kv::Reply&, const execute::Listing*) override { return true; }
+
+private:
+    void finish(const Result<size_t>& removed) {
+        client_.is_changing_users = false;
+        if (client_.ended) return;
+        client_.on_outcome(tag, {!removed ? reply_to_change(removed.error())
+                                 : command_ == CommandId::AclDelUser ? count_of(*removed)
+                                                                     : kv::Reply::ok()});
+    }
+
+    Client& client_;
+    const CommandId command_;
+    users::Change change_;
+};
+
+// ------------------------------------------------------------------------------- questions
+
+void add_selector(kv::Reply& map, const users::Selector& selector) {
+    add_member(map, "commands", bulk_of(users::describe_commands(selector)));
+    add_member(map, "keys", bulk_of(users::describe_names(selector)));
+    add_member(map, "channels", bulk_of(users::describe_channels(selector)));
+}
+
+// Members that Redis does not have are there only if they are set, because clients count them.
+kv::Reply get_user(const AccountPtr& account) {
+    if (!account) return kv::Reply::nil();
+    const users::User& user = account->user;
+    kv::Reply map = kv::Reply::list(Shape::Map), selectors = kv::Reply::list();
+    kv::Reply flags = list_of({bulk_of(user.enabled ? "on" : "off")}, Shape::Set);
+    if (user.no_password) flags.items.push_back(bulk_of("nopass"));
+    add_member(map, "flags", std::move(flags));
+    add_member(map, "passwords", texts_of(user.passwords));
+    add_selector(map, user.selectors.front());
+    for (const users::Selector& selector : std::span(user.selectors).subspan(1))
+        add_selector(selectors.items.emplace_back(kv::Reply::list(Shape::Map)), selector);
+    add_member(map, "selectors", std::move(selectors));
+    std::vector<std::string> roles, tokens;
+    roles.reserve(user.roles.size());
+    tokens.reserve(user.tokens.size());
+    for (const users::Binding& binding : user.roles)
+        roles.push_back(users::describe(binding));
+    for (const users::Token& token : user.tokens)
+        tokens.push_back(token.id);
+    if (!roles.empty()) add_member(map, "roles", texts_of(roles));
+    if (!tokens.empty()) add_member(map, "tokens", texts_of(tokens));
+    if (!user.subjects.empty()) add_member(map, "subjects", texts_of(user.subjects));
+    if (user.connections_max) add_member(map, "connections-max", count_of(user.connections_max));
+    if (user.commands_per_second)
+        add_member(map, "commands-per-second", count_of(user.commands_per_second));
+    return map;
+}
+
+kv::Reply list_users(const Directory& known, bool with_rules) {
+    kv::Reply reply = kv::Reply::list();
+    for (const auto& [name, account] : known.accounts())
+        reply.items.push_back(
+            bulk_of(with_rules ? "user " + name + " " + users::describe(account->user) : name));
+    return reply;
+}
+
+kv::Reply list_category(const resp::Request& request) {
+    if (request.size() > 3) return error_of(wrong_form(request, "ACL"));
+    const users::Vocabulary& vocabulary = rights::vocabulary();
+    std::vector<std::string> names;
+    for (const auto& [category, commands] : vocabulary.categories) {
+        if (request.size() == 2) names.push_back(category);
+        if (request.size() == 2 || !is(request[2], category)) continue;
+        for (const resp::CommandSpec& spec : resp::command_table())
+            if (commands[static_cast<size_t>(spec.id)]) names.emplace_back(spec.name);
+        if (commands[rights::kView]) names.emplace_back("asterias.view");
+        if (commands[rights::kOperate]) names.emplace_back("asterias.operate");
+    }
+    if (!names.empty()) return texts_of(names);
+    return error_of("ERR Unknown category '" + request[2].str().substr(0, 128) + "'");
+}
+
+kv::Reply dry_run(const Directory& known, const resp::Request& request) {
+    const AccountPtr account = known.find(request[2].view());
+    if (!account) return error_of("ERR User '" + request[2].str().substr(0, 128) + "' not found");
+    resp::Request inner;
+    for (const Bytes& argument : request.arguments().subspan(3))
+        inner.push_back(argument);
+    const auto resolved = resp::resolve_command(inner);
+    if (const auto* refused = std::get_if<resp::CommandRefused>(&resolved)) {
+        const std::string_view name = inner[0].view();
+        if (resp::find_command(name) || resp::find_unsupported(name))
+            return error_of(refused->text);
+        return error_of("ERR Command '" + std::string(name.substr(0, 128)) + "' not found");
+    }
+    const auto denial =
+        rights::check(account->rights, *std::get<const resp::CommandSpec*>(resolved), inner);
+    return denial ? bulk_of(denial->explanation()) : kv::Reply::ok();
+}
+
+kv::Reply generate_password(Guard* guard, const resp::Request& request) {
+    constexpr int64_t kBitsMost = 4096;
+    if (request.size() > 3) return error_of(wrong_form(request, "ACL"));
+    int64_t bits = 256;
+    if (request.size() == 3) {
+        const auto parsed = resp::integer_argument(request[2]);
+        if (const auto* error = std::get_if<resp::ArgumentError>(&parsed))
+            return error_of(error->text);
+        bits = std::get<int64_t>(parsed);
+    }
+    if (bits <= 0 || bits > kBitsMost)
+        return error_of(
+            "ERR ACL GENPASS argument must be the number of bits for the output password, a "
+            "positive number up to 4096");
+    if (!guard) return kv::Reply::error(kNoUserStore);
+    return bulk_of(guard->random_digits(static_cast<size_t>(bits + 3) / 4));
+}
+
+kv::Reply reply_of(const AclLogEntry& entry, WallTime now) {
+    kv::Reply map = kv::Reply::list(Shape::Map);
+    add_member(map, "count", count_of(entry.count));
+    add_member(map, "reason", bulk_of(entry.reason));
+    add_member(map, "context", bulk_of(entry.context));
+    add_member(map, "object", bulk_of(entry.object));
+    add_member(map, "username", bulk_of(entry.user));
+    add_member(map, "age-seconds",
+               kv::Reply::real(static_cast<double>(now.millis() - entry.last.millis()) / 1000));
+    add_member(map, "client-info", bulk_of(entry.client));
+    return map;
+}
+
+kv::Reply read_log(const Gateway& gateway, const resp::Request& request) {
+    if (request.size() > 3) return error_of(wrong_form(request, "ACL"));
+    const bool resets = request.size() == 3 && is(request[2], "reset");
+    int64_t most = 10;
+    if (request.size() == 3 && !resets) {
+        const auto parsed = resp::integer_argument(request[2]);
+        if (const auto* error = std::get_if<resp::ArgumentError>(&parsed))
+            return error_of(error->text);
+        most = std::get<int64_t>(parsed);
+    }
+    kv::Reply entries = kv::Reply::list();
+    if (gateway.options.guard)
+        gateway.options.guard->with_audit([&](Audit& audit) {
+            if (resets) audit.acl_log.clear();
+            for (const AclLogEntry& entry : audit.acl_log)
+                if (std::ssize(entries.items) < most)
+                    entries.items.push_back(reply_of(entry, gateway.shard.clock().wall()));
+        });
+    return resets ? kv::Reply::ok() : entries;
+}
+
+}  // namespace
+
+void run_acl_change(Client& client, const resp::CommandSpec& spec, const resp::Request& request) {
+    if (!client.logins().directory()) return client.refuse(kNoUserStore);
+    if (request.size() > kLocalArgumentsMax) return client.refuse(kTooManyArguments);
+    if (request.content_bytes() > users::kUsersBytesMax)
+        return client.refuse("ERR the rules are longer than 512 KiB (users-bytes-max)");
+    auto change = change_of(spec, request);
+    if (!change) return client.refuse("ERR " + change.error().context);
+    client.begin(std::make_unique<UserChange>(client, spec.id, std::move(*change)), Show::AsIs);
+}
+
+kv::Reply acl_command(Client& client, const resp::CommandSpec& spec, const resp::Request& request) {
+    DirectoryPtr known = client.logins().directory();
+    if (!known) known = std::make_shared<Directory>(users::Table(), users::UserMap(), nullptr);
+    switch (spec.id) {
+        case CommandId::AclCat:
+            return list_category(request);
+        case CommandId::AclDryRun:
+            return dry_run(*known, request);
+        case CommandId::AclGenPass:
+            return generate_password(client.gateway.options.guard, request);
+        case CommandId::AclGetUser:
+            return get_user(known->find(request[2].view()));
+        case CommandId::AclList:
+        case CommandId::AclUsers:
+            return list_users(*known, spec.id == CommandId::AclList);
+        case CommandId::AclLog:
+            return read_log(client.gateway, request);
+        case CommandId::AclWhoAmI:
+            return bulk_of(client.user.name);
+        default:
+            return help_of(CommandId::Acl);
+    }
+}
+
+}  // namespace asterias::edge

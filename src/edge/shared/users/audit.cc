@@ -1,0 +1,107 @@
+#include "edge/shared/users/audit.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+namespace asterias::edge {
+namespace {
+
+bool is_recent(WallTime then, WallTime now) {
+    constexpr int64_t kMinuteMicros = 60'000'000;
+    return then <= now && now.micros - then.micros < kMinuteMicros;
+}
+
+// The port is no part of it, because each new connection has another one.
+std::string identity_of(const AuditEvent& event) {
+    const auto& [user, address, door] = event.actor;
+    return user + '\0' + address.substr(0, address.rfind(':')) + '\0' + std::string(door) + '\0' +
+           event.detail + '\0' + event.what;
+}
+
+void shorten(std::string& text) {
+    if (text.size() > kAuditTextBytesMax) text = text.substr(0, kAuditTextBytesMax - 3) + "...";
+}
+
+}  // namespace
+
+json::Object AuditEvent::json() const {
+    return json::Object()
+        .add("time_ms", first.millis())
+        .add("kind", kKinds[std::to_underlying(kind)])
+        .add("user", actor.user)
+        .add("from", actor.address)
+        .add("door", actor.door)
+        .add("what", what)
+        .add("detail", detail)
+        .add("count", count)
+        .add("last_ms", last.millis());
+}
+
+Audit::Audit(Registry& registry, std::function<bool(std::string)> write)
+    : write_(std::move(write)),
+      dropped_(registry.counter("asterias_audit_lines_dropped_total",
+                                "Audit events that got no line in the log or in audit-file.")) {
+    for (size_t kind = 0; kind < shelves_.size(); ++kind)
+        shelves_[kind].total = &registry.counter(
+            "asterias_audit_events_total", "Logins, refusals, and commands of administrators.",
+            "kind=\"" + std::string(AuditEvent::kKinds[kind]) + "\"");
+}
+
+void Audit::add(AuditEvent event, WallTime now) {
+    Shelf& shelf = shelves_[std::to_underlying(event.kind)];
+    shelf.total->add();
+    shorten(event.what);
+    shorten(event.detail);
+    const bool is_change = event.kind == AuditEvent::Kind::Change;
+    AuditEvent*& same = shelf.recent[identity_of(event)];
+    if (same && is_recent(same->first, now) && (!is_change || same == &shelf.events.back())) {
+        ++same->count;
+        same->last = now;
+        return;
+    }
+    event.first = event.last = now;
+    event.number = ++last_number_;
+    same = &shelf.events.emplace_back(std::move(event));
+    if (const int64_t second = now.millis() / 1000; std::exchange(shelf.second, second) != second)
+        shelf.lines = 0;
+    if (++shelf.lines > kAuditLinesPerSecond || !write_(same->json().text())) dropped_.add();
+    if (shelf.events.size() <= kAuditEventsMax) return;
+    const auto oldest = shelf.recent.find(identity_of(shelf.events.front()));
+    if (oldest->second == &shelf.events.front()) shelf.recent.erase(oldest);
+    shelf.events.pop_front();
+}
+
+std::vector<AuditEvent> Audit::latest(size_t most,
+                                      const std::function<bool(const AuditEvent&)>& wanted) const {
+    std::vector<const AuditEvent*> found;
+    for (const Shelf& shelf : shelves_)
+        for (const AuditEvent& event : shelf.events)
+            if (wanted(event)) found.push_back(&event);
+    std::ranges::sort(found, {}, &AuditEvent::number);
+    std::vector<AuditEvent> events;
+    for (size_t i = found.size() - std::min(most, found.size()); i < found.size(); ++i)
+        events.push_back(*found[i]);
+    return events;
+}
+
+void Audit::add(AclLogEntry entry, WallTime now, size_t entries_max) {
+    constexpr size_t kCompared = 10;
+    shorten(entry.object);
+    shorten(entry.client);
+    entry.last = now;
+    for (size_t i = 0; i < std::min(acl_log.size(), kCompared); ++i) {
+        const AclLogEntry& other = acl_log[i];
+        if (std::tie(entry.reason, entry.context, entry.object, entry.user) !=
+                std::tie(other.reason, other.context, other.object, other.user) ||
+            !is_recent(other.last, now))
+            continue;
+        entry.count += other.count;
+        acl_log.erase(acl_log.begin() + static_cast<ptrdiff_t>(i));
+        break;
+    }
+    acl_log.push_front(std::move(entry));
+    if (acl_log.size() > entries_max) acl_log.resize(entries_max);
+}
+
+}  // namespace asterias::edge

@@ -1,0 +1,83 @@
+// edge/shared/users/audit.h: the audit log of a node: who did what, and from where.
+// 1. Each kind of event has its own bound, so a flood of refusals cannot push a change out.
+// 2. An event that repeats within a minute is counted, and makes no further line. A change is
+//    counted only if no other change lies between.
+// 3. Callers leave secrets and values out of an event.
+// Threading: none; Guard::with_audit() gives it to one shard at a time.
+#pragma once
+
+#include <array>
+#include <deque>
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "base/metrics.h"
+#include "base/time.h"
+#include "wire/json/writer.h"
+
+namespace asterias::edge {
+
+inline constexpr size_t kAuditEventsMax = 2500;      // audit-events-max, of each kind
+inline constexpr size_t kAuditTextBytesMax = 1024;   // audit-text-bytes-max
+inline constexpr size_t kAuditLinesPerSecond = 100;  // audit-lines-per-second, of each kind
+
+struct Actor {
+    std::string user, address;
+    std::string_view door;  // a literal: "resp", "http", or "file" for the node's own machine
+};
+
+struct AuditEvent {
+    enum class Kind : uint8_t { Login, Refusal, Inspection, Change };
+    static constexpr std::array<std::string_view, 4> kKinds = {"login", "refusal", "inspection",
+                                                               "change"};
+    Kind kind;
+    Actor actor;
+    std::string what;
+    // How a login was made, why something was refused, or how a change ended; may be empty.
+    std::string detail{};
+    WallTime first{}, last{};
+    uint64_t count = 1;
+    uint64_t number = 0;  // rises with each event of this run of the node
+
+    json::Object json() const;
+};
+
+// An entry of ACL LOG, which Redis' clients can read and reset.
+struct AclLogEntry {
+    std::string_view reason, context;  // literals
+    std::string object, user, client;
+    WallTime last{};
+    uint64_t count = 1;
+};
+
+class Audit {
+public:
+    // `write` receives one JSON object for each event, and returns false if it had no room.
+    Audit(Registry& registry, std::function<bool(std::string)> write);
+
+    void add(AuditEvent event, WallTime now);
+    // The latest ones for which `wanted` holds, the oldest first.
+    std::vector<AuditEvent> latest(size_t most,
+                                   const std::function<bool(const AuditEvent&)>& wanted) const;
+
+    void add(AclLogEntry entry, WallTime now, size_t entries_max);
+    std::deque<AclLogEntry> acl_log;  // the newest first
+
+private:
+    struct Shelf {
+        std::deque<AuditEvent> events;
+        std::map<std::string, AuditEvent*> recent;  // by what makes events the same
+        int64_t second = 0;
+        size_t lines = 0;  // in that second
+        Counter* total = nullptr;
+    };
+
+    const std::function<bool(std::string)> write_;
+    Counter& dropped_;
+    std::array<Shelf, AuditEvent::kKinds.size()> shelves_;
+    uint64_t last_number_ = 0;
+};
+
+}  // namespace asterias::edge

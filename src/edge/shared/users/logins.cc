@@ -1,0 +1,98 @@
+#include "edge/shared/users/logins.h"
+
+namespace asterias::edge {
+
+using Kind = AuditEvent::Kind;
+
+std::string_view token_id_of(std::string_view text) {
+    constexpr std::string_view kStart = "ast_";
+    const bool fits = text.size() == kStart.size() + kTokenIdDigits + 1 + kTokenSecretDigits &&
+                      text.starts_with(kStart) && text[kStart.size() + kTokenIdDigits] == '_';
+    return fits ? text.substr(kStart.size(), kTokenIdDigits) : "";
+}
+
+std::optional<User> Logins::without_password(const port::PeerIdentity& peer) const {
+    const DirectoryPtr known = directory();
+    if (!known && guard_ && guard_->required()) return std::nullopt;
+    if (!known) return User{.name = kDefaultUser, .is_guest = true};
+    if (auto user = peer.authenticated ? known->by_subject(peer.name) : std::nullopt) {
+        record({Kind::Login, actor(*user, peer), "login", "certificate " + peer.name});
+        return user;
+    }
+    return known->admits_guests() ? known->by_name(kDefaultUser) : std::nullopt;
+}
+
+std::optional<User> Logins::by_token(const Directory& known, const std::string& name,
+                                     const std::string& token) const {
+    auto user = known.by_token(token_id_of(token), guard_->digest(token), second());
+    return user && (name == kDefaultUser || name == user->name) ? user : std::nullopt;
+}
+
+Guard::GiveUp Logins::check(const port::PeerIdentity& peer, const std::string& name,
+                            const std::string& password, Guard::Done done) const {
+    const auto at_once = [&done](bool is_right) {
+        done(is_right ? Guard::Verdict::Right : Guard::Verdict::Wrong);
+        return nullptr;
+    };
+    const DirectoryPtr known = directory();
+    if (known && !token_id_of(password).empty())
+        return at_once(by_token(*known, name, password).has_value());
+    const AccountPtr account = known ? known->find(name) : nullptr;
+    if (account && account->user.is_open()) return at_once(true);
+    if (!guard_ || (!guard_->required() && !(known && known->is_closed())))
+        return at_once(name == kDefaultUser);
+    return guard_->check(shard_, host_of(peer), name, password, std::move(done));
+}
+
+std::optional<User> Logins::admit(const port::PeerIdentity& peer, const std::string& name,
+                                  const std::string& password) const {
+    const DirectoryPtr known = directory();
+    if (!known) return User{name};
+    const bool is_token = !token_id_of(password).empty();
+    auto user = is_token ? by_token(*known, name, password) : known->by_name(name);
+    if (!user || (user->is_guest && name == kDefaultUser)) return user;
+    record({Kind::Login, actor(*user, peer), "login",
+            is_token         ? "token " + user->token
+            : user->is_guest ? "nopass"
+                             : "password"});
+    return user;
+}
+
+std::optional<User> Logins::renewed(const User& user, bool is_author) const {
+    const DirectoryPtr known = directory();
+    return known ? known->renewed(user, second(), is_author) : user;
+}
+
+void Logins::record(AuditEvent event) const {
+    if (!guard_) return;
+    guard_->with_audit([&](Audit& audit) { audit.add(std::move(event), shard_.clock().wall()); });
+}
+
+void Logins::record_refusal(const port::PeerIdentity& peer, AclLogEntry entry) const {
+    if (!guard_) return;
+    if (entry.client.empty()) entry.client = "addr=" + peer.address;
+    const std::string where =
+        entry.context == "toplevel" ? "" : " in " + std::string(entry.context);
+    record({Kind::Refusal,
+            {entry.user, peer.address, door_},
+            entry.object,
+            std::string(entry.reason) + where});
+    const size_t most = guard_->acl_log_entries_max();
+    guard_->with_audit(
+        [&](Audit& audit) { audit.add(std::move(entry), shard_.clock().wall(), most); });
+}
+
+// A name that no user has is left out, because people type their password there by mistake.
+void Logins::record_wrong_password(const port::PeerIdentity& peer, const std::string& name,
+                                   std::string client) const {
+    const DirectoryPtr known = directory();
+    record_refusal(peer, {"auth", "toplevel", "AUTH",
+                          known && known->find(name) ? name : "(unknown)", std::move(client)});
+}
+
+void Logins::record_limit(const User& user, const port::PeerIdentity& peer,
+                          const char* limit) const {
+    record({Kind::Refusal, actor(user, peer), limit, "limit"});
+}
+
+}  // namespace asterias::edge

@@ -1,0 +1,55 @@
+// edge/shared/users/logins.h: how every door turns a password, a token or a certificate into a
+// user, and reports to the audit log. Threading: one shard.
+#pragma once
+
+#include "edge/shared/guard.h"
+
+namespace asterias::edge {
+
+inline constexpr std::string_view kTooManyConnections =
+    "ERR max number of clients reached for this user (connections-max)";
+
+// A token is "ast_ID_SECRET". Returns the id, or nothing if the text has another shape.
+inline constexpr size_t kTokenIdDigits = 16, kTokenSecretDigits = 64;
+std::string_view token_id_of(std::string_view text);
+
+class Logins {
+public:
+    // `guard` may be null. `door` is a literal.
+    Logins(port::Shard& shard, Guard* guard, std::string_view door)
+        : shard_(shard), guard_(guard), door_(door) {}
+
+    // Null if the node can store no users.
+    DirectoryPtr directory() const { return guard_ ? guard_->directory() : nullptr; }
+    // Who a client is before it gives a password: the user of its certificate, or `default`.
+    std::optional<User> without_password(const port::PeerIdentity& peer) const;
+    // As Guard::check(). A token is right with the name of its user, and with `default`.
+    Guard::GiveUp check(const port::PeerIdentity& peer, const std::string& name,
+                        const std::string& password, Guard::Done done) const;
+    // Requires: check() has found them right. Returns nothing if the user has gone since.
+    std::optional<User> admit(const port::PeerIdentity& peer, const std::string& name,
+                              const std::string& password) const;
+    std::optional<User> renewed(const User& user, bool is_author = false) const;
+
+    Actor actor(const User& user, const port::PeerIdentity& peer) const {
+        return {std::string(user.shown_name()), peer.address, door_};
+    }
+    void record(AuditEvent event) const;
+    // An event of the audit log, and an entry of ACL LOG.
+    void record_refusal(const port::PeerIdentity& peer, AclLogEntry entry) const;
+    void record_wrong_password(const port::PeerIdentity& peer, const std::string& name,
+                               std::string client = {}) const;
+    // `limit` is the name of the rule.
+    void record_limit(const User& user, const port::PeerIdentity& peer, const char* limit) const;
+
+private:
+    int64_t second() const { return shard_.clock().wall().millis() / 1000; }
+    std::optional<User> by_token(const Directory& known, const std::string& name,
+                                 const std::string& token) const;
+
+    port::Shard& shard_;
+    Guard* const guard_;
+    const std::string_view door_;
+};
+
+}  // namespace asterias::edge

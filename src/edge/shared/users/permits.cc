@@ -1,0 +1,111 @@
+#include "edge/shared/users/permits.h"
+
+#include "edge/shared/commands/admin.h"
+#include "edge/shared/gateway.h"
+
+namespace asterias::edge {
+namespace {
+
+using resp::CommandId;
+
+constexpr std::string_view kLoginEnded =
+    "NOPERM the user was removed or turned off, or its token is no longer valid";
+
+bool only_inspects(const resp::CommandSpec& spec) {
+    using enum CommandId;
+    constexpr CommandId kInspecting[] = {
+        AclDryRun,     AclGetUser,   AclList,          AclUsers,       AsteriasBackup,
+        ClientList,    ConfigGet,    Monitor,          SlowLogGet,     SlowLogLen,
+        LatencyDoctor, LatencyGraph, LatencyHistogram, LatencyHistory, LatencyLatest};
+    return std::ranges::count(kInspecting, spec.id) > 0;
+}
+
+// The arguments of other commands may be values or code.
+bool shows_arguments(const resp::CommandSpec& spec) {
+    using enum CommandId;
+    return spec.container == Client || spec.container == Config || spec.id == AclGetUser ||
+           spec.id == AclLog || spec.id == FunctionDelete;
+}
+
+}  // namespace
+
+void record_denial(const Client& client, const rights::Denial& denial, std::string_view context) {
+    if (denial.reason == rights::Denial::Reason::Syntax) return;
+    client.logins().record_refusal(
+        client.peer(), {denial.word(), context, std::string(denial.object.substr(0, 256)),
+                        client.user.name, client_line(client)});
+}
+
+std::optional<std::string> check_rules(const Client& client, const resp::CommandSpec& spec,
+                                       const resp::Request& request) {
+    std::optional<rights::Denial> denial;
+    if (const users::Rights* rules = client.user.restrictions())
+        denial = rights::check(*rules, spec, request);
+    else if (client.user.reads_only && needs_all_rights(spec))
+        denial = {rights::Denial::Reason::Command, spec.name};
+    if (!denial) return std::nullopt;
+    record_denial(client, *denial, client.details().queued ? "multi" : "toplevel");
+    return denial->error();
+}
+
+std::optional<std::string> check_rules(const Client& client, const std::vector<Queued>& queued) {
+    const users::Rights* rules = client.user.restrictions();
+    if (!rules) return std::nullopt;
+    for (const Queued& part : queued)
+        if (const auto denial = rights::check(*rules, *part.spec, part.request)) {
+            record_denial(client, *denial, "multi");
+            return denial->error_in_exec();
+        }
+    return std::nullopt;
+}
+
+void record_script_denials(const Client& client, const kv::Reply& reply) {
+    const auto look = [&client](const kv::Reply& one) {
+        if (one.kind != kv::Reply::Kind::Error) return;
+        if (const auto denial = rights::denial_in(one.text.view()))
+            record_denial(client, *denial, "lua");
+    };
+    look(reply);
+    std::ranges::for_each(reply.items, look);
+}
+
+// Changes of users are recorded with their outcome, when it is known.
+void record_admin_command(const Client& client, const resp::CommandSpec& spec,
+                          const resp::Request& request) {
+    if (changes_users(spec)) return;
+    std::string what(spec.name);
+    if (shows_arguments(spec)) {
+        const std::vector<std::string> words = arguments_of(note_of(spec, request));
+        for (size_t i = 1 + spec.is_subcommand(); i < words.size(); ++i)
+            what += " " + words[i];
+    }
+    const bool reads_log =
+        spec.id == CommandId::AclLog && !is(request[request.size() - 1], "reset");
+    const auto kind =
+        only_inspects(spec) || reads_log ? AuditEvent::Kind::Inspection : AuditEvent::Kind::Change;
+    const Logins logins = client.logins();
+    logins.record({kind, logins.actor(client.user, client.peer()), std::move(what)});
+}
+
+void review(Client& client) {
+    if (client.ended || !client.is_logged_in) return;
+    auto user = client.logins().renewed(client.user, client.is_changing_users);
+    if (!user && client.is_changing_users) {
+        client.ending = true;  // behind its reply
+        return;
+    }
+    if (!user) {
+        if (client.wait) client.wait->unblock(kv::Reply::error(kLoginEnded));
+        return client.end();
+    }
+    client.user = std::move(*user);
+    const users::Rights* rules = client.user.restrictions();
+    if (rules && client.wait && client.waits_with) {
+        const Queued& command = *client.waits_with;
+        const auto denial = rights::check(*rules, *command.spec, command.request);
+        if (denial && !client.wait->unblock(error_of(denial->error()))) return client.end();
+    }
+    client.on_rights();
+}
+
+}  // namespace asterias::edge

@@ -1,0 +1,226 @@
+#include "facet/rights/check.h"
+
+#include <algorithm>
+#include <tuple>
+
+#include "base/text.h"
+#include "facet/rights/needs.h"
+#include "proto/resp/arguments.h"
+#include "proto/resp/errors.h"
+
+namespace asterias::rights {
+namespace {
+
+using resp::CommandId, resp::CommandSpec, resp::Request;
+using users::Grant, users::Space;
+using Reason = Denial::Reason;
+using Verdict = std::optional<Denial>;
+
+constexpr std::string_view kInScript =
+    "NOPERM the user executing the script has no permissions to ";
+
+bool is(const Bytes& argument, std::string_view word) {
+    return resp::equals_ignoring_case(word, argument.view());
+}
+
+bool has_word(const Request& request, size_t from, std::string_view word) {
+    return std::ranges::any_of(request.arguments().subspan(from),
+                               [word](const Bytes& argument) { return is(argument, word); });
+}
+
+std::string phrase_of(const Denial& denial) {
+    constexpr size_t kShownBytes = 128;
+    const std::string object = without_controls(denial.object.substr(0, kShownBytes));
+    if (denial.reason == Reason::Key) return "access the '" + object + "' key";
+    if (denial.reason == Reason::Channel) return "access the '" + object + "' channel";
+    const bool for_keys = denial.reason == Reason::AllKeys;
+    return "run the '" + object + "' command" + (for_keys ? ", which needs all keys" : "");
+}
+
+// The keys that BY and GET name follow from the elements, so they may be any keys.
+Verdict check_sort(const Grant& grant, const CommandSpec& spec, const Request& request) {
+    if (grant.covers(Space::Key, users::kRead)) return {};
+    for (size_t i = 2; i + 1 < request.size(); ++i)
+        if ((is(request[i], "by") || is(request[i], "get")) && request[i + 1].view().contains('*'))
+            return Denial{is(request[i], "by") ? Reason::SortBy : Reason::SortGet, spec.name, i};
+    return {};
+}
+
+Verdict check_keys(const Grant& grant, const CommandSpec& spec, const Request& request) {
+    Needs needs = needs_of(spec);
+    if (spec.id == CommandId::Set && !has_word(request, 3, "get")) needs.first = users::kWrite;
+    if (spec.id == CommandId::BitField && !has_word(request, 2, "set") &&
+        !has_word(request, 2, "incrby"))
+        needs.first = users::kRead;
+    const auto check_key = [&](size_t at, bool is_first) -> Verdict {
+        const std::string_view key = request[at].view();
+        if (grant.allows(Space::Key, is_first ? needs.first : needs.others, key)) return {};
+        return Denial{Reason::Key, key, at};
+    };
+    if (spec.first_key > 0 && spec.first_key == spec.last_key && !(spec.flags & resp::kMovableKeys))
+        return check_key(static_cast<size_t>(spec.first_key), true);
+    const auto found = resp::key_positions(spec, request);
+    const auto* keys = std::get_if<std::vector<size_t>>(&found);
+    // Every command but those of streams is translated with key_positions(), and then refused.
+    if (!keys) return spec.lists_streams() ? Denial{Reason::Syntax, spec.name} : Verdict();
+    for (const size_t at : *keys)
+        if (auto denial = check_key(at, at == keys->front())) return denial;
+    if (spec.id != CommandId::Sort && spec.id != CommandId::SortRo) return {};
+    return check_sort(grant, spec, request);
+}
+
+// As in Redis, a pattern must be one of the user's own, letter for letter.
+Verdict check_channels(const Grant& grant, const Request& request, size_t end, bool are_patterns) {
+    for (size_t at = 1; at < end; ++at) {
+        const std::string_view name = request[at].view();
+        if (are_patterns ? !grant.has_pattern(Space::Channel, name)
+                         : name.size() <= kGlobBytesMax &&  // a longer one is refused later
+                               !grant.allows(Space::Channel, users::kAny, name))
+            return Denial{Reason::Channel, name, at};
+    }
+    return {};
+}
+
+Verdict check_feed(const Grant& grant, const Request& request) {
+    const std::string_view text = request[2].view();
+    const bool is_prefix = is(request[1], "prefix");
+    const bool has_any_key = !is_prefix && (text == "default" || text == "system");
+    const std::string prefix = has_any_key ? "" : std::string(text) + (is_prefix ? "" : ":");
+    if (is(request[1], "key") ? grant.allows(Space::Key, users::kRead, text)
+                              : grant.covers(Space::Key, users::kRead, prefix))
+        return {};
+    return Denial{Reason::Key, text, 2};
+}
+
+Verdict check_arguments(const Grant& grant, const CommandSpec& spec, const Request& request) {
+    if (spec.by == resp::CommandClass::Keyed) return check_keys(grant, spec, request);
+    const auto on_all_keys = [&](users::Access access) {
+        return grant.covers(Space::Key, access) ? Verdict() : Denial{Reason::AllKeys, spec.name};
+    };
+    switch (spec.id) {
+        case CommandId::Watch:
+            return check_keys(grant, spec, request);
+        case CommandId::Publish:
+        case CommandId::SPublish:
+            return check_channels(grant, request, 2, false);
+        case CommandId::Subscribe:
+        case CommandId::SSubscribe:
+        case CommandId::PSubscribe:
+            return check_channels(grant, request, request.size(), spec.id == CommandId::PSubscribe);
+        case CommandId::AsteriasFeed:
+            return check_feed(grant, request);
+        case CommandId::Monitor:
+        case CommandId::SlowLogGet:
+            if (auto denial = on_all_keys(users::kRead)) return denial;
+            if (grant.covers(Space::Channel, users::kAny)) return {};
+            return Denial{Reason::Channel, "*"};
+        case CommandId::Keys:
+        case CommandId::Scan:
+            return {};
+        default:
+            if (spec.by != resp::CommandClass::Span) return {};
+            return on_all_keys(spec.flags & resp::kWrite ? users::kWrite : users::kRead);
+    }
+}
+
+// The command inside ASTERIAS.REQUEST, which runs only those on keys.
+Verdict check_numbered(const users::Rights& rights, const Request& request) {
+    Request inner;
+    for (const Bytes& argument : request.arguments().subspan(3))
+        inner.push_back(argument);
+    const auto resolved = resp::resolve_command(inner);
+    const auto* spec = std::get_if<const CommandSpec*>(&resolved);
+    if (!spec || (*spec)->by != resp::CommandClass::Keyed) return {};
+    Verdict denial = check(rights, **spec, inner);
+    if (denial && denial->reason == Reason::Key)
+        denial->object = request[denial->position + 3].view();
+    return denial;
+}
+
+}  // namespace
+
+Verdict check(const users::Rights& rights, const CommandSpec& spec, const Request& request) {
+    if (spec.flags & resp::kNoAuth) return {};
+    const std::string_view argument = request.size() > 1 ? request[1].view() : "";
+    Denial worst{Reason::Command, spec.name};
+    for (const Grant& grant : rights.grants()) {
+        if (!grant.runs(static_cast<size_t>(spec.id), argument)) continue;
+        const Verdict denial = check_arguments(grant, spec, request);
+        if (!denial)
+            return spec.id == CommandId::AsteriasRequest ? check_numbered(rights, request) : denial;
+        if (std::tie(denial->reason, denial->position) > std::tie(worst.reason, worst.position))
+            worst = *denial;
+    }
+    return worst;
+}
+
+bool may_list(const users::Rights& rights, CommandId command, std::string_view key) {
+    return std::ranges::any_of(rights.grants(), [&](const Grant& grant) {
+        return grant.runs(static_cast<size_t>(command)) &&
+               grant.allows(Space::Key, users::kAny, key);
+    });
+}
+
+bool may_receive(const users::Rights& rights, std::string_view channel, std::string_view payload) {
+    if (channel.starts_with("__keyevent@")) return rights.allows(Space::Key, users::kRead, payload);
+    if (!channel.starts_with("__keyspace@")) return true;
+    return rights.allows(Space::Key, users::kRead, channel.substr(channel.find(':') + 1));
+}
+
+bool may_operate(const users::Rights& rights) {
+    return std::ranges::any_of(rights.grants(), [](const Grant& grant) {
+        return grant.runs(kOperate) && grant.covers(Space::Key, users::kReadWrite);
+    });
+}
+
+std::string_view Denial::word() const {
+    if (reason == Reason::Key) return "key";
+    return reason == Reason::Channel ? "channel" : "command";
+}
+
+std::string Denial::error() const {
+    const std::string start = "NOPERM this user has no permissions to ";
+    switch (reason) {
+        case Reason::Syntax:
+            return std::string(resp::kSyntaxError);
+        case Reason::Key:
+        case Reason::Channel:
+            return start + "access one of the " + std::string(word()) + "s used as arguments";
+        case Reason::SortBy:
+            return "ERR BY option of SORT denied due to insufficient ACL permissions.";
+        case Reason::SortGet:
+            return "ERR GET option of SORT denied due to insufficient ACL permissions.";
+        default:
+            return start + phrase_of(*this);
+    }
+}
+
+std::string Denial::error_in_script() const {
+    const std::string text = error();
+    return text.starts_with("NOPERM") ? std::string(kInScript) + phrase_of(*this) : text;
+}
+
+std::string Denial::error_in_exec() const {
+    return "NOPERM ACLs rules changed between the moment the transaction was accumulated and the "
+           "EXEC call. Nothing was done: this user has no permissions to " +
+           phrase_of(*this);
+}
+
+std::string Denial::explanation() const {
+    const std::string text = error();
+    if (!text.starts_with("NOPERM")) return text.substr(text.find(' ') + 1);
+    return "This user has no permissions to " + phrase_of(*this);
+}
+
+Verdict denial_in(std::string_view error) {
+    if (!error.starts_with(kInScript)) return {};
+    const size_t from = error.find('\'') + 1;
+    for (const auto& [ending, reason] : {std::pair{"' command", Reason::Command},
+                                         {"' key", Reason::Key},
+                                         {"' channel", Reason::Channel}})
+        if (const size_t to = error.find(ending, from); to != error.npos)
+            return Denial{reason, error.substr(from, to - from)};
+    return {};
+}
+
+}  // namespace asterias::rights

@@ -1,0 +1,48 @@
+// facet/rights/check.h: whether a user's rights allow a command with its arguments.
+// 1. One selector must allow the command and all of its keys and channels, as in Redis.
+// 2. Unlike in Redis, a command that shows or changes keys without naming them needs all keys.
+//    KEYS and SCAN do not: their callers leave out what may_list() refuses.
+// Threading: pure functions.
+#pragma once
+
+#include "core/users/rights.h"
+#include "proto/resp/command_table.h"
+
+namespace asterias::rights {
+
+// The routes for operators are no rows, but rules name them like commands.
+inline constexpr size_t kView = resp::kCommandCount;         // asterias.view
+inline constexpr size_t kOperate = resp::kCommandCount + 1;  // asterias.operate
+
+const users::Vocabulary& vocabulary();
+
+struct Denial {
+    // If several selectors refuse, the reason that comes last here is reported.
+    enum class Reason : uint8_t { Command, Syntax, AllKeys, Key, Channel, SortBy, SortGet };
+    Reason reason;
+    std::string_view object;  // a command, or a part of the request
+    size_t position = 0;
+
+    // "command", "key" or "channel", as in ACL LOG.
+    std::string_view word() const;
+    std::string error() const;
+    std::string error_in_script() const;
+    std::string error_in_exec() const;
+    // The reply of ACL DRYRUN.
+    std::string explanation() const;
+};
+
+// Requires: the number of arguments fits the row.
+std::optional<Denial> check(const users::Rights& rights, const resp::CommandSpec& spec,
+                            const resp::Request& request);
+// Reads the error of a script that has ended with error_in_script().
+std::optional<Denial> denial_in(std::string_view error);
+
+// Whether the reply of this KEYS or SCAN may have the key.
+bool may_list(const users::Rights& rights, resp::CommandId command, std::string_view key);
+// False for a keyspace notification about a key that the user may not read.
+bool may_receive(const users::Rights& rights, std::string_view channel, std::string_view payload);
+// An operator can drop or copy any keyspace, and so needs all keys.
+bool may_operate(const users::Rights& rights);
+
+}  // namespace asterias::rights

@@ -1,0 +1,16 @@
+// facet/rights/needs.h: what a command does to its keys. Threading: constant data.
+#pragma once
+
+#include "core/users/users.h"
+#include "proto/resp/command_table.h"
+
+namespace asterias::rights {
+
+struct Needs {
+    users::Access first, others;  // of the first key, and of those behind it
+};
+
+// With all options; SET and BITFIELD need less with some.
+Needs needs_of(const resp::CommandSpec& spec);
+
+}  // namespace asterias::rights

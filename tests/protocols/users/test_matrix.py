@@ -1,0 +1,199 @@
+"""Every row of the table of commands, and every route, as no user, as a reader, as a writer of
+other keys, and as an administrator.
+
+The node itself lists its commands and routes. Each must stand in one of the classes below, so a new
+row fails here until somebody has decided who may use it.
+"""
+import json
+import urllib.parse
+
+import pytest
+from _cluster import Cluster
+from _resp import Error, encode
+from _users import add_user, close, http_as, logged_in
+
+EVERYBODY = {None, "reader", "other", "root"}
+USERS = {"reader", "other", "root"}
+READERS = {"reader", "root"}
+ADMIN = {"root"}
+
+# fmt: off
+COMMANDS = [
+    (EVERYBODY, "auth hello quit reset"),
+    (USERS, """
+        acl|cat acl|genpass acl|help acl|whoami client|caching client|getname client|getredir
+        client|help client|id client|info client|reply client|setinfo client|setname
+        client|tracking client|trackinginfo command command|count command|docs command|getkeys
+        command|help command|info command|list config|help discard echo exec function|dump
+        function|help function|kill function|list function|show function|stats info keys
+        latency|help lolwut memory|doctor memory|help memory|stats multi object|help ping
+        pubsub|channels pubsub|help pubsub|numpat pubsub|numsub pubsub|shardchannels
+        pubsub|shardnumsub punsubscribe scan script|exists script|help script|kill script|load
+        script|show select slowlog|help sunsubscribe time unsubscribe unwatch xgroup|help
+        xinfo|help"""),
+    # They read the keys or channels that they name, or all keys.
+    (READERS, """
+        asterias.backup asterias.expect asterias.feed bitcount bitfield_ro bitpos dbsize dump
+        eval_ro evalsha_ro exists expiretime fcall_ro geodist geohash geopos georadius_ro
+        georadiusbymember_ro geosearch get getbit getrange hexists hexpiretime hget hgetall
+        hkeys hlen hmget hpexpiretime hpttl hrandfield hscan hstrlen httl hvals lcs lindex
+        llen lpos lrange memory|usage mget object|encoding object|freq object|idletime
+        object|refcount pexpiretime pfcount psubscribe pttl randomkey scard sdiff sinter
+        sintercard sismember smembers smismember sort_ro srandmember sscan ssubscribe strlen
+        subscribe substr sunion touch ttl type watch xinfo|consumers xinfo|groups xinfo|stream
+        xlen xpending xrange xread xrevrange zcard zcount zdiff zinter zintercard zlexcount
+        zmscore zrandmember zrange zrangebylex zrangebyscore zrank zrevrange zrevrangebylex
+        zrevrangebyscore zrevrank zscan zscore zunion"""),
+    # They change the keys that they name, or publish.
+    (ADMIN, WRITES := """
+        append asterias.request asterias.xmerge bitfield bitop blmove blmpop blpop brpop
+        brpoplpush bzmpop bzpopmax bzpopmin copy decr decrby del eval evalsha expire expireat
+        fcall geoadd georadius georadiusbymember geosearchstore getdel getex getset hdel
+        hexpire hexpireat hgetdel hgetex hincrby hincrbyfloat hmset hpersist hpexpire
+        hpexpireat hset hsetex hsetnx incr incrby incrbyfloat linsert lmove lmpop lpop lpush
+        lpushx lrem lset ltrim move mset msetnx persist pexpire pexpireat pfadd pfmerge psetex
+        publish rename renamenx restore rpop rpoplpush rpush rpushx sadd sdiffstore set setbit
+        setex setnx setrange sinterstore smove sort spop spublish srem sunionstore unlink xack
+        xadd xautoclaim xclaim xdel xgroup|create xgroup|createconsumer xgroup|delconsumer
+        xgroup|destroy xgroup|setid xreadgroup xsetid xtrim zadd zdiffstore zincrby
+        zinterstore zmpop zpopmax zpopmin zrangestore zrem zremrangebylex zremrangebyrank
+        zremrangebyscore zunionstore"""),
+    (ADMIN, """
+        acl|deluser acl|dryrun acl|getuser acl|list acl|load acl|log acl|save acl|setuser
+        acl|users asterias.restore client|kill client|list client|no-evict client|pause
+        client|unblock client|unpause config|get config|resetstat config|set debug flushall
+        flushdb function|delete function|flush function|load function|restore latency|doctor
+        latency|graph latency|histogram latency|history latency|latest latency|reset monitor
+        pfdebug script|flush slowlog|get slowlog|len slowlog|reset"""),
+]
+# fmt: on
+WHO_MAY = {name: who for who, names in COMMANDS for name in names.split()}
+
+# Where keys do not simply stand for all arguments. K is a key.
+ARGUMENTS = {
+    "asterias.feed": "KEY K",
+    "asterias.request": "client 1 SET K v",
+    "blmpop": "0.01 1 K LEFT",
+    "bzmpop": "0.01 1 K MIN",
+    "xread": "STREAMS K 0",
+    "xreadgroup": "GROUP g c STREAMS K 0",
+    **dict.fromkeys("sintercard zdiff zinter zintercard zunion lmpop zmpop".split(), "1 K K"),
+    **dict.fromkeys("zdiffstore zinterstore zunionstore".split(), "K 1 K"),
+    **dict.fromkeys("eval eval_ro evalsha evalsha_ro fcall fcall_ro".split(), "return 1 K"),
+}
+
+PROBES = "/livez /readyz /health /metrics /v1/openapi.json"
+OPERATORS = "audit config keyspace node nodes replica secure status upgrade user verify why"
+ROUTES = {
+    **{("GET", path): EVERYBODY for path in PROBES.split()},
+    **{("GET", path): USERS for path in "/status /v1/events /v1/whoami /v1/kv".split()},
+    **{("GET", f"/v1/{name}"): USERS for name in OPERATORS.split()},
+    **{("POST", f"/v1/{name}"): ADMIN for name in OPERATORS.split()},
+    ("GET", "/v1/audit"): ADMIN,
+    ("GET", "/v1/user"): ADMIN,
+    ("GET", "/v1/feed"): READERS,
+    ("GET", "/v1/kv/{key}"): READERS,
+    ("PUT", "/v1/kv/{key}"): ADMIN,
+    ("DELETE", "/v1/kv/{key}"): ADMIN,
+    ("PUT", "/v1/kv"): ADMIN,
+    ("DELETE", "/v1/kv"): ADMIN,
+    ("POST", "/v1/command"): ADMIN,
+    ("POST", "/v1/transaction"): ADMIN,
+}
+BODIES = {"/v1/command": ["SET", "own:k", "v"], "/v1/transaction": [["SET", "own:k", "v"]]}
+
+
+@pytest.fixture(scope="module")
+def node():
+    with Cluster(nodes=1) as cluster:
+        close(cluster)
+        add_user(cluster.nodes[0], "reader", "--role", "reader")
+        add_user(cluster.nodes[0], "other", "--role", "writer", "--keys", "other:*")
+        yield cluster.nodes[0]
+        cluster.expect_alive()
+
+
+@pytest.fixture(scope="module")
+def rows(node):
+    """{name: arity} of all that can be run. Of a container, that is each subcommand."""
+    with logged_in(node, "root") as client:
+        listed = client.call("COMMAND")
+    rows = [one for row in listed for one in [row, *row[9]] if not one[9] or one[1] == -1]
+    return {row[0].decode(): row[1] for row in rows}
+
+
+def words_of(name, arity, key):
+    start = name.split("|")
+    rest = ARGUMENTS.get(name, (abs(arity) - len(start)) * "K ").split()
+    return start + [key if word == "K" else word for word in rest]
+
+
+def is_allowed(node, user, words):
+    """Any reply counts but a refusal of the rights, also an error about the arguments."""
+    with logged_in(node, user) if user else node.resp_client() as client:
+        client.send(encode(*words))
+        reply = client.reply()
+    is_refusal = isinstance(reply, Error) and ("NOAUTH" in str(reply) or reply.code == "NOPERM")
+    return not is_refusal or words == ["hello"]  # HELLO runs, and asks for a password itself
+
+
+def test_every_command_has_its_rights_written_down(rows):
+    assert sorted(rows) == sorted(WHO_MAY)
+
+
+@pytest.mark.parametrize("user", [None, "reader", "other", "root"])
+def test_a_user_may_run_exactly_its_commands(node, rows, user):
+    allowed = {
+        name for name in rows if is_allowed(node, user, words_of(name, rows[name], "own:k"))
+    }
+    assert allowed == {name for name in rows if user in WHO_MAY[name]}
+
+
+def test_the_writer_of_other_keys_was_refused_only_for_the_keys(node, rows):
+    on_keys = [name for name in rows if WHO_MAY[name] is READERS or name in WRITES.split()]
+    words = {name: words_of(name, rows[name], "other:*") for name in on_keys}
+    refused = {name for name in on_keys if not is_allowed(node, "other", words[name])}
+    assert refused == {"asterias.backup", "dbsize", "randomkey"}
+
+
+@pytest.mark.parametrize("user", ["reader", "other"])
+def test_transactions_scripts_and_http_refuse_the_same_commands(node, rows, user):
+    web = http_as(node, user)
+    with logged_in(node, user) as client:
+        for name in (name for name in rows if user not in WHO_MAY[name]):
+            words = words_of(name, rows[name], "own:k")
+            client.send(encode("MULTI") + encode(*words) + encode("DISCARD"))
+            assert [client.reply() for _ in range(3)][1].code == "NOPERM", name
+            with pytest.raises(Error, match="NOPERM|not allowed from script"):
+                client.call("EVAL_RO", "return redis.call(unpack(ARGV))", 0, *words)
+            assert web.command(*words)["code"] in ("NOPERM", "NOCONNECTION"), name
+
+
+def routes_of(node):
+    paths = json.loads(http_as(node, None).ask("GET", "/v1/openapi.json").body)["paths"]
+    del paths["/v1/dev"]  # only `asterias dev` serves it
+    methods = ("get", "put", "post", "delete")
+    return [(method.upper(), path) for path in paths for method in methods if method in paths[path]]
+
+
+def status_of(node, user, method, path):
+    """A POST of operators names no operation, so it changes nothing."""
+    names_key = path == "/v1/feed" or (path == "/v1/kv" and method != "GET")
+    query = "?" + urllib.parse.urlencode({"key": "own:k"}) if names_key else ""
+    web = http_as(node, user)
+    web.send(method, path.replace("{key}", "own:k") + query, BODIES.get(path), asterias_command="1")
+    status = web.link.getresponse().status
+    web.link.close()
+    return status
+
+
+def test_a_user_may_use_exactly_its_routes(node):
+    for method, path in routes_of(node):
+        who = ROUTES.get((method, path.replace("/v1/admin/", "/v1/")))
+        assert who, f"{method} {path} has no rights in ROUTES"
+        for user in EVERYBODY:
+            status = status_of(node, user, method, path)
+            if user in who:
+                assert status not in (401, 403), (method, path, user)
+            else:
+                assert status == (403 if user else 401), (method, path, user)

@@ -1,0 +1,351 @@
+"""Stored users on a running cluster: the first one, logins, changes that hold at once, limits, the
+lost password, and the audit log."""
+import contextlib
+import hashlib
+import json
+import pathlib
+import socket
+import ssl
+import subprocess
+
+import pytest
+import redis
+from _cluster import fetch, run
+from _http import Http, basic
+from _resp import Closed, Error, Resp, encode
+from _tap import poll
+from _users import add_user, close, http_as, logged_in, operate, order, password_of
+
+PEEK = "function() return redis.call('GET', 'b:1') end"
+one_node = pytest.mark.cluster(nodes=1)
+
+
+def refusal(client, *words):
+    with pytest.raises(Error) as raised:
+        client.call(*words)
+    return str(raised.value)
+
+
+def stream(node, path, authorization=None):
+    """The lines of an event stream, behind its head."""
+    link = socket.create_connection(node.http, timeout=30)
+    login = f"Authorization: {authorization}\r\n" if authorization else ""
+    link.sendall(f"GET {path} HTTP/1.0\r\nAccept: text/event-stream\r\n{login}\r\n".encode())
+    lines = link.makefile("rb")
+    assert b" 200 " in lines.readline()
+    return lines
+
+
+def wait_until_ready(node):
+    def is_ready():
+        with contextlib.suppress(OSError):
+            return Http(node).ask("GET", "/readyz").status == 200
+
+    poll(is_ready, 30, "the restart")
+
+
+def wait_until_blocked(node, count):
+    poll(lambda: node.metric("asterias_resp_blocked_clients") == count, 20, "waiting clients")
+
+
+def test_the_first_user_closes_the_routes_of_operators_and_locks_nobody_out(cluster):
+    first, other = cluster.nodes[0], cluster.nodes[2]
+    guest, watcher = other.resp_client(), stream(other, "/v1/events")
+    refused = operate(first, "user", "add", "shop", "--role", "writer", stdin="x")
+    assert "no administrator" in refused.stderr and other.status()
+
+    assert add_user(first, "root", "--role", "admin")["open"]
+    assert Http(other).ask("GET", "/status").status == 401
+    watcher.read()
+    assert guest.call("SET", "k", 1) == "OK" and Http(other).call("GET", "k") == "1"
+    assert refusal(guest, "ACL", "SETUSER", "me", "on").startswith("NOPERM")
+    assert "no administrator" in operate(first, "user", "remove", "root").stderr
+
+    order(first, "user", "set", "default", "--no-login")
+    assert guest.at_end()
+    other.kill()
+    other.start()
+    wait_until_ready(other)
+    assert refusal(other.resp_client(), "GET", "k").startswith("NOAUTH")
+    assert logged_in(other, "root").call("GET", "k") == b"1"
+
+
+@pytest.mark.cluster(shards=2)
+def test_changes_reach_the_open_connections_of_other_nodes(cluster):
+    close(cluster)
+    here, there = cluster.nodes[:2]
+    add_user(here, "ann", "--role", "writer")
+    login = basic("ann", password_of("ann"))
+    plain, queued, blocked, listener = (logged_in(there, "ann") for _ in range(4))
+    queued.call("MULTI"), queued.call("SET", "b:1", 1)
+    listener.call("SUBSCRIBE", "b:news")
+    blocked.send(encode("BLPOP", "b:jobs", 0))
+    lost, kept = (stream(there, f"/v1/feed?prefix={prefix}", login) for prefix in ("b:", "a:"))
+    wait_until_blocked(there, 1)
+
+    order(here, "user", "set", "ann", "--role", "writer", "--keys", "a:*")
+    assert refusal(plain, "GET", "b:1").startswith("NOPERM")
+    assert "rules changed" in refusal(queued, "EXEC")
+    assert blocked.reply().code == "NOPERM" and listener.at_end()
+    lost.read()
+    plain.call("SET", "a:1", 1)
+    assert any(b"a:1" in line for line in kept)
+
+    long_poll = http_as(there, "ann")
+    long_poll.send("POST", "/v1/command", ["BLPOP", "a:jobs", 0])
+    wait_until_blocked(there, 1)
+    assert logged_in(here, "root").call("ACL", "DELUSER", "ann", "nobody") == 1
+    assert plain.at_end() and long_poll.answer().status in (403, 504)
+    kept.read()
+    assert refusal(there.resp_client(), "AUTH", "ann", password_of("ann")).startswith("WRONGPASS")
+
+
+@pytest.mark.cluster(nodes=1, options=["--notify-keyspace-events", "KEA"])
+def test_a_user_of_one_prefix_learns_nothing_of_other_keys(cluster):
+    close(cluster)
+    node = cluster.nodes[0]
+    add_user(node, "ann", "--rules", "~a:* &* +@all -@admin")
+    root, ann, notified, tracked = (logged_in(node, name) for name in ("root", *3 * ["ann"]))
+    notified.call("PSUBSCRIBE", "__key*")
+    target = tracked.call("CLIENT", "ID")
+    tracked.call("SUBSCRIBE", "__redis__:invalidate")
+    ann.call("CLIENT", "TRACKING", "ON", "BCAST", "REDIRECT", target)
+
+    def both_notices():
+        root.call("SET", "b:1", "hidden"), root.call("SET", "a:1", "own")
+        return [notified.reply()[2:], notified.reply()[2:]]
+
+    assert both_notices() == [[b"__keyspace@0__:a:1", b"set"], [b"__keyevent@0__:set", b"a:1"]]
+    assert tracked.reply()[2] == [b"a:1"]
+    assert ann.call("KEYS", "*") == ann.call("SCAN", 0)[1] == [b"a:1"]
+    assert ann.call("EVAL", "return redis.call('KEYS', '*')", 0) == [b"a:1"]
+    assert b"b:1" not in http_as(node, "ann").ask("GET", "/v1/kv").ok().body
+
+    root.call("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', " + PEEK + ")")
+    for words in (["EVAL", "return redis.call('GET', 'b:1')", 0], ["FCALL", "f", 0]):
+        assert "no permissions to access the 'b:1' key" in refusal(ann, *words)
+    assert root.call("FCALL", "f", 0) == b"hidden"
+    assert root.call("ACL", "LOG", 1)[0][2:8:2] == [b"reason", b"context", b"object"]
+    assert root.call("ACL", "LOG", 1)[0][1:8:2] == [2, b"key", b"lua", b"b:1"]
+    assert "NOPERM" in refusal(ann, "EVAL", "return redis.call('FLUSHALL')", 0)
+    assert "denied" in refusal(ann, "SORT", "a:list", "GET", "b:*")
+
+    assert root.call("ASTERIAS.REQUEST", "app", 1, "GETSET", "b:1", "new") == b"hidden"
+    assert ann.call("ASTERIAS.REQUEST", "app", 1, "GETSET", "a:1", "new") == b"own"
+
+
+@one_node
+def test_a_token_logs_in_until_it_is_revoked_or_expires(cluster):
+    close(cluster)
+    node = cluster.nodes[0]
+    order(node, "user", "add", "bot", "--role", "reader", "--no-password")
+    made = order(node, "user", "token", "bot")
+    token, client = made["token"], node.resp_client()
+    assert client.call("AUTH", token) == "OK" and client.call("ACL", "WHOAMI") == b"bot"
+    assert Http(node, authorization=f"Bearer {token}").ask("GET", "/v1/whoami")["user"] == "bot"
+    forged = token[:-1] + ("0" if token[-1] != "0" else "1")
+    for words in ([forged], ["root", token]):
+        assert refusal(node.resp_client(), "AUTH", *words).startswith("WRONGPASS")
+
+    events = stream(node, "/v1/events", f"Bearer {token}")
+    order(node, "user", "token", "bot", "--revoke", made["token_id"])
+    assert client.at_end()
+    events.read()
+    assert Http(node, authorization=f"Bearer {token}").ask("GET", "/v1/whoami").status == 401
+
+    short = node.resp_client(30)
+    short.call("AUTH", "bot", order(node, "user", "token", "bot", "--expires", "3s")["token"])
+    assert short.at_end()
+
+
+def test_a_certificate_logs_in_as_the_user_of_its_subject(cluster_with_certificates):
+    node, context_of = cluster_with_certificates
+
+    def connect(subject):
+        client = Resp(node.resp)
+        client.socket = context_of(subject).wrap_socket(client.socket)
+        return client
+
+    setup = connect("other")
+    setup.call("ACL", "SETUSER", "ann", "on", "role=admin", "subject=/CN=ann lee")
+    setup.call("ACL", "SETUSER", "default", "off")
+    assert connect("ann lee").call("ACL", "WHOAMI") == b"ann"
+    assert Http(node, tls=context_of("ann lee")).ask("GET", "/v1/whoami")["user"] == "ann"
+    assert refusal(connect("other"), "GET", "k").startswith("NOAUTH")
+    assert Http(node, tls=context_of("other")).ask("GET", "/v1/whoami").status == 401
+
+
+@pytest.fixture
+def cluster_with_certificates(start_cluster, tmp_path):
+    """A node that asks for client certificates, and a function from a name to a TLS context."""
+
+    def issue(name, *signer):
+        key, certificate = tmp_path / f"{name}.key", tmp_path / f"{name}.crt"
+        kind = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
+        files = ["-subj", f"/CN={name}", "-keyout", key, "-out", certificate]
+        subprocess.run(
+            ["openssl", "req", "-x509", *kind, *files, *signer], check=True, capture_output=True
+        )
+        return str(certificate), str(key)
+
+    authority, its_key = issue("authority")
+
+    def context_of(name):
+        context = ssl.create_default_context(cafile=authority)
+        context.check_hostname = False
+        context.load_cert_chain(*issue(name, "-CA", authority, "-CAkey", its_key))
+        return context
+
+    node = start_cluster(nodes=1).nodes[0]
+    node.terminate()
+    node.options += ["--tls-cert", authority, "--tls-key", its_key, "--tls-client-ca", authority]
+    node.start()
+    wait_until_ready(node)
+    return node, context_of
+
+
+@pytest.mark.cluster(nodes=1, shards=2)
+def test_limits_hold_for_a_user_over_shards_and_ports(cluster):
+    close(cluster)
+    node = cluster.nodes[0]
+    add_user(node, "few", "--role", "writer", "--connections-max", 2)
+    seated = [logged_in(node, "few") for _ in range(2)]
+    assert "connections-max" in refusal(node.resp_client(), "AUTH", "few", password_of("few"))
+    http_as(node, "few").command("PING").refused(429, "connections-max")
+    seated.pop().close()
+    poll(lambda: http_as(node, "few").command("PING").status == 200, 20, "a free connection")
+
+    add_user(node, "slow", "--role", "writer", "--commands-per-second", 100)
+    client = logged_in(node, "slow")
+    client.send(encode("INCR", "n") * 130)
+    assert [client.reply() for _ in range(130)] == list(range(1, 131))
+    [delayed] = order(node, "audit", "--kind", "refusal", "--name", "slow")["events"]
+    assert (delayed["what"], delayed["door"]) == ("commands-per-second", "resp")
+    order(node, "user", "set", "slow", "--commands-per-second", 1)
+    web = http_as(node, "slow")
+    poll(lambda: web.ask("POST", "/v1/transaction", 100 * [["PING"]]).status == 200, 20, "a turn")
+    web.command("PING").refused(429, "THROTTLED")
+
+
+@one_node
+def test_a_lost_password_is_reset_through_the_data_directory(cluster):
+    close(cluster)
+    node = cluster.nodes[0]
+    done = run("user", "reset", "root", "--data", node.data, input="found again")
+    assert done.returncode == 0, done.stderr
+    assert refusal(node.resp_client(), "AUTH", "root", password_of("root")).startswith("WRONGPASS")
+    events = order(node, "audit", "--kind", "change", password="found again")["events"]
+    assert events[-1]["door"] == "file" and "resetpass #(redacted)" in events[-1]["what"]
+    assert not list(pathlib.Path(node.data).glob("reset-user*"))
+
+
+def test_users_of_the_settings_file_keep_working_beside_stored_ones(start_cluster, tmp_path):
+    node = start_cluster(nodes=1).nodes[0]
+    lines = [run("user", "hash", "--name", n, input=password_of(n)).stdout for n in ("old", "ro")]
+    (tmp_path / "node.toml").write_text('read-only-users = "ro"\n[users]\n' + "".join(lines))
+    node.terminate()
+    node.options += ["--config", str(tmp_path / "node.toml")]
+    node.start()
+    wait_until_ready(node)
+
+    old = logged_in(node, "old")
+    assert node.status() and http_as(node, "ro").ask("GET", "/v1/user").status == 403
+    old.call("ACL", "SETUSER", "new", "on", ">new-secret", "role=reader")
+    assert not node.status() and http_as(node, "ro").ask("GET", "/status").status == 200
+    assert old.call("SET", "k", 1) == "OK" and logged_in(node, "new").call("GET", "k") == b"1"
+    assert refusal(logged_in(node, "ro"), "SET", "k", 2).startswith("NOPERM")
+    assert refusal(node.resp_client(), "GET", "k").startswith("NOAUTH")
+    assert "settings file" in refusal(old, "ACL", "DELUSER", "ro")
+
+
+def test_an_acl_file_of_redis_is_imported_saved_and_loaded(start_cluster, tmp_path):
+    saved, given = tmp_path / "saved.acl", tmp_path / "users.acl"
+    node = start_cluster(nodes=1, options=["--aclfile", str(saved)]).nodes[0]
+    digest = hashlib.sha256(password_of("root").encode()).hexdigest()
+    given.write_text(
+        f"user root on sanitize-payload #{digest} ~* &* +@all -shutdown\n"
+        "user ann on >ann-secret resetchannels (+get %R~a:*)\nuser default off\n"
+    )
+    assert order(node, "user", "import", given)["edits"] == 3
+    client = redis.Redis(*node.resp, username="root", password=password_of("root"))
+    assert client.acl_users() == ["ann", "default", "root"] and client.acl_save()
+    before = client.acl_list()
+    assert client.acl_setuser("bob", enabled=True, passwords=["+one", "+two", "+one", "-two"])
+    assert len(client.acl_getuser("bob")["passwords"]) == 1
+    assert node.resp_client().call("AUTH", "bob", "one") == "OK"
+    assert client.acl_load() and client.acl_list() == before
+    assert logged_in(node, "ann").call("GET", "a:1") is None
+
+    saved.write_text("user root on\nuser root off\n")
+    with pytest.raises(redis.ResponseError, match="line 2: Duplicate user"):
+        client.acl_load()
+
+
+def test_the_audit_log_says_who_did_what_and_shows_no_secret(start_cluster, tmp_path):
+    path = tmp_path / "audit"
+    options = ["--audit-file", str(path), "--slowlog-log-slower-than", "0", "--log-level", "debug"]
+    cluster = start_cluster(nodes=1, options=options)
+    close(cluster)
+    node = cluster.nodes[0]
+    root, monitor = logged_in(node, "root"), logged_in(node, "root")
+    monitor.call("MONITOR")
+    root.call("ACL", "SETUSER", "ann", "on", ">ann-secret", "role=reader")
+    errors = refusal(root, "ACL", "SETUSER", "ann", "(>ann-secret)")
+    refusal(root, "ACL", "SETUSER", "ann", "ann-secret")
+    refusal(root, "ASTERIAS.REQUEST", "c", 1, "ACL", "SETUSER", "ann", ">ann-secret")
+    refusal(node.resp_client(), "AUTH", "ann-secret", "ann")
+    token = order(node, "user", "token", "ann")["token"]
+    ann = node.resp_client()
+    ann.call("AUTH", token)
+    for _ in range(3):
+        refusal(ann, "SET", "k", "value-secret")
+    wrong_place = http_as(node, "root").ask("POST", "/v1/user?op=set&name=ann&rules=%3Eann-secret")
+    assert wrong_place.status == 400
+    order(node, "keyspace", "set", "default", "--bytes-max", "1GiB")
+    root.call("ECHO", "the end")
+
+    events = order(node, "audit")["events"]
+    brief = [(e["kind"], e["user"], e["what"], e["detail"], e["count"]) for e in events]
+    assert ("change", "root", "set user ann on >(redacted) role=reader", "done", 1) in brief
+    assert ("refusal", "(unknown)", "AUTH", "auth", 1) in brief
+    assert ("refusal", "ann", "set", "command", 3) in brief
+    assert ("login", "ann", "login", "token " + token.split("_")[1], 1) in brief
+    assert any(e["what"].startswith("POST /v1/keyspace") and e["user"] == "root" for e in events)
+    assert all(event["from"].startswith("127.0.0.1:") for event in events)
+    poll(lambda: "/v1/keyspace" in path.read_text(), 20, "the line in the file")
+    assert all(json.loads(line)["kind"] for line in path.read_text().splitlines())
+
+    monitored = ""
+    while "the end" not in monitored:
+        monitored += monitor.reply()
+    shown = [errors, monitored, events, path.read_text(), node.log(), fetch(node.http, "/metrics")]
+    shown += [root.call("SLOWLOG", "GET", -1), root.call("ACL", "LOG"), wrong_place.body]
+    shown += [order(node, "user", "list"), order(node, "config", "list")]
+    for text in map(str, shown):
+        assert "secret" not in text.replace("may have secrets", "") and token[-64:] not in text
+        assert "scrypt" not in text
+
+
+@one_node
+def test_bad_rules_are_refused_and_change_nothing(cluster):
+    with cluster.nodes[0].resp_client() as client:
+        for rules, words in [
+            (["on", "+nosuch"], "Unknown command"),
+            (["~" + 2000 * "k"], "user-rule-bytes-max"),
+            ([f"#{i:064}" for i in range(9)], "user-passwords-max"),
+            (["#scrypt$99$1$1$0$0"], "no hash"),
+            (["<never"], "does not exist"),
+            (["(+get"], "Unmatched parenthesis"),
+            (["role=nosuch"], "would not exist"),
+            (["commands-per-second=-1"], "must be a number"),
+        ]:
+            assert words in refusal(client, "ACL", "SETUSER", "ann", *rules)
+        assert client.call("ACL", "LIST") == [b"user default on nopass ~* &* +@all"]
+        client.call("MULTI")
+        assert "inside MULTI" in refusal(client, "ACL", "SETUSER", "ann")
+        client.call("DISCARD")
+        client.call("ACL", "SETUSER", "me", "on", "nopass", "+acl")
+        client.call("AUTH", "me", "any")
+        assert client.call("ACL", "DELUSER", "me") == 1
+        with pytest.raises((Closed, ConnectionError)):
+            client.call("PING")
