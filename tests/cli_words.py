@@ -39,6 +39,7 @@ def ways(cluster):
     redis = ["--node", f"{HOST}:{node.resp[1]}"]
     order = ["--node-address", http, "--keyspace", "default"]
     d = cluster.directory
+    profile = ["--profile", f"{d}/profile"]
     pathlib.Path(f"{d}/good.toml").write_text("shards = 1\n", encoding="utf-8")
     pathlib.Path(f"{d}/text").write_text("one two two", encoding="utf-8")
     return {
@@ -87,6 +88,14 @@ def ways(cluster):
         ("lab",): ([[], ["2pc"]], DONE),
         ("map",): ([[]], DONE),
         ("help",): ([[]], DONE),
+        ("profile", "save"): ([[*redis, *profile]], DONE),
+        ("profile", "show"): ([profile], DONE),
+        ("profile", "authority"): ([profile], CHECK_FAILED),
+        ("profile", "password"): ([profile], CHECK_FAILED),
+        ("secure", "status"): ([profile], DONE),
+        ("secure", "token"): ([profile], REFUSED),
+        ("secure", "revoke"): ([profile], DONE),
+        ("secure", "authority"): ([profile], REFUSED),
     }
 
 

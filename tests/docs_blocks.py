@@ -26,6 +26,7 @@ What a text says and what is run differ in this, and in nothing else:
     10.0.0.1 to 10.0.0.3                         127.0.0.1 to 127.0.0.3
     /var/lib/asterias, /etc/asterias             directories of the session; /var/lib of a machine
     redis-cli                                    redis-cli --no-raw: as it prints on a terminal
+    a shortened join token                       the one that was printed in its place
     ./dev up                                     asterias dev --nodes 3: it is built already
 
 A page shows real output. Where that differs from run to run, such as a time or a process ID,
@@ -58,6 +59,7 @@ SESSIONS = (
 )
 RUN = ("sh", "console", "python")
 DATA = ("toml", "ini", "text")
+TOKEN = re.compile(r"ast1\.\w+\.\w+")
 SAYS = re.compile(r"not run: .+|goes on|ended|until|machine [123]")
 
 PROGRAM = """#!/bin/bash
@@ -74,6 +76,7 @@ case "$1" in
             export ASTERIAS_RESP_PORT=%(resp)s ASTERIAS_HTTP_PORT=%(http)s
             export ASTERIAS_PEER_PORT=%(peer)s
         fi ;;
+    init) ! names --secure "$@" || flags=(--http-port %(http)s --peer-port %(peer)s) ;;
     why | status | node | verify) names --node "$@" || flags=(--node 127.0.0.1:%(http)s) ;;
     replica | keyspace)
         names --node-address "$@" || flags=(--node-address 127.0.0.1:%(http)s) ;;
@@ -194,9 +197,11 @@ class Session:
         self.machine = "1"
         self.going_on = []
         self.marks = 0
+        self.tokens = {}
         self.make_programs()
         environment = {k: v for k, v in os.environ.items() if not k.startswith("ASTERIAS")}
         self.environment = dict(environment, PATH=f"{self.directory}/bin:/usr/bin:/bin", LC_ALL="C")
+        self.environment["XDG_CONFIG_HOME"] = f"{self.directory}/config"
         self.place = f"{self.directory}/place"
         self.shell = self.spawn(["bash", "--norc"], subprocess.PIPE, subprocess.PIPE)
         self.selector = selectors.DefaultSelector()
@@ -245,6 +250,7 @@ class Session:
     def here(self, text):
         """What the document says, at the ports and paths of this session."""
         text = re.sub(r"(?<!\d)\d{4}(?!\d)", lambda m: self.ports.get(m[0], m[0]), text)
+        text = TOKEN.sub(lambda m: self.tokens.get(m[0], m[0]), text)
         text = re.sub(r"\b10\.0\.0\.([123])\b", r"127.0.0.\1", text)
         text = text.replace("/var/lib/asterias", f"{self.directory}/var{self.machine}/asterias")
         return text.replace("/etc/asterias", f"{self.directory}/etc")
@@ -297,6 +303,7 @@ class Session:
             wanted = self.here("\n".join(prints)).split("\n")
             if not matches(output, wanted):
                 raise Failure(f"`{command}` printed {output!r}, not {wanted}")
+            self.tokens.update(zip(TOKEN.findall("\n".join(prints)), TOKEN.findall(output)))
 
     def converse_until(self, block):
         last = []

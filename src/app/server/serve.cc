@@ -142,7 +142,7 @@ public:
     void on_signal(int signal) {
         if (signal == SIGHUP) return reload();
         if (stopping_ && result_ == kRenew) result_ = kDone;  // the next start renews it
-        if (!node_->started() || std::exchange(stopping_, true)) return runtime_.stop();
+        if (!serving_ || std::exchange(stopping_, true)) return runtime_.stop();
         scope_->spawn("serve.stop", stop_task());
     }
     int result() const { return result_; }
@@ -227,9 +227,10 @@ private:
         }
         // A node that has just joined fetches the authority, so that its first clients can verify
         // it.
-        for (int i = 0; i < kAuthorityLooks && keyring_.awaits_authority() && !stopping_; ++i)
+        for (int i = 0; i < kAuthorityLooks && keyring_.awaits_authority(); ++i)
             co_await port::sleep(shard, kAuthorityPause);
         if (stopping_) co_return;
+        serving_ = true;
         keeper_.emplace(UserKeeper::Parts{runtime_, *node_, guard_, options_,
                                           [this] { gateways_->review_users(); }, log_});
         open_doors(ShardId(0));
@@ -353,7 +354,7 @@ private:
     std::optional<UserKeeper> keeper_;
     std::unique_ptr<dashboard::NodeDashboard> dashboard_;
     std::unique_ptr<port::Scope> scope_;
-    bool stopping_ = false, closed_ = false;
+    bool serving_ = false, stopping_ = false, closed_ = false;
     int result_ = kDone;
 };
 

@@ -137,7 +137,7 @@ port::Task<Result<std::unique_ptr<port::Connection>>> EpollNet::connect(port::Ad
     if (!expected.empty() && !(peers && peers->own()->context()))
         co_return fail(Errc::Unsupported,
                        "connect to " + address.describe() + " as '" + expected +
-                           "': this process has no key, so no identity can be checked");
+                           "': this process has no TLS key, so no identity can be checked");
     const Instant deadline = shard_.now() + timeout;
     auto addresses = co_await resolve(address, timeout);
     if (!addresses) co_return std::unexpected(addresses.error());
