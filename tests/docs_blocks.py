@@ -80,6 +80,7 @@ case "$1" in
     why | status | node | verify) names --node "$@" || flags=(--node 127.0.0.1:%(http)s) ;;
     replica | keyspace)
         names --node-address "$@" || flags=(--node-address 127.0.0.1:%(http)s) ;;
+    user | audit) [[ "$2" == hash || "$2" == reset ]] || flags=(--node 127.0.0.1:%(http)s) ;;
 esac
 names --help "$@" && flags=()
 exec -a "${CALLED:-asterias}" '%(program)s' "$@" "${flags[@]}"

@@ -3,14 +3,16 @@ lost password, and the audit log."""
 import contextlib
 import hashlib
 import json
+import os
 import pathlib
 import socket
 import ssl
 import subprocess
+from types import SimpleNamespace
 
 import pytest
 import redis
-from _cluster import fetch, run
+from _cluster import ASTERIAS, HOST, Node, fetch, free_ports, run
 from _http import Http, basic
 from _resp import Closed, Error, Resp, encode
 from _tap import poll
@@ -349,3 +351,43 @@ def test_bad_rules_are_refused_and_change_nothing(cluster):
         assert client.call("ACL", "DELUSER", "me") == 1
         with pytest.raises((Closed, ConnectionError)):
             client.call("PING")
+
+
+def test_asterias_dev_starts_again_when_its_cluster_has_users(tmp_path):
+    resp, http, peer, dashboard = free_ports(4)
+    ports = {"resp": resp, "http": http, "peer": peer, "dashboard": dashboard}
+    command = [ASTERIAS, "dev", "--nodes=1", "--json", f"--data={tmp_path}/dev"]
+    command += [f"--{door}-port={port}" for door, port in ports.items()]
+    for is_first in (True, False):
+        with subprocess.Popen(command, stdout=subprocess.PIPE, stdin=subprocess.DEVNULL) as dev:
+            try:
+                assert json.loads(dev.stdout.readline())["nodes"]
+                if is_first:
+                    add_user(SimpleNamespace(http=(HOST, http)), "root", "--role", "admin")
+                page = SimpleNamespace(http=(HOST, dashboard))
+                assert http_as(page, None).ask("GET", "/v1/admin/user").status == 401
+                assert http_as(page, "root").ask("GET", "/v1/admin/user").status == 200
+            finally:
+                dev.terminate()
+
+
+@one_node
+def test_a_node_that_joins_knows_the_users_before_its_first_client(cluster, tmp_path):
+    close(cluster)
+    add_user(cluster.nodes[0], "saver", "--role", "reader")
+    late = Node(1, f"{cluster.directory}/n2", free_ports(3), [])
+    late.join = cluster.nodes[0]
+    cluster.nodes.append(late)
+    late.start()
+
+    def connect():
+        with contextlib.suppress(OSError):
+            return late.resp_client()
+
+    assert refusal(poll(connect, 30, "the Redis port"), "PING").startswith("NOAUTH")
+    wait_until_ready(late)
+    login = ["--node", "%s:%d" % late.resp, "--user", "saver"]
+    environment = os.environ | {"ASTERIAS_PASSWORD": password_of("saver")}
+    for words in (["backup", tmp_path / "saved"], ["export", tmp_path / "all.rdb"]):
+        done = run(*words, *login, env=environment)
+        assert done.returncode == 0, done.stderr

@@ -76,7 +76,8 @@ function signInPage() {
     h(
       "div",
       { role: "alert" },
-      user !== null && !!(live.trouble || refusal === "WRONGPASS") &&
+      user !== null &&
+        !!(live.trouble || refusal === "WRONGPASS") &&
         notice("critical", "The user or the password is wrong."),
     ),
     !isSecureContext &&

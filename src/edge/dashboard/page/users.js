@@ -55,7 +55,8 @@ function add() {
     title: "Add a user",
     verb: "Add",
     body: [
-      first && h("p", "The first user must be an administrator. This page then asks you to sign in."),
+      first &&
+        h("p", "The first user must be an administrator. This page then asks you to sign in."),
       field("Name", input("name", { required: true })),
       field(
         "Password",
@@ -67,7 +68,11 @@ function add() {
     submit: ({ name, password, role, keys }) =>
       change(
         { op: "add", name },
-        ["on", `>${word("A password", password)}`, `role=${role}${word("Keys", keys) && `~${keys}`}`],
+        [
+          "on",
+          `>${word("A password", password)}`,
+          `role=${role}${word("Keys", keys) && `~${keys}`}`,
+        ],
         `User ${name} is stored.`,
       ),
   });
