@@ -81,6 +81,7 @@ constexpr Planted kPlanted[] = {
     {"replica_span_sees_hidden", "keyspaces_all_keys"},
     {"router_spans_do_not_wait", "keyspaces_all_keys"},
     {"placement_empty_without_leader", "nodes"},
+    {"replica_recovery_drops_tail", "disaster"},
     {"kv_expiry_not_logged", "clocks"},
     {"kv_expire_early", "expiry"},
     {"kv_expire_never", "expiry"},

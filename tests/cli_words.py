@@ -78,6 +78,7 @@ def ways(cluster):
         ("config", "unset"): ([["replace-after", "--node", http]], DONE),
         ("config", "list"): ([["--node", http]], DONE),
         ("upgrade", "finalize"): ([["--node-address", http]], DONE),
+        ("recover",): ([["--node", http], ["--node", http, "--dry-run"]], DONE),
         ("verify", "cancel"): ([["--node", http]], DONE),
         ("verify", "start"): ([["--node", http]], DONE),
         ("keyspace", "drop"): ([["--node-address", http, "cart"]], DONE),

@@ -22,7 +22,7 @@ namespace asterias::sim {
 using Words = std::span<const std::string_view>;
 
 inline constexpr std::string_view kCores[] = {"all", "majority"};
-inline constexpr std::string_view kRosters[] = {"fixed", "changing"};
+inline constexpr std::string_view kRosters[] = {"fixed", "changing", "disaster"};
 // `none`, and the words after `fault`, in the order of FaultSpec.
 inline constexpr std::string_view kFaultWords[] = {
     "none",    "partition", "crash",     "pause",   "disk",     "slow",   "full",

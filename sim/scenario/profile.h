@@ -25,7 +25,7 @@ struct Profile {
 
     uint64_t nodes() const { return world.nodes.low; }
     uint64_t shards() const { return world.shards.low; }
-    bool nodes_change() const { return world.roster == "changing"; }
+    bool nodes_change() const { return world.roster != "fixed"; }
     // The fault of this kind if it is on, else null.
     template <typename F>
     const F* fault() const {

@@ -203,9 +203,9 @@ public:
         if (scenario.workloads.empty()) return bad("there is no workload line");
         if (scenario.checks.empty()) return bad("there is no check line");
         const WorldSpec& world = scenario.world;
-        if (world.roster == "changing" && (world.nodes.low < 5 || world.core != "all"))
-            return bad(
-                "roster=changing takes two nodes away, so it needs nodes=5 or more, and core=all");
+        if (world.roster != "fixed" && (world.nodes.low < 5 || world.core != "all"))
+            return bad("roster=" + world.roster +
+                       " takes two nodes away, so it needs nodes=5 or more, and core=all");
         return std::move(scenario);
     }
 

@@ -53,7 +53,8 @@ struct WorldSpec {
                                // down
     Counts keyspaces{0, 0};    // beside `default`; per seed; 0: few, drawn with the cluster
     // fixed: all nodes found the cluster, and no balancer runs; changing: one node founds it, and
-    // an operator adds and removes nodes (sim/world/node_operator.h)
+    // an operator adds and removes nodes (sim/world/node_operator.h); disaster: the operator gives
+    // all nodes new addresses, and recovers the cluster from a lost majority
     std::string roster = "fixed";
     Counts consumers{0, 0};  // of the feed (sim/world/consumer.h); per seed
 

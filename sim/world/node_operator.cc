@@ -31,8 +31,13 @@ std::string missing_copies(const Cluster& cluster, const CatalogueView& catalogu
     return {};
 }
 
-NodeOperator::NodeOperator(Cluster& cluster, const std::vector<uint32_t>& doomed)
+NodeOperator::NodeOperator(Cluster& cluster, const std::vector<uint32_t>& doomed, bool disaster)
     : cluster_(cluster), prng_(cluster.prng().split()) {
+    cluster.after_each_look([this] { look(); });
+    if (disaster) {
+        plan_disaster();
+        return;
+    }
     const auto all = static_cast<uint32_t>(cluster.machines().size());
     const auto any = [&] { return static_cast<uint32_t>(prng_.below(all)); };
     const uint32_t drawn = any(), dies = doomed.empty() ? drawn : doomed.front();
@@ -48,7 +53,6 @@ NodeOperator::NodeOperator(Cluster& cluster, const std::vector<uint32_t>& doomed
     if (prng_.chance(kSometimes)) plan_cancel(any());
     plan_drain(drains, prng_.chance(kSometimes) ? std::optional(dies) : std::nullopt);
     plan_death(dies);
-    cluster.after_each_look([this] { look(); });
 }
 
 // ------------------------------------------------------------------------------- the stages
@@ -141,6 +145,99 @@ void NodeOperator::plan_death(uint32_t i) {
         {"nodes.dead_replaced", true, [this, i] { give_up(i); }, [this, i] { return held_by(i); }});
     stages_.push_back({"nodes.dead_removed", true, [this, i] { going_.insert(i); },
                        [this, i] { return until_removed(i); }});
+}
+
+// ------------------------------------------------------------------------------- the disaster
+
+void NodeOperator::plan_disaster() {
+    const auto survivor = static_cast<uint32_t>(prng_.below(kCopies));
+    const auto first = static_cast<uint32_t>((survivor + prng_.between(1, 2)) % kCopies);
+    const uint32_t second = 0 + 1 + 2 - survivor - first;
+    plan_growth("nodes.three", 1, kCopies);
+    plan_new_addresses();
+    plan_first_loss(first, second, survivor);
+    plan_recovery(first, second, survivor);
+    plan_return(first, second);
+    plan_growth("nodes.grown_back", kCopies, kCopies + 2);
+}
+
+void NodeOperator::plan_new_addresses() {
+    const auto begin = [this] {
+        for (const uint32_t i : running_) {
+            cluster_.switch_off(i);
+            ++at(i).peer.port;
+        }
+        const port::Address known = at(running_[prng_.below(running_.size())]).peer;
+        for (const uint32_t i : running_) {
+            at(i).join = known;
+            cluster_.switch_on(i);
+        }
+    };
+    const auto missing = [this] {
+        for (const uint32_t i : running_)
+            if (const auto* entry = entry_of(i); !entry || entry->peer.port != at(i).peer.port)
+                return at(i).name + " is not listed at its new address";
+        return missing_copies();
+    };
+    stages_.push_back({"nodes.readdressed", true, begin, missing});
+}
+
+// What was committed without the survivor is in the log of `second`.
+void NodeOperator::plan_first_loss(uint32_t first, uint32_t second, uint32_t survivor) {
+    const auto missing = [this, second, survivor]() -> std::string {
+        if (!cluster_.ready({second, survivor})) return "the two other nodes are not up";
+        const auto held = cluster_.process(survivor)->replicas();
+        std::string behind;
+        for (const ReplicaView& other : cluster_.process(second)->replicas()) {
+            LogIndex& end = to_reach_.try_emplace(other.group, other.last).first->second;
+            end = std::min(end, other.last);
+            const auto own = std::ranges::find(held, other.group, &ReplicaView::group);
+            if (own == held.end() || std::min(own->commit, own->durable) < end)
+                behind = at(survivor).name + " is behind in group " + to_string(other.group);
+        }
+        return behind;
+    };
+    stages_.push_back({"nodes.one_lost", true, [this, first] { give_up(first); }, missing});
+}
+
+void NodeOperator::plan_recovery(uint32_t first, uint32_t second, uint32_t survivor) {
+    const auto begin = [this, first, second] {
+        give_up(second);
+        accused_ = {first, second};  // they are removed while they are members
+    };
+    const auto missing = [this, first, second, survivor]() -> std::string {
+        if (std::ranges::all_of(newest_.groups, [this](GroupId group) {
+                return cluster_.committed(group).voters.size() == 1;
+            }))
+            return {};
+        if (cluster_.now() >= next_order_ && cluster_.ready({survivor})) {
+            next_order_ = cluster_.now() + milliseconds(prng_.between(200, 3000));
+            cluster_.process(survivor)->recover({cluster_.node_of(first), cluster_.node_of(second)},
+                                                [&cluster = cluster_](const std::string& fate) {
+                                                    cluster.say("operator: recover: " + fate);
+                                                });
+        }
+        return at(survivor).name + " is not recovered";
+    };
+    stages_.push_back({"nodes.recovered", true, begin, missing});
+}
+
+// The two may elect leaders before they meet the survivor. No client reaches them.
+void NodeOperator::plan_return(uint32_t first, uint32_t second) {
+    const auto begin = [this, first, second] {
+        for (const uint32_t i : {first, second}) {
+            ++at(i).door.port;
+            cluster_.switch_on(i);
+        }
+    };
+    const auto missing = [this, first, second]() -> std::string {
+        for (const uint32_t i : {first, second})
+            if (!at(i).last_reason.contains("was given up")) return at(i).name + " is not refused";
+        cluster_.switch_off(first);
+        cluster_.switch_off(second);
+        return {};
+    };
+    stages_.push_back({"nodes.old_refused", true, begin, missing});
 }
 
 // ------------------------------------------------------------------------------- looking

@@ -3,6 +3,10 @@
 // another one for good. By seed it also replaces a lost disk, moves a node to another address,
 // changes a number of shards, and cancels a drain. It repeats each order until it sees the effect,
 // and it ends a machine only once every group can spare it.
+//
+// With `roster=disaster` it grows one node to three, gives all of them new addresses, loses two,
+// recovers the third, starts the two again, and adds two new ones. The second node is lost only
+// when the third has every committed entry in its log, so no acknowledged write may be missing.
 #pragma once
 
 #include <deque>
@@ -19,7 +23,7 @@ std::string missing_copies(const Cluster& cluster, const CatalogueView& catalogu
 class NodeOperator {
 public:
     // Begins at once. The machine that a fault may end, if there is one, is the one to be killed.
-    NodeOperator(Cluster& cluster, const std::vector<uint32_t>& doomed);
+    NodeOperator(Cluster& cluster, const std::vector<uint32_t>& doomed, bool disaster);
     NodeOperator(const NodeOperator&) = delete;
     NodeOperator& operator=(const NodeOperator&) = delete;
 
@@ -44,6 +48,11 @@ private:
     void plan_cancel(uint32_t machine);
     void plan_drain(uint32_t machine, std::optional<uint32_t> dies_meanwhile);
     void plan_death(uint32_t machine);
+    void plan_disaster();
+    void plan_new_addresses();
+    void plan_first_loss(uint32_t first, uint32_t second, uint32_t survivor);
+    void plan_recovery(uint32_t first, uint32_t second, uint32_t survivor);
+    void plan_return(uint32_t first, uint32_t second);
 
     void look();
     void look_at_removals();
@@ -64,6 +73,7 @@ private:
     CatalogueView newest_;      // that any node was seen to know
     std::set<uint32_t> going_;  // machines whose nodes it wants to remove
     std::set<uint32_t> accused_;
+    std::map<GroupId, LogIndex> to_reach_;  // by the survivor, before the second loss
     std::string missing_;
     Duration rests_until_{}, next_order_{};
     uint64_t under_faults_ = 0;

@@ -163,6 +163,8 @@ public:
     // Writes a record that no client reads into this node's copy of the group, behind the log.
     virtual bool spoil(GroupId) { return false; }
     virtual bool is_spoiled() const { return false; }
+    // asterias recover --stopped
+    virtual void recover(std::vector<NodeId> /*stopped*/, std::function<void(std::string)>) {}
     // Sites that this process counted so far.
     virtual std::map<std::string, uint64_t> counted() const { return {}; }
     // For people who ask why nothing moves; lines.

@@ -406,6 +406,19 @@ port::Task<> RaftProcess::node_task(node::NodeChange order, std::function<void(s
     done(answer ? to_json(*answer).text() : answer.error().describe());
 }
 
+void RaftProcess::recover(std::vector<NodeId> stopped, std::function<void(std::string)> done) {
+    const node::RecoveryOrder order{.stopped = {stopped.begin(), stopped.end()}};
+    birth_.shards[0]->post([this, order, done = std::move(done)]() mutable {
+        scope_->spawn("sim.recover", recover_task(order, std::move(done)));
+    });
+}
+
+port::Task<> RaftProcess::recover_task(node::RecoveryOrder order,
+                                       std::function<void(std::string)> done) {
+    const auto answer = co_await node_->cluster().recoverer().recover(std::move(order));
+    done(answer ? answer->outcome : answer.error().describe());
+}
+
 // -------------------------------------------------------------------------------- comparing
 
 void RaftProcess::compare_copies(std::function<void(std::string)> differ) {

@@ -32,6 +32,7 @@ public:
     void compare_copies(std::function<void(std::string)> differ) override;
     bool spoil(GroupId group) override;
     bool is_spoiled() const override;
+    void recover(std::vector<NodeId> stopped, std::function<void(std::string)> done) override;
     std::map<std::string, uint64_t> counted() const override;
     std::string describe() const override;
 
@@ -47,6 +48,7 @@ private:
     port::Task<> keyspace_task(node::KeyspaceChange order, std::function<void(std::string)> done);
     port::Task<> node_task(node::NodeChange order, std::function<void(std::string)> done);
     port::Task<> compare_task(std::function<void(std::string)> differ);
+    port::Task<> recover_task(node::RecoveryOrder order, std::function<void(std::string)> done);
     ReplicaView view_of(const replica::Status& status) const;
     ContentView content_of(port::EngineSnapshot& snapshot, GroupId group) const;
     node::Options options() const;

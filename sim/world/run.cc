@@ -95,7 +95,8 @@ private:
         cluster_.say("faults begin");
         begin_ = cluster_.now();
         cluster_.begin_faults(schedule);
-        if (profile_.nodes_change()) operator_.emplace(cluster_, schedule.doomed);
+        if (profile_.nodes_change())
+            operator_.emplace(cluster_, schedule.doomed, profile_.world.roster == "disaster");
         if (const auto* replies = profile_.fault<ReplyFault>())
             seen_.lose_reply = replies->lost.low;
         cluster_.world().run_for(schedule.safety_end);

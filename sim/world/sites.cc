@@ -138,6 +138,9 @@ std::vector<std::string> expected_sites(const Scenario& scenario) {
         add_sites(sites, {"nodes.three", "nodes.all", "nodes.disk_replaced", "nodes.moved",
                           "nodes.shards_changed", "nodes.cancelled", "nodes.drained",
                           "nodes.removed", "nodes.dead_replaced", "nodes.dead_removed"});
+    if (scenario.world.roster == "disaster")
+        add_sites(sites, {"nodes.three", "nodes.readdressed", "nodes.one_lost", "nodes.recovered",
+                          "nodes.old_refused", "nodes.grown_back"});
     for (const FaultSpec& fault : scenario.faults)
         std::visit(SitesOf{sites}, fault);
     for (const Step& step : scenario.script.steps)

@@ -106,7 +106,8 @@ std::expected<std::string, int> Invocation::ask() {
         if (parameter.secret)
             body =
                 body.value_or(json::Object()).add(parameter.name, arguments.text(parameter.name));
-    auto answer = http_ask(address(), options_.operation->changes ? "POST" : "GET", own_target(),
+    const bool changes = options_.operation->changes || arguments.op() != options_.operation->name;
+    auto answer = http_ask(address(), changes ? "POST" : "GET", own_target(),
                            options_.command->patience, body ? body->text() : "");
     if (!answer) return std::unexpected(unreachable(answer.error(), caller));
     if (answer->code != 200) return std::unexpected(failed(*answer, caller));

@@ -44,7 +44,7 @@ public:
     const Caller caller;
 
     // Sends the request to the node that was chosen. The error is the exit code, and the reason has
-    // been printed.
+    // been printed. A `run` may set the argument `op` to a change that is http_only.
     std::expected<std::string, int> ask();
     const port::Address& address() const { return doors_.present(); }
 

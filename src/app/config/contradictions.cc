@@ -24,6 +24,15 @@ bool is_everywhere(const std::array<uint8_t, 16>& a) {
                        [](uint8_t b) { return b == 0; });
 }
 
+bool names_a_machine(const std::string& host) {
+    constexpr size_t kHostNameMax = 253;
+    if (const auto numeric = runtime::parse_host(host)) return !is_everywhere(*numeric);
+    return host.size() <= kHostNameMax && std::ranges::all_of(host, [](char c) {
+               return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+                      c == '-' || c == '_' || c == '.';
+           });
+}
+
 class Judge {
 public:
     explicit Judge(const Loaded& loaded) : loaded_(loaded), settings_(loaded.settings) {}
@@ -79,8 +88,12 @@ private:
             find({"host"}, said("host") + " " + s.host +
                                " is not an address at which other nodes can reach this one. Give "
                                "the address that they will use.");
+        if (!s.advertise.empty() && !names_a_machine(s.advertise))
+            find({"advertise"}, said("advertise") + " '" + s.advertise +
+                                    "' is not the name or address of one machine. Give it without "
+                                    "a port, such as asterias-0.asterias");
         if (!s.join.empty())
-            if (auto address = node::peer_address_of(s.join, kUsualPeerPort); !address)
+            if (auto address = node::peer_addresses_of(s.join, kUsualPeerPort); !address)
                 find({"join"}, said("join") + ": " + address.error().context);
         if (const auto fine = catalogue::check_zone(s.node.zone); !fine)
             find({"zone"}, said("zone") + ": " + fine.error().context);

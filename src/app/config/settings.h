@@ -31,8 +31,9 @@ struct Settings : edge::DoorSettings {
     uint16_t resp_port = 6379;
     uint16_t http_port = 8080;
     uint16_t peer_port = kUsualPeerPort;
-    std::string join;      // HOST:PORT of a node's peer port
-    uint16_t replace = 0;  // joining in the place of this node
+    std::string advertise;  // the host for other nodes, or empty for `host`
+    std::string join;       // HOST:PORT of the peer ports of nodes, with commas
+    uint16_t replace = 0;   // joining in the place of this node
     uint32_t shards = 1;
     std::string name;  // stands in log lines
     std::string log_level = "info";

@@ -87,8 +87,14 @@ public:
         node_options.peer_address = {options.host, options.peer_port};
         node_options.door_address = {options.host, options.resp_port};
         node_options.http_address = {options.host, options.http_port};
-        if (!options.join.empty())
-            node_options.join = *node::peer_address_of(options.join, config::kUsualPeerPort);
+        if (!options.advertise.empty())
+            node_options.listen_host =
+                std::exchange(node_options.peer_address.host, options.advertise);
+        if (!options.join.empty()) {
+            const auto joins = *node::peer_addresses_of(options.join, config::kUsualPeerPort);
+            node_options.join = joins.front();
+            node_options.more_joins.assign(joins.begin() + 1, joins.end());
+        }
         node_options.replace = NodeId(options.replace);
         node_options.repair = take_repair_options();
         node_options.damage = restart_.damage();

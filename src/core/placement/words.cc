@@ -59,8 +59,8 @@ std::string obstacle(const View& view, NodeId node) {
         if (!g.leader)
             return "keyspace " + g.name + " has no leader, and may need a copy on " +
                    name_of(node) +
-                   ". Start the nodes that hold it, or see docs/operate/recover.md, A majority is "
-                   "lost for good";
+                   ". Start the nodes that hold it, or, if they are lost for good, run asterias "
+                   "recover (docs/operate/recover.md, A majority is lost for good)";
     const auto stuck = stuck_on(view, node);
     if (stuck.empty()) return {};
     const Group& g = *stuck.front();

@@ -65,9 +65,11 @@ private:
 
 using Addresses = Result<std::vector<SocketAddress>>;
 
+}  // namespace
+
 // A name being looked up: the thread's answer and the deadline race for `done`; both may come after
 // the asking task is gone.
-struct Lookup {
+struct EpollNet::Lookup {
     explicit Lookup(port::Shard& shard) : done(shard) {}
     port::OneShot<Addresses> done;
     bool abandoned = false;
@@ -76,18 +78,24 @@ struct Lookup {
     }
 };
 
-}  // namespace
-
+// No answer is kept. An attempt joins the lookup that is under way, so a slow name server gets one
+// question for a name at a time, and its late answer serves the attempt that waits by then.
 port::Task<Addresses> EpollNet::resolve(port::Address address, Duration timeout) {
     if (auto numeric = numeric_address(address)) co_return std::vector{*numeric};
     const auto lookup = std::make_shared<Lookup>(shard_);
     const std::unique_ptr<Lookup, void (*)(Lookup*)> guard(lookup.get(),
                                                            [](Lookup* l) { l->abandoned = true; });
-    shard_.common().blocking.push([&shard = shard_, lookup, address] {
-        shard.deliver([lookup, found = resolve_name(address)]() mutable {
-            lookup->finish(std::move(found));
+    const auto [entry, is_first] = lookups_.try_emplace(address);
+    std::erase_if(entry->second, [](const auto& waiting) { return waiting->abandoned; });
+    entry->second.push_back(lookup);
+    if (is_first)
+        shard_.common().resolving.push([this, &shard = shard_, address] {
+            shard.deliver([this, address, found = resolve_name(address)] {
+                const auto answered = lookups_.extract(address);
+                for (const auto& waiting : answered.mapped())
+                    waiting->finish(found);
+            });
         });
-    });
     const auto timer = shard_.timers().after(timeout, [lookup, address] {
         lookup->finish(fail(Errc::Timeout, "resolve " + address.host));
     });

@@ -72,6 +72,7 @@ public:
     void handshake_ended(bool well) { (well ? handshakes_ : handshake_failures_).add(); }
 
 private:
+    struct Lookup;
     port::Task<Result<std::vector<SocketAddress>>> resolve(port::Address address, Duration timeout);
     port::Task<Result<std::unique_ptr<port::Connection>>> connect_one(SocketAddress to,
                                                                       std::string expected,
@@ -87,7 +88,9 @@ private:
     std::vector<Socket*> lingering_;  // owned: their handles are gone
     std::vector<Socket*> handshaking_;
     std::unordered_map<Socket*, bool> plain_clients_;  // and whether the gauge counts them
-    int handshake_steps_ = 0;                          // of this turn
+    // The names that are being resolved, and the attempts that wait for each.
+    std::map<port::Address, std::vector<std::shared_ptr<Lookup>>> lookups_;
+    int handshake_steps_ = 0;  // of this turn
 };
 
 }  // namespace asterias::runtime

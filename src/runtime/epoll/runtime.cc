@@ -134,6 +134,7 @@ struct Runtime::Impl {
     ~Impl() {
         // Threads first: they deliver to shards.
         common.blocking.join();
+        common.resolving.join();
         for (auto& shard : common.shards)
             static_cast<EpollDisk&>(shard->disk()).join();
         signals.reset();

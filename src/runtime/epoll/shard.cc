@@ -18,6 +18,7 @@ Common::Common(RuntimeOptions o, Registry& r, Log l)
       registry(r),
       log(l),
       blocking("ast-blocking", o.blocking_threads),
+      resolving("ast-resolving", 4),
       listens(std::make_unique<ListenTable>()) {}
 Common::~Common() = default;
 

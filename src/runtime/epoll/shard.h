@@ -34,6 +34,7 @@ struct Common {
     Registry& registry;
     const Log log;
     Workers blocking;
+    Workers resolving;  // a name server that is silent must not hold up the disk
     std::unique_ptr<ListenTable> listens;
     std::vector<std::unique_ptr<EpollShard>> shards;
 

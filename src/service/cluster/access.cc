@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/recovery/record.h"
 #include "service/node/identity/keyspaces.h"
 
 namespace asterias::node {
@@ -102,8 +103,11 @@ port::Task<Result<Bytes>> ClusterAccess::call(catalogue::Member member, std::str
                                               Bytes payload, Duration within) {
     rpc::CallBody body{std::string(name), std::move(payload)};
     if (member.node != identity_.node) {
-        auto said =
-            co_await rpc::call_once(shard_, address_of(member.peer), std::move(body), within);
+        // A damaged directory asks for its renewal before it has shards.
+        const bool has_shards = !shards_.empty() && shards_[0];
+        const port::Address address =
+            has_shards ? first().peers().locate(member) : address_of(member.peer);
+        auto said = co_await rpc::call_once(shard_, address, std::move(body), within);
         if (said)
             missed_.erase(member.node);
         else
@@ -166,6 +170,12 @@ port::Task<Result<ClusterAccess::Recorded>> ClusterAccess::read_record() {
         if (!read) co_return std::unexpected(read.error());
         recorded.catalogue = std::move(*read);
     }
+    // A recovery of the system group reaches the nodes by gossip, and the record with the next
+    // change.
+    const CataloguePtr known = catalogue();
+    if (known->generation >= recorded.catalogue.generation &&
+        recovery::record_of(*known) != recovery::record_of(recorded.catalogue))
+        recorded.catalogue = *known;
     co_return recorded;
 }
 

@@ -30,6 +30,8 @@ ClusterServices::ClusterServices(ClusterAccess& access, IdentityStore& identity,
       balancer_(access, surveyor_, balance_, registry, log),
       roster_(access, surveyor_, balance_, log),
       replacer_(access, identity, roster_, log),
+      locator_(access, log),
+      recoverer_(access, log),
       replicas_(access, surveyor_, log),
       repairs_({access, identity, surveyor_, replicas_, replacer_, balance_}, calls, registry, log),
       keyspaces_(access, replicas_, log),
@@ -42,6 +44,10 @@ void ClusterServices::add_calls(CallTable& calls) {
     calls.add(kJoin, std::bind_front(&ClusterServices::answer_join, this));
     calls.add(kSeen, std::bind_front(&Replacer::answer_seen, &replacer_));
     calls.add(kPlace, std::bind_front(&Replacer::answer_place, &replacer_));
+    calls.add(kHoldings, [this](const Bytes&) { return recoverer_.answer(); });
+    calls.add(kLocate,
+              [this](const Bytes& payload) { return answer_at_once(locator_.answer(payload)); });
+    calls.add(kGroups, [this](const Bytes&) { return diagnoser_.answer_groups(); });
     calls.add(kWhy, std::bind_front(&Diagnoser::answer, &diagnoser_));
     calls.add(kReplica, std::bind_front(&ReplicaChanger::answer, &replicas_));
     calls.add(kSlice, std::bind_front(&KeyspaceMover::answer_slice, &mover_));
@@ -62,6 +68,7 @@ void ClusterServices::start() {
     port::Scope& scope = access_.scope();
     scope.spawn("node.mover", mover_.run());
     scope.spawn("node.gossip", gossip_.run());
+    scope.spawn("node.locator", locator_.run());
     scope.spawn("node.surveyor", surveyor_.run());
     scope.spawn("node.balancer", balancer_.run());
     repairs_.start();

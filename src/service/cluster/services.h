@@ -9,7 +9,9 @@
 #include "service/cluster/keyspaces/gossip.h"
 #include "service/cluster/keyspaces/keyspace_changer.h"
 #include "service/cluster/keyspaces/mover.h"
+#include "service/cluster/membership/locator.h"
 #include "service/cluster/membership/replacer.h"
+#include "service/cluster/recovery/recoverer.h"
 #include "service/cluster/repair/repairs.h"
 #include "service/cluster/trust/trust_keeper.h"
 
@@ -31,6 +33,7 @@ public:
     Repairs& repairs() { return repairs_; }
     KeyspaceChanger& keyspaces() { return keyspaces_; }
     Diagnoser& diagnoser() { return diagnoser_; }
+    Recoverer& recoverer() { return recoverer_; }
     TrustKeeper& trust() { return trust_; }
     Log log() const { return log_; }
 
@@ -49,6 +52,8 @@ private:
     Balancer balancer_;
     Roster roster_;
     Replacer replacer_;
+    Locator locator_;
+    Recoverer recoverer_;
     ReplicaChanger replicas_;
     Repairs repairs_;
     KeyspaceChanger keyspaces_;

@@ -4,6 +4,7 @@
 
 #include "service/cluster/calls.h"
 #include "service/cluster/keyspaces/gossip.h"
+#include "service/cluster/membership/locator.h"
 #include "service/cluster/trust/trust_keeper.h"
 #include "service/node/identity/join.h"
 
@@ -189,6 +190,7 @@ Result<void> Bootstrap::check_join() {
                         "with another directory, which need not exist. To continue with this one, "
                         "start without --join (the address of this node is " +
                         options_.peer_address.describe() + ").");
+    if (known.level >= kv::Level::Sections) return {};  // the Locator asks there
     log_.warn("--join " + to.describe() + " has no effect: " + options_.directory +
               " already holds node " + to_string(identity_.node) +
               " of a cluster, and no node of that cluster has this address");
@@ -229,7 +231,7 @@ port::Task<Result<void>> Bootstrap::found() {
         receiver.endpoint = std::make_unique<rpc::Endpoint>(
             shard_, rpc::Identity{identity_.founding.cluster, Incarnation(1), identity_.node, {}},
             options_.rpc, receiver, registry_, log_);
-        if (auto listening = receiver.endpoint->listen(options_.peer_address); !listening)
+        if (auto listening = receiver.endpoint->listen(options_.listen_address()); !listening)
             co_return listening;
         log_.info("founding: waiting for " + std::to_string(identity_.founding.expected - 1) +
                   " more at " + options_.peer_address.describe());
@@ -269,8 +271,11 @@ port::Task<Result<void>> Bootstrap::join() {
     const auto call = join_call();
     if (!call) co_return std::unexpected(call.error());
     Duration timeout = options_.replace ? kJoinTimeoutMax : kJoinTimeout;
-    for (std::string told;;) {
-        auto answer = co_await rpc::call_once(shard_, options_.join, *call, timeout);
+    const std::vector<port::Address> joins = options_.joins();
+    std::vector<std::string> told(joins.size());
+    for (size_t turn = 0;; turn = (turn + 1) % joins.size()) {
+        const port::Address& to = joins[turn];
+        auto answer = co_await rpc::call_once(shard_, to, *call, timeout);
         if (answer) {
             auto joined = decode_joined(*answer);
             if (!joined) co_return std::unexpected(joined.error());
@@ -280,7 +285,7 @@ port::Task<Result<void>> Bootstrap::join() {
             identity_.catalogue = std::move(joined->catalogue);
             if (!has_place(identity_, options_.replace))
                 co_return fail(Errc::Corrupt,
-                               "the answer of " + options_.join.describe() +
+                               "the answer of " + to.describe() +
                                    " to the join request describes an incomplete cluster, or one "
                                    "without this node");
             if (auto usable = use_own_key(); !usable) co_return usable;
@@ -292,10 +297,11 @@ port::Task<Result<void>> Bootstrap::join() {
         const Errc code = answer.error().code;
         if (code == Errc::Corrupt || code == Errc::Unsupported || code == Errc::Timeout ||
             code == Errc::Closed)
-            why += "; check that " + options_.join.describe() + " is the --peer-port of a node";
+            why += "; check that " + to.describe() + " is the --peer-port of a node";
         if (code == Errc::Timeout) timeout = std::min(2 * timeout, kJoinTimeoutMax);
         // Once, not at every attempt.
-        if (std::exchange(told, why) != why) log_.warn("not joined yet, still trying: " + why);
+        if (std::exchange(told[turn], why) != why)
+            log_.warn("not joined yet, still trying: " + why);
         co_await port::sleep(shard_, kJoinInterval);
     }
 }
@@ -315,6 +321,10 @@ port::Task<Result<CataloguePtr>> Bootstrap::check_address() {
     };
     // No other node knows the only one, so that one may move.
     if (own->nodes.size() == 1 || is_here(*own)) co_return own;
+    if (own->level >= kv::Level::Sections) {
+        if (auto free = co_await check_move(*own); !free) co_return std::unexpected(free.error());
+        co_return own;
+    }
     // The order to move it came while it was down. Gossip brings that catalogue again.
     for (const catalogue::Member& other : own->nodes) {
         if (other.node == identity_.node) continue;
@@ -343,6 +353,32 @@ Result<void> Bootstrap::check_proof(const rpc::CallBody& call, const trust::Trus
         options_.keyring->verifies(applicant.token, applicant.key, applicant.signature))
         return {};
     return fail(Errc::Conflict, "the join token was not signed for the key of this connection");
+}
+
+// A node may start at any address, and the Locator tells the others. Two mistakes are refused: a
+// copy of the directory of a node that runs, and a forgotten --host.
+port::Task<Result<void>> Bootstrap::check_move(const catalogue::Catalogue& known) {
+    const auto entry = member_named(known, identity_.node);
+    if (!entry) co_return std::unexpected(entry.error());
+    const std::string there = entry->peer.describe(), here = options_.peer_address.describe();
+    const std::string differs =
+        "the address of this node in its cluster is " + there + ", not " + here;
+    if (is_loopback(options_.peer_address) && !entry->peer.is_loopback() &&
+        !is_loopback(options_.join))
+        co_return fail(Errc::Conflict,
+                       differs +
+                           ". The other nodes cannot reach a loopback address, so set --host. If "
+                           "all nodes have moved to this machine, add --join with a loopback "
+                           "address");
+    const Whereabouts question{.cluster = identity_.founding.cluster};
+    const auto said = co_await ask_whereabouts(shard_, address_of(entry->peer), question);
+    if (said && said->cluster == question.cluster && said->node == identity_.node)
+        co_return fail(Errc::Conflict, differs + ", and node " + to_string(identity_.node) +
+                                           " is running there. A copy of its directory must not "
+                                           "run beside it");
+    log_.info("this node has moved from " + there + " to " + here +
+              ". It looks for the others at their last addresses, and at those of --join");
+    co_return Result<void>{};
 }
 
 std::optional<Result<Bytes>> Bootstrap::screen_join(const rpc::CallBody& call, kv::Level level) {

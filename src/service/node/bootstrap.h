@@ -44,7 +44,7 @@ public:
 
     // A founder or joiner waits for the other nodes. Errors: as Node::start().
     port::Task<Result<void>> run();
-    // Refuses a directory that is fenced, or that is started at the wrong address. Returns the
+    // Refuses a directory that is fenced, or that cannot take part at this address. Returns the
     // catalogue that the node starts with.
     port::Task<Result<CataloguePtr>> check_address();
     // The answer to the call `join`, if it follows from the founding record and the format version
@@ -55,6 +55,8 @@ private:
     class FoundingReceiver;
 
     Result<void> check_join();
+    // The caller awaits the task, so `known` outlives it.
+    port::Task<Result<void>> check_move(const catalogue::Catalogue& known);
     port::Task<Result<void>> found();
     port::Task<Result<void>> join();
     Result<void> use_own_key();

@@ -64,7 +64,8 @@ port::Task<Result<catalogue::ClusterSettings>> Node::enter() {
             "cannot use the directory " + options_.directory + ": " + lock.error().context);
     lock_ = std::move(*lock);
     // Before this start takes a place in a cluster, or counts as one: it could never be reached.
-    if (auto probe = shards_[0]->net().listen(options_.peer_address, [](const auto&) {}); !probe)
+    if (auto probe = shards_[0]->net().listen(options_.listen_address(), [](const auto&) {});
+        !probe)
         co_return std::unexpected(probe.error());
     if (auto known = co_await bootstrap_.run(); !known) co_return std::unexpected(known.error());
     if (auto whole = co_await renew_if_damaged(access_, identity_, options_,

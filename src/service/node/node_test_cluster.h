@@ -116,6 +116,7 @@ public:
     const bool* refuse_engine = nullptr;  // true: every engine fails to open
     std::string directory = "data";
     uint16_t peer_port = 7;
+    port::Address join_at{"n0", 7};
     kv::Level founded_at = kv::kNewestLevel;
     kv::Level knows = kv::kNewestLevel;
 
@@ -125,7 +126,7 @@ public:
             options.directory = directory;
             options.peer_address = {"n" + std::to_string(i), peer_port};
             options.door_address = {"n" + std::to_string(i), 8};
-            if (i > 0 && join) options.join = {"n0", 7};
+            if (i > 0 && join) options.join = join_at;
             options.balance = balance;
             options.repair = repair;
             options.damage = damage;

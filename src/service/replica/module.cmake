@@ -1,3 +1,3 @@
 module(DEPS base wire port core/raft core/store facet/types core/session core/catalogue core/feed
-            facet/all facet/script journal service/execute service/forward
+            core/recovery facet/all facet/script journal service/execute service/forward
        TEST_DEPS runtime/sim engine/mem)

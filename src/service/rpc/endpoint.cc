@@ -198,6 +198,9 @@ private:
     void on_frame(Frame frame) {
         const Identity& self = owner_.self_;
         const bool stranger = frame.header.cluster.value == 0;
+        if (!ready_ && !stranger && frame.header.cluster == self.cluster &&
+            frame.header.cluster_incarnation != self.cluster_incarnation)
+            return on_other_incarnation(frame);
         if (!stranger && (frame.header.cluster != self.cluster ||
                           frame.header.cluster_incarnation != self.cluster_incarnation)) {
             owner_.bad_frames_.add();
@@ -215,6 +218,23 @@ private:
         }
         if (frame.header.type == FrameType::Alive) return;  // that it came is what it says
         owner_.deliver(*this, std::move(frame));
+    }
+
+    // One side has been through a recovery. Any node of the later incarnation may tell a node that
+    // the recovery has left it out, because the addresses may have changed hands since.
+    void on_other_incarnation(const Frame& frame) {
+        owner_.bad_frames_.add();
+        const auto said = read_hello(frame.body);
+        if (frame.header.type != FrameType::Hello || !said || !said->node)
+            return die({Errc::Conflict, "a frame from another incarnation of the cluster"});
+        if (outgoing_) {
+            const std::string why = told(said->refusal);
+            if (said->disowned) owner_.receiver_.on_disowned(said->node, why);
+            return die({Errc::Conflict, "it refused the connection: " + why});
+        }
+        auto refusal =
+            owner_.receiver_.refuse_incarnation(said->node, frame.header.cluster_incarnation);
+        refuse({Errc::Conflict, std::move(refusal.why)}, refusal.permanent);
     }
 
     void on_hello(const Frame& frame) {
@@ -405,6 +425,13 @@ void Endpoint::remove_peer(NodeId node) {
     for (auto& [id, link] : links_)
         if ((link->outgoing_ ? link->expected_ : link->peer_.node) == node)
             link->die({Errc::Closed, "the node was removed from the cluster"});
+}
+
+void Endpoint::set_cluster_incarnation(Incarnation incarnation) {
+    if (std::exchange(self_.cluster_incarnation, incarnation) == incarnation) return;
+    for (auto& [id, link] : links_)
+        if (link->outgoing_ || link->peer_.node)
+            link->die({Errc::Closed, "the cluster was recovered"});
 }
 
 void Endpoint::keep_lane(NodeId node, Lane lane) {

@@ -103,6 +103,14 @@ public:
     }
     // A member that cannot read this level gets no new connection, in either direction.
     virtual uint64_t released_level() const { return 0; }
+    // Why a node of another incarnation of this cluster is refused.
+    struct Refusal {
+        std::string why;
+        bool permanent = false;
+    };
+    virtual Refusal refuse_incarnation(NodeId /*node*/, Incarnation /*of_cluster*/) const {
+        return {"the two nodes are in different incarnations of their cluster"};
+    }
     // Node `by` says that this start may never take part, and why.
     virtual void on_disowned(NodeId /*by*/, std::string /*why*/) {}
     virtual void on_frame(const Peer& from, Frame frame) = 0;
@@ -150,6 +158,8 @@ public:
     size_t plain_links() const;  // of members, in both directions
     // The key that the other end of a connection proved to hold, or empty.
     std::string key_of(LinkId link) const;
+    // If the incarnation is another one, all connections with members end.
+    void set_cluster_incarnation(Incarnation incarnation);
     void add_interceptor(Interceptor& interceptor);
     // Looks for a way around to a peer whose Normal lane is not connected, or silent: one attempt,
     // behind those asked for before. A connection of lane Relay comes of it, or nothing.
@@ -206,7 +216,7 @@ private:
     Verdict judge(const Passage& passage);
 
     port::Shard& shard_;
-    const Identity self_;
+    Identity self_;
     const Options options_;
     Receiver& receiver_;
     Log log_;

@@ -83,7 +83,7 @@ ARGUMENTS = {
 }
 
 PROBES = "/livez /readyz /health /metrics /v1/openapi.json"
-OPERATORS = "audit config keyspace node nodes replica secure status upgrade user verify why"
+OPERATORS = "audit config keyspace node nodes recover replica secure status upgrade user verify why"
 ROUTES = {
     **{("GET", path): EVERYBODY for path in PROBES.split()},
     **{("GET", path): USERS for path in "/status /v1/events /v1/whoami /v1/kv".split()},

@@ -47,6 +47,11 @@ void add_effects(Finding& cause, const Effects& effects) {
         affects.push_back(finding->keyspace);
         cause.severity = std::max(cause.severity, finding->severity);
     }
+    // The only critical effect of an absence is a lost majority.
+    if (alike.begin()->first.first == admin::Severity::Critical)
+        cause.next +=
+            " If a majority is lost for good, no node can be removed or replaced: run asterias "
+            "recover.";
     for (const auto& [effect, names] : alike)
         cause.what += ". Effect on " + keyspaces_text(names) + ": " + effect.second;
 }

@@ -1,6 +1,7 @@
 #include "service/cluster/health/diagnosis.h"
 
 #include <algorithm>
+#include <set>
 
 #include "service/cluster/calls.h"
 #include "service/cluster/health/causes.h"
@@ -54,6 +55,43 @@ port::Task<Result<Bytes>> Diagnoser::answer(Bytes keyspace) {
     co_return Bytes::copy(encode_findings(co_await own_findings(keyspace.str())));
 }
 
+port::Task<Result<Bytes>> Diagnoser::answer_groups() {
+    const auto shards = co_await access_.status();
+    wire::Writer out;
+    for (const ShardStatus& shard : shards)
+        for (const replica::Status& replica : shard.groups)
+            out.varint(replica.group.value);
+    co_return out.take();
+}
+
+// No replica can report a keyspace whose replicas are all on silent nodes.
+port::Task<std::vector<Finding>> Diagnoser::find_copyless(std::vector<catalogue::Member> answering,
+                                                          std::string keyspace) {
+    const CataloguePtr known = access_.catalogue();
+    std::vector<Finding> found;
+    if (known->level < kv::Level::Sections) co_return found;
+    const auto answers = co_await access_.call_all(answering, kGroups, {}, kWhyAnswerTime);
+    std::set<GroupId> held;
+    for (const Result<Bytes>& answer : answers) {
+        if (!answer) co_return found;
+        for (wire::Reader in(*answer); in.ok() && !in.at_end();)
+            held.emplace(in.varint());
+    }
+    for (const GroupId group : groups_of(*known)) {
+        const catalogue::Keyspace* entry = known->of(group);
+        std::string name = keyspace_name(*known, group);
+        if (held.contains(group) || (entry && entry->state != catalogue::State::Serving) ||
+            (!keyspace.empty() && name != keyspace))
+            continue;
+        found.push_back(
+            {access_.self(), group, std::move(name),
+             "nothing is served, because no node that answers has a copy",
+             "Start the missing nodes. If they are lost for good, run asterias recover.",
+             Severity::Critical});
+    }
+    co_return found;
+}
+
 port::Task<Result<admin::Diagnosis>> Diagnoser::diagnose(std::string keyspace) {
     if (!keyspace.empty())
         if (auto known = access_.group_named(keyspace); !known)
@@ -66,11 +104,13 @@ port::Task<Result<admin::Diagnosis>> Diagnoser::diagnose(std::string keyspace) {
     admin::Diagnosis out{.node = access_.self().value, .nodes = others.size() + 1};
     std::vector<Finding> silent, reported = co_await own_findings(keyspace);
     out.findings = reported;
+    std::vector<catalogue::Member> answering{{access_.self()}};
     for (size_t i = 0; i < others.size(); ++i) {
         const NodeId node = others[i].node;
         const auto found = answers[i] ? admin::decode_findings(answers[i]->view())
                                       : std::unexpected(answers[i].error());
         if (found) {
+            answering.push_back(others[i]);
             reported.insert(reported.end(), found->begin(), found->end());
             out.findings.insert(out.findings.end(), found->begin(), found->end());
             continue;
@@ -79,6 +119,11 @@ port::Task<Result<admin::Diagnosis>> Diagnoser::diagnose(std::string keyspace) {
                                            refusal_of(shards, node),
                                            access_.shard().clock().wall()));
         out.findings.push_back(silent.back());
+    }
+    if (!silent.empty()) {
+        const auto copyless = co_await find_copyless(std::move(answering), keyspace);
+        reported.insert(reported.end(), copyless.begin(), copyless.end());
+        out.findings.insert(out.findings.end(), copyless.begin(), copyless.end());
     }
     for (Finding& finding : out.findings)
         finding.absence.reset();

@@ -29,8 +29,12 @@ public:
     port::Task<Result<admin::Diagnosis>> diagnose(std::string keyspace);
     // The call `why`.
     port::Task<Result<Bytes>> answer(Bytes keyspace);
+    // The call `groups`.
+    port::Task<Result<Bytes>> answer_groups();
 
 private:
+    port::Task<std::vector<Finding>> find_copyless(std::vector<catalogue::Member> answering,
+                                                   std::string keyspace);
     port::Task<std::vector<Finding>> own_findings(std::string keyspace);
 
     ClusterAccess& access_;

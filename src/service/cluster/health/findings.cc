@@ -211,7 +211,7 @@ private:
                                  " of " + std::to_string(members.size()) + " copies are needed";
             say(g.group, Severity::Critical,
                 effect + ", and this node is not connected to " + list(silent),
-                std::string(kStartThem));
+                std::string(kStartThem) + " If they are lost for good, run asterias recover.");
             return caused_by(std::move(silent), std::move(effect));
         }
         say(g.group, Severity::Warning,

@@ -94,7 +94,7 @@ port::Task<> CatalogueGossip::exchange(catalogue::Member member) {
     for (CataloguePtr sent; !access_.closing() && sent != access_.catalogue();) {
         sent = access_.catalogue();
         auto newer = co_await exchange_catalogue(access_.shard(), access_.identity().founding, sent,
-                                                 address_of(member.peer));
+                                                 access_.first().peers().locate(member));
         if (newer && !access_.closing()) access_.first().catalogue().offer(std::move(*newer));
     }
     exchanging_.erase(member.node);

@@ -183,17 +183,21 @@ port::Task<Result<void>> Roster::vacate(NodeId node) {
     co_return fail(Errc::Unavailable, "the copies of the lost directory are being removed");
 }
 
-// No other node knows the only node of a cluster, so that one may also change its own address.
+// Before `upgrade finalize` only the only node of a cluster changes its own address.
 Result<Catalogue> Roster::with_own_entry(const Catalogue& now) const {
     const catalogue::Member* entry = now.find(own_.node);
     if (!entry || !check_changeable(now) || entry->life > own_.life) return now;
     catalogue::Member member = *entry;
-    if (now.nodes.size() == 1) member.peer = own_.peer;
+    if (now.nodes.size() == 1 || (now.level >= kv::Level::Sections && !was_listed_here_))
+        member.peer = own_.peer;
     member.door = own_.door;
     member.zone = own_.zone;
     member.life = own_.life;
     if (member == *entry) return now;
-    return with(now, member);
+    // The node listens there, even if another one that has moved as well is still listed there.
+    Catalogue moved = now;
+    std::ranges::find(moved.nodes, own_.node, &catalogue::Member::node)->peer = member.peer;
+    return with(moved, member);
 }
 
 port::Task<> Roster::keep_own_entry(catalogue::Member own) {
@@ -207,9 +211,10 @@ port::Task<> Roster::keep_own_entry(catalogue::Member own) {
         const auto wanted = with_own_entry(*known);
         if (const catalogue::Member* entry = known->find(own_.node)) {
             const bool there = entry->peer == own_.peer;
+            was_listed_here_ |= there;
             if (std::exchange(was_there, there) && !there)
                 log_.error("this node was moved to " + entry->peer.describe() +
-                           ", and the others do not reach it at " + own_.peer.describe() +
+                           ", but it still runs at " + own_.peer.describe() +
                            ". Restart it at the new address (--host, --peer-port)");
         }
         if (wanted && wanted->generation != known->generation) {

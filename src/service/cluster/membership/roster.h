@@ -48,6 +48,7 @@ private:
     const BalanceOptions& options_;
     Log log_;
     catalogue::Member own_;
+    bool was_listed_here_ = false;  // since the start, so only an order can list it elsewhere
 };
 
 }  // namespace asterias::node

@@ -16,6 +16,16 @@ Result<port::Address> peer_address_of(std::string_view text, uint16_t usual_port
     return port::Address::parse(std::string(text) + ":" + std::to_string(usual_port));
 }
 
+Result<std::vector<port::Address>> peer_addresses_of(std::string_view text, uint16_t usual_port) {
+    std::vector<port::Address> addresses;
+    for (size_t from = 0; from <= text.size();) {
+        const size_t end = std::min(text.find(',', from), text.size());
+        addresses.push_back(TRY(peer_address_of(text.substr(from, end - from), usual_port)));
+        from = end + 1;
+    }
+    return addresses;
+}
+
 Bytes encode(const JoinRequest& r) {
     wire::Writer out;
     out.u64(r.nonce).bytes(r.peer_address.host).u16(r.peer_address.port);

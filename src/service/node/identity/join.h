@@ -24,6 +24,9 @@ struct Joined {
 // HOST or HOST:PORT. Errors: InvalidArgument.
 Result<port::Address> peer_address_of(std::string_view text, uint16_t usual_port);
 
+// The same, of several that are separated by commas.
+Result<std::vector<port::Address>> peer_addresses_of(std::string_view text, uint16_t usual_port);
+
 // Errors of decoding: Corrupt.
 Bytes encode(const JoinRequest& request);
 Result<JoinRequest> decode_join(const Bytes& bytes);

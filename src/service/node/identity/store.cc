@@ -6,6 +6,10 @@ std::string was_removed(NodeId node) {
     return "node " + to_string(node) + " was removed from its cluster";
 }
 
+std::string was_left_out(NodeId node) {
+    return "node " + to_string(node) + " was given up when its cluster was recovered";
+}
+
 // Released nodes send that sentence without a code, and identity files hold it. So the sentence is
 // part of both formats, and must not be reworded.
 bool IdentityStore::is_removal(const std::string& reason) const {
@@ -54,7 +58,8 @@ void IdentityStore::note_start(NodeId node, Incarnation start) {
 void IdentityStore::fence(NodeId by, const std::string& why) {
     if (!identity_.fenced.empty()) return;
     const bool removed = is_removal(why);
-    identity_.fenced = removed ? why : "node " + to_string(by) + " refused this node: " + why;
+    const bool known = removed || why == was_left_out(identity_.node);
+    identity_.fenced = known ? why : "node " + to_string(by) + " refused this node: " + why;
     if (!removed) log_.error(identity_.fenced);
     save();
 }
@@ -64,6 +69,11 @@ std::string IdentityStore::fenced_text() const {
         return identity_.fenced +
                ", and its data is on other nodes. This directory can be deleted. To use the "
                "machine again, start it on an empty directory with --join HOST.";
+    if (identity_.fenced == was_left_out(identity_.node))
+        return identity_.fenced +
+               " (asterias recover). The cluster has gone on without this directory, which can "
+               "never take part again. To use the machine, start it on an empty directory with "
+               "--join HOST.";
     const std::string node = to_string(identity_.node);
     return identity_.fenced +
            "\nThis directory must not take part again, and restarting it does not help. If node " +

@@ -16,6 +16,8 @@ namespace asterias::node {
 
 // The reason for which a removed node is refused.
 std::string was_removed(NodeId node);
+// The reason for which a node is refused that a recovery took for lost.
+std::string was_left_out(NodeId node);
 
 class IdentityStore {
 public:

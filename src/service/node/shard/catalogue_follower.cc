@@ -1,6 +1,8 @@
 #include "service/node/shard/catalogue_follower.h"
 
 #include "base/mutant.h"
+#include "core/recovery/record.h"
+#include "service/node/identity/store.h"
 #include "service/node/shard/node_shard.h"
 
 namespace asterias::node {
@@ -61,6 +63,13 @@ void CatalogueFollower::learn(catalogue::Catalogue catalogue) {
     const auto newest = pending_ ? pending_ : known_;
     const bool older = catalogue.generation <= newest->generation;
     if (context_.closing || (older && !MUTANT(node_older_catalogue_heard))) return;
+    const Identity& self = context_.identity;
+    const recovery::Verdict verdict = recovery::judge(*newest, catalogue, {self.node, self.nonce});
+    if (verdict == recovery::Verdict::LeftOut)
+        shard_.submit(ShardId(0), [&node = context_.node, why = was_left_out(self.node)] {
+            node.on_disowned({}, why);
+        });
+    if (verdict != recovery::Verdict::Adopt) return;
     pending_ = std::make_shared<catalogue::Catalogue>(std::move(catalogue));
     pending_write_ = {};
     spread(pending_, false);

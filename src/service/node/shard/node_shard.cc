@@ -67,7 +67,7 @@ port::Task<Result<void>> NodeShard::open() {
 }
 
 Result<void> NodeShard::start() {
-    if (auto listening = endpoint_.listen(context_.options.peer_address); !listening)
+    if (auto listening = endpoint_.listen(context_.options.listen_address()); !listening)
         return listening;
     started_ = true;
     peers_.follow_catalogue();

@@ -57,6 +57,9 @@ private:
     uint64_t released_level() const override {
         return std::to_underlying(catalogue_.known()->level);
     }
+    Refusal refuse_incarnation(NodeId node, Incarnation of_cluster) const override {
+        return peers_.refuse_incarnation(node, of_cluster);
+    }
     void on_disowned(NodeId by, std::string why) override;
     void on_frame(const rpc::Peer& from, rpc::Frame frame) override;
     void on_peer_up(const rpc::Peer& peer, bool outgoing) override;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "core/store/level.h"
 #include "port/keyring.h"
@@ -33,10 +34,12 @@ struct RepairOptions {
 
 struct Options {
     std::string directory;
-    port::Address peer_address;  // where other nodes reach this one
-    port::Address door_address;  // where clients do
-    port::Address http_address;  // where its operator does; empty host: nowhere
-    port::Address join;          // a node of the cluster to join; empty host: none
+    port::Address peer_address;             // where other nodes reach this one
+    port::Address door_address;             // where clients do
+    port::Address http_address;             // where its operator does; empty host: nowhere
+    port::Address join;                     // a node of the cluster to join; empty host: none
+    std::vector<port::Address> more_joins;  // other nodes, which are asked in turn with `join`
+    std::string listen_host;                // of the peer port, if not that of peer_address
     NodeId replace;  // joining: in the place of this one, whose directory is lost; 0: no
     std::string zone;
     std::string join_token;
@@ -66,6 +69,15 @@ struct Options {
     Duration change_timeout = seconds(60);  // of membership changes; they go on behind it
     router::Options router;
     rpc::Options rpc;
+
+    port::Address listen_address() const {
+        return {listen_host.empty() ? peer_address.host : listen_host, peer_address.port};
+    }
+    std::vector<port::Address> joins() const {
+        std::vector<port::Address> all = more_joins;
+        if (!join.host.empty()) all.insert(all.begin(), join);
+        return all;
+    }
 };
 
 }  // namespace asterias::node

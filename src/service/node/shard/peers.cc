@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/recovery/record.h"
 #include "service/node/identity/store.h"
 
 namespace asterias::node {
@@ -13,12 +14,18 @@ constexpr Duration kLinkReplacementPause = milliseconds(250);
 
 void Peers::follow_catalogue() {
     trust_ = trust::trust_of(*catalogue_.known());
+    context_.endpoint.set_cluster_incarnation(
+        recovery::record_of(*catalogue_.known()).incarnation());
+    std::erase_if(moved_, [this](const auto& entry) {
+        const catalogue::Member* member = catalogue_.known()->find(entry.first);
+        return !member || member->peer != entry.second.listed;
+    });
     std::vector<NodeId> nodes;
     for (const catalogue::Member& member : catalogue_.known()->nodes) {
         nodes.push_back(member.node);
         if (member.node == context_.identity.node) continue;
         contacts_.try_emplace(member.node, Contact{.since = shard_.clock().wall()});
-        context_.endpoint.add_peer(member.node, address_of(member.peer));
+        context_.endpoint.add_peer(member.node, locate(member));
     }
     context_.router.set_nodes(std::move(nodes));
     std::erase_if(contacts_, [this](const auto& entry) {
@@ -56,6 +63,30 @@ Result<void> Peers::authenticate(NodeId node, Incarnation start, std::string_vie
     if (key.empty())
         return fail(Errc::Conflict, "the cluster is closed, and " + name + " came without TLS");
     return fail(Errc::Conflict, "the key of this connection is not the key of " + name);
+}
+
+void Peers::note_address(NodeId node, port::Address address) {
+    const catalogue::Member* member = catalogue_.known()->find(node);
+    if (!member || context_.closing) return;
+    if (address == address_of(member->peer))
+        moved_.erase(node);
+    else
+        moved_[node] = {member->peer, address};
+    context_.endpoint.add_peer(node, std::move(address));
+}
+
+port::Address Peers::locate(const catalogue::Member& member) const {
+    const auto moved = moved_.find(member.node);
+    return moved == moved_.end() ? address_of(member.peer) : moved->second.found;
+}
+
+// A survivor that is behind learns of the recovery by gossip, and so does this node.
+rpc::Receiver::Refusal Peers::refuse_incarnation(NodeId node, Incarnation of_cluster) const {
+    const recovery::Record record = recovery::record_of(*catalogue_.known());
+    if (record.has_left(of_cluster) && !record.has_survivor(node))
+        return {was_left_out(node), true};
+    return {"node " + to_string(node) + " and node " + to_string(context_.identity.node) +
+            " do not know of the same recovery of their cluster"};
 }
 
 Result<void> Peers::admit(const rpc::Peer& peer) const {

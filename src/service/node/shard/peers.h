@@ -29,10 +29,16 @@ public:
     void replace_plain_link();
     rpc::Standing standing_of(std::string_view key) const;
 
+    // That node says that it is at `address`, which holds until its entry in the catalogue changes.
+    void note_address(NodeId node, port::Address address);
+    port::Address locate(const catalogue::Member& member) const;
+    bool any_moved() const { return !moved_.empty(); }
+
     // As in rpc::Receiver.
     Result<void> authenticate(NodeId node, Incarnation start, std::string_view key) const;
     Result<void> admit(const rpc::Peer& peer) const;
     Result<void> recognise(const rpc::Peer& peer, const std::vector<Incarnation>& earlier);
+    rpc::Receiver::Refusal refuse_incarnation(NodeId node, Incarnation of_cluster) const;
     // Another shard saw this start of another node.
     void note_start(NodeId node, Incarnation start) { known_starts_.note(node, start); }
     Incarnation last_start(NodeId node) const { return known_starts_.last(node); }
@@ -63,6 +69,11 @@ private:
     std::map<NodeId, Contact> contacts_;
     std::map<NodeId, NodeId> relayed_;  // nodes that are reached through another one, and that one
     std::map<NodeId, std::string> refused_;
+    struct Moved {
+        catalogue::Address listed;
+        port::Address found;
+    };
+    std::map<NodeId, Moved> moved_;  // nodes that are not where the catalogue has them
 };
 
 }  // namespace asterias::node

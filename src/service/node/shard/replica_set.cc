@@ -160,6 +160,21 @@ port::Task<Result<void>> ReplicaSet::open_group(GroupId group, journal::Recovere
 
 port::Task<Result<void>> ReplicaSet::open_replica(GroupId group, raft::Config config,
                                                   journal::RecoveredGroup recovered) {
+    const recovery::Seed* seed = recoveries().seed_of(group);
+    if (seed && seed->node == context_.identity.node && seed->replica == config.self) {
+        auto refounded = co_await replica::Replica::refound(
+            parts(group), catalogue::keyspace_of(group), *seed, std::move(recovered),
+            std::bind_front(&ReplicaSet::wait_for_journal, this), context_.scope);
+        if (!refounded && refounded.error().code != Errc::Corrupt)
+            co_return std::unexpected(refounded.error());
+        if (!refounded) {
+            unopened_[group] = "it could not be recovered: " + refounded.error().describe();
+            context_.log.error("group " + to_string(group) +
+                               " is stopped on this node: " + unopened_[group]);
+            co_return Result<void>{};
+        }
+        recovered = std::move(*refounded);
+    }
     auto replica = co_await replica::Replica::open(parts(group), catalogue::keyspace_of(group),
                                                    std::move(config), std::move(recovered));
     if (!replica) co_return std::unexpected(replica.error());
@@ -264,14 +279,83 @@ void ReplicaSet::report(ShardStatus& status) const {
     if (journal_) status.journal = journal_->usage();
 }
 
+// ------------------------------------------------------------------------------- recovering
+
+void ReplicaSet::report(recovery::Holdings& holdings) {
+    for (const auto& [group, replica] : replicas_)
+        holdings.copies.push_back(replica->describe_copy());
+    for (const auto& [group, why] : unopened_)
+        holdings.copies.push_back({.group = group, .replica = highest_[group], .stopped = true});
+    holdings.highest.insert(highest_.begin(), highest_.end());
+    follow_catalogue();
+    holdings.busy |=
+        catalogue_.durable().generation != holdings.generation || !changing_.empty() ||
+        std::ranges::any_of(recoveries().seeds, [this](const auto& seed) { return is_due(seed); });
+}
+
+const recovery::Record& ReplicaSet::recoveries() {
+    const catalogue::Catalogue& durable = catalogue_.durable();
+    if (std::exchange(recoveries_generation_, durable.generation) != durable.generation)
+        recoveries_ = recovery::record_of(durable);
+    return recoveries_;
+}
+
+// The seed is a replica here that has not jumped yet, or one that has to be created.
+bool ReplicaSet::is_due(const recovery::Seed& seed) const {
+    if (seed.node != context_.identity.node) return false;
+    const replica::Replica* replica = find(seed.group);
+    if (!replica || replica->self() != seed.replica) return may_create(seed.group, seed.replica);
+    return replica->in_engine() < seed.index && !replica->status().stopped;
+}
+
+void ReplicaSet::follow_seeds() {
+    for (const recovery::Seed& seed : recoveries().seeds) {
+        if (changing_.contains(seed.group) || !is_due(seed)) continue;
+        replica::Replica* replica = find(seed.group);
+        if (!replica) {
+            create_if_new(seed.group, seed.replica);
+        } else if (replica->self() != seed.replica) {
+            replica->superseded();
+        } else if (auto log = replica->stop_for_recovery()) {
+            changing_.insert(seed.group);
+            std::erase(woken_, replica);
+            auto taken = std::move(replicas_.extract(seed.group).mapped());
+            context_.scope.spawn("node.refound", refound(std::move(taken), std::move(*log)));
+        }
+    }
+}
+
+port::Task<> ReplicaSet::refound(std::unique_ptr<replica::Replica> replica,
+                                 journal::RecoveredGroup log) {
+    co_await replica->close();
+    const GroupId group = replica->group();
+    const ReplicaId self = replica->self();
+    replica.reset();
+    const auto opened = co_await open_replica(group, config_of(group, self), std::move(log));
+    if (!opened && opened.error().code != Errc::Closed) {
+        context_.log.error("engine: " + opened.error().describe());
+        shard_.fatal("the engine failed while a group was recovered");
+    }
+    if (!woken_.empty()) shard_.post([] {});
+    changing_.erase(group);
+}
+
+// Requires: something is staged. Several groups may wait at once.
+port::Task<> ReplicaSet::wait_for_journal() {
+    for (const journal::BatchId batch = journal_->current_batch(); persisted_ < batch;)
+        co_await port::sleep(shard_, kSoon);
+}
+
 // ------------------------------------------------------------------------------- creating
 
 void ReplicaSet::follow_catalogue() {
     if (context_.closing || catalogue_.durable().generation == 1) return;
+    follow_seeds();
     for (const auto& k : catalogue_.durable().keyspaces) {
         const GroupId group = k.group();
         if (!context_.is_home_of(group) || highest_.contains(group) || changing_.contains(group))
             continue;
+        if (recoveries().seed_of(group)) continue;  // its founders are void
         const ReplicaId self = founding_replica(group);
         if (self && !is_founding_group(context_.identity.founding, group))
             context_.scope.spawn("node.create", create(group, self));

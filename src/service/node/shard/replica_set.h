@@ -3,6 +3,7 @@
 //    number that was never here.
 // 2. A replica is destroyed when its removal is committed, or its keyspace is dropped (rules 19,
 //    47).
+// 3. A replica that a recovery names as the seed of its group is refounded before it is opened.
 // Threading: its shard.
 #pragma once
 
@@ -40,6 +41,8 @@ public:
     // Whether the replica of that group is being created or destroyed.
     bool changing(GroupId group) const { return changing_.contains(group); }
     void report(ShardStatus& status) const;
+    // Adds the replicas of this shard.
+    void report(recovery::Holdings& holdings);
 
     // The replica runs at the end of the turn.
     void wake(GroupId group) {
@@ -73,6 +76,13 @@ private:
     raft::Config config_of(GroupId group, ReplicaId self) const;
     replica::Parts parts(GroupId group);
 
+    // As the durable catalogue has them. The result is valid until the next suspension.
+    const recovery::Record& recoveries();
+    bool is_due(const recovery::Seed& seed) const;
+    void follow_seeds();
+    port::Task<> refound(std::unique_ptr<replica::Replica> replica, journal::RecoveredGroup log);
+    port::Task<> wait_for_journal();
+
     bool may_create(GroupId group, ReplicaId replica) const;
     port::Task<> create(GroupId group, ReplicaId self);
     port::Task<Result<void>> record_and_open(GroupId group, ReplicaId self);
@@ -94,6 +104,8 @@ private:
     std::map<GroupId, ReplicaId> highest_;     // replica that was ever here
     std::map<GroupId, std::string> unopened_;  // with the reason
     std::set<GroupId> changing_;
+    recovery::Record recoveries_;
+    uint64_t recoveries_generation_ = 0;
     std::vector<replica::Replica*> woken_;
     journal::BatchId persisted_;
     port::Signal persisted_changed_;

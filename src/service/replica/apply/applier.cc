@@ -182,6 +182,17 @@ void Applier::apply_committed() {
     group_.core->step({group_.now(), raft::Applied{applied_.index}});
 }
 
+Result<void> Applier::adopt(const wire::Entry& entry) {
+    try {
+        CheckTrap trap;
+        apply_entry(entry);
+    } catch (const CheckFailed& failed) {
+        return fail(Errc::Corrupt,
+                    "entry " + to_string(entry.index) + " cannot be applied: " + failed.what());
+    }
+    return {};
+}
+
 void Applier::apply_entry(const wire::Entry& entry) {
     CHECK(entry.index == applied_.index.next(), "entries are applied one after another (rule 29)");
     applied_.index = unwritten_.through = entry.index;
@@ -255,6 +266,7 @@ bool Applier::still_to_come() const {
 
 // Such a one keeps the log, and of the state only how far it is (rule 46).
 bool Applier::is_witness() const {
+    if (!group_.core) return false;
     const raft::Member* self = group_.core->membership().find(group_.config.self);
     if (!self) self = applied_.membership.find(group_.config.self);  // one that leaves
     return self && self->witness;

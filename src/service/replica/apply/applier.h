@@ -43,6 +43,9 @@ public:
     // Between two calls of begin_turn() a bounded slice is applied.
     void begin_turn();
     void apply_committed();
+    // For a recovery, before the replica has a core: applies an entry that may never have been
+    // committed. Errors: Corrupt (the entry fails a CHECK).
+    Result<void> adopt(const wire::Entry& entry);
     // While the engine stalls the next tick is soon enough.
     bool wants_turn() const {
         return !to_apply_.empty() && !engine_stalled_ && !is_ahead_of_engine() &&

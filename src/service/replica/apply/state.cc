@@ -116,15 +116,19 @@ port::Task<Result<ReplicaId>> load_removed(port::Engine& engine, port::Shard& sh
 port::Task<Result<void>> erase_state(port::Engine& engine, port::Shard& shard, GroupId group,
                                      KeyspaceId keyspace, ReplicaId replica,
                                      const port::Scope& scope) {
-    const Error stops{Errc::Closed, "the state of a removed replica is not deleted yet"};
     port::EngineBatch batch;
     for (auto& span : content_spans(group, keyspace))
         batch.del_range(std::move(span.from), std::move(span.to));
     batch.del(applied_key(group));
     wire::Writer removed(9);
     removed.u8(kRemovedFormat).u64(replica.value);
-    const Bytes word = removed.take();
-    batch.put(removed_key(group), word);
+    batch.put(removed_key(group), removed.take());
+    co_return co_await write_durably(engine, shard, std::move(batch), scope);
+}
+
+port::Task<Result<void>> write_durably(port::Engine& engine, port::Shard& shard,
+                                       port::EngineBatch batch, const port::Scope& scope) {
+    const Error stops{Errc::Closed, "the node stops before the engine has stored the change"};
     auto written = engine.write(batch);
     while (!written && written.error().code == Errc::NoSpace) {
         if (scope.stop_requested()) co_return std::unexpected(stops);
@@ -140,7 +144,7 @@ port::Task<Result<void>> erase_state(port::Engine& engine, port::Shard& shard, G
         // An engine whose flush has failed says so to those who write, and perhaps nobody does.
         waited = {};
         port::EngineBatch probe;
-        probe.put(removed_key(group), word);
+        probe.put(batch.ops().back().key, batch.ops().back().value);
         if (auto probed = engine.write(probe); !probed && probed.error().code != Errc::NoSpace)
             co_return std::unexpected(probed.error());
         engine.request_flush();

@@ -55,6 +55,11 @@ port::Task<Result<void>> erase_state(port::Engine& engine, port::Shard& shard, G
                                      KeyspaceId keyspace, ReplicaId replica,
                                      const port::Scope& scope);
 
+// Writes a batch that ends with a put, and completes when the batch is durable. The waiting and the
+// errors are those of erase_state().
+port::Task<Result<void>> write_durably(port::Engine& engine, port::Shard& shard,
+                                       port::EngineBatch batch, const port::Scope& scope);
+
 // The first key behind `key`.
 Bytes key_behind(const Bytes& key);
 

@@ -14,11 +14,14 @@
 // to all that is submitted and ignores the rest. Threading: one shard.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <vector>
 
 #include "core/raft/core.h"
+#include "core/recovery/holdings.h"
+#include "core/recovery/record.h"
 #include "port/scope.h"
 #include "service/replica/apply/state.h"
 #include "service/replica/driver/parts.h"
@@ -88,6 +91,19 @@ public:
     static port::Task<Result<void>> erase(Parts parts, GroupId group, KeyspaceId keyspace,
                                           ReplicaId self, const port::Scope& scope);
 
+    // Makes the state of a replica that is not open into that of `seed`, unless it is already
+    // (refound.cc). Then open() it with what this returns. `synced` completes when the journal has
+    // made durable what is staged. Errors: Corrupt, and those of erase_state().
+    static port::Task<Result<journal::RecoveredGroup>> refound(Parts parts, KeyspaceId keyspace,
+                                                               recovery::Seed seed,
+                                                               journal::RecoveredGroup recovered,
+                                                               std::function<port::Task<>()> synced,
+                                                               const port::Scope& scope);
+    // Stops the replica, and returns its log for refound(). nullopt: the replica is stopped already
+    // or installs a snapshot, and nothing was done.
+    std::optional<journal::RecoveredGroup> stop_for_recovery();
+    recovery::Copy describe_copy() const;
+
     // A command for the leader. Refused at once when this is none; else it waits in the queue.
     void submit(Incoming request);
     // A leader gave this node a replica of a higher number, which it does only once no member is on
@@ -134,6 +150,8 @@ private:
     Replica(const Parts& parts, KeyspaceId keyspace, raft::Config config, Applied applied);
 
     Result<void> begin(journal::RecoveredGroup recovered);
+    port::Task<Result<void>> adopt_log(const std::vector<wire::Entry>& entries,
+                                       const port::Scope& scope);
     void drain();
     void note_role(const raft::RoleChange& change);
     void send(const raft::Message& message);

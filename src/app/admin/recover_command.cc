@@ -1,0 +1,236 @@
+// asterias recover: goes on with the nodes that are left after a majority was lost for good.
+#include <algorithm>
+#include <chrono>
+#include <cstdio>
+#include <iostream>
+#include <thread>
+#include <unistd.h>
+
+#include "app/admin/invocation.h"
+#include "app/admin/printer.h"
+#include "client/console/json_output.h"
+#include "service/cluster/services.h"
+
+namespace asterias::app {
+namespace {
+
+using admin::Recovery;
+
+constexpr Duration kRecoveryLook = milliseconds(200);
+
+// Words that are separated by commas or spaces.
+std::set<std::string> listed_words(const std::string& text) {
+    std::set<std::string> words;
+    for (size_t from = 0; from < text.size();) {
+        const size_t end = std::min(text.find_first_of(", ", from), text.size());
+        if (end > from) words.insert(text.substr(from, end - from));
+        from = end + 1;
+    }
+    return words;
+}
+
+Result<std::set<NodeId>> listed_nodes(const std::string& text) {
+    std::set<NodeId> nodes;
+    for (const std::string& word : listed_words(text)) {
+        const auto number = whole_number(word);
+        if (!number)
+            return fail(Errc::InvalidArgument,
+                        "--stopped takes numbers of nodes, such as 2,3, not '" + word + "'");
+        nodes.emplace(*number);
+    }
+    return nodes;
+}
+
+// ------------------------------------------------------------------------------- on the node
+
+AdminReply answer_recover(const AdminTarget& target, const Arguments& arguments) {
+    const auto stopped = listed_nodes(arguments.text("stopped"));
+    if (!stopped) co_return std::unexpected(stopped.error());
+    const node::RecoveryOrder order{.dry_run = arguments.op() != "apply",
+                                    .stopped = *stopped,
+                                    .empty = listed_words(arguments.text("empty"))};
+    co_return json_or_error(co_await target.cluster.recoverer().recover(order));
+}
+
+// ------------------------------------------------------------------------------- command line
+
+std::string with_commas(const std::vector<std::string>& words) {
+    std::string text;
+    for (const std::string& word : words)
+        text += (text.empty() ? "" : ",") + word;
+    return text;
+}
+
+std::string with_commas(const std::vector<uint64_t>& nodes) {
+    std::vector<std::string> words(nodes.size());
+    std::ranges::transform(nodes, words.begin(), [](uint64_t n) { return std::to_string(n); });
+    return with_commas(words);
+}
+
+std::string plan_text(const Recovery& plan) {
+    std::vector<std::vector<std::string>> table{{"keyspace", "copies left", "goes on", "loss"}};
+    for (const Recovery::Keyspace& k : plan.keyspaces) {
+        const std::string node = "node " + std::to_string(k.node.value_or(0));
+        table.push_back(
+            {k.keyspace,
+             k.copies ? std::to_string(k.surviving) + " of " + std::to_string(k.copies) : "0",
+             k.action == "keep"    ? "as it is"
+             : k.action == "empty" ? "empty"
+                                   : "from " + node,
+             k.loss.value_or("none")});
+    }
+    std::string text = "Nodes that answer: " + with_commas(plan.survivors) +
+                       ". Nodes that do not: " + with_commas(plan.lost) + ".\n" + table_text(table);
+    if (plan.finalizes_upgrade)
+        text += "This also finalizes the upgrade: the earlier version cannot be started again.\n";
+    return text;
+}
+
+class RecoverRun {
+public:
+    explicit RecoverRun(Invocation& call) : call_(call), caller_(call.caller) {}
+
+    // Returns the exit code.
+    int run() {
+        if (const auto nodes = listed_nodes(call_.arguments.text("stopped")); !nodes)
+            return caller_.fail(kUsage, nodes.error().context);
+        const bool dry_run = call_.arguments.flag("dry_run");
+        auto plan = ask(true);
+        if (!plan) return plan.error();
+        if (plan->outcome == "planned") {
+            if (!caller_.json) std::fputs(plan_text(*plan).c_str(), stdout);
+            std::fflush(stdout);
+            if (dry_run) return finish(*plan);
+            if (const auto refused = confirm(*plan)) return *refused;
+            plan = ask(false);
+            if (!plan) return plan.error();
+        }
+        if (plan->outcome == "under way" && !dry_run) {
+            if (const auto gave_up = wait()) return *gave_up;
+            plan->outcome = "done";
+        }
+        return finish(*plan);
+    }
+
+private:
+    std::expected<Recovery, int> ask(bool dry_run) {
+        call_.arguments.values["op"] = dry_run ? "" : "apply";
+        const auto body = call_.ask();
+        if (!body) return std::unexpected(body.error());
+        auto reply = admin::from_text<Recovery>(*body);
+        if (!reply.outcome.empty()) return reply;
+        return std::unexpected(caller_.fail(
+            kFailed, call_.address().describe() + " did not answer as a node of this version"));
+    }
+
+    // Returns the exit code if the recovery must not begin. The node checks --stopped.
+    std::optional<int> confirm(const Recovery& plan) {
+        const std::set<std::string> empty = listed_words(call_.arguments.text("empty"));
+        if (std::ranges::any_of(plan.without_copy, [&](auto& k) { return !empty.contains(k); }))
+            return caller_.fail(kRefused, "nothing was changed, because " + without_copy(plan));
+        if (call_.arguments.has("stopped")) return std::nullopt;
+        const std::string lost = with_commas(plan.lost);
+        if (caller_.json || ::isatty(STDIN_FILENO) != 1)
+            return caller_.fail(kUsage,
+                                "nothing was changed. Make sure that the nodes that do not answer "
+                                "are stopped, and confirm that with --stopped " +
+                                    lost);
+        std::fputs(
+            "The nodes that do not answer are removed for good. If they still run behind a broken "
+            "network,\nthey go on taking writes, which are lost. Make sure that they are "
+            "stopped.\nTo confirm, type their numbers: ",
+            stderr);
+        std::string typed;
+        std::getline(std::cin, typed);
+        if (listed_words(typed) != listed_words(lost))
+            return caller_.fail(kRefused, "nothing was changed, because that was not " + lost);
+        call_.arguments.values["stopped"] = lost;
+        return std::nullopt;
+    }
+
+    static std::string without_copy(const Recovery& plan) {
+        const std::string names = with_commas(plan.without_copy);
+        return "no copy of " + names + " survives. Start a node that has one. Or add --empty " +
+               names + " to go on without those keys, and then run asterias restore";
+    }
+
+    // Only asks: an order could begin a second recovery that the operator has not seen.
+    std::optional<int> wait() {
+        using Clock = std::chrono::steady_clock;
+        const auto deadline = Clock::now() + seconds(call_.arguments.number("timeout").value_or(0));
+        for (;; std::this_thread::sleep_for(kRecoveryLook)) {
+            const auto state = ask(true);
+            if (!state) {
+                caller_.tell("the recovery goes on by itself. Run the command again to follow it");
+                return state.error();
+            }
+            if (state->outcome == "planned")
+                return caller_.fail(kFailed,
+                                    "a keyspace still lacks its majority. Run asterias why, and "
+                                    "then this command again");
+            if (state->outcome != "under way") return std::nullopt;
+            if (Clock::now() > deadline)
+                return caller_.fail(kFailed, "not done within --timeout. Run asterias why");
+        }
+    }
+
+    int finish(const Recovery& plan) const {
+        if (caller_.json)
+            print_json(to_json(plan));
+        else
+            std::puts(last_words(plan).c_str());
+        return kDone;
+    }
+
+    static std::string last_words(const Recovery& plan) {
+        if (plan.outcome == "planned")
+            return "Nothing was changed." +
+                   (plan.without_copy.empty() ? "" : " Note that " + without_copy(plan) + ".");
+        if (plan.outcome == "under way") return "A recovery is under way.";
+        if (plan.outcome == "done")
+            return "The cluster is recovered, and serves. Add nodes on empty directories, so that "
+                   "the copies grow back: asterias serve --data DIR --join HOST";
+        return "Nothing to recover: every keyspace has a majority of its copies." +
+               std::string(plan.lost.empty() ? ""
+                                             : " If a node is gone for good, run asterias node "
+                                               "remove NUMBER.");
+    }
+
+    Invocation& call_;
+    const Caller& caller_;
+};
+
+int run_recover(Invocation& call) { return RecoverRun(call).run(); }
+
+}  // namespace
+
+AdminCommand recover_command() {
+    const Parameter dry_run{.name = "dry_run",
+                            .type = Parameter::Type::Flag,
+                            .help = "Only show what would be done, and what may be missing",
+                            .local = true};
+    return {
+        .name = "recover",
+        .help = "Go on with the nodes that are left after a majority was lost for good",
+        .footer = "Example: asterias recover --dry-run",
+        .patience = seconds(60),
+        .parameters = {{.name = "stopped",
+                        .help = "Confirm without a prompt that these nodes are stopped for good, "
+                                "such as 2,3"},
+                       {.name = "empty",
+                        .help = "Keyspaces that go on without their keys if no copy survives, "
+                                "separated by commas"}},
+        .operations = {
+            {.parameters = {dry_run,
+                            timeout_parameter(
+                                "600", "Seconds to wait; the recovery continues after that")},
+             .handler = answer_recover,
+             .run = run_recover},
+            {.name = "apply",
+             .help = "Carry out the plan that a GET shows",
+             .changes = true,
+             .http_only = true,
+             .handler = answer_recover}}};
+}
+
+}  // namespace asterias::app

@@ -1,0 +1,247 @@
+#include "core/recovery/plan.h"
+
+#include <algorithm>
+#include <tuple>
+
+#include "base/crc32c.h"
+#include "core/catalogue/nodes.h"
+
+namespace asterias::recovery {
+namespace {
+
+using catalogue::Catalogue;
+using catalogue::Member;
+
+uint64_t jump(uint64_t from, uint64_t least) { return (from / least + 2) * least; }
+
+auto log_end(const Copy& copy) { return std::pair(copy.last_term, copy.last); }
+
+bool has_data(const Copy& copy) {
+    return !copy.witness && !copy.stopped && !copy.membership.voters.empty();
+}
+
+// What the survivors have of one group.
+class Remains {
+public:
+    // `survivors` outlives this object.
+    Remains(GroupId group, const std::vector<Holdings>& survivors)
+        : group_(group), survivors_(survivors) {
+        for (const Holdings& holder : survivors)
+            if (const Copy* copy = holder.copy_of(group)) held_.push_back({holder.node, copy});
+    }
+
+    struct Held {
+        NodeId node;
+        const Copy* copy;
+    };
+    const std::vector<Held>& held() const { return held_; }
+
+    bool can_elect() const {
+        return std::ranges::any_of(held_, [this](const Held& h) { return can_lead(*h.copy); });
+    }
+    // The one with the best log among those that `fits`, or null. Of equals, the lowest node.
+    const Held* best(bool (*fits)(const Copy&)) const {
+        const auto rank = [](const Held& h) {
+            return std::tuple(log_end(*h.copy), !h.copy->damaged);
+        };
+        const Held* found = nullptr;
+        for (const Held& h : held_)
+            if (fits(*h.copy) && (!found || rank(h) > rank(*found))) found = &h;
+        return found;
+    }
+    size_t surviving(const std::vector<raft::Member>& voters) const {
+        return static_cast<size_t>(
+            std::ranges::count_if(voters, [this](const auto& voter) { return copy_of(voter); }));
+    }
+    // Whether every majority of these voters has a survivor in it.
+    bool meets_every_majority(const std::vector<raft::Member>& voters) const {
+        return voters.size() - surviving(voters) < voters.size() / 2 + 1;
+    }
+    ReplicaId highest_number() const {
+        ReplicaId highest;
+        for (const Holdings& holder : survivors_)
+            highest = std::max(highest, highest_on(holder));
+        for (const auto& [node, copy] : held_)
+            highest = std::max({highest, copy->replica, copy->membership.last_replica});
+        return highest;
+    }
+
+private:
+    ReplicaId highest_on(const Holdings& holder) const {
+        const auto it = holder.highest.find(group_);
+        return it == holder.highest.end() ? ReplicaId() : it->second;
+    }
+    const Copy* copy_of(const raft::Member& member) const {
+        for (const auto& [node, copy] : held_)
+            if (node == member.node && copy->replica == member.replica) return copy;
+        return nullptr;
+    }
+    // A stopped replica votes again after a restart. A node creates a replica that it never had
+    // when it is asked for its vote.
+    bool would_vote(const raft::Member& voter, const Copy& candidate) const {
+        if (const Copy* copy = copy_of(voter))
+            return copy->stopped || log_end(*copy) <= log_end(candidate);
+        const auto holder = std::ranges::find(survivors_, voter.node, &Holdings::node);
+        return holder != survivors_.end() && highest_on(*holder) < voter.replica &&
+               raft::life_of(voter.replica) == holder->life;
+    }
+    bool wins(const std::vector<raft::Member>& voters, const Copy& candidate) const {
+        const auto votes = std::ranges::count_if(
+            voters, [&](const raft::Member& voter) { return would_vote(voter, candidate); });
+        return static_cast<size_t>(votes) > voters.size() / 2;
+    }
+    // A witness serves nothing, so it needs a replica with data that its log reaches.
+    bool can_lead(const Copy& candidate) const {
+        const raft::Membership& m = candidate.membership;
+        if (!candidate.campaigns || !wins(m.voters, candidate)) return false;
+        if (m.joint() && !wins(m.outgoing, candidate)) return false;
+        return !candidate.witness || std::ranges::any_of(held_, [&](const Held& h) {
+            return !h.copy->witness && h.copy->last.next() >= candidate.first;
+        });
+    }
+
+    const GroupId group_;
+    const std::vector<Holdings>& survivors_;
+    std::vector<Held> held_;
+};
+
+// The seed of `system` applies its whole log, so a change in the end of that log counts.
+Catalogue newest_catalogue(const Catalogue& known, const std::vector<Holdings>& survivors) {
+    const Remains system(kSystemGroup, survivors);
+    const auto* seed = system.best(has_data);
+    if (system.can_elect() || !seed || seed->copy->catalogue.empty()) return known;
+    const auto logged = catalogue::decode_catalogue(seed->copy->catalogue);
+    const bool fits = logged && logged->generation > known.generation &&
+                      std::ranges::all_of(survivors, [&](const Holdings& holder) {
+                          return logged->find(holder.node) != nullptr;
+                      });
+    if (!fits) return known;
+    // A recovery that was logged and never committed is dropped.
+    return record_of(*logged) == record_of(known) ? *logged : known;
+}
+
+// The catalogue is on every node, and `default` has the keys of a keyspace that is not filled yet.
+bool holds_no_data(const catalogue::Keyspace* keyspace) {
+    using catalogue::State;
+    return !keyspace || keyspace->state == State::Founding || keyspace->state == State::Fencing ||
+           keyspace->state == State::Lifting;
+}
+
+Fate fate_of(const Catalogue& base, GroupId group, const Remains& remains, NodeId spare) {
+    const catalogue::Keyspace* keyspace = base.of(group);
+    Fate fate{.group = group, .name = keyspace ? keyspace->name : "system"};
+    const auto* longest = remains.best([](const Copy&) { return true; });
+    const raft::Membership members = longest ? longest->copy->membership : raft::Membership();
+    fate.voters = members.voters.size();
+    fate.surviving = remains.surviving(members.voters);
+    if (remains.can_elect()) return fate;
+    const auto* seed = remains.best(has_data);
+    if (!seed) {
+        fate.kind = Fate::Kind::Empty;
+        fate.node = spare;
+        fate.loses_nothing = keyspace && holds_no_data(keyspace);
+        return fate;
+    }
+    const Copy& copy = *seed->copy;
+    fate.kind = Fate::Kind::Recover;
+    fate.node = seed->node;
+    fate.written = copy.written;
+    fate.unconfirmed = copy.last.value - copy.commit.value;
+    fate.missing = std::max(longest->copy->last, copy.last).value - copy.last.value;
+    fate.loses_nothing =
+        log_end(copy) == log_end(*longest->copy) && !members.joint() &&
+        remains.meets_every_majority(members.voters) &&
+        std::ranges::none_of(remains.held(), [](const auto& h) { return h.copy->stopped; });
+    return fate;
+}
+
+Seed seed_for(const Fate& fate, const Remains& remains, const Seed* earlier, uint64_t life) {
+    Seed seed = earlier ? *earlier : Seed{};
+    seed.group = fate.group;
+    seed.node = fate.node;
+    seed.last_replica = std::max(seed.last_replica, remains.highest_number());
+    for (const auto& [node, copy] : remains.held()) {
+        seed.index = std::max(seed.index, copy->last);
+        seed.term = std::max({seed.term, copy->term, copy->last_term});
+        if (node == fate.node) seed.replica = copy->replica;
+    }
+    if (fate.kind == Fate::Kind::Empty) {
+        const uint64_t count = (seed.last_replica.value >> raft::kLifeBits) + 1;
+        seed.replica = seed.last_replica = ReplicaId(count << raft::kLifeBits | life);
+    }
+    seed.index = LogIndex(jump(seed.index.value, kIndexJump));
+    seed.term = Term(jump(seed.term.value, kTermJump));
+    return seed;
+}
+
+// The balancer has to be free to make the lost copies again.
+void remove_lost(const Plan& plan, Catalogue& next) {
+    std::erase_if(next.nodes,
+                  [&](const Member& m) { return std::ranges::binary_search(plan.lost, m.node); });
+    if (active_nodes(next) == 0)
+        for (Member& member : next.nodes)
+            member.state = catalogue::NodeState::Active;
+    const uint32_t active = active_nodes(next);
+    next.system_pinned = false;
+    next.system_copies = active >= catalogue::kSystemCopiesMax ? catalogue::kSystemCopiesMax
+                         : active >= catalogue::kUsualCopies   ? catalogue::kUsualCopies
+                                                               : 1;
+    for (size_t i = 0; i < next.keyspaces.size(); ++i) {
+        const Fate& fate = plan.fates[i + 1];
+        if (fate.kind != Fate::Kind::Keep || fate.surviving < fate.voters)
+            next.keyspaces[i].pinned = false;
+    }
+}
+
+Incarnation new_incarnation(const Record& record, const Catalogue& next) {
+    Incarnation drawn(crc32c(encode(record).view(), crc32c(encode(next).view())));
+    while (drawn <= kFirstIncarnation || std::ranges::count(record.incarnations, drawn) > 0)
+        drawn = Incarnation((drawn.value + 1) & UINT32_MAX);
+    return drawn;
+}
+
+}  // namespace
+
+bool Plan::is_needed() const {
+    return std::ranges::any_of(fates, [](const Fate& f) { return f.kind != Fate::Kind::Keep; });
+}
+
+Result<Plan> make_plan(const Catalogue& known, const std::vector<Holdings>& survivors) {
+    Plan plan{.lost = {}, .fates = {}, .next = newest_catalogue(known, survivors)};
+    Catalogue& next = plan.next;
+    for (const Member& member : next.nodes)
+        if (std::ranges::count(survivors, member.node, &Holdings::node) == 0)
+            plan.lost.push_back(member.node);
+    const Record before = record_of(next);
+    Record record{.incarnations = before.incarnations, .survivors = {}, .seeds = {}};
+    for (const Holdings& holder : survivors)
+        record.survivors.push_back({holder.node, holder.nonce});
+    std::vector<GroupId> groups{kSystemGroup};
+    for (const catalogue::Keyspace& keyspace : next.keyspaces)
+        groups.push_back(keyspace.group());
+    const Holdings& spare = survivors.front();
+    for (const GroupId group : groups) {
+        const Remains remains(group, survivors);
+        const Fate& fate = plan.fates.emplace_back(fate_of(next, group, remains, spare.node));
+        const Seed* earlier = before.seed_of(group);
+        if (fate.kind != Fate::Kind::Keep)
+            record.seeds.push_back(seed_for(fate, remains, earlier, spare.life));
+        else if (earlier)
+            record.seeds.push_back(*earlier);
+    }
+    if (!plan.is_needed()) return plan;
+    if (record.incarnations.size() >= kRecoveriesMax)
+        return fail(Errc::Conflict,
+                    "this cluster was recovered " + std::to_string(kRecoveriesMax) +
+                        " times (recoveries-max). Restore a backup into a new cluster");
+    remove_lost(plan, next);
+    next.level = std::max(next.level, kv::Level::Sections);
+    next.generation = jump(next.generation, kGenerationJump);
+    if (plan.fates.front().kind != Fate::Kind::Keep)
+        next.next = KeyspaceId(std::min(next.next.value + kKeyspaceJump, catalogue::kNumberMax));
+    record.incarnations.push_back(new_incarnation(record, next));
+    next.sections[catalogue::Section::Recovery] = encode(record);
+    return plan;
+}
+
+}  // namespace asterias::recovery

@@ -1,0 +1,54 @@
+// core/recovery/plan.h: how a cluster goes on with only the nodes that have reported.
+// 1. A group is lost if no surviving replica can win an election. So the other survivors of a lost
+//    group never have a leader but its seed.
+// 2. The seed is the replica with data whose log Raft would prefer.
+// 3. Indexes, terms, the generation and the numbers of keyspaces jump over everything that the lost
+//    nodes can have used.
+// 4. The plan is a function of its arguments. Equal plans have the same incarnation, so two
+//    operators who order the same recovery at once make one.
+// Threading: a pure function.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "core/recovery/holdings.h"
+#include "core/recovery/record.h"
+
+namespace asterias::recovery {
+
+// Each jump is at least so long. They are decimal, so that people recognise them in a status.
+inline constexpr uint64_t kIndexJump = 50'000'000'000, kTermJump = 500'000;
+inline constexpr uint64_t kGenerationJump = 500'000'000, kKeyspaceJump = 500;
+
+struct Fate {
+    enum class Kind : uint8_t {
+        Keep,     // the survivors can elect a leader
+        Recover,  // the replica on `node` continues the group
+        Empty,    // no survivor has its data, and it begins empty on `node`
+    };
+    GroupId group{};
+    std::string name{};
+    Kind kind = Kind::Keep;
+    NodeId node{};
+    size_t voters = 0, surviving = 0;  // as the best log has them, or 0 if no survivor knows
+    // The rest is about lost groups.
+    bool loses_nothing = false;  // every acknowledged write is in the group afterwards
+    HybridTime written{};        // the last write of the seed
+    uint64_t unconfirmed = 0;    // entries of the seed that it does not know to be committed
+    uint64_t missing = 0;        // entries that a witness or a stopped replica has beyond the seed
+};
+
+struct Plan {
+    std::vector<NodeId> lost;  // ascending
+    std::vector<Fate> fates;   // `system` first
+    catalogue::Catalogue next;
+    // False: every group has its majority, and `next` must not be used.
+    bool is_needed() const;
+};
+
+// Requires: `survivors` is not empty, ascends by node, and has only nodes of `known`.
+// Errors: Conflict (kRecoveriesMax).
+Result<Plan> make_plan(const catalogue::Catalogue& known, const std::vector<Holdings>& survivors);
+
+}  // namespace asterias::recovery

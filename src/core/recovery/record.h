@@ -1,0 +1,62 @@
+// core/recovery/record.h: the section of the catalogue that records the recoveries of a cluster
+// (docs/internals/formats/catalogue.md).
+// 1. Each recovery gives the cluster a new incarnation. Nodes exchange frames only within one.
+// 2. A node enters a new incarnation only if that recovery names its directory as a survivor.
+// Threading: values.
+#pragma once
+
+#include <vector>
+
+#include "core/catalogue/catalogue.h"
+
+namespace asterias::recovery {
+
+inline constexpr Incarnation kFirstIncarnation{1};
+inline constexpr size_t kRecoveriesMax = 255;  // recoveries-max
+
+// The replica that continues a group as its only voter. It applies its whole log, and then goes on
+// behind `index`, which is far above every entry that the lost replicas can have.
+struct Seed {
+    GroupId group;
+    NodeId node;
+    ReplicaId replica;       // a new number if the group begins empty
+    ReplicaId last_replica;  // every other replica up to this number is removed
+    LogIndex index;
+    Term term;
+    bool operator==(const Seed&) const = default;
+};
+
+struct Survivor {
+    NodeId node;
+    uint64_t nonce = 0;  // of its directory
+    bool operator==(const Survivor&) const = default;
+};
+
+struct Record {
+    std::vector<Incarnation> incarnations;  // one for each recovery, the oldest first
+    std::vector<Survivor> survivors;        // of the last recovery
+    std::vector<Seed> seeds;                // the last one of each group, ascending by group
+    bool operator==(const Record&) const = default;
+
+    Incarnation incarnation() const;
+    // Whether this cluster had that incarnation before its present one.
+    bool has_left(Incarnation earlier) const;
+    bool has_survivor(NodeId node) const;
+    const Seed* seed_of(GroupId group) const;
+};
+
+Bytes encode(const Record& record);
+// Empty bytes are a cluster that was never recovered. Errors: Corrupt, Unsupported.
+Result<Record> decode_record(const Bytes& bytes);
+// An invalid section counts as an empty one. judge() keeps such a catalogue out of a node.
+Record record_of(const catalogue::Catalogue& catalogue);
+
+enum class Verdict : uint8_t {
+    Adopt,    // the same incarnation, or a later one in which the node takes part
+    LeftOut,  // the cluster was recovered without this directory
+    Ignore,   // an earlier incarnation, or one that another recovery made of an earlier one
+};
+// What the node `self`, which knows `own`, does with a catalogue of a higher generation.
+Verdict judge(const catalogue::Catalogue& own, const catalogue::Catalogue& offered, Survivor self);
+
+}  // namespace asterias::recovery

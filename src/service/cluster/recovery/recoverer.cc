@@ -1,0 +1,213 @@
+#include "service/cluster/recovery/recoverer.h"
+
+#include <algorithm>
+
+#include "service/cluster/calls.h"
+#include "service/cluster/home_shard.h"
+#include "service/cluster/keyspaces/gossip.h"
+#include "service/cluster/recovery/words.h"
+#include "service/node/identity/store.h"
+
+namespace asterias::node {
+namespace {
+
+using catalogue::Catalogue;
+using recovery::Holdings;
+
+constexpr Duration kHoldingsAnswerTime = seconds(2);
+constexpr Duration kCensusTime = seconds(12);  // longer than a dead connection lasts
+constexpr Duration kCensusPause = milliseconds(100);
+
+port::Task<Holdings> add_holdings(Holdings holdings, NodeShard& shard) {
+    shard.replicas().report(holdings);
+    for (const auto& [node, contact] : shard.peers().contacts()) {
+        if (!contact.connected && !shard.peers().is_relayed(node)) continue;
+        if (std::ranges::count(holdings.connected, node) == 0) holdings.connected.push_back(node);
+        shard.peers().probe(node);
+    }
+    co_return holdings;
+}
+
+// Why no plan can be made of these answers yet, or nothing.
+std::string unrest_of(const Catalogue& known, const std::vector<Holdings>& survivors) {
+    for (const Holdings& holder : survivors) {
+        const std::string name = "node " + to_string(holder.node);
+        for (const NodeId node : holder.connected)
+            if (known.find(node) && std::ranges::count(survivors, node, &Holdings::node) == 0)
+                return "node " + to_string(node) + " does not answer, but " + name +
+                       " is still connected to it. Stop that node, or repair the network";
+        if (holder.generation != known.generation)
+            return name + " has another list of nodes and keyspaces. Run the command again";
+        if (holder.busy)
+            return name +
+                   " is still creating, deleting or recovering a copy. Run the command again";
+    }
+    return {};
+}
+
+// Whether a group that a recovery has founded still lacks a leader.
+bool is_under_way(const Catalogue& known, const std::vector<Holdings>& survivors) {
+    return std::ranges::any_of(recovery::record_of(known).seeds, [&](const recovery::Seed& seed) {
+        if (seed.group != kSystemGroup && !known.of(seed.group)) return false;
+        return std::ranges::none_of(survivors, [&seed](const Holdings& holder) {
+            const recovery::Copy* copy = holder.copy_of(seed.group);
+            return copy && copy->leads;
+        });
+    });
+}
+
+// A node that an earlier run has removed may be named again.
+Result<void> check_names(const RecoveryOrder& order, const Catalogue& known,
+                         const recovery::Plan& plan) {
+    for (const NodeId node : order.stopped) {
+        if (known.has_removed(node) || std::ranges::binary_search(plan.lost, node)) continue;
+        TRY(member_named(known, node));
+        return fail(Errc::Conflict, "node " + to_string(node) +
+                                        " is not stopped: it answers. Nothing was changed. Run "
+                                        "asterias recover --dry-run to see which nodes are lost");
+    }
+    for (const std::string& name : order.empty)
+        if (std::ranges::count(plan.fates, name, &recovery::Fate::name) == 0)
+            return fail(Errc::NotFound, "there is no keyspace " + name);
+    return {};
+}
+
+Result<void> check_consent(const RecoveryOrder& order, const admin::Recovery& plan) {
+    for (const uint64_t node : plan.lost)
+        if (!order.stopped.contains(NodeId(node)))
+            return fail(
+                Errc::Conflict,
+                "node " + std::to_string(node) +
+                    " does not answer, and is not named in --stopped. Nothing was "
+                    "changed. Start that node, or make sure that it is stopped and name it");
+    std::string names;
+    for (const std::string& name : plan.without_copy)
+        names += (names.empty() ? "" : ",") + name;
+    for (const std::string& name : plan.without_copy)
+        if (!order.empty.contains(name))
+            return fail(Errc::Conflict,
+                        "no copy of keyspace " + name +
+                            " survives. Nothing was changed. Start a node that has one, or add "
+                            "--empty " +
+                            names + " to go on without its keys, and then restore a backup");
+    return {};
+}
+
+}  // namespace
+
+port::Task<Result<Bytes>> Recoverer::answer() {
+    const Identity& identity = access_.identity();
+    Holdings holdings{identity.founding.cluster, identity.node, identity.nonce,
+                      life_of(identity.incarnation), access_.catalogue()->generation};
+    if (access_.options().knows < kv::Level::Sections)
+        co_return fail(Errc::Unsupported, "this version cannot recover a cluster");
+    // Group i lives on shard i.
+    for (size_t i = 0; i < access_.shards().size() && !access_.closing(); ++i) {
+        ShardWork<Holdings> work = std::bind_front(add_holdings, std::move(holdings));
+        holdings = co_await on_home_shard(access_.first(), GroupId(i), std::move(work));
+    }
+    if (access_.closing()) co_return fail(Errc::Unavailable, "the node is stopping");
+    co_return encode(holdings);
+}
+
+port::Task<Result<Recoverer::Census>> Recoverer::ask_all() {
+    Census census{access_.catalogue(), {}};
+    const auto& members = census.catalogue->nodes;
+    const auto answers = co_await access_.call_all(members, kHoldings, {}, kHoldingsAnswerTime);
+    for (size_t i = 0; i < members.size(); ++i) {
+        const NodeId node = members[i].node;
+        auto said = answers[i] ? recovery::decode_holdings(*answers[i])
+                               : std::unexpected(answers[i].error());
+        if (!said && node == access_.self()) co_return std::unexpected(said.error());
+        if (!said && said.error().code == Errc::Unsupported)
+            co_return fail(Errc::Conflict, "node " + to_string(node) +
+                                               " runs another version of asterias. Start this "
+                                               "version on every node that is left");
+        if (said && said->node == node && said->cluster == access_.identity().founding.cluster)
+            census.survivors.push_back(std::move(*said));
+    }
+    if (std::ranges::count(census.survivors, access_.self(), &Holdings::node) == 0)
+        co_return fail(Errc::Conflict, was_removed(access_.self()));
+    co_return census;
+}
+
+// The caller awaits the task, so `census` outlives it.
+port::Task<> Recoverer::share_catalogue(const Census& census) {
+    for (const Holdings& holder : census.survivors) {
+        const catalogue::Member* member = census.catalogue->find(holder.node);
+        if (!member || holder.node == access_.self() ||
+            holder.generation == census.catalogue->generation)
+            continue;
+        const port::Address address = access_.first().peers().locate(*member);
+        auto newer = co_await exchange_catalogue(access_.shard(), access_.identity().founding,
+                                                 census.catalogue, address);
+        if (newer && !access_.closing()) access_.first().catalogue().offer(std::move(*newer));
+    }
+}
+
+port::Task<Result<Recoverer::Census>> Recoverer::take_census() {
+    const Instant deadline = access_.now() + kCensusTime;
+    while (!access_.closing()) {
+        auto census = co_await ask_all();
+        if (!census) co_return census;
+        const std::string unrest = unrest_of(*census->catalogue, census->survivors);
+        if (unrest.empty()) co_return census;
+        if (access_.now() >= deadline) co_return fail(Errc::Unavailable, unrest);
+        co_await share_catalogue(*census);
+        co_await access_.pause(kCensusPause);
+    }
+    co_return fail(Errc::Unavailable, "this node is stopping");
+}
+
+// The caller awaits the task, so the arguments outlive it.
+port::Task<Result<void>> Recoverer::commit(const Census& census, const recovery::Plan& plan) {
+    const uint64_t generation = census.catalogue->generation;
+    const Error overtaken{Errc::Unavailable,
+                          "the nodes or keyspaces changed meanwhile. Run the command again"};
+    if (plan.fates.front().kind == recovery::Fate::Kind::Keep) {
+        const auto stored =
+            co_await access_.change_catalogue([&](const Catalogue& now) -> Result<Catalogue> {
+                if (now.generation != generation) return std::unexpected(overtaken);
+                return plan.next;
+            });
+        if (!stored) co_return std::unexpected(stored.error());
+    } else {
+        if (access_.closing() || access_.catalogue()->generation != generation)
+            co_return std::unexpected(overtaken);
+        access_.first().catalogue().offer(plan.next);
+        co_await access_.pause(ClusterAccess::kAsk, generation);
+    }
+    const Census behind{access_.catalogue(), census.survivors};
+    co_await share_catalogue(behind);
+    co_return Result<void>{};
+}
+
+port::Task<Result<admin::Recovery>> Recoverer::recover(RecoveryOrder order) {
+    const auto census = co_await take_census();
+    if (!census) co_return std::unexpected(census.error());
+    const Catalogue& known = *census->catalogue;
+    const auto plan = recovery::make_plan(known, census->survivors);
+    if (!plan) co_return std::unexpected(plan.error());
+    if (auto named = check_names(order, known, *plan); !named)
+        co_return std::unexpected(named.error());
+    admin::Recovery reply = describe_plan(*plan, known, access_.shard().clock().wall());
+    if (!plan->is_needed()) {
+        const bool repeated =
+            !order.stopped.empty() && !recovery::record_of(known).incarnations.empty() &&
+            std::ranges::all_of(order.stopped, [&](NodeId n) { return known.has_removed(n); });
+        reply.outcome = is_under_way(known, census->survivors) ? "under way"
+                        : repeated                             ? "done"
+                                                               : "not needed";
+        co_return reply;
+    }
+    reply.outcome = order.dry_run ? "planned" : "under way";
+    if (order.dry_run) co_return reply;
+    if (auto agreed = check_consent(order, reply); !agreed)
+        co_return std::unexpected(agreed.error());
+    log_.warn("recovering the cluster by order of an operator: " + to_json(reply).text());
+    if (auto committed = co_await commit(*census, *plan); !committed)
+        co_return std::unexpected(committed.error());
+    co_return reply;
+}
+
+}  // namespace asterias::node

@@ -1,0 +1,72 @@
+#include "service/cluster/recovery/words.h"
+
+#include <algorithm>
+
+#include "service/cluster/health/findings.h"
+
+namespace asterias::node {
+namespace {
+
+using recovery::Fate;
+
+constexpr int kLogicalTimeBits = 12;  // of a HybridTime
+
+WallTime wall_time_of(HybridTime time) {
+    return WallTime{static_cast<int64_t>(time.value >> kLogicalTimeBits)};
+}
+
+std::string entries_text(uint64_t count) {
+    return std::to_string(count) + (count == 1 ? " log entry" : " log entries");
+}
+
+std::string loss_of(const Fate& fate, WallTime now) {
+    if (fate.loses_nothing) return "no acknowledged write is missing";
+    if (fate.group == kSystemGroup)
+        return "changes of keyspaces, nodes, users and settings that reached no survivor are lost";
+    if (fate.kind == Fate::Kind::Empty) return "all keys are lost, because no copy survives";
+    std::string text =
+        fate.written ? "writes after " + since(wall_time_of(fate.written), now) + ", may be missing"
+                     : "this copy has no write, so all writes may be missing";
+    if (fate.missing) text += "; at least " + entries_text(fate.missing) + " will be lost";
+    return text;
+}
+
+admin::Recovery::Keyspace describe_fate(const Fate& fate, WallTime now) {
+    admin::Recovery::Keyspace told{.keyspace = fate.name,
+                                   .action = "keep",
+                                   .copies = fate.voters,
+                                   .surviving = fate.surviving};
+    if (fate.kind == Fate::Kind::Keep) return told;
+    // The catalogue is on every node, so `system` is never empty.
+    told.action =
+        fate.kind == Fate::Kind::Empty && fate.group != kSystemGroup ? "empty" : "recover";
+    told.node = fate.node.value;
+    told.may_lose_writes = !fate.loses_nothing;
+    if (fate.written)
+        told.last_write_ms = static_cast<uint64_t>(wall_time_of(fate.written).micros / 1000);
+    told.unconfirmed_entries = fate.unconfirmed;
+    told.missing_entries = fate.missing;
+    told.loss = loss_of(fate, now);
+    return told;
+}
+
+}  // namespace
+
+admin::Recovery describe_plan(const recovery::Plan& plan, const catalogue::Catalogue& known,
+                              WallTime now) {
+    admin::Recovery told;
+    for (const catalogue::Member& member : known.nodes)
+        if (!std::ranges::binary_search(plan.lost, member.node))
+            told.survivors.push_back(member.node.value);
+    for (const NodeId node : plan.lost)
+        told.lost.push_back(node.value);
+    told.finalizes_upgrade = plan.next.level > known.level;
+    for (const Fate& fate : plan.fates) {
+        const auto& keyspace = told.keyspaces.emplace_back(describe_fate(fate, now));
+        if (keyspace.action == "empty" && !fate.loses_nothing)
+            told.without_copy.push_back(fate.name);
+    }
+    return told;
+}
+
+}  // namespace asterias::node

@@ -1,0 +1,87 @@
+"""Nodes find each other after their addresses have changed, and resolve names anew."""
+import json
+import os
+import shutil
+import subprocess
+
+from _cluster import ROOT, Cluster, free_ports, kill_together, run
+from _tap import poll
+
+
+def listed(node):
+    done = run("node", "list", "--json", "--node", "%s:%d" % node.http)
+    return sorted(one["peer"] for one in json.loads(done.stdout)["nodes"]) if done.stdout else None
+
+
+def restart_and_expect_all(cluster):
+    for node in cluster.nodes:
+        node.start()
+    cluster.wait_ready()
+    wanted = sorted("%s:%d" % node.peer for node in cluster.nodes)
+    for node in cluster.nodes:
+        poll(lambda: listed(node) == wanted, 30, f"{node} lists the new addresses")
+        with node.resp_client() as client:
+            assert client.call("GET", "k") == b"v"
+
+
+def set_host(node, host):
+    node.host = host
+    node.resp, node.http, node.peer = ((host, at[1]) for at in (node.resp, node.http, node.peer))
+
+
+def test_all_addresses_change_and_then_the_nodes_swap_them(cluster):
+    first, second, third = cluster.nodes
+    with first.resp_client() as client:
+        client.call("SET", "k", "v")
+    kill_together(cluster.nodes)
+    for node, port in zip(cluster.nodes, free_ports(3)):
+        node.peer = (node.host, port)
+    # The first address of the list is an address of the node itself.
+    third.join = None
+    third.options = [*third.options, "--join", "%s:%d,%s:%d" % (*third.peer, *first.peer)]
+    restart_and_expect_all(cluster)
+
+    kill_together(cluster.nodes)
+    first.peer, second.peer, third.peer = second.peer, third.peer, first.peer
+    second.join = None
+    third.options = first.options
+    restart_and_expect_all(cluster)
+
+
+def test_a_name_is_resolved_anew_and_a_silent_name_server_stalls_nothing(tmp_path):
+    library = tmp_path / "names.so"
+    compiler = next(name for name in ("clang-19", "clang", "gcc") if shutil.which(name))
+    source = ROOT / "tests/names.c"
+    subprocess.run([compiler, "-shared", "-fPIC", "-o", library, source, "-ldl"], check=True)
+    cluster = Cluster()
+    names = [tmp_path / f"pod-{node.index}.test" for node in cluster.nodes]
+    for node, name in zip(cluster.nodes, names):
+        name.write_text(node.host)
+        node.prefix = ["env", f"LD_PRELOAD={library}", f"NAMES={tmp_path}"]
+        node.options = [*node.options, "--advertise", name.name]
+    with cluster:
+        first, second, third = cluster.nodes
+        assert listed(first)[2] == f"pod-2.test:{third.peer[1]}"
+
+        names[2].unlink()
+        os.mkfifo(names[2])
+        third.kill()
+        # A new keyspace is written to the disk of each node.
+        made = run("keyspace", "create", "cart", "--copies", 1, "--node", "%s:%d" % first.http)
+        assert made.returncode == 0, made.stderr
+
+        set_host(third, "127.0.0.3")
+        hanging = os.open(names[2], os.O_RDWR)
+        names[2].unlink()
+        names[2].write_text(third.host)
+        os.close(hanging)
+        third.start()
+        cluster.wait_ready()
+        second.kill()
+        cluster.expect_serving(30)
+
+
+def test_advertise_takes_one_machine(tmp_path):
+    for wrong in ("0.0.0.0", "pod-0:7400", "a b"):
+        done = run("serve", "--data", tmp_path, "--advertise", wrong)
+        assert done.returncode == 2 and "is not the name or address of one machine" in done.stderr
