@@ -22,7 +22,9 @@ OWN_CONNECTION = set(
     client|getredir""".split()
 )
 # Their replies depend on the time, on chance, or on the commands before them.
-VARYING = re.compile(r"rand|spop|time|ttl|^info|^latency|^slowlog|^memory\|[sd]|client\|list")
+VARYING = re.compile(
+    r"rand|spop|time|ttl|genpass|^info|^latency|^slowlog|^memory\|[sd]|client\|list"
+)
 FILLED = {
     "hash": ["hset", "k", "1", "2"],
     "list": ["rpush", "k", "1", "2"],
@@ -101,6 +103,7 @@ def every_row(cluster):
             succeeded += answer.status == 200
             if "subcommands" not in row:
                 jsonschema.validate(words, described[name])
+    api.call("ACL", "DELUSER", "1")  # it has closed the routes for operators
     expect(succeeded > 0.7 * len(rows), f"only {succeeded} of {len(rows)} commands ran")
 
 

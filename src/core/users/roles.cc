@@ -14,16 +14,18 @@ Selector on_all_names(Access access, std::vector<std::string> commands) {
     return selector;
 }
 
+// CONFIG GET shows no secret, and imports, backups and many client libraries need it.
 std::optional<Selector> built_in(std::string_view name) {
     if (name == "admin") return on_all_names(kReadWrite, {"+@all"});
     // All users share the functions, so a writer of some keys could change what others run.
     if (name == "writer")
-        return on_all_names(kReadWrite, {"+@all", "-@admin", "-flushall", "-flushdb",
+        return on_all_names(kReadWrite, {"+@all", "-@admin", "+config|get", "-flushall", "-flushdb",
                                          "-function|delete", "-function|flush", "-function|load",
                                          "-function|restore", "-script|flush"});
     if (name == "reader")
-        return on_all_names(kRead, {"+@all", "-@admin", "-@write", "-eval", "-evalsha", "-fcall",
-                                    "-publish", "-spublish", "-script|flush"});
+        return on_all_names(
+            kRead, {"+@all", "-@admin", "+config|get", "-@write", "-eval", "-evalsha", "-fcall",
+                    "-publish", "-spublish", "-script|flush"});
     if (name == "observer")
         return Selector{{"+@connection", "-@admin", "+info", "+acl|whoami", "+asterias.view"}};
     return std::nullopt;

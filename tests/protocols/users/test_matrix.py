@@ -21,6 +21,7 @@ ADMIN = {"root"}
 COMMANDS = [
     (EVERYBODY, "auth hello quit reset"),
     (USERS, """
+        config|get
         acl|cat acl|genpass acl|help acl|whoami client|caching client|getname client|getredir
         client|help client|id client|info client|reply client|setinfo client|setname
         client|tracking client|trackinginfo command command|count command|docs command|getkeys
@@ -61,7 +62,7 @@ COMMANDS = [
     (ADMIN, """
         acl|deluser acl|dryrun acl|getuser acl|list acl|load acl|log acl|save acl|setuser
         acl|users asterias.restore client|kill client|list client|no-evict client|pause
-        client|unblock client|unpause config|get config|resetstat config|set debug flushall
+        client|unblock client|unpause config|resetstat config|set debug flushall
         flushdb function|delete function|flush function|load function|restore latency|doctor
         latency|graph latency|histogram latency|history latency|latest latency|reset monitor
         pfdebug script|flush slowlog|get slowlog|len slowlog|reset"""),
