@@ -152,11 +152,10 @@ private:
         bool banned = false;    // stays down for good
         // It was harmed in a way that may end it: whatever refuses there, by name, is right.
         bool doomed = false;
-        bool fated = false;                 // a fault may yet do so
-        bool lying = false;                 // its disk was asked to lie about one write
-        bool damaged_blocks = false;        // of its engine
-        std::map<GroupId, size_t> spoiled;  // how often a record was written behind the log
-        uint64_t slow = 1;                  // its disk is so much slower
+        bool fated = false;           // a fault may yet do so
+        bool lying = false;           // its disk was asked to lie about one write
+        bool damaged_blocks = false;  // of its engine
+        uint64_t slow = 1;            // its disk is so much slower
         bool no_files = false;
         std::optional<uint64_t> disk_room, engine_room;  // bytes; full then
         Harm next = Harm::None;                          // to its directory when it is down
@@ -225,6 +224,8 @@ private:
     bool may_harm_ = true;
     std::function<void()> after_look_;
     uint64_t partitions_ = 0;
+    // By machine and group: how often a record was written behind the log.
+    std::map<std::pair<uint32_t, GroupId>, size_t> spoiled_;
     uint64_t comparisons_ = 0;
     Duration next_comparison_{};
     uint64_t generation_ = 0;  // of heal(): events of before are void

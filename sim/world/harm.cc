@@ -77,7 +77,7 @@ void Cluster::spoil(uint32_t i) {
     const auto replicas = p->replicas();
     if (replicas.empty()) return;
     const ReplicaView& replica = replicas[prng_.below(replicas.size())];
-    size_t& times = troubles_[i].spoiled[replica.group];
+    size_t& times = spoiled_[{i, replica.group}];
     if (times >= kSpoilsMax || !replica.membership.votes(replica.self) || !p->spoil(replica.group))
         return;
     ++times;

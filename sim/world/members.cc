@@ -79,7 +79,7 @@ void Cluster::look_at_members(uint32_t i, const ReplicaView& r) {
             if (!r.membership.find(m.replica)) g.removed.emplace(m.replica, r.term);
     for (uint32_t at = 0; sizes_.repairs && at < machines_.size(); ++at)
         if (g.committed.on(node_ids_[at]) && !r.membership.on(node_ids_[at]) &&
-            !troubles_[at].spoiled.contains(r.group))
+            !spoiled_.contains({at, r.group}))
             breach(group + ": the sound copy on " + machines_[at]->name + " was removed");
     if (!g.committed.voters.empty())
         say(group + ": members" + names(r.membership.voters, name) +

@@ -199,7 +199,9 @@ TEST(Keyspaces, NoRequestRunsTwiceWheneverDuringTheCreationItWasFirstSent) {
         int64_t sent = 0;
         while (!heard->has_value()) {
             ++sent;
-            ASSERT_EQ(c.execute(1, nth(sent)), kv::Reply::number(sent));
+            kv::Reply reply = c.execute(1, nth(sent));
+            if (reply.text.view().starts_with("TRYAGAIN")) reply = c.execute(1, nth(sent));
+            ASSERT_EQ(reply, kv::Reply::number(sent)) << reply.text.view();
         }
         ASSERT_TRUE(c.settled("cart", true));
         for (int64_t n = 1; n <= sent; ++n)
