@@ -11,6 +11,7 @@ from _cluster import run
 from _damage import flip, is_table, records, table_places
 from _released import FOLDER, Released
 from _resp import Error, encode
+from _secure import SecureCluster
 from _tap import poll
 
 DONE, CHECK_FAILED, REFUSED = 0, 4, 5
@@ -384,3 +385,15 @@ def test_the_copies_that_the_first_release_wrote_are_equal_once_the_upgrade_is_f
         poll(lambda: asterias(node, "upgrade", "finalize").returncode == DONE, 30, "finalized")
         code, found = verify(node, "--report-only")
         assert (code, found["default"]["sound"]) == (DONE, [1, 2, 3])
+
+
+def test_a_node_of_a_closed_cluster_renews_its_directory_without_a_token():
+    with SecureCluster() as cluster:
+        victim = cluster.nodes[2]
+        cluster.operator.does("verify")
+        damage_journal(victim)
+        victim.start()
+        poll(pathlib.Path(victim.data, "set-aside-1").exists, 60, "the files aside")
+        cluster.wait_ready()
+        cluster.wait_well()
+        assert cluster.operator.asks("verify")["keyspaces"][1]["sound"] == [1, 2, 3]

@@ -31,7 +31,7 @@ public:
 
     // Errors: NotFound (the keyspace was dropped), Unavailable (try again later), Cancelled, Closed.
     port::Task<Result<Comparison>> compare(GroupId group, ComparePlan plan);
-    // Waits until `bytes` that were read since `began` keep to the pace. False: the pace has ended.
+    // Waits until `bytes`, read since `began`, keep to the pace. False: the pace has ended.
     port::Task<bool> keep_pace(ComparePace pace, Instant began, uint64_t bytes);
     // Has the node write the slices in which its copy differed into files.
     port::Task<Result<void>> keep_differing(GroupId group, ComparedCopy copy);
