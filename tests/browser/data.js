@@ -19,6 +19,10 @@ import {
 const content = card("Content of the key");
 const MARKUP = `<script>alert(1)</script><img src=x onerror=alert(1)>"'&amp;`;
 
+async function noMarkup() {
+  assert.equal(await page.locator("body script, [onerror]").count(), 0);
+}
+
 async function search(text) {
   await fill({ "Text or pattern": text }, page);
   await press("Search");
@@ -142,8 +146,6 @@ await claim("text stays text: markup, other scripts, CRLF, binary and 1 MB", asy
   for (const [key, value] of values) await redis("SET", key, wire(value));
   await redis("HSET", wire([60, 255]), MARKUP, MARKUP);
   await page.goto(`${places.dev}#data`);
-  const noMarkup = async () =>
-    assert.equal(await page.locator("body script, [onerror]").count(), 0);
   for (const [key, value, shown] of values) {
     await open(key);
     await see(shown, content);
