@@ -36,6 +36,10 @@ def test_all_addresses_change_and_then_the_nodes_swap_them(cluster):
     kill_together(cluster.nodes)
     for node, port in zip(cluster.nodes, free_ports(3)):
         node.peer = (node.host, port)
+    # Without a sign that addresses have changed, the directory could be a copy.
+    refused = run(*first.command()[1:])
+    assert refused.returncode == 5 and "--join %s:%d" % first.peer in refused.stderr
+    first.join = second
     # The first address of the list is an address of the node itself.
     third.join = None
     third.options = [*third.options, "--join", "%s:%d,%s:%d" % (*third.peer, *first.peer)]
@@ -43,7 +47,7 @@ def test_all_addresses_change_and_then_the_nodes_swap_them(cluster):
 
     kill_together(cluster.nodes)
     first.peer, second.peer, third.peer = second.peer, third.peer, first.peer
-    second.join = None
+    first.join = second.join = None
     third.options = first.options
     restart_and_expect_all(cluster)
 

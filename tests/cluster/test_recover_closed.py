@@ -20,7 +20,7 @@ def test_users_and_keys_outlive_new_addresses_and_a_recovery():
 
         kill_together(cluster.nodes)
         for node, port in zip(cluster.nodes, free_ports(3)):
-            node.peer = (node.host, port)
+            node.peer, node.join = (node.host, port), survivor
         for node in cluster.nodes:
             node.start()
         cluster.wait_ready()

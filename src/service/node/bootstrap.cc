@@ -11,6 +11,8 @@
 namespace asterias::node {
 namespace {
 
+// Has the address of the last move, because the sign of it may vanish before the entry is updated.
+constexpr const char* kMovedFile = "moved";
 constexpr Duration kJoinInterval = milliseconds(100);
 constexpr Duration kJoinTimeout = seconds(2);
 constexpr Duration kJoinTimeoutMax = seconds(15);  // a leader is looked for, or all are asked
@@ -43,6 +45,16 @@ Result<void> check_joiner(uint64_t knows, kv::Level level) {
     return fail(Errc::Conflict,
                 "this node runs an earlier version of asterias, which cannot read what the "
                 "cluster stores. Start it with the version that the cluster runs.");
+}
+
+// A copy of a directory that is started elsewhere with the settings of the original must not pass
+// for a node that has moved. So a move needs a sign that addresses have changed: --join names one
+// that the cluster does not list, or the node has the listed address of another one.
+bool shows_new_addresses(const catalogue::Catalogue& known, const Options& options) {
+    const auto is_listed = [&known](const port::Address& address) {
+        return std::ranges::count(known.nodes, address_of(address), &catalogue::Member::peer) > 0;
+    };
+    return is_listed(options.peer_address) || !std::ranges::all_of(options.joins(), is_listed);
 }
 
 // Could the other members reach one more of them there?
@@ -321,8 +333,15 @@ port::Task<Result<CataloguePtr>> Bootstrap::check_address() {
     };
     // No other node knows the only one, so that one may move.
     if (own->nodes.size() == 1 || is_here(*own)) co_return own;
-    if (own->level >= kv::Level::Sections) {
+    const std::string here = options_.peer_address.describe();
+    const bool may_move = own->level >= kv::Level::Sections;
+    const auto moved =
+        co_await port::read_file(shard_.disk(), options_.directory + "/" + kMovedFile);
+    if (may_move && ((moved && moved->view() == here) || shows_new_addresses(*own, options_))) {
         if (auto free = co_await check_move(*own); !free) co_return std::unexpected(free.error());
+        const auto noted = co_await port::replace_file(shard_.disk(), options_.directory,
+                                                       kMovedFile, Bytes::copy(here));
+        if (!noted) co_return std::unexpected(noted.error());
         co_return own;
     }
     // The order to move it came while it was down. Gossip brings that catalogue again.
@@ -334,13 +353,17 @@ port::Task<Result<CataloguePtr>> Bootstrap::check_address() {
     }
     const auto entry = member_named(*own, identity_.node);
     if (!entry) co_return std::unexpected(entry.error());
-    const std::string there = entry->peer.describe(), here = options_.peer_address.describe();
+    const std::string there = entry->peer.describe();
+    const std::string other_way =
+        ". If addresses have changed, add --join with new addresses of nodes, which may be its "
+        "own: --join " +
+        here;
     co_return fail(
         Errc::Conflict,
         "the address of this node in its cluster is " + there + ", not " + here +
             ". The other nodes would not find it there. Start it at " + there +
             " (--host, --peer-port), or, while the others are up, first run asterias node move " +
-            to_string(identity_.node) + " " + here);
+            to_string(identity_.node) + " " + here + (may_move ? other_way : ""));
 }
 
 // That the request comes from the key that it names, and that the holder of a token has signed it.
@@ -355,8 +378,8 @@ Result<void> Bootstrap::check_proof(const rpc::CallBody& call, const trust::Trus
     return fail(Errc::Conflict, "the join token was not signed for the key of this connection");
 }
 
-// A node may start at any address, and the Locator tells the others. Two mistakes are refused: a
-// copy of the directory of a node that runs, and a forgotten --host.
+// The Locator tells the others of a move. Two mistakes are refused: a copy of the directory of a
+// node that runs, and a forgotten --host.
 port::Task<Result<void>> Bootstrap::check_move(const catalogue::Catalogue& known) {
     const auto entry = member_named(known, identity_.node);
     if (!entry) co_return std::unexpected(entry.error());

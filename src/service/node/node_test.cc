@@ -269,7 +269,7 @@ TEST(Node, ANodeThatStartsAgainIsTheSameOneOfAHigherIncarnation) {
     EXPECT_EQ(c.execute(1, command(kv::Op::IncrBy, {"n"})), kv::Reply::number(2));
 }
 
-TEST(Node, OnlyANodeThatWasFoundedAloneMayMove) {
+TEST(Node, OnlyANodeThatWasFoundedAloneMayMoveWithoutJoin) {
     for (const uint32_t nodes : {1u, 2u}) {
         Cluster c(nodes);
         for (size_t i = 0; i < nodes; ++i)

@@ -126,7 +126,7 @@ public:
             options.directory = directory;
             options.peer_address = {"n" + std::to_string(i), peer_port};
             options.door_address = {"n" + std::to_string(i), 8};
-            if (i > 0 && join) options.join = join_at;
+            if (join && (i > 0 || join_at != port::Address{"n0", 7})) options.join = join_at;
             options.balance = balance;
             options.repair = repair;
             options.damage = damage;

@@ -278,6 +278,7 @@ TEST(Locator, ANodeMovesByOrderOnlyUntilTheUpgradeIsFinalized) {
     c.found();
     c.crash(2);
     c.peer_port = 9;
+    c.join_at = {"n2", 9};
     EXPECT_TRUE(c.start(2).contains("asterias node move 3 n2:9"));
 }
 

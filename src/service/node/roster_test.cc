@@ -107,6 +107,8 @@ TEST(Roster, AStoppedNodeMovesToAnotherAddress) {
     EXPECT_TRUE(c.ask(0, move).contains("Stop it first"));
     c.crash(2);
     c.peer_port = 9;
+    EXPECT_TRUE(c.start(2).contains("asterias node move 3 n2:9"));
+    c.crash(2);
     EXPECT_TRUE(c.ask(0, {What::Move, NodeId(3), {"n1", 0}}).contains("node 2 of this cluster"));
     EXPECT_EQ(c.ask(0, move), "{\"done\":true}");
     ASSERT_EQ(c.start(2), "");

@@ -30,7 +30,8 @@ TEST(Causes, ASilentNodeIsOneFindingWithTheWorstEffectFirst) {
     EXPECT_EQ(to_json(found[0]).text(),
               R"({"node":1,"group":0,"keyspace":"","severity":"critical","what":"down. )"
               R"(Effect on keyspace k4: stopped. Effect on keyspaces k2, k3: weak",)"
-              R"("next":"start","affects":["k2","k3","k4"]})");
+              R"("next":"start If a majority is lost for good, no node can be removed or )"
+              R"(replaced: run asterias recover.","affects":["k2","k3","k4"]})");
 }
 
 TEST(Causes, EachOfTwoSilentNodesNamesAKeyspaceOnce) {
