@@ -14,7 +14,7 @@ import urllib.request
 
 import _frames
 import pytest
-from _cluster import Cluster, Node, fetch, free_ports, run
+from _cluster import Cluster, Node, fetch, free_ports, kill_together, run
 from _resp import Error
 from _secure import (
     Capture,
@@ -192,6 +192,28 @@ def test_nodes_join_are_replaced_and_removed():
         operator.does("node", "remove", 4)
         assert "node 4 was removed" in operator.tries(*fourth.command()[1:]).stderr
         cluster.wait_well()
+
+
+def test_nodes_find_each_other_at_new_addresses_and_one_goes_on_alone():
+    with SecureCluster() as cluster:
+        operator, (first, second, third) = cluster.operator, cluster.nodes
+        operator.does("kv", "put", "cart:7", "apples")
+        cluster.wait_well()
+        kill_together(cluster.nodes)
+        for node, port in zip(cluster.nodes, free_ports(3)):
+            node.peer = (node.host, port)
+            node.options = [*node.options, "--advertise", "localhost"]
+        for node in cluster.nodes:
+            node.start()
+        cluster.wait_ready(60)
+        cluster.wait_well()
+        kill_together([second, third])
+        poll(lambda: "asterias recover" in operator.tries("why").stdout, 30, "the advice")
+        operator.does("recover", "--stopped", "2,3")
+        assert operator.does("kv", "get", "cart:7") == "apples\n"
+        cluster.add_node("--join-token", cluster.token())
+        third.start()
+        poll(lambda: "refused a connection" in first.log(), 30, "the refusal of a lost node")
 
 
 def test_a_node_of_another_cluster_is_refused_by_name(tmp_path):

@@ -107,6 +107,11 @@ Result<std::shared_ptr<TlsContext>> TlsContext::between_nodes(const Credentials&
     SSL_CTX* c = impl->context = new_context(TLS_method());
     SSL_CTX_set_min_proto_version(c, TLS1_3_VERSION);
     SSL_CTX_set_ciphersuites(c, "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256");
+    // A resumed session still agrees on a new key, which takes milliseconds on larger curves.
+    // Only OpenSSL 3.5 and later know the first group.
+    if (SSL_CTX_set1_groups_list(c, "X25519MLKEM768:X25519:P-256") != 1)
+        SSL_CTX_set1_groups_list(c, "X25519:P-256");
+    ERR_clear_error();
     // With SSL_OP_NO_TICKET, a ticket only names a session that this context keeps.
     SSL_CTX_set_num_tickets(c, 1);
     SSL_CTX_set_session_cache_mode(c, SSL_SESS_CACHE_SERVER);
