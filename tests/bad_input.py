@@ -326,7 +326,6 @@ def peer_frames(cluster):
     before = counter(node, "asterias_rpc_bad_frames_total")
     bad = [
         _frames.hello(ours ^ 1, 2),
-        _frames.hello(ours, 2, incarnation=7),
         _frames.hello(ours, 2, form=9),
         _frames.hello(ours, 2, crc=1),
         _frames.hello(ours, 2, length_crc=1),
@@ -339,6 +338,8 @@ def peer_frames(cluster):
     for data in bad:
         equal(said_to(node.peer, data), b"", f"an answer to {data[:24]!r}")
     equal(counter(node, "asterias_rpc_bad_frames_total") - before, len(bad), "bad frames counted")
+    refusal = said_to(node.peer, _frames.hello(ours, 2, incarnation=7))
+    expect(b"do not know of the same recovery" in refusal, f"another incarnation: {refusal!r}")
     for data in (
         _frames.frame(_frames.RAFT, ours, b"x"),
         _frames.frame(_frames.CALL, 0, b"x"),

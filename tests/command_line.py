@@ -85,8 +85,7 @@ def usage(directory):
         (["serve", "--nonsense"], "--nonsense"),
         (
             ["nonsense"],
-            "The subcommands are: init serve config check-config user dev status why node replica "
-            "keyspace",
+            "The subcommands are: init serve config check-config user dev audit status why node",
         ),
         ([], "subcommand"),
         (["dev", "--nodes", "8"], "--nodes"),

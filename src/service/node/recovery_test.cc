@@ -110,7 +110,8 @@ TEST(Recovery, SurvivesAPowerCutAtAnyMoment) {
     }
 }
 
-// Node 1 has the last copy of q, node 2 the better one of `system`, and neither one of `default`.
+// Node 1 has the last copy of q, and neither survivor one of `default`. Node 2 has the better copy
+// of `system`, unless it still leads when node 1 returns.
 TEST(Recovery, TwoSurvivorsShareTheWorkWhicheverRestartsMeanwhile) {
     for (uint64_t seed = 1; seed <= 8; ++seed) {
         SCOPED_TRACE(seed);
@@ -140,7 +141,7 @@ TEST(Recovery, TwoSurvivorsShareTheWorkWhicheverRestartsMeanwhile) {
         EXPECT_EQ(c.count(1), 1);
         EXPECT_EQ(c.count_in_q(0), 2);
         EXPECT_EQ(c.catalogue(0)->settings, changed->settings);
-        EXPECT_EQ(c.replica_on(1, kSystemGroup).raft.membership.voters.size(), 1u);
+        EXPECT_EQ(c.holders(0, "system").size(), 1u);
     }
 }
 

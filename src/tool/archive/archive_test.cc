@@ -47,9 +47,8 @@ TEST(Seal, AnEncryptedFileHidesItsContentAndEveryChangeIsNoticed) {
 }
 
 TEST(Manifest, ReadsBackAndIsRefusedWhenCutOrNewer) {
-    const Manifest manifest{
-        "id", "cluster",           "1.0",
-        7,    {{"timeout", "5s"}}, {{"default", 3, 100, true, 9, 16, 2, 50, {{{1, 2}, 30, 4}}}}};
+    const Keyspace keyspace{"default", 3, 100, true, 9, 16, 2, 50, 60, 70, {{{1, 2}, 30, 4}}};
+    const Manifest manifest{"id", "cluster", "1.0", 7, {{"timeout", "5s"}}, {keyspace}};
     const Bytes bytes = encode(manifest);
     EXPECT_EQ(decode_manifest(bytes).value(), manifest);
     for (size_t size = 0; size < bytes.size(); ++size)

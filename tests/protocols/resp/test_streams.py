@@ -16,6 +16,7 @@ COUNT = int(os.environ.get("COMMANDS", "4000"))
 
 # `a/b/-` is one of these words, or nothing for `-`, and `:` joins words. Capitals are drawn.
 # Only the key `blocks` is trimmed with ~, because XDEL changes the nodes of Redis.
+# LASTID does not advance a group, because Redis would then report a wrong lag.
 LINES = """
     xadd K nomkstream/-/-/- NEW FIELDS; xadd K NEW FIELDS; xadd K NEW FIELDS; xadd K NEW FIELDS
     xadd K maxlen:N/maxlen:=:N/minid:ID NEW FIELDS; xadd K ID f v; xadd K limit:N/maxlen NEW f
@@ -29,7 +30,7 @@ LINES = """
     xreadgroup group G C count:N/- noack/-/-/- streams K >; xreadgroup group G C count:2 streams K >
     xreadgroup group G C count:N/- streams K K 0/ID/>/$ ID/>; xack K G ID ID ID
     xpending K G; xpending K G idle:HOUR/-/- FIRST/END +/END N C/-
-    xclaim K G C 0/HOUR ID ID idle:DAY/-/- retrycount:N/-/- force/- justid/- lastid:ID/-/-/what
+    xclaim K G C 0/HOUR ID ID idle:DAY/-/- retrycount:N/-/- force/- justid/- lastid:0/-/-/what
     xautoclaim K G C 0/HOUR FIRST/END count:N/- justid/-
     xinfo stream K; xinfo stream K full count:N/-; xinfo groups K; xinfo consumers K G
     type K; object encoding K; command getkeys xreadgroup group streams C count N streams K K > >
@@ -114,6 +115,16 @@ def test_random_commands_and_payloads_are_as_in_redis(cluster, peer, seed):
             payload = source.ask(b"dump", b"s")[1:]
             assert target.ask(b"restore", b"copy", b"0", payload, b"replace") == b"+OK"
             assert whole(target, b"copy") == whole(source, b"s")
+
+
+def test_a_group_that_lastid_advances_has_no_wrong_lag(cluster):
+    with cluster.leader().resp_client() as client:
+        for number in range(1, 6):
+            client.call("XADD", "s", number, "f", "v")
+        client.call("XGROUP", "CREATE", "s", "g", 0)
+        client.call("XREADGROUP", "GROUP", "g", "c", "COUNT", 1, "STREAMS", "s", ">")
+        client.call("XCLAIM", "s", "g", "c", 0, 1, "LASTID", 5)
+        assert client.call("XINFO", "GROUPS", "s")[0][-4:] == [b"entries-read", None, b"lag", 0]
 
 
 def test_waiting_readers_receive_what_another_node_adds(cluster):
