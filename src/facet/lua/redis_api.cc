@@ -13,7 +13,7 @@ constexpr size_t kLogLineBytesMost = 1024;
 constexpr size_t kLibraryFunctionsMax = 1000;  // library-functions-max
 constexpr size_t kFunctionNameBytesMax = 256;  // function-name-bytes-max
 constexpr size_t kDescriptionBytesMost = 1024;
-enum LogLevel : uint8_t { LogDebug, LogVerbose, LogNotice, LogWarning };
+enum LogLevel : uint8_t { kLogDebug, kLogVerbose, kLogNotice, kLogWarning };
 
 // With 17 digits, so that it reads back as the same number.
 Bytes word_of_number(double number) {
@@ -98,14 +98,14 @@ int write_log(lua_State* lua) {
     if (!lua_isnumber(lua, 1))
         fail_as_reply(lua, "ERR First argument must be a number (log level).");
     const int64_t level = truncated(lua_tonumber(lua, 1));
-    if (level < LogDebug || level > LogWarning) fail_as_reply(lua, "ERR Invalid debug level.");
-    if (level < LogNotice) return 0;
+    if (level < kLogDebug || level > kLogWarning) fail_as_reply(lua, "ERR Invalid debug level.");
+    if (level < kLogNotice) return 0;
     std::string line;
     for (int i = 2; i <= count && line.size() < kLogLineBytesMost; ++i)
         line.append(i > 2 ? " " : "").append(text_at(lua, i).substr(0, kLogLineBytesMost));
     std::ranges::replace_if(line, [](unsigned char c) { return c < ' ' || c == 0x7f; }, ' ');
     ask_host(lua, [&](Host& host) {
-        host.log(level == LogWarning, line);
+        host.log(level == kLogWarning, line);
         return true;
     });
     return 0;
@@ -223,10 +223,10 @@ void set_numbers(lua_State* lua, std::initializer_list<std::pair<const char*, in
 void push_common_part(lua_State* lua) {
     lua_newtable(lua);
     set_functions(lua, {{"log", write_log}});
-    set_numbers(lua, {{"LOG_DEBUG", LogDebug},
-                      {"LOG_VERBOSE", LogVerbose},
-                      {"LOG_NOTICE", LogNotice},
-                      {"LOG_WARNING", LogWarning},
+    set_numbers(lua, {{"LOG_DEBUG", kLogDebug},
+                      {"LOG_VERBOSE", kLogVerbose},
+                      {"LOG_NOTICE", kLogNotice},
+                      {"LOG_WARNING", kLogWarning},
                       {"REDIS_VERSION_NUM", 7 << 16 | 15}});
     push_text(lua, kRedisVersion);
     lua_setfield(lua, -2, "REDIS_VERSION");

@@ -69,16 +69,16 @@ void Guard::with_audit(const std::function<void(edge::Audit&)>& use) {
 }
 
 void Guard::change(port::Shard& shard, edge::Actor actor, users::Change change, Changed done) {
-    keeper_->order(shard, {UserKeeper::Order::Change, std::move(actor), std::move(change)},
+    keeper_->order(shard, {UserKeeper::Order::What::Change, std::move(actor), std::move(change)},
                    std::move(done));
 }
 
 void Guard::load_file(port::Shard& shard, edge::Actor actor, Changed done) {
-    keeper_->order(shard, {UserKeeper::Order::Load, std::move(actor)}, std::move(done));
+    keeper_->order(shard, {UserKeeper::Order::What::Load, std::move(actor)}, std::move(done));
 }
 
 void Guard::save_file(port::Shard& shard, Changed done) {
-    keeper_->order(shard, {UserKeeper::Order::Save}, std::move(done));
+    keeper_->order(shard, {UserKeeper::Order::What::Save}, std::move(done));
 }
 
 }  // namespace asterias::app

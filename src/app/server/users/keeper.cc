@@ -74,14 +74,14 @@ port::Task<> UserKeeper::answer(ShardId asker, Order order, Guard::Changed done)
 
 port::Task<Result<size_t>> UserKeeper::carry_out(Order order) {
     const std::string& path = parts_.settings.aclfile;
-    if (order.what == Order::Save) {
+    if (order.what == Order::What::Save) {
         if (path.empty()) co_return 0;
         const edge::DirectoryPtr known = parts_.guard.directory();
         const auto saved = co_await off_loop([&] { return write_acl_file(path, known->table()); });
         if (!saved) co_return std::unexpected(saved.error());
         co_return 0;
     }
-    if (order.what == Order::Load) {
+    if (order.what == Order::What::Load) {
         if (path.empty()) co_return fail(Errc::InvalidArgument, kNoAclFile);
         auto read = co_await off_loop([&path] { return read_acl_file(path); });
         if (!read) co_return std::unexpected(read.error());

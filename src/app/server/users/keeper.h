@@ -26,7 +26,7 @@ public:
         Log log;
     };
     struct Order {
-        enum What : uint8_t { Change, Load, Save } what;
+        enum class What : uint8_t { Change, Load, Save } what;
         edge::Actor actor{};
         users::Change change{};
     };
