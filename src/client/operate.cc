@@ -178,6 +178,12 @@ int failed(const HttpAnswer& answer, const Caller& caller) {
         case 404:
             return caller.fail(kUsage, why);
         case 401:
+            if (!uses_profile()) return caller.fail(kRefused, why);
+            return caller.fail(
+                kRefused,
+                why +
+                    "\nUnless options override them, user and password are lines of the profile " +
+                    login_profile_path());
         case 403:
         case 409:
             return caller.fail(kRefused, why);

@@ -10,6 +10,7 @@
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/login.h"
+#include "client/tls/expired_authority.h"
 
 namespace asterias::app {
 namespace {
@@ -74,6 +75,7 @@ int run_admin(const AdminOptions& options) {
     });
     const Caller caller{command.name.c_str(), numbers ? "--node-address" : "--node", options.json};
     if (command.makes_profile) allow_new_profile();
+    if (command.makes_profile && operation.name == "authority") tls::accept_expired_authority();
     const auto address = door_of(options.address, caller);
     if (!address) return address.error();
     Invocation call(options, caller, *address);

@@ -1,4 +1,4 @@
 module(COLD
        DEPS base wire/json wire/admin port core/catalogue core/feed core/users proto/resp
             runtime/epoll service/node/identity
-            service/cluster client/console client app/config core/users proto/http edge/shared)
+            service/cluster client/console client client/tls app/config proto/http edge/shared)

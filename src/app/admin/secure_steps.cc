@@ -76,6 +76,17 @@ private:
         return take(http_ask(address_, "POST", "/v1/secure?op=" + op, kStepTime, body));
     }
 
+    // The node that takes the order knows only its own names.
+    Result<void> check_given_authority() const {
+        std::vector<std::string> hosts;
+        for (const admin::NodeSecurity& node : state_.nodes)
+            if (const auto address = port::Address::parse(node.http);
+                address && !node.own_certificate)
+                hosts.push_back(address->host);
+        if (!given_.key.empty()) TRY(runtime::check_authority(given_, hosts));
+        return {};
+    }
+
     // Whatever can be refused is refused before the cluster changes.
     Done prepare() {
         auto given =
@@ -83,6 +94,8 @@ private:
         if (!given) return refuse(kUsage, given.error().context);
         given_ = std::move(*given);
         TRY(take(look()));
+        if (const auto fits = check_given_authority(); !fits)
+            return refuse(kUsage, fits.error().context);
         auto profile = profile_of_login(address_.describe());
         if (!profile) return refuse(kUsage, profile.error().context);
         profile_ = std::move(*profile);

@@ -122,6 +122,9 @@ Result<std::string> NodeKeyring::make_authority(const std::string& name) {
 
 Result<std::string> NodeKeyring::keep_authority(const std::string& certificates,
                                                 const std::string& key) {
+    const bool is_new = !policy_ || policy_->authority != certificates;
+    if (is_new && !own_certificate_)
+        TRY(runtime::check_authority({certificates, key}, hosts_of(parts_.running.settings)));
     runtime::Credentials kept = TRY(files_.keep_authority({certificates, key}));
     if (policy_ && policy_->authority == kept.certificates) {
         take_signer();

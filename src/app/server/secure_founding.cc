@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "app/admin/secure_options.h"
+#include "app/config/contradictions.h"
 #include "app/server/key_files.h"
 #include "core/trust/trust.h"
 #include "core/users/section.h"
@@ -20,6 +21,9 @@ Result<SecureFounding> SecureFounding::prepare(const InitOptions& options) {
                     "--host takes the numeric address of this machine, not '" + options.host + "'");
     founding.token_lifetime_ = TRY(token_lifetime(options.token_ttl));
     founding.authority_ = TRY(authority_in_files(options.ca_cert, options.ca_key));
+    std::vector<std::string> hosts{options.host};
+    if (config::is_loopback(options.host)) hosts.emplace_back("localhost");
+    if (!founding.authority_.key.empty()) TRY(runtime::check_authority(founding.authority_, hosts));
     founding.profile_path_ = profile_path(options.profile);
     TRY(expect_no_profile(founding.profile_path_));
     return founding;
@@ -70,7 +74,14 @@ void SecureFounding::print() const {
                 options_.nodes == 1 ? "" : "s", data);
     std::printf("Its address, authority and administrator are in the profile %s.\n",
                 profile_path_.c_str());
-    std::printf("Start it:\n  asterias serve --data %s --host %s\n", data, options_.host.c_str());
+    // The profile and the lines for the other machines name these ports.
+    const InitOptions usual;
+    std::string place = options_.host;
+    if (options_.http_port != usual.http_port)
+        place += " --http-port " + std::to_string(options_.http_port);
+    if (options_.peer_port != usual.peer_port)
+        place += " --peer-port " + std::to_string(options_.peer_port);
+    std::printf("Start it:\n  asterias serve --data %s --host %s\n", data, place.c_str());
     if (!tokens_.empty())
         std::printf("Then run one of these lines on each other machine, within %s:\n",
                     options_.token_ttl.c_str());

@@ -1,5 +1,6 @@
 #include "client/tls/client_tls.h"
 
+#include <atomic>
 #include <cerrno>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
@@ -7,6 +8,7 @@
 #include <openssl/x509v3.h>
 
 #include "base/check.h"
+#include "client/tls/expired_authority.h"
 #include "runtime/epoll/tls/pem_files.h"
 
 namespace asterias::tls {
@@ -19,7 +21,22 @@ bool expect_name(X509_VERIFY_PARAM* check, const std::string& name) {
     return true;
 }
 
+std::atomic<bool>& accepts_expired_authority() {
+    static std::atomic<bool> accepts{false};
+    return accepts;
+}
+
+int forgive_expired_authority(int is_valid, X509_STORE_CTX* check) {
+    if (is_valid || X509_STORE_CTX_get_error(check) != X509_V_ERR_CERT_HAS_EXPIRED ||
+        X509_STORE_CTX_get_error_depth(check) == 0)
+        return is_valid;
+    X509_STORE_CTX_set_error(check, X509_V_OK);
+    return 1;
+}
+
 }  // namespace
+
+void accept_expired_authority() { accepts_expired_authority() = true; }
 
 ClientContext::ClientContext(ClientOptions options)
     : options_(std::move(options)), context_(SSL_CTX_new(TLS_client_method()), SSL_CTX_free) {
@@ -39,6 +56,9 @@ Result<std::shared_ptr<ClientContext>> ClientContext::make(const ClientOptions& 
             SSL_CTX_set_default_verify_paths(c);
         else
             TRY(loader.load_authorities("ca", options.ca_file));
+        // On the store, which apply_to() shares.
+        if (accepts_expired_authority() && !options.ca_file.empty())
+            X509_STORE_set_verify_cb(SSL_CTX_get_cert_store(c), forgive_expired_authority);
     }
     if (!options.cert_file.empty())
         TRY(loader.load_certificate(options.cert_file, options.key_file));
@@ -66,11 +86,13 @@ std::string ClientContext::explain(long verdict, const std::string& otherwise) c
                           verdict == X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE ||
                           verdict == X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN ||
                           verdict == X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT;
-    return std::string("TLS: the certificate of the node was refused: ") +
-           X509_verify_cert_error_string(verdict) +
-           (stranger && options_.ca_file.empty()
-                ? ". Give the certificate of its authority with --tls-ca FILE"
-                : "");
+    std::string text = std::string("TLS: the certificate of the node was refused: ") +
+                       X509_verify_cert_error_string(verdict);
+    if (stranger && options_.ca_file.empty())
+        text += ". Give the certificate of its authority with --tls-ca FILE";
+    if (verdict == X509_V_ERR_CERT_HAS_EXPIRED)
+        text += ". If it is the authority of a closed cluster, run asterias secure authority";
+    return text;
 }
 
 ClientStream::ClientStream(std::shared_ptr<ClientContext> context, ssl_st* ssl)

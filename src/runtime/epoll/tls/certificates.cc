@@ -8,7 +8,9 @@
 #include <openssl/x509v3.h>
 
 #include "base/check.h"
+#include "runtime/epoll/system.h"
 #include "runtime/epoll/tls/openssl_internal.h"
+#include "runtime/epoll/tls/tls.h"
 
 namespace asterias::runtime {
 namespace {
@@ -110,14 +112,18 @@ private:
     X509* const issuer_;
 };
 
-// Returns X509_V_OK if the first certificate leads to the last one, which is a root.
-int verify_chain(const std::vector<OwnedCertificate>& chain) {
+// Returns X509_V_OK if a client that has the root accepts this chain of a server.
+int verify_chain(const std::vector<OwnedCertificate>& chain, WallTime now) {
+    constexpr int kUsualSecurityLevel = 2;
     const Owned<X509_STORE, X509_STORE_free> store(X509_STORE_new());
     const Owned<X509_STORE_CTX, X509_STORE_CTX_free> check(X509_STORE_CTX_new());
     CHECK(store && check, "there is memory to check a certificate");
     for (const auto& certificate : chain)
         X509_STORE_add_cert(store.get(), certificate.get());
     X509_STORE_CTX_init(check.get(), store.get(), chain.front().get(), nullptr);
+    X509_STORE_CTX_set_default(check.get(), "ssl_server");
+    X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(check.get()), kUsualSecurityLevel);
+    X509_STORE_CTX_set_time(check.get(), 0, now.micros / 1'000'000);
     X509_verify_cert(check.get());
     return X509_STORE_CTX_get_error(check.get());
 }
@@ -209,7 +215,8 @@ Credentials make_authority(const std::string& name, WallTime now) {
     return {draft.sign(key.get(), now, kAuthorityLifetime), std::move(pem)};
 }
 
-Result<Credentials> check_authority(const Credentials& authority) {
+Result<Credentials> check_authority(const Credentials& authority,
+                                    const std::vector<std::string>& hosts) {
     const auto refuse = [](const std::string& why) {
         ERR_clear_error();
         return fail(Errc::InvalidArgument, why);
@@ -224,14 +231,21 @@ Result<Credentials> check_authority(const Credentials& authority) {
         return refuse("the key does not belong to the first certificate of the authority");
     if (!is_strong_signer(key.get()))
         return refuse("the authority needs a key of ECDSA, EdDSA, or RSA with 2048 bits or more");
-    if (const int verdict = verify_chain(chain); verdict != X509_V_OK)
-        return refuse(std::string("the certificate of the authority is refused: ") +
-                      X509_verify_cert_error_string(verdict) +
-                      ". Its file needs valid certificates up to the root");
     std::string text;
     for (const auto& certificate : chain)
         text += pem_of(certificate.get());
-    return Credentials{std::move(text), pem_of(key.get())};
+    Credentials checked{std::move(text), pem_of(key.get())};
+    // An authority that signs nothing of use would lock out every client, the operator too.
+    const WallTime now = wall_now();
+    const Credentials trial = issue({"a node", make_key(), hosts, now, kBackdated}, checked);
+    if (const int verdict = verify_chain(read_certificates(trial.certificates), now);
+        verdict != X509_V_OK)
+        return refuse(std::string("clients would refuse what this authority signs: ") +
+                      X509_verify_cert_error_string(verdict) +
+                      ". Its file needs valid certificates up to the root, which allow servers at "
+                      "the addresses of the nodes");
+    TRY(TlsContext::for_clients(trial, ""));
+    return checked;
 }
 
 Credentials issue(const CertificateWish& wish, const Credentials& authority) {

@@ -33,8 +33,10 @@ std::string fingerprint_of(const x509_st* certificate);
 
 Credentials make_authority(const std::string& name, WallTime now);
 // Returns both parts without any other text. Errors: InvalidArgument, if the first one is no
-// authority, the key is not its key, or the others do not lead to a root.
-Result<Credentials> check_authority(const Credentials& authority);
+// authority, the key is not its key, the others do not lead to a root, or a client would refuse
+// what it signs for `hosts`.
+Result<Credentials> check_authority(const Credentials& authority,
+                                    const std::vector<std::string>& hosts = {});
 
 struct CertificateWish {
     std::string name;
