@@ -14,6 +14,7 @@ import urllib.request
 
 import _frames
 import pytest
+from _clock import WallClock
 from _cluster import Cluster, Node, fetch, free_ports, kill_together, run
 from _resp import Error
 from _secure import (
@@ -203,6 +204,7 @@ def test_nodes_find_each_other_at_new_addresses_and_one_goes_on_alone():
         for node, port in zip(cluster.nodes, free_ports(3)):
             node.peer = (node.host, port)
             node.options = [*node.options, "--advertise", "localhost"]
+        first.join = first  # the sign that addresses have changed
         for node in cluster.nodes:
             node.start()
         cluster.wait_ready(60)
@@ -308,6 +310,59 @@ def test_the_authority_is_the_operators_own_and_can_be_replaced(tmp_path):
             assert len(glob.glob(f"{node.data}/tls/authority-*")) == 1
 
 
+def test_an_authority_that_has_expired_can_be_replaced(tmp_path):
+    node, operator = Node(0, f"{tmp_path}/n1", free_ports(3), []), Operator(str(tmp_path))
+    clock = WallClock(tmp_path)
+    clock.set(time.time() - 11 * 365 * 86400)
+    init = ("init", "--secure", "--data", node.data, "--nodes", 1, "--http-port", node.http[1])
+    long_ago = (*clock.prefix()[1:], "ASAN_OPTIONS=verify_asan_link_order=0", node.program)
+    assert run(*long_ago, *init, program="env", env=operator.environment).returncode == 0
+    node.start()
+    try:
+        poll(lambda: "expired" in operator.tries("why").stderr, 30, "the refusal")
+        assert "asterias secure authority" in operator.tries("why").stderr
+        operator.does("secure", "authority")
+        operator.login().connect(node).close()
+    finally:
+        node.kill()
+
+
+def test_the_profile_follows_a_new_password_of_its_user():
+    with SecureCluster(nodes=1) as cluster:
+        operator, node = cluster.operator, cluster.nodes[0]
+
+        def with_input(text, *words):
+            assert run("user", *words, input=text, env=operator.environment).returncode == 0
+
+        with_input("first", "set", "admin", "--new-password")
+        with_input("other", "add", "shop", "--role", "writer")
+        assert operator.login().password == "first" and operator.asks("user", "list")
+        with_input("second", "reset", "admin", "--data", node.data)
+        assert operator.profile in operator.tries("why").stderr
+
+
+def test_an_authority_whose_certificates_no_client_would_accept_is_refused(tmp_path):
+    root = make_authority(tmp_path / "root")
+    only = "nameConstraints=critical,permitted;"
+    flaws = {
+        "digest": ["-sha1"],
+        "purpose": ["-addext", "extendedKeyUsage=clientAuth"],
+        "addresses": ["-addext", only + "IP:192.0.2.0/255.255.255.0"],
+        "names": ["-addext", only + "DNS:example.org"],  # only the node knows of localhost
+    }
+    with SecureCluster(nodes=1) as cluster:
+        for flaw, options in flaws.items():
+            path, key = make_authority(tmp_path / flaw, "-CA", root[0], "-CAkey", root[1], *options)
+            with open(path, "a", encoding="ascii") as chain:
+                chain.write(pathlib.Path(root[0]).read_text())
+            given = ("--ca-cert", path, "--ca-key", key)
+            assert "would refuse" in cluster.operator.tries("secure", "authority", *given).stderr
+            init = ("init", "--secure", "--data", tmp_path / "data", *given)
+            assert "would refuse" in Operator(str(tmp_path)).tries(*init).stderr
+        cluster.login.connect(cluster.nodes[0]).close()
+        cluster.wait_well()
+
+
 def test_a_node_with_a_certificate_and_users_of_its_own_keeps_them(tmp_path):
     authority = make_authority(tmp_path / "ours")
     signed = ("-CA", authority[0], "-CAkey", authority[1], "-addext", "subjectAltName=IP:127.0.0.1")
@@ -329,6 +384,12 @@ def test_a_node_with_a_certificate_and_users_of_its_own_keeps_them(tmp_path):
         assert operator.does("kv", "get", "a") == "1\n"
     finally:
         node.kill()
+
+
+def test_init_prints_the_ports_that_it_was_given(tmp_path):
+    ports = "--http-port {} --peer-port {}".format(*free_ports(2))
+    init = ("init", "--secure", "--data", tmp_path / "data", *ports.split())
+    assert f"--host 127.0.0.1 {ports}\n" in Operator(str(tmp_path)).does(*init)
 
 
 def test_check_config_names_the_open_ways_beyond_loopback(tmp_path):

@@ -8,6 +8,7 @@
 #include "app/admin/invocation.h"
 #include "app/admin/printer.h"
 #include "client/console/secret.h"
+#include "client/login.h"
 #include "core/users/roles.h"
 #include "core/users/rules.h"
 #include "edge/shared/users/logins.h"
@@ -75,7 +76,9 @@ Result<users::Change> change_of(const Arguments& arguments) {
     if (edit.kind == EditKind::SetRole) TRY(arguments.required("rules"));
     if (op == "token") {
         edit.kind = arguments.has("revoke") ? EditKind::RevokeToken : EditKind::AddToken;
-        edit.token.id = arguments.text("revoke");
+        const std::string given = arguments.text("revoke");
+        const std::string_view id = edge::token_id_of(given);
+        edit.token.id = id.empty() ? given : id;
     }
     return users::Change{{std::move(edit)}};
 }
@@ -108,8 +111,7 @@ AdminReply change_users(const AdminTarget& target, const Arguments& arguments) {
     auto change = change_of(arguments);
     if (!change) co_return fail(Errc::InvalidArgument, change.error().context);
     const std::string op = arguments.op();
-    change->demotes_guests =
-        (op == "add" || op == "import") && target.guard.directory()->table().users.empty();
+    change->demotes_guests = op == "add" || op == "import";
     admin::UserChange reply{.name = arguments.text("name"), .edits = change->edits.size()};
     if (op == "token" && !arguments.has("revoke")) {
         users::Token& token = change->edits[0].token;
@@ -149,7 +151,8 @@ Result<std::string> role_rules(const Arguments& arguments) {
     return rules;
 }
 
-Result<std::string> rules_of_options(const Arguments& arguments) {
+// Sets `new_password` if it reads one.
+Result<std::string> rules_of_options(const Arguments& arguments, std::string& new_password) {
     const bool adds = arguments.op() == "add";
     if (adds && !arguments.has("role") && !arguments.has("rules"))
         return fail(Errc::InvalidArgument,
@@ -172,6 +175,7 @@ Result<std::string> rules_of_options(const Arguments& arguments) {
             read_secret(STDIN_FILENO, "New password of " + arguments.text("name"));
         if (!password)
             return fail(Errc::InvalidArgument, "no password was entered on standard input");
+        new_password = *password;
         rules += " resetpass #" + runtime::describe(TRY(runtime::hash_password(*password)));
     }
     if (arguments.has("rules")) rules += " " + arguments.text("rules");
@@ -207,17 +211,32 @@ void print_change(const json::Value& value, const Arguments& arguments) {
     }
     if (reply.open && (op == "add" || op == "import"))
         std::puts(
-            "Clients without a password can still use the keys. To end that, run: asterias user "
+            "Clients without a password still get in, as default. To end that, run: asterias user "
             "set default --no-login");
 }
 
+// The profile would otherwise lock its owner out.
+Result<void> update_profile(const std::string& user, const std::string& password) {
+    if (password.empty() || !uses_profile()) return {};
+    const std::string path = login_profile_path();
+    Profile profile = TRY(read_profile(path));
+    if (profile.user != user || profile.password.empty()) return {};
+    profile.password = password;
+    return write_profile(path, profile);
+}
+
 int run_change(Invocation& call) {
+    std::string password;
     const auto rules = call.arguments.op() == "import" ? rules_of_file(call.arguments.text("file"))
-                                                       : rules_of_options(call.arguments);
+                                                       : rules_of_options(call.arguments, password);
     if (!rules) return call.caller.fail(kUsage, rules.error().context);
     call.arguments.values["rules"] = *rules;
     const auto body = call.ask();
     if (!body) return body.error();
+    if (const auto kept = update_profile(call.arguments.text("name"), password); !kept)
+        return call.caller.fail(
+            kFailed,
+            "the user has the new password, but the profile has not: " + kept.error().context);
     call.caller.json ? void(std::fputs(body->c_str(), stdout))
                      : print_change(json::parse_or_null(*body), call.arguments);
     return kDone;
@@ -344,7 +363,7 @@ AdminCommand user_command() {
                         "token shop --expires 30d",
                         {name_parameter(),
                          {.name = "expires", .help = "Its life, such as 12h or 30d; else for ever"},
-                         {.name = "revoke", .help = "Revoke the token with this id"}}),
+                         {.name = "revoke", .help = "Revoke this token, or the one with this id"}}),
             user_change("role", "Store a role, or remove it",
                         "role billing --rules '%R~orders:* ~bills:* +@read +@write'",
                         {name_parameter("Name of the role"),

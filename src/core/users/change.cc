@@ -13,6 +13,11 @@ namespace {
 
 using Kind = Edit::Kind;
 
+constexpr size_t kRightsBytesMax = 1024 * 1024;         // user-rights-bytes-max
+constexpr size_t kAllRightsBytesMax = 8 * 1024 * 1024;  // users-rights-bytes-max
+constexpr size_t kWildcardBytesMax = 1024;              // user-wildcard-bytes-max
+constexpr size_t kBytesOfRule = 16;                     // besides its text
+
 std::string quoted(std::string_view name) {
     return "'" + without_controls(name.substr(0, kUserNameBytesMax)) + "'";
 }
@@ -44,6 +49,31 @@ Result<void> edit_tokens(User& user, const Edit& edit, int64_t second) {
     return {};
 }
 
+// A rule such as -keys edits only the user's own selector, so its author would be mistaken about a
+// command that a role gives. Many lists of rules begin with -@all, and then name the roles.
+Result<void> check_removals(const Table& table, const User& user, const Edit& edit,
+                            const Vocabulary& vocabulary) {
+    if (user.roles.empty() || edit.kind == Kind::ReplaceUser) return {};
+    const bool names_roles = std::ranges::any_of(
+        edit.rules, [](const std::string& rule) { return rule.starts_with("role="); });
+    Selector removing{{"+@all"}};
+    for (const std::string& rule : edit.rules) {
+        if (rule.starts_with('(')) continue;
+        const auto alone = with_rules(Selectors{removing}, std::span(&rule, 1), vocabulary);
+        if (alone && !(names_roles && alone->front().commands.empty()))
+            removing.commands = alone->front().commands;
+    }
+    const CommandSet removed = ~Grant(removing, vocabulary).commands();
+    for (const Binding& binding : user.roles)
+        for (const Selector& selector : find_role(table, binding.role).value_or(Selectors()))
+            if ((Grant({selector.commands}, vocabulary).commands() & removed).any())
+                return fail(Errc::Conflict,
+                            "nothing was done: the role " + quoted(binding.role) +
+                                " would still allow what these rules remove. Drop the roles with "
+                                "resetroles, or store a narrower role with asterias user role");
+    return {};
+}
+
 Result<void> edit_user(Table& table, const Edit& edit, const Surroundings& around) {
     TRY(check_user_name(edit.name));
     const std::optional<User> before = existing_user(table, edit.name, around.configured);
@@ -56,6 +86,7 @@ Result<void> edit_user(Table& table, const Edit& edit, const Surroundings& aroun
     User user = before.value_or(User());
     if (edit.kind == Kind::ReplaceUser) user = {.serial = user.serial, .tokens = user.tokens};
     user = TRY(with_rules(std::move(user), edit.rules, around.vocabulary));
+    TRY(check_removals(table, user, edit, around.vocabulary));
     TRY(edit_tokens(user, edit, around.second));
     if (edit.name == kDefault && user.no_password && !around.configured.empty())
         return fail(Errc::Conflict,
@@ -66,12 +97,15 @@ Result<void> edit_user(Table& table, const Edit& edit, const Surroundings& aroun
     return {};
 }
 
+// Without the stored user, the one of the settings file would be back, with its password.
 Result<void> remove_user(Table& table, const std::string& name, const UserMap& configured) {
     if (name == kDefault) return fail(Errc::Conflict, "The 'default' user cannot be removed");
-    if (table.users.erase(name) > 0 || !configured.contains(name)) return {};
-    return fail(Errc::Conflict, "user " + quoted(name) +
-                                    " is in [users] of the settings file. Remove it there, or "
-                                    "disable it on all nodes with the rule off");
+    if (configured.contains(name))
+        return fail(Errc::Conflict, "user " + quoted(name) +
+                                        " is in [users] of the settings file. Remove it there "
+                                        "first, or disable it on all nodes with the rule off");
+    table.users.erase(name);
+    return {};
 }
 
 Result<void> edit_role(Table& table, const Edit& edit, const Vocabulary& vocabulary) {
@@ -87,12 +121,14 @@ Result<void> edit_role(Table& table, const Edit& edit, const Vocabulary& vocabul
     return {};
 }
 
-void remove_others(Table& table, const Change& change) {
+void remove_others(Table& table, const Change& change, const UserMap& configured) {
     std::set<std::pair<bool, std::string>> named;
     for (const Edit& edit : change.edits)
         named.emplace(is_about_role(edit), edit.name);
-    // Without its entry, `default` would be open again.
+    // Without their entries, `default` would be open again, and users of the settings file back.
     named.emplace(false, kDefault);
+    for (const auto& [name, user] : configured)
+        named.emplace(false, name);
     std::erase_if(table.users,
                   [&](const auto& one) { return !named.contains({false, one.first}); });
     std::erase_if(table.roles, [&](const auto& one) { return !named.contains({true, one.first}); });
@@ -116,6 +152,66 @@ Result<void> check_references(const Table& table) {
     return {};
 }
 
+struct RoleSize {
+    size_t bytes = 0;
+    size_t stars = 0;  // the patterns that a scope replaces
+};
+
+RoleSize size_of(const Selectors& selectors) {
+    RoleSize size{.bytes = selectors.size() * kBytesOfRule};
+    for (const Selector& selector : selectors) {
+        for (const std::string& rule : selector.commands)
+            size.bytes += kBytesOfRule + rule.size();
+        for (const Pattern& pattern : selector.patterns) {
+            size.bytes += kBytesOfRule + pattern.glob.size();
+            size.stars += pattern.glob == "*";
+        }
+    }
+    return size;
+}
+
+// Every node spells out each role for each user and scope, and a script carries the result.
+Result<void> check_size_of_rights(const Table& table) {
+    std::map<std::string_view, RoleSize> roles;
+    size_t all = 0;
+    for (const auto& [name, user] : table.users) {
+        size_t bytes = size_of(user.selectors).bytes;
+        for (const Binding& binding : user.roles) {
+            const auto [role, is_new] = roles.try_emplace(binding.role);
+            if (is_new)
+                role->second = size_of(find_role(table, binding.role).value_or(Selectors()));
+            bytes += role->second.bytes;
+            for (const std::string& scope : binding.scopes)
+                bytes += role->second.stars * (kBytesOfRule + scope.size());
+        }
+        all += bytes;
+        if (bytes > kRightsBytesMax || all > kAllRightsBytesMax)
+            return fail(Errc::Limit,
+                        "with each role spelled out for each scope, the rules of a user may take "
+                        "1 MiB, and those of all users 8 MiB (user-rights-bytes-max, "
+                        "users-rights-bytes-max)");
+    }
+    return {};
+}
+
+// Each byte of a name may be compared with all that follows the first star of a pattern.
+Result<void> check_cost_of_patterns(const Table& table) {
+    for (const auto& [name, user] : table.users) {
+        std::map<Space, size_t> bytes;
+        for (const Selector& selector : selectors_of(table, user))
+            for (const auto& [space, access, glob] : selector.patterns) {
+                const size_t star = glob.find('*');
+                if (star != glob.npos &&
+                    (bytes[space] += glob.size() - star - 1) > kWildcardBytesMax)
+                    return fail(Errc::Limit,
+                                "the patterns of user " + quoted(name) +
+                                    " would have more than 1024 bytes behind their first * "
+                                    "(user-wildcard-bytes-max). Use prefixes, such as shop:*");
+            }
+    }
+    return {};
+}
+
 // A token that expires does not count, because the cluster would be locked then.
 bool has_administrator(const Table& table, const Surroundings& around) {
     return std::ranges::any_of(all_users(table, around.configured), [&](const auto& one) {
@@ -135,7 +231,7 @@ bool is_administrator(const Table& table, const User& user, const Vocabulary& vo
 
 Result<Table> changed(const Table& table, const Change& change, const Surroundings& around) {
     Table next = table;
-    if (change.removes_others) remove_others(next, change);
+    if (change.removes_others) remove_others(next, change, around.configured);
     for (const Edit& edit : change.edits)
         TRY(is_about_role(edit)             ? edit_role(next, edit, around.vocabulary)
             : edit.kind == Kind::RemoveUser ? remove_user(next, edit.name, around.configured)
@@ -148,6 +244,8 @@ Result<Table> changed(const Table& table, const Change& change, const Surroundin
         return fail(Errc::Limit,
                     "all users together may take 512 KiB (users-bytes-max); put "
                     "rules that several users have into a role");
+    TRY(check_size_of_rights(next));
+    TRY(check_cost_of_patterns(next));
     if (!has_administrator(next, around) && has_administrator(table, around))
         return fail(Errc::Conflict,
                     "nothing was done: no administrator could log in afterwards. Add one first: "

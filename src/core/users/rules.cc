@@ -143,9 +143,11 @@ Wrong apply_rule(Selectors& selectors, std::string_view rule, const Vocabulary& 
     if (!rule.starts_with('(') || !rule.ends_with(')'))
         return apply_to_selector(selectors.front(), rule, vocabulary);
     Selector& added = selectors.emplace_back();
-    for (const std::string& inner : split_rules(rule.substr(1, rule.size() - 2)))
+    for (const std::string& inner : split_rules(rule.substr(1, rule.size() - 2))) {
+        if (inner.ends_with(')')) return kSyntax;  // in an ACL file, it would end the selector
         if (const Wrong wrong = apply_to_selector(added, inner, vocabulary); !wrong.empty())
             return wrong;
+    }
     return {};
 }
 

@@ -80,7 +80,8 @@ std::string complete(edge::Call& call, const Request& request) {
         return "ERR an Idempotency-Key has 1 to 256 bytes (idempotency-key-bytes-max)";
     if (has_command(call, [](auto& spec) { return spec.by != resp::CommandClass::Keyed; }))
         return "ERR an Idempotency-Key works only for commands that name their keys";
-    call.once = {Bytes::copy("http:" + call.user.name + ":" + *key), fingerprint_of(call)};
+    call.once = {Bytes::copy(call.user.request_prefix() + "http:" + call.user.name + ":" + *key),
+                 fingerprint_of(call)};
     return "";
 }
 

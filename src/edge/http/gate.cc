@@ -76,11 +76,15 @@ std::string_view missing_right(const Request& request, Rule rule) {
 
 // Secrets belong into a body, but a client may have put one into the query.
 std::string described(const Request& request) {
+    const auto names_secret = [](const std::string& name) {
+        return std::ranges::any_of(std::array{"token", "pass", "secret", "rules"},
+                                   [&name](const char* word) { return name.contains(word); });
+    };
+    const auto setting = request.query.find("name");
+    const bool sets_secret = setting != request.query.end() && names_secret(setting->second);
     std::string text = request.method + " " + request.path;
     for (const auto& [name, value] : request.query) {
-        const bool is_secret =
-            std::ranges::any_of(std::array{"token", "pass", "secret", "rules"},
-                                [&name](const char* word) { return name.contains(word); });
+        const bool is_secret = names_secret(name) || (sets_secret && name == "value");
         text += " " + name + "=" + (is_secret ? "(redacted)" : value);
     }
     return text;

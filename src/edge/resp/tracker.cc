@@ -24,8 +24,13 @@ std::string take_redirect(const Client& client, const Bytes& argument, Tracker::
         return "ERR REDIRECT needs a node with one shard, because client IDs are unique only on "
                "their shard; use HELLO 3 and receive the invalidations on this connection";
     options.redirect = static_cast<uint64_t>(std::get<int64_t>(parsed));
-    if (client.door.sessions.contains(options.redirect)) return {};
-    return "ERR The client ID you want redirect to does not exist";
+    const auto target = client.door.sessions.find(options.redirect);
+    if (target == client.door.sessions.end())
+        return "ERR The client ID you want redirect to does not exist";
+    // The target would receive what it has not asked for, and is ended if it reads too slowly.
+    if (client.user.restrictions() && target->second->user.name != client.user.name)
+        return "NOPERM REDIRECT takes only a connection of the same user";
+    return {};
 }
 
 std::expected<Tracker::Options, std::string> tracking_options(const Client& client,

@@ -114,10 +114,11 @@ void Client::start_numbered(const resp::Request& request) {
     if (auto* refused = std::get_if<resp::CommandRefused>(&resolved)) return refuse(refused->text);
     kv::ClientRequest identity{request[1], static_cast<uint64_t>(std::get<int64_t>(sequence))};
     // No user may receive the stored replies of another one, or use up its sequence numbers.
-    if (user.account && user.name != kDefaultUser)
-        identity.client = Bytes::copy("user " + user.name + " " + identity.client.str());
-    else if (user.restrictions() && identity.client.view().starts_with("user "))
-        return refuse("NOPERM client ids that begin with 'user ' belong to other users");
+    const std::string_view given = request[1].view();
+    if (const std::string prefix = user.request_prefix(); !prefix.empty())
+        identity.client = Bytes::copy(prefix + std::string(given));
+    else if (user.restrictions() && (given.starts_with("user ") || given.starts_with("http:")))
+        return refuse("NOPERM client ids that begin with 'user ' or 'http:' belong to other users");
     start_on_keys(*std::get<const resp::CommandSpec*>(resolved), inner, &identity);
 }
 

@@ -44,6 +44,10 @@ public:
 
     // The present users. If this is null, the guard stores none, and need not have what follows.
     virtual DirectoryPtr directory() const { return nullptr; }
+    // Whether check() has found this password right, and the user still has it.
+    virtual bool remembers(const std::string& /*user*/, std::string_view /*password*/) const {
+        return false;
+    }
     // SHA-256, in hexadecimal digits.
     virtual std::string digest(std::string_view /*token*/) const { return {}; }
     virtual std::string random_digits(size_t /*count*/) const { return {}; }

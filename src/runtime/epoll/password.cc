@@ -88,7 +88,8 @@ Result<PasswordHash> parse_password_hash(std::string_view text) {
         !parse_number(parts[2], 1, 32, hash.r) || !parse_number(parts[3], 1, 4, hash.p) ||
         !parse_hex(parts[4], hash.salt) || !parse_hex(parts[5], hash.key))
         return refuse();
-    if (memory_of(hash) > kMemoryMax) return refuse();
+    // RFC 7914, section 2: N must be less than 2^(128 * r / 8).
+    if (memory_of(hash) > kMemoryMax || hash.log_n >= 16 * hash.r) return refuse();
     return hash;
 }
 
@@ -190,6 +191,15 @@ struct Users::Impl {
         return it != table.end() && std::ranges::count(it->second, key, &PasswordHash::key) > 0;
     }
 
+    // Under mutex.
+    bool remembers(const std::string& user, const Mac& given) const {
+        const auto it = table.find(user);
+        return it != table.end() && std::ranges::any_of(it->second, [&](const PasswordHash& hash) {
+                   const auto known = right.find({user, hash.key});
+                   return known != right.end() && equal(known->second, given);
+               });
+    }
+
     Mac mac(std::string_view password) const {
         Mac out{};
         unsigned size = 0;
@@ -247,6 +257,12 @@ bool Users::knows(const std::string& user) const {
     return impl_->table.contains(user);
 }
 
+bool Users::remembers(const std::string& user, std::string_view password) const {
+    const Impl::Mac mac = impl_->mac(password);
+    const std::lock_guard lock(impl_->mutex);
+    return impl_->remembers(user, mac);
+}
+
 void Users::check(port::Shard& shard, Asker asker, std::string user, std::string password,
                   std::move_only_function<void(Verdict)> done) {
     if (password.size() > kPasswordBytesMax || password.empty()) return done(Verdict::Wrong);
@@ -256,12 +272,9 @@ void Users::check(port::Shard& shard, Asker asker, std::string user, std::string
         lock.unlock();
         done(verdict);
     };
+    if (impl_->remembers(user, mac)) return at_once(Verdict::Right);
     const auto known = impl_->table.find(user);
     auto hashes = known == impl_->table.end() ? std::vector<PasswordHash>() : known->second;
-    for (const PasswordHash& hash : hashes)
-        if (const auto right = impl_->right.find({user, hash.key});
-            right != impl_->right.end() && equal(right->second, mac))
-            return at_once(Verdict::Right);
     Impl::Question question{std::move(user), (hashes.empty() ? impl_->nobody : hashes.back()).key,
                             mac};
     // A wrong password costs one scrypt at least, or its time would show which users exist.

@@ -50,8 +50,8 @@ TEST(Password, WhatIsNoHashOrWouldCostTooMuchIsRefused) {
     const std::string tail = kSecret.substr(kSecret.find("$0001"));
     for (const auto& bad :
          {std::string(), std::string("secret"), "scrypt$9$8$1" + tail, "scrypt$20$8$1" + tail,
-          "scrypt$10$8$9" + tail, "sha256$10$8$1" + tail, kSecret + "0", kSecret + "$",
-          kSecret.substr(0, kSecret.size() - 1) + "g"})
+          "scrypt$10$8$9" + tail, "scrypt$16$1$1" + tail, "sha256$10$8$1" + tail, kSecret + "0",
+          kSecret + "$", kSecret.substr(0, kSecret.size() - 1) + "g"})
         EXPECT_FALSE(parse_password_hash(bad)) << bad;
 }
 

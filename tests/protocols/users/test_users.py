@@ -246,7 +246,8 @@ def test_users_of_the_settings_file_keep_working_beside_stored_ones(start_cluste
     lines = [run("user", "hash", "--name", n, input=password_of(n)).stdout for n in ("old", "ro")]
     (tmp_path / "node.toml").write_text('read-only-users = "ro"\n[users]\n' + "".join(lines))
     node.terminate()
-    node.options += ["--config", str(tmp_path / "node.toml")]
+    (tmp_path / "empty.acl").touch()
+    node.options += ["--config", f"{tmp_path}/node.toml", "--aclfile", f"{tmp_path}/empty.acl"]
     node.start()
     wait_until_ready(node)
 
@@ -258,6 +259,10 @@ def test_users_of_the_settings_file_keep_working_beside_stored_ones(start_cluste
     assert refusal(logged_in(node, "ro"), "SET", "k", 2).startswith("NOPERM")
     assert refusal(node.resp_client(), "GET", "k").startswith("NOAUTH")
     assert "settings file" in refusal(old, "ACL", "DELUSER", "ro")
+    old.call("ACL", "SETUSER", "ro", "off")
+    assert "settings file" in refusal(old, "ACL", "DELUSER", "ro")
+    assert old.call("ACL", "LOAD") == "OK"
+    assert refusal(node.resp_client(), "AUTH", "ro", password_of("ro")).startswith("WRONGPASS")
 
 
 def test_an_acl_file_of_redis_is_imported_saved_and_loaded(start_cluster, tmp_path):
@@ -301,8 +306,14 @@ def test_the_audit_log_says_who_did_what_and_shows_no_secret(start_cluster, tmp_
     ann.call("AUTH", token)
     for _ in range(3):
         refusal(ann, "SET", "k", "value-secret")
+    order(node, "user", "token", "ann", "--revoke", token)
+    assert refusal(node.resp_client(), "AUTH", token).startswith("WRONGPASS")
+    for pasted in (token, f"ast1.{token[-64:]}.{64 * '0'}"):
+        assert operate(node, "user", "remove", pasted).returncode != 0
     wrong_place = http_as(node, "root").ask("POST", "/v1/user?op=set&name=ann&rules=%3Eann-secret")
     assert wrong_place.status == 400
+    refusal(root, "CONFIG", "SET", "join-token", "join-secret")
+    assert operate(node, "config", "set", "join-token", "join-secret").returncode != 0
     order(node, "keyspace", "set", "default", "--bytes-max", "1GiB")
     root.call("ECHO", "the end")
 
@@ -336,6 +347,9 @@ def test_bad_rules_are_refused_and_change_nothing(cluster):
             (["~" + 2000 * "k"], "user-rule-bytes-max"),
             ([f"#{i:064}" for i in range(9)], "user-passwords-max"),
             (["#scrypt$99$1$1$0$0"], "no hash"),
+            ([f"#scrypt$16$1$1${32 * '0'}${64 * '0'}"], "no hash"),  # scrypt refuses it
+            (["(~a) )"], "Syntax error"),  # ACL LOAD could not read it
+            ([f"~*{500 * 'a'}{i}" for i in range(3)], "user-wildcard-bytes-max"),
             (["<never"], "does not exist"),
             (["(+get"], "Unmatched parenthesis"),
             (["role=nosuch"], "would not exist"),
@@ -351,6 +365,99 @@ def test_bad_rules_are_refused_and_change_nothing(cluster):
         assert client.call("ACL", "DELUSER", "me") == 1
         with pytest.raises((Closed, ConnectionError)):
             client.call("PING")
+
+
+@one_node
+def test_a_rule_is_refused_if_a_role_would_undo_it(cluster):
+    close(cluster)
+    node = cluster.nodes[0]
+    root = logged_in(node, "root")
+    added = operate(node, "user", "add", "ann", "--role", "writer", "--rules=-keys", stdin="x")
+    assert "'writer' would still allow" in added.stderr
+    root.call("ACL", "SETUSER", "ann", "on", "-@all", "role=reader", "+@write", "-flushall")
+    for rule in ("-get", "-@dangerous", "-@all", "NOCOMMANDS"):
+        assert "'reader' would still allow" in refusal(root, "ACL", "SETUSER", "ann", rule)
+    root.call("ACL", "SETUSER", "ann", "(+@read -get ~a)", "-get", "+get")
+    root.call("ACL", "SETUSER", "ann", "resetroles", "-get")
+    assert b"no permissions" in root.call("ACL", "DRYRUN", "ann", "GET", "a")
+
+
+@one_node
+def test_roles_times_scopes_are_bounded(cluster):
+    close(cluster)
+    node = cluster.nodes[0]
+    order(node, "user", "role", "wide", "--rules", 300 * "(~*) ")
+    scopes = [f"role=wide~tenant{i}:*" for i in range(200)]
+    root = logged_in(node, "root")
+    assert "user-rights-bytes-max" in refusal(root, "ACL", "SETUSER", "ann", *scopes)
+    assert root.call("ACL", "SETUSER", "ann", *scopes[:20]) == "OK"
+
+
+@one_node
+def test_adding_a_user_takes_administration_from_guests_also_after_acl_setuser(cluster):
+    node = cluster.nodes[0]
+    guest = node.resp_client()
+    guest.call("ACL", "SETUSER", "root", "on", ">" + password_of("root"), "role=admin")
+    assert guest.call("ACL", "USERS") == [b"default", b"root"]
+    add_user(node, "ann", "--role", "writer")
+    assert refusal(guest, "ACL", "USERS").startswith("NOPERM") and guest.call("GET", "k") is None
+
+
+@one_node
+def test_a_user_that_is_turned_off_ends_also_during_its_own_acl_command(cluster):
+    close(cluster)
+    node = cluster.nodes[0]
+    add_user(node, "ann", "--role", "admin")
+    root, ann = logged_in(node, "root"), logged_in(node, "ann")
+    # Hashing the passwords keeps a command of ann under way while root's is stored.
+    root.send(encode("ACL", "SETUSER", "ann", "off", ">one", ">two"))
+    ann.send(b"".join(encode("ACL", "SETUSER", "bob", "resetpass", f">{i}") for i in range(3)))
+    assert root.reply() == "OK"
+    with pytest.raises((Closed, ConnectionError)):
+        ann.send(encode("PING"))
+        for _ in range(4):
+            ann.reply()
+
+
+@one_node
+def test_invalidations_are_redirected_only_within_a_user(cluster):
+    close(cluster)
+    node = cluster.nodes[0]
+    add_user(node, "ann", "--role", "observer")
+    root, ann = logged_in(node, "root"), logged_in(node, "ann")
+    redirect = ("CLIENT", "TRACKING", "ON", "BCAST", "REDIRECT")
+    assert "same user" in refusal(ann, *redirect, root.call("CLIENT", "ID"))
+    assert root.call(*redirect, ann.call("CLIENT", "ID")) == "OK"
+
+
+@one_node
+def test_a_password_that_waits_in_a_transaction_is_checked_again(cluster):
+    close(cluster)
+    node = cluster.nodes[0]
+    add_user(node, "ann", "--role", "reader")
+    root, ann = logged_in(node, "root"), logged_in(node, "ann")
+    # Each wrong password delays EXEC twice as long, and the first shows that the right one is past.
+    wrong = 5 * encode("AUTH", "ann", "wrong")
+    ann.send(encode("MULTI") + encode("AUTH", "ann", password_of("ann")) + wrong + encode("EXEC"))
+    poll(lambda: root.call("ACL", "LOG"), 20, "the first wrong password")
+    root.call("ACL", "SETUSER", "ann", "resetpass", "#" + 64 * "0")
+    replies = [ann.reply() for _ in range(8)]
+    assert [str(reply).split()[0] for reply in replies[-1]] == 6 * ["WRONGPASS"]
+
+
+@one_node
+def test_a_later_user_of_a_name_gets_no_stored_reply_of_the_earlier_one(cluster):
+    close(cluster)
+    node = cluster.nodes[0]
+    for count in (1, 2):
+        add_user(node, "ann", "--role", "writer")
+        assert logged_in(node, "ann").call("ASTERIAS.REQUEST", "c", 1, "INCR", "a") == count
+        assert http_as(node, "ann").call("INCR", "b", **{"Idempotency-Key": "k"}) == count
+        order(node, "user", "remove", "ann")
+    logged_in(node, "root").call("ACL", "SETUSER", "default", "on", "nopass", "role=writer~a")
+    for client in ("user ann 2 c", "http:old:k"):
+        numbered = ("ASTERIAS.REQUEST", client, 1, "GET", "a")
+        assert "other users" in refusal(node.resp_client(), *numbered)
 
 
 def test_asterias_dev_starts_again_when_its_cluster_has_users(tmp_path):

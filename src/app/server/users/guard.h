@@ -34,6 +34,9 @@ public:
     GiveUp check(port::Shard& shard, std::string host, std::string user, std::string password,
                  Done done) override;
     edge::DirectoryPtr directory() const override;
+    bool remembers(const std::string& user, std::string_view password) const override {
+        return passwords_.remembers(user, password);
+    }
     std::string digest(std::string_view token) const override;
     std::string random_digits(size_t count) const override;
     void with_audit(const std::function<void(edge::Audit&)>& use) override;

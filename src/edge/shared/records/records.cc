@@ -18,7 +18,7 @@ bool names_secret(std::string_view name) {
     std::string lower(name.substr(0, kArgumentBytesMax));
     for (char& c : lower)
         if (c >= 'A' && c <= 'Z') c = static_cast<char>(c + 32);
-    for (const char* word : {"auth", "pass", "user", "key"})
+    for (const char* word : {"auth", "pass", "user", "key", "token"})
         if (lower.find(word) != lower.npos) return true;
     return false;
 }

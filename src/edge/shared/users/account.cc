@@ -55,6 +55,11 @@ Duration Account::spend(size_t commands, Instant now) const {
     return std::max(Duration(before - at) - kBurst, Duration::zero());
 }
 
+std::string User::request_prefix() const {
+    if (!account || shown_name() == users::kDefault) return {};
+    return "user " + name + " " + std::to_string(account->user.serial) + " ";
+}
+
 Directory::Directory(users::Table stored, const users::UserMap& configured,
                      const Directory* earlier)
     : table_(std::move(stored)) {

@@ -49,6 +49,9 @@ struct User {
     const users::Rights* restrictions() const {
         return account && !account->rights.is_unrestricted() ? &account->rights : nullptr;
     }
+    // Begins the ids of its numbered requests, so that no other user, also no later one of this
+    // name, receives their stored replies. Empty for `default` and for users of the settings file.
+    std::string request_prefix() const;
     bool has_rate() const { return account && account->user.commands_per_second > 0; }
 };
 

@@ -1,5 +1,7 @@
 #include "edge/shared/users/acl.h"
 
+#include <algorithm>
+
 #include "core/users/rules.h"
 #include "edge/shared/commands/admin.h"
 #include "edge/shared/gateway.h"
@@ -58,7 +60,7 @@ public:
         port::Shard& shard = client_.gateway.shard;
         const Actor actor = client_.logins().actor(client_.user, client_.peer());
         auto done = client_.while_alive([this](Result<size_t> removed) { finish(removed); });
-        client_.is_changing_users = true;
+        client_.is_changing_users = may_edit(client_.user.name);
         if (command_ == CommandId::AclSave) return guard.save_file(shard, std::move(done));
         if (command_ == CommandId::AclLoad) return guard.load_file(shard, actor, std::move(done));
         guard.change(shard, actor, std::move(change_), std::move(done));
@@ -66,6 +68,11 @@ public:
     bool take(kv::Reply&, const execute::Listing*) override { return true; }
 
 private:
+    bool may_edit(const std::string& user) const {
+        return command_ == CommandId::AclLoad ||
+               std::ranges::count(change_.edits, user, &users::Edit::name) > 0;
+    }
+
     void finish(const Result<size_t>& removed) {
         client_.is_changing_users = false;
         if (client_.ended) return;

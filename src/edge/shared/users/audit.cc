@@ -19,7 +19,24 @@ std::string identity_of(const AuditEvent& event) {
            event.detail + '\0' + event.what;
 }
 
-void shorten(std::string& text) {
+// People give a whole token, "ast_ID_SECRET" or "ast1.SECRET.AUTHORITY", for an id or a name.
+void redact_tokens(std::string& text) {
+    constexpr size_t kSecretDigitsLeast = 32;
+    const auto end_of_digits = [&text](size_t from) {
+        return std::min(text.find_first_not_of("0123456789abcdef", from), text.size());
+    };
+    for (const std::string_view start : {"ast_", "ast1."})
+        for (size_t at = 0; (at = text.find(start, at)) != text.npos;) {
+            at += start.size();
+            const size_t secret = start == "ast_" ? end_of_digits(at) + 1 : at;
+            if (const size_t end = end_of_digits(secret); end >= secret + kSecretDigitsLeast)
+                text.replace(secret, end - secret, "(redacted)");
+        }
+}
+
+void make_presentable(std::string& text) {
+    text.resize(std::min(text.size(), 2 * kAuditTextBytesMax));
+    redact_tokens(text);
     if (text.size() > kAuditTextBytesMax) text = text.substr(0, kAuditTextBytesMax - 3) + "...";
 }
 
@@ -51,8 +68,8 @@ Audit::Audit(Registry& registry, std::function<bool(std::string)> write)
 void Audit::add(AuditEvent event, WallTime now) {
     Shelf& shelf = shelves_[std::to_underlying(event.kind)];
     shelf.total->add();
-    shorten(event.what);
-    shorten(event.detail);
+    make_presentable(event.what);
+    make_presentable(event.detail);
     const bool is_change = event.kind == AuditEvent::Kind::Change;
     AuditEvent*& same = shelf.recent[identity_of(event)];
     if (same && is_recent(same->first, now) && (!is_change || same == &shelf.events.back())) {
@@ -87,8 +104,8 @@ std::vector<AuditEvent> Audit::latest(size_t most,
 
 void Audit::add(AclLogEntry entry, WallTime now, size_t entries_max) {
     constexpr size_t kCompared = 10;
-    shorten(entry.object);
-    shorten(entry.client);
+    make_presentable(entry.object);
+    make_presentable(entry.client);
     entry.last = now;
     for (size_t i = 0; i < std::min(acl_log.size(), kCompared); ++i) {
         const AclLogEntry& other = acl_log[i];

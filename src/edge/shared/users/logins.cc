@@ -51,6 +51,7 @@ std::optional<User> Logins::admit(const port::PeerIdentity& peer, const std::str
     const bool is_token = !token_id_of(password).empty();
     auto user = is_token ? by_token(*known, name, password) : known->by_name(name);
     if (!user || (user->is_guest && name == kDefaultUser)) return user;
+    if (!is_token && !user->is_guest && !guard_->remembers(name, password)) return std::nullopt;
     record({Kind::Login, actor(*user, peer), "login",
             is_token         ? "token " + user->token
             : user->is_guest ? "nopass"

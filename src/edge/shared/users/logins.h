@@ -26,7 +26,8 @@ public:
     // As Guard::check(). A token is right with the name of its user, and with `default`.
     Guard::GiveUp check(const port::PeerIdentity& peer, const std::string& name,
                         const std::string& password, Guard::Done done) const;
-    // Requires: check() has found them right. Returns nothing if the user has gone since.
+    // Requires: check() has found them right. Returns nothing if they no longer are: a
+    // transaction can put any time between the two.
     std::optional<User> admit(const port::PeerIdentity& peer, const std::string& name,
                               const std::string& password) const;
     std::optional<User> renewed(const User& user, bool is_author = false) const;
