@@ -263,7 +263,11 @@ port::Task<> Verifier::look_at_repair(GroupId group, Verified* verified) {
     const Ledger ledger = ledger_of(*access_.catalogue());
     const Doubt* doubt = ledger.doubt_about(group);
     const bool dropped = std::ranges::any_of(verified->awaited, [&](const ComparedCopy& copy) {
-        return copy.state == Seen::Differs && !ledger.open_repair(group, copy.node);
+        // Of several repairs, one may be finished while the others go on.
+        return copy.state == Seen::Differs &&
+               std::ranges::none_of(ledger.repairs, [&](const Repair& repair) {
+                   return repair.is_of(group) && repair.copies[0].replica == copy.replica;
+               });
     });
     if (replaced || (!doubt && !dropped)) co_return;
     report.state = Report::kFaulty;
