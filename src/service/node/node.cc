@@ -68,6 +68,10 @@ port::Task<Result<catalogue::ClusterSettings>> Node::enter() {
         !probe)
         co_return std::unexpected(probe.error());
     if (auto known = co_await bootstrap_.run(); !known) co_return std::unexpected(known.error());
+    // A directory that may not start at this address must not get a new life either.
+    if (!options_.damage.empty())
+        if (auto here = co_await bootstrap_.check_address(); !here)
+            co_return std::unexpected(here.error());
     if (auto whole = co_await renew_if_damaged(access_, identity_, options_,
                                                static_cast<uint32_t>(shards_.size()), log_);
         !whole)

@@ -65,8 +65,8 @@ private:
         return options_.directory + "/" + std::string(name);
     }
     std::unexpected<Error> refusal(const Error& why) const {
-        return fail(Errc::Corrupt,
-                    damage_ + "\nThe directory was not repaired, because " + why.context + ".");
+        return fail(Errc::Corrupt, damage_ + "\nThe directory was not repaired, because " +
+                                       why.context + (why.context.ends_with('.') ? "" : "."));
     }
 
     port::Task<Result<std::optional<Decision>>> load() {
@@ -125,10 +125,16 @@ private:
         auto others = catalogue_in(own).value().nodes;
         std::erase_if(others, [&own](const auto& member) { return member.node == own.node; });
         if (others.empty()) co_return fail(Errc::Conflict, "there is no other node");
+        // The catalogue of a damaged directory may have only old addresses.
+        for (const port::Address& address : options_.joins())
+            if (address != options_.peer_address &&
+                std::ranges::count(others, address_of(address), &catalogue::Member::peer) == 0)
+                others.push_back({.node = {}, .peer = address_of(address)});
         const Duration within = join.empty() ? kApprovalAnswerTime : kPlaceTime;
         const Bytes request = encode(RenewRequest{own.founding.cluster, own.node, own.incarnation,
                                                   short_reason(damage_), std::move(join)});
-        std::string obstacle = "no other node answers", told = obstacle;
+        std::string obstacle = "no other node answers (if they have moved, name one with --join)";
+        std::string told = obstacle;
         for (size_t turn = 0;; co_await port::sleep(access_.shard(), kRenewalPause)) {
             auto answer =
                 co_await access_.call(others[turn % others.size()], kRenew, request, within);

@@ -43,6 +43,8 @@ port::Task<Result<Bytes>> Sponsor::answer(Bytes payload) {
         auto join = decode_join(request->join);
         if (!join) co_return std::unexpected(join.error());
         join->replace = request->node;
+        // A node that has moved corrects its own entry once it runs.
+        join->peer_address = address_of(access_.catalogue()->find(request->node)->peer);
         // The node keeps its key, so it needs no token, and no other key can get the place.
         join->applicant = {trust::trust_of(*access_.catalogue()).keys[request->node], {}, {}};
         const auto joined = co_await replacer_.give_place(std::move(*join));
