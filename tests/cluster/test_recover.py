@@ -153,3 +153,37 @@ def test_a_keyspace_without_a_copy_is_named_and_goes_on_only_by_order(cluster):
     assert [keyspace["action"] for keyspace in done["keyspaces"]] == ["keep", "keep", "empty"]
     with survivor.resp_client() as client:
         assert (client.call("INCR", "solo:k"), client.call("GET", "k")) == (1, b"v")
+
+
+@pytest.mark.cluster(options=["--balance", "off"])
+def test_a_survivor_that_missed_the_creation_and_the_drop_of_keyspaces_serves_every_key(cluster):
+    *lost, behind = cluster.nodes
+    informed = cluster.add_node("--balance", "off")
+
+    def keyspace(*words):
+        done = run("keyspace", *words, "--node", "%s:%d" % informed.http)
+        assert done.returncode == 0, done.stderr
+
+    keyspace("create", "dropped", "--on", "1,2,3")
+    with informed.resp_client() as client:
+        client.call("MSET", "moved:k", "stale", "moved:deleted", "stale", "lost:k", "kept")
+    catch_up(cluster, behind)
+    behind.kill()
+    poll(lambda: cluster.answers(informed), 20, "two nodes serve")
+    keyspace("drop", "dropped")
+    keyspace("create", "moved", "--move", "--on", "4")
+    keyspace("create", "lost", "--move", "--on", "1")
+    with informed.resp_client() as client:
+        client.call("SET", "moved:k", "new")
+        client.call("DEL", "moved:deleted")
+    kill_together(lost)
+
+    behind.start()
+    poll(behind.status, 20, "the survivor answers")
+    answered(recover(informed, "--stopped", "1,2", "--empty", "lost", "--json"))
+    with informed.resp_client() as client:
+        assert sorted(client.call("KEYS", "*")) == [b"lost:k", b"moved:k"]
+        assert (client.call("GET", "moved:k"), client.call("GET", "lost:k")) == (b"new", b"kept")
+        assert client.call("SET", "dropped:k", "v") == "OK"
+        keyspace("drop", "moved", "--force")
+        assert client.call("GET", "moved:k") is None

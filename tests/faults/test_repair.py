@@ -7,7 +7,7 @@ import subprocess
 import threading
 
 import pytest
-from _cluster import run
+from _cluster import fetch_json, free_ports, kill_together, run
 from _damage import flip, is_table, records, table_places
 from _released import FOLDER, Released
 from _resp import Error, encode
@@ -186,6 +186,25 @@ def test_the_scrub_mends_a_lost_record_and_a_foreign_one_in_the_system_keyspace(
     poll(lambda: victim.metric("asterias_scrub_last_pass_seconds"), 30, "the end of a pass")
 
 
+@pytest.mark.cluster(nodes=5, options=["--balance", "off"])
+def test_two_changed_copies_of_five_are_both_mended(cluster):
+    for number in {1, 2, 3, 4, 5} - replicas(cluster).keys():
+        order(cluster, "add", number)
+    fill(cluster)
+    for victim in cluster.nodes[3:]:
+        change_record(cluster, victim, engine_key(b"key7"), ending_in(b"!"))
+    started = json.loads(asterias(cluster.nodes[0], "verify", "start", "default", "--json").stdout)
+
+    def result():  # asked often, so also between the two repairs
+        told = fetch_json(cluster.nodes[0].http, f"/v1/verify?id={started['id']}", 20)
+        return told["done"] and told["keyspaces"][0]
+
+    found = poll(result, 60, "the end of the verification")
+    assert (found["state"], found["faulty"]) == ("mended", [4, 5])
+    for victim in cluster.nodes[3:]:
+        holds_everything(cluster, victim)
+
+
 def test_without_a_majority_that_agrees_nothing_is_guessed(cluster):
     fill(cluster)
     before = replicas(cluster)
@@ -292,6 +311,62 @@ def test_the_directory_with_the_only_copy_of_a_keyspace_is_left_as_it_is(cluster
     poll(lambda: "solo needs it" in asterias(victim, "why").stdout, 30, "the reason")
     damage_journal(victim)
     refuses(victim, "was not repaired, because keyspace solo")
+
+
+@pytest.mark.cluster(options=["--repair-wait", "20s"])
+def test_a_damaged_directory_is_renewed_after_all_addresses_have_changed(cluster):
+    fill(cluster)
+    first, second, victim = cluster.nodes
+    before = replicas(cluster)
+    damage_journal(victim)
+    victim.peer = (victim.host, free_ports(1)[0])
+    refuses(victim, "If addresses have changed, add --join")  # it could be a copy
+    kill_together([first, second])
+    first.peer, second.peer = ((first.host, port) for port in free_ports(2))
+    first.join = second
+    for node in cluster.nodes:
+        node.start()
+    cluster.wait_ready()
+    is_made_anew(cluster, victim, before)
+    holds_everything(cluster, victim)
+
+
+@pytest.mark.cluster(options=["--repair", "off"])
+def test_a_recovery_names_a_stopped_copy_and_goes_on_with_it_after_a_restart(cluster):
+    fill(cluster)
+    first, second, survivor = cluster.nodes
+    change_record(cluster, survivor, engine_key(b"key7"), lambda record: record[:2])
+    order(cluster, "transfer", 3)
+    read(first, "key7")
+    first.kill()
+    stopped = "The copy of default on node 3 is stopped"
+    assert stopped in asterias(survivor, "recover").stdout
+    second.kill()
+    refused = asterias(survivor, "recover", "--stopped", "1,2")
+    assert refused.returncode == REFUSED
+    assert stopped in refused.stdout and "Restart that node first" in refused.stdout
+    assert survivor.terminate() == DONE
+    survivor.start()
+    poll(survivor.status, 20, "the survivor answers")
+    done = asterias(survivor, "recover", "--stopped", "1,2")
+    assert done.returncode == DONE and "the copy on node 3 is damaged" in done.stdout, done.stderr
+    assert read(survivor, "key8") == value_of(8)
+
+
+@pytest.mark.cluster(nodes=4, options=["--balance", "off", "--repair", "off"])
+def test_a_recovery_does_not_go_on_with_a_copy_that_is_known_to_differ(cluster):
+    for number in {1, 2, 3, 4} - replicas(cluster).keys():
+        order(cluster, "add", number)
+    fill(cluster)
+    *lost, faulty, sound = cluster.nodes
+    change_record(cluster, faulty, engine_key(b"key7"), ending_in(b"!"))
+    order(cluster, "transfer", 3)  # so no other log is longer
+    assert verify(sound, "default")[1]["default"]["faulty"] == [3]
+    kill_together(lost)
+    done = asterias(sound, "recover", "--stopped", "1,2")
+    assert done.returncode == DONE, done.stderr
+    assert read(sound, "key7") == value_of(7)
+    assert "the copy on node 3 is damaged, and is deleted" in done.stdout
 
 
 def churn(node, prng, stop, errors):

@@ -67,6 +67,21 @@ std::string with_commas(const std::vector<uint64_t>& nodes) {
     return with_commas(words);
 }
 
+// A restart may revive a stopped copy, and a recovery deletes it.
+std::string stopped_copies_text(const Recovery& plan) {
+    std::string text;
+    for (const Recovery::Keyspace& k : plan.keyspaces)
+        for (const uint64_t node : k.stopped)
+            text += "The copy of " + k.keyspace + " on node " + std::to_string(node) +
+                    " is stopped. " +
+                    (k.action == "keep"
+                         ? "If the keyspace has no leader even after a restart of that node, stop "
+                           "the node, and run this command again.\n"
+                         : "It may have more than the plan keeps, and would be deleted. Restart "
+                           "that node first, and run this command again.\n");
+    return text;
+}
+
 std::string plan_text(const Recovery& plan) {
     std::vector<std::vector<std::string>> table{{"keyspace", "copies left", "goes on", "loss"}};
     for (const Recovery::Keyspace& k : plan.keyspaces) {
@@ -80,7 +95,8 @@ std::string plan_text(const Recovery& plan) {
              k.loss.value_or("none")});
     }
     std::string text = "Nodes that answer: " + with_commas(plan.survivors) +
-                       ". Nodes that do not: " + with_commas(plan.lost) + ".\n" + table_text(table);
+                       ". Nodes that do not: " + with_commas(plan.lost) + ".\n" +
+                       table_text(table) + stopped_copies_text(plan);
     if (plan.finalizes_upgrade)
         text += "This also finalizes the upgrade: the earlier version cannot be started again.\n";
     return text;
@@ -150,8 +166,9 @@ private:
 
     static std::string without_copy(const Recovery& plan) {
         const std::string names = with_commas(plan.without_copy);
-        return "no copy of " + names + " survives. Start a node that has one. Or add --empty " +
-               names + " to go on without those keys, and then run asterias restore";
+        return "no copy of " + names +
+               " survives that takes part. Start a node that has one. Or add --empty " + names +
+               " to go on without those keys, and then run asterias restore";
     }
 
     // Only asks: an order could begin a second recovery that the operator has not seen.
@@ -190,7 +207,8 @@ private:
         if (plan.outcome == "done")
             return "The cluster is recovered, and serves. Add nodes on empty directories, so that "
                    "the copies grow back: asterias serve --data DIR --join HOST";
-        return "Nothing to recover: every keyspace has a majority of its copies." +
+        return stopped_copies_text(plan) +
+               "Nothing to recover: every keyspace has a majority of its copies." +
                std::string(plan.lost.empty() ? ""
                                              : " If a node is gone for good, run asterias node "
                                                "remove NUMBER.");

@@ -19,7 +19,7 @@ void write_copy(wire::Writer& out, const Copy& copy) {
     out.u8(static_cast<uint8_t>((copy.campaigns ? kCampaigns : 0) | (copy.leads ? kLeads : 0) |
                                 (copy.witness ? kWitness : 0) | (copy.stopped ? kStopped : 0) |
                                 (copy.damaged ? kDamaged : 0)));
-    out.bytes(copy.catalogue);
+    out.bytes(copy.catalogue).bytes(encode(copy.boundary));
 }
 
 Result<Copy> read_copy(wire::Reader& in) {
@@ -35,6 +35,7 @@ Result<Copy> read_copy(wire::Reader& in) {
     copy.stopped = (flags & kStopped) != 0;
     copy.damaged = (flags & kDamaged) != 0;
     copy.catalogue = in.bytes();
+    copy.boundary = TRY(catalogue::decode_boundary(in.bytes()));
     if (!copy.replica || copy.commit > copy.last || copy.last > raft::kIndexMax ||
         std::max(copy.term, copy.last_term) > raft::kTermMax)
         in.set_failed();

@@ -5,6 +5,7 @@
 #include <map>
 #include <vector>
 
+#include "core/catalogue/boundary.h"
 #include "core/raft/types.h"
 
 namespace asterias::recovery {
@@ -22,6 +23,7 @@ struct Copy {
     bool stopped = false;  // it takes no part until its node restarts
     bool damaged = false;
     Bytes catalogue{};  // of `system`: the last one that is logged and not applied, or empty
+    catalogue::Boundary boundary{};  // at the end of its log
     bool operator==(const Copy&) const = default;
 };
 

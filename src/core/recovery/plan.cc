@@ -5,6 +5,7 @@
 
 #include "base/crc32c.h"
 #include "core/catalogue/nodes.h"
+#include "core/recovery/realign.h"
 
 namespace asterias::recovery {
 namespace {
@@ -18,6 +19,10 @@ auto log_end(const Copy& copy) { return std::pair(copy.last_term, copy.last); }
 
 bool has_data(const Copy& copy) {
     return !copy.witness && !copy.stopped && !copy.membership.voters.empty();
+}
+
+bool is_whole_voter(const Copy& copy) {
+    return has_data(copy) && !copy.damaged && copy.membership.votes(copy.replica);
 }
 
 // What the survivors have of one group.
@@ -48,6 +53,15 @@ public:
         for (const Held& h : held_)
             if (fits(*h.copy) && (!found || rank(h) > rank(*found))) found = &h;
         return found;
+    }
+    // The other replicas are deleted, and a damaged one may be unable to fill new ones.
+    const Held* seed() const {
+        const Held* found = best(has_data);
+        const Held* whole = best(is_whole_voter);
+        return whole && found->copy->damaged ? whole : found;
+    }
+    const Held* longest() const {
+        return best([](const Copy&) { return true; });
     }
     size_t surviving(const std::vector<raft::Member>& voters) const {
         return static_cast<size_t>(
@@ -108,7 +122,7 @@ private:
 // The seed of `system` applies its whole log, so a change in the end of that log counts.
 Catalogue newest_catalogue(const Catalogue& known, const std::vector<Holdings>& survivors) {
     const Remains system(kSystemGroup, survivors);
-    const auto* seed = system.best(has_data);
+    const auto* seed = system.seed();
     if (system.can_elect() || !seed || seed->copy->catalogue.empty()) return known;
     const auto logged = catalogue::decode_catalogue(seed->copy->catalogue);
     const bool fits = logged && logged->generation > known.generation &&
@@ -130,12 +144,15 @@ bool holds_no_data(const catalogue::Keyspace* keyspace) {
 Fate fate_of(const Catalogue& base, GroupId group, const Remains& remains, NodeId spare) {
     const catalogue::Keyspace* keyspace = base.of(group);
     Fate fate{.group = group, .name = keyspace ? keyspace->name : "system"};
-    const auto* longest = remains.best([](const Copy&) { return true; });
+    const auto* longest = remains.longest();
     const raft::Membership members = longest ? longest->copy->membership : raft::Membership();
     fate.voters = members.voters.size();
     fate.surviving = remains.surviving(members.voters);
+    for (const auto& [node, copy] : remains.held())
+        if (copy->stopped || copy->damaged)
+            (copy->stopped ? fate.stopped : fate.damaged).push_back(node);
     if (remains.can_elect()) return fate;
-    const auto* seed = remains.best(has_data);
+    const auto* seed = remains.seed();
     if (!seed) {
         fate.kind = Fate::Kind::Empty;
         fate.node = spare;
@@ -148,10 +165,9 @@ Fate fate_of(const Catalogue& base, GroupId group, const Remains& remains, NodeI
     fate.written = copy.written;
     fate.unconfirmed = copy.last.value - copy.commit.value;
     fate.missing = std::max(longest->copy->last, copy.last).value - copy.last.value;
-    fate.loses_nothing =
-        log_end(copy) == log_end(*longest->copy) && !members.joint() &&
-        remains.meets_every_majority(members.voters) &&
-        std::ranges::none_of(remains.held(), [](const auto& h) { return h.copy->stopped; });
+    fate.loses_nothing = log_end(copy) == log_end(*longest->copy) && !members.joint() &&
+                         remains.meets_every_majority(members.voters) && fate.stopped.empty() &&
+                         !copy.damaged;
     return fate;
 }
 
@@ -172,6 +188,15 @@ Seed seed_for(const Fate& fate, const Remains& remains, const Seed* earlier, uin
     seed.index = LogIndex(jump(seed.index.value, kIndexJump));
     seed.term = Term(jump(seed.term.value, kTermJump));
     return seed;
+}
+
+// A group that keeps its majority may be further than its best replica with data.
+std::optional<catalogue::Boundary> boundary_after(const Fate& fate, const Remains& remains) {
+    if (fate.kind == Fate::Kind::Empty) return catalogue::Boundary{};
+    if (fate.kind == Fate::Kind::Recover) return remains.seed()->copy->boundary;
+    const auto* best = remains.best(has_data);
+    if (!best || log_end(*best->copy) != log_end(*remains.longest()->copy)) return std::nullopt;
+    return best->copy->boundary;
 }
 
 // The balancer has to be free to make the lost copies again.
@@ -206,7 +231,8 @@ bool Plan::is_needed() const {
     return std::ranges::any_of(fates, [](const Fate& f) { return f.kind != Fate::Kind::Keep; });
 }
 
-Result<Plan> make_plan(const Catalogue& known, const std::vector<Holdings>& survivors) {
+Result<Plan> make_plan(const Catalogue& known, const std::vector<Holdings>& survivors,
+                       GroupId last_founding) {
     Plan plan{.lost = {}, .fates = {}, .next = newest_catalogue(known, survivors)};
     Catalogue& next = plan.next;
     for (const Member& member : next.nodes)
@@ -220,9 +246,13 @@ Result<Plan> make_plan(const Catalogue& known, const std::vector<Holdings>& surv
     for (const catalogue::Keyspace& keyspace : next.keyspaces)
         groups.push_back(keyspace.group());
     const Holdings& spare = survivors.front();
+    Aftermath after{.last_founding = last_founding,
+                    .spare = {spare.node, static_cast<uint32_t>(spare.life)}};
     for (const GroupId group : groups) {
         const Remains remains(group, survivors);
         const Fate& fate = plan.fates.emplace_back(fate_of(next, group, remains, spare.node));
+        if (auto boundary = boundary_after(fate, remains))
+            after.boundaries[group] = std::move(*boundary);
         const Seed* earlier = before.seed_of(group);
         if (fate.kind != Fate::Kind::Keep)
             record.seeds.push_back(seed_for(fate, remains, earlier, spare.life));
@@ -239,6 +269,8 @@ Result<Plan> make_plan(const Catalogue& known, const std::vector<Holdings>& surv
     next.generation = jump(next.generation, kGenerationJump);
     if (plan.fates.front().kind != Fate::Kind::Keep)
         next.next = KeyspaceId(std::min(next.next.value + kKeyspaceJump, catalogue::kNumberMax));
+    after.default_went_back = plan.fates[1].kind != Fate::Kind::Keep;
+    realign(after, next);
     record.incarnations.push_back(new_incarnation(record, next));
     next.sections[catalogue::Section::Recovery] = encode(record);
     return plan;

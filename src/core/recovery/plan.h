@@ -1,7 +1,8 @@
 // core/recovery/plan.h: how a cluster goes on with only the nodes that have reported.
 // 1. A group is lost if no surviving replica can win an election. So the other survivors of a lost
 //    group never have a leader but its seed.
-// 2. The seed is the replica with data whose log Raft would prefer.
+// 2. The seed is the replica with data whose log Raft would prefer, but a whole voter comes before
+//    a damaged one.
 // 3. Indexes, terms, the generation and the numbers of keyspaces jump over everything that the lost
 //    nodes can have used.
 // 4. The plan is a function of its arguments. Equal plans have the same incarnation, so two
@@ -32,11 +33,12 @@ struct Fate {
     Kind kind = Kind::Keep;
     NodeId node{};
     size_t voters = 0, surviving = 0;  // as the best log has them, or 0 if no survivor knows
+    std::vector<NodeId> stopped{}, damaged{};  // with such a replica; none is in both
     // The rest is about lost groups.
     bool loses_nothing = false;  // every acknowledged write is in the group afterwards
     HybridTime written{};        // the last write of the seed
     uint64_t unconfirmed = 0;    // entries of the seed that it does not know to be committed
-    uint64_t missing = 0;        // entries that a witness or a stopped replica has beyond the seed
+    uint64_t missing = 0;        // entries that a replica which is no seed has beyond the seed
 };
 
 struct Plan {
@@ -48,7 +50,9 @@ struct Plan {
 };
 
 // Requires: `survivors` is not empty, ascends by node, and has only nodes of `known`.
+// The groups up to `last_founding` began with the cluster.
 // Errors: Conflict (kRecoveriesMax).
-Result<Plan> make_plan(const catalogue::Catalogue& known, const std::vector<Holdings>& survivors);
+Result<Plan> make_plan(const catalogue::Catalogue& known, const std::vector<Holdings>& survivors,
+                       GroupId last_founding = GroupId(2));
 
 }  // namespace asterias::recovery

@@ -137,6 +137,69 @@ TEST(RecoveryPlan, AChangeInTheEndOfTheLogOfSystemIsKept) {
     EXPECT_EQ(decode_holdings(encode(holder)).value(), holder);
 }
 
+TEST(RecoveryPlan, AWholeVoterComesBeforeADamagedOneWithALongerLog) {
+    std::vector<Holdings> both{survivor(1, {1, 2, 3, 4, 5}, 11), survivor(2, {1, 2, 3, 4, 5})};
+    both[0].copies[1].damaged = true;
+    const Fate fate = plan_of(5, both).fates[1];
+    EXPECT_EQ(fate.node, NodeId(2));
+    EXPECT_EQ(fate.missing, 1u);
+    EXPECT_EQ(fate.damaged, std::vector{NodeId(1)});
+    // A learner may have only the beginning of the log.
+    both[1].copies[1].membership.voters = members({1, 3, 4, 5, 6});
+    EXPECT_EQ(plan_of(5, both).fates[1].node, NodeId(1));
+}
+
+using catalogue::Boundary;
+using catalogue::State;
+
+// The catalogue after node 3 alone has recovered `default` and the keyspace `cart`.
+Catalogue with_cart(State state, Boundary of_default, Boundary of_cart,
+                    GroupId last_founding = kData) {
+    Catalogue known = cluster_of(3);
+    known.keyspaces.push_back(
+        {.id = KeyspaceId(2), .name = "cart", .state = state, .members = {{NodeId(1)}}});
+    known.next = KeyspaceId(3);
+    Holdings holder = survivor(3, {1, 2, 3});
+    holder.copies.push_back(holder.copies[1]);
+    holder.copies[1].boundary = std::move(of_default);
+    holder.copies[2].group = GroupId(3);
+    holder.copies[2].boundary = std::move(of_cart);
+    EXPECT_EQ(decode_holdings(encode(holder)).value(), holder);
+    const Catalogue next = make_plan(known, {holder}, last_founding).value().next;
+    EXPECT_EQ(catalogue::decode_catalogue(encode(next)).value(), next);
+    return next;
+}
+
+TEST(RecoveryPlan, AKeyspaceReturnsToTheStepThatItsGroupsHaveMissed) {
+    const Boundary fenced{5, 4, false, {"cart"}}, open{6, 0, false, {}}, closed{5, 0, true, {}};
+    const struct {
+        State before;
+        Boundary of_default, of_cart;
+        State after;
+    } rows[] = {{State::Serving, {}, open, State::Clearing},
+                {State::Serving, fenced, open, State::Clearing},
+                {State::Serving, fenced, closed, State::Copying},
+                {State::Serving, {}, {}, State::Copying},
+                {State::Opening, fenced, closed, State::Copying},
+                {State::Copying, fenced, open, State::Opening},
+                {State::Copying, fenced, closed, State::Copying},
+                {State::Copying, {}, closed, State::Lifting},
+                {State::Closing, fenced, closed, State::Closing}};
+    for (const auto& row : rows)
+        EXPECT_EQ(with_cart(row.before, row.of_default, row.of_cart).keyspaces[1].state, row.after)
+            << &row - rows;
+    EXPECT_FALSE(with_cart(State::Serving, {}, {}, GroupId(3)).unsettled());
+    EXPECT_EQ(with_cart(State::Serving, {}, closed, GroupId(3)).keyspaces[1].state, State::Opening);
+}
+
+TEST(RecoveryPlan, AFenceWithoutAKeyspaceIsLifted) {
+    const Catalogue next =
+        with_cart(State::Serving, {5, 4, false, {"cart", "old"}, {}, {"new"}}, {6, 0, false, {}});
+    ASSERT_EQ(next.keyspaces.size(), 4u);
+    EXPECT_EQ(next.find("old")->state, State::Lifting);
+    EXPECT_EQ(next.find("new")->state, State::Lifting);
+}
+
 TEST(RecoveryRecord, OnlyASurvivorEntersTheNewIncarnationAndNobodyLeavesIt) {
     const Catalogue old = cluster_of(3);
     const Catalogue ours = plan_of(3, {survivor(3, {1, 2, 3})}).next;

@@ -10,6 +10,7 @@ struct Recovery {
         std::string keyspace{};
         std::string action{};                // keep, recover or empty
         uint64_t copies = 0, surviving = 0;  // both 0 if no survivor knows the members
+        std::vector<uint64_t> stopped{};     // nodes whose copy takes no part until they restart
         // The rest is present unless the keyspace keeps its majority.
         std::optional<uint64_t> node{};  // that goes on with it
         std::optional<bool> may_lose_writes{};
@@ -18,8 +19,8 @@ struct Recovery {
         // those that are known to be missing.
         std::optional<uint64_t> unconfirmed_entries{}, missing_entries{};
         std::optional<std::string> loss{};  // all of that in a sentence
-        JSON_FIELDS(keyspace, action, copies, surviving, node, may_lose_writes, last_write_ms,
-                    unconfirmed_entries, missing_entries, loss)
+        JSON_FIELDS(keyspace, action, copies, surviving, stopped, node, may_lose_writes,
+                    last_write_ms, unconfirmed_entries, missing_entries, loss)
     };
 
     std::string outcome{};  // "not needed", "planned", "under way" or "done"

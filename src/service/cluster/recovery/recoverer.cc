@@ -6,6 +6,7 @@
 #include "service/cluster/home_shard.h"
 #include "service/cluster/keyspaces/gossip.h"
 #include "service/cluster/recovery/words.h"
+#include "service/cluster/repair/ledger.h"
 #include "service/node/identity/store.h"
 
 namespace asterias::node {
@@ -26,6 +27,16 @@ port::Task<Holdings> add_holdings(Holdings holdings, NodeShard& shard) {
         shard.peers().probe(node);
     }
     co_return holdings;
+}
+
+// Only the ledger knows of a copy that differs from the others.
+void mark_faulty(const Ledger& ledger, Holdings& holder) {
+    for (recovery::Copy& copy : holder.copies) {
+        const Doubt* doubt = ledger.doubt_about(copy.group);
+        const Repair* repair = ledger.open_repair(copy.group, holder.node);
+        copy.damaged |= (doubt && std::ranges::count(doubt->replicas, copy.replica) > 0) ||
+                        (repair && repair->copies[0].replica == copy.replica);
+    }
 }
 
 // Why no plan can be made of these answers yet, or nothing.
@@ -87,7 +98,8 @@ Result<void> check_consent(const RecoveryOrder& order, const admin::Recovery& pl
         if (!order.empty.contains(name))
             return fail(Errc::Conflict,
                         "no copy of keyspace " + name +
-                            " survives. Nothing was changed. Start a node that has one, or add "
+                            " survives that takes part. Nothing was changed. Start a node that has "
+                            "one, restart one whose copy is stopped, or add "
                             "--empty " +
                             names + " to go on without its keys, and then restore a backup");
     return {};
@@ -128,6 +140,9 @@ port::Task<Result<Recoverer::Census>> Recoverer::ask_all() {
     }
     if (std::ranges::count(census.survivors, access_.self(), &Holdings::node) == 0)
         co_return fail(Errc::Conflict, was_removed(access_.self()));
+    const Ledger ledger = ledger_of(*census.catalogue);
+    for (Holdings& holder : census.survivors)
+        mark_faulty(ledger, holder);
     co_return census;
 }
 
@@ -186,7 +201,8 @@ port::Task<Result<admin::Recovery>> Recoverer::recover(RecoveryOrder order) {
     const auto census = co_await take_census();
     if (!census) co_return std::unexpected(census.error());
     const Catalogue& known = *census->catalogue;
-    const auto plan = recovery::make_plan(known, census->survivors);
+    const auto plan = recovery::make_plan(known, census->survivors,
+                                          groups_of(access_.identity().founding).back());
     if (!plan) co_return std::unexpected(plan.error());
     if (auto named = check_names(order, known, *plan); !named)
         co_return std::unexpected(named.error());
@@ -195,9 +211,10 @@ port::Task<Result<admin::Recovery>> Recoverer::recover(RecoveryOrder order) {
         const bool repeated =
             !order.stopped.empty() && !recovery::record_of(known).incarnations.empty() &&
             std::ranges::all_of(order.stopped, [&](NodeId n) { return known.has_removed(n); });
-        reply.outcome = is_under_way(known, census->survivors) ? "under way"
-                        : repeated                             ? "done"
-                                                               : "not needed";
+        // The recovery may have sent keyspaces back to an earlier step.
+        const bool waits =
+            is_under_way(known, census->survivors) || (repeated && known.unsettled());
+        reply.outcome = waits ? "under way" : repeated ? "done" : "not needed";
         co_return reply;
     }
     reply.outcome = order.dry_run ? "planned" : "under way";

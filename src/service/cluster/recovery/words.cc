@@ -23,11 +23,21 @@ std::string loss_of(const Fate& fate, WallTime now) {
     if (fate.loses_nothing) return "no acknowledged write is missing";
     if (fate.group == kSystemGroup)
         return "changes of keyspaces, nodes, users and settings that reached no survivor are lost";
-    if (fate.kind == Fate::Kind::Empty) return "all keys are lost, because no copy survives";
+    if (fate.kind == Fate::Kind::Empty)
+        return fate.stopped.empty() ? "all keys are lost, because no copy survives"
+                                    : "all keys are lost, because the stopped copy is deleted";
     std::string text =
         fate.written ? "writes after " + since(wall_time_of(fate.written), now) + ", may be missing"
                      : "this copy has no write, so all writes may be missing";
     if (fate.missing) text += "; at least " + entries_text(fate.missing) + " will be lost";
+    return text;
+}
+
+std::string damage_of(const Fate& fate) {
+    std::string text;
+    for (const NodeId node : fate.damaged)
+        text += "; the copy on node " + to_string(node) + " is damaged" +
+                (node == fate.node ? "" : ", and is deleted");
     return text;
 }
 
@@ -36,6 +46,8 @@ admin::Recovery::Keyspace describe_fate(const Fate& fate, WallTime now) {
                                    .action = "keep",
                                    .copies = fate.voters,
                                    .surviving = fate.surviving};
+    for (const NodeId node : fate.stopped)
+        told.stopped.push_back(node.value);
     if (fate.kind == Fate::Kind::Keep) return told;
     // The catalogue is on every node, so `system` is never empty.
     told.action =
@@ -46,7 +58,7 @@ admin::Recovery::Keyspace describe_fate(const Fate& fate, WallTime now) {
         told.last_write_ms = static_cast<uint64_t>(wall_time_of(fate.written).micros / 1000);
     told.unconfirmed_entries = fate.unconfirmed;
     told.missing_entries = fate.missing;
-    told.loss = loss_of(fate, now);
+    told.loss = loss_of(fate, now) + damage_of(fate);
     return told;
 }
 

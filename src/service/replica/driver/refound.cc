@@ -131,7 +131,8 @@ recovery::Copy Replica::describe_copy() const {
                         .membership = applied.membership,
                         .campaigns = applied.membership.votes(self()),
                         .stopped = group_->stopped(),
-                        .damaged = !group_->damage().empty()};
+                        .damaged = !group_->damage().empty(),
+                        .boundary = applier_->boundary()};
     if (!group_->core) return copy;
     const raft::Status status = group_->core->status();
     copy.term = status.term;
@@ -147,17 +148,19 @@ recovery::Copy Replica::describe_copy() const {
     copy.campaigns = votes && !(copy.witness && entries.empty());
     if (!entries.empty()) copy.last_term = entries.back().term;
     const Bytes& watched = group_->parts.watched;
-    for (auto entry = entries.rbegin(); entry != entries.rend() && entry->index > applied.index;
-         ++entry) {
-        if (entry->kind != wire::EntryKind::Effects) continue;
-        const auto effects = session::decode_effects(entry->payload);
+    const Bytes boundary_key = catalogue::boundary_key(group());
+    for (const wire::Entry& entry : entries) {
+        if (entry.index <= applied.index || entry.kind != wire::EntryKind::Effects) continue;
+        const auto effects = session::decode_effects(entry.payload);
         if (!effects) continue;
         copy.written = std::max(copy.written, effects->commit_time);
-        for (const kv::Write& write : effects->writes)
+        for (const kv::Write& write : effects->writes) {
+            if (write.key == boundary_key)
+                copy.boundary = catalogue::decode_boundary(write.record).value_or(copy.boundary);
             if (write.key == watched)
                 if (const auto record = kv::decode_record(write.record))
                     copy.catalogue = record->value;
-        if (watched.empty() || !copy.catalogue.empty()) break;
+        }
     }
     return copy;
 }

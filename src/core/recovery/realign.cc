@@ -1,0 +1,77 @@
+#include "core/recovery/realign.h"
+
+#include <algorithm>
+
+namespace asterias::recovery {
+namespace {
+
+using catalogue::Boundary;
+using catalogue::Keyspace;
+using catalogue::State;
+
+bool serves(const Keyspace& k) { return k.state == State::Serving || k.state == State::Clearing; }
+
+bool is_being_filled(const Keyspace& k) {
+    return k.state == State::Founding || k.state == State::Fencing || k.state == State::Copying;
+}
+
+void reopen(Keyspace& k) {
+    k.state = State::Opening;
+    k.served = true;
+}
+
+// For a keyspace that was created while the cluster ran. `unfenced`: `default` lacks its fence.
+void realign_created(Keyspace& k, const Boundary& own, bool unfenced, bool default_went_back) {
+    const bool was_opened = own.generation > 0 && !own.closed;
+    if (is_being_filled(k)) {
+        // Clients may have written there, so nothing is copied again. The order that announces a
+        // restore leaves a group open, too.
+        if (was_opened && k.settings.restore.empty()) reopen(k);
+        // What was copied is newer than what `default` has now, and the two must not mix.
+        if (own.closed && unfenced && default_went_back) k.state = State::Lifting;
+    } else if (!was_opened && (serves(k) || (k.state == State::Opening && !k.served))) {
+        k.state = State::Copying;
+    } else if (serves(k) && (unfenced || default_went_back)) {
+        k.state = State::Clearing;
+    }
+}
+
+// A name that belongs to no keyspace gets one that is being dropped.
+void lift_leftovers(const std::vector<std::string>& names, catalogue::Birth spare,
+                    catalogue::Catalogue& next) {
+    for (const std::string& name : names) {
+        if (next.find(name) || next.keyspaces.size() >= catalogue::kKeyspacesMax ||
+            next.next.value >= catalogue::kNumberMax)
+            continue;
+        next.keyspaces.push_back(
+            {.id = next.next, .name = name, .state = State::Lifting, .members = {spare}});
+        next.next = KeyspaceId(next.next.value + 1);
+    }
+}
+
+}  // namespace
+
+void realign(const Aftermath& groups, catalogue::Catalogue& next) {
+    const auto boundary_of = [&groups](const Keyspace& k) -> const Boundary* {
+        const auto found = groups.boundaries.find(k.group());
+        return found == groups.boundaries.end() ? nullptr : &found->second;
+    };
+    const Boundary* of_default = boundary_of(next.keyspaces.front());
+    for (Keyspace& k : next.keyspaces) {
+        if (k.id == catalogue::kDefault) continue;
+        const Boundary* own = boundary_of(k);
+        const bool unfenced = of_default && !std::ranges::binary_search(of_default->fenced, k.name);
+        if (k.group() <= groups.last_founding) {
+            if (own && own->closed && serves(k)) reopen(k);
+        } else if (own) {
+            realign_created(k, *own, unfenced, groups.default_went_back);
+        } else if (serves(k) && groups.default_went_back) {
+            k.state = State::Clearing;
+        }
+    }
+    if (!of_default) return;
+    lift_leftovers(of_default->fenced, groups.spare, next);
+    lift_leftovers(of_default->tracked, groups.spare, next);
+}
+
+}  // namespace asterias::recovery
