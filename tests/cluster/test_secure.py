@@ -386,6 +386,18 @@ def test_a_node_with_a_certificate_and_users_of_its_own_keeps_them(tmp_path):
         node.kill()
 
 
+def test_closing_does_not_take_away_the_last_administrator(start_cluster):
+    cluster = start_cluster(nodes=1)
+    node, operator = cluster.nodes[0], Operator(cluster.directory)
+    guest = node.resp_client()
+    guest.call("ACL", "SETUSER", "ops", "on", ">secret", "~*", "+@all", "-acl")
+    operator.environment["ASTERIAS_PASSWORD"] = "secret"
+    refused = operator.tries("secure", "--finish", "--node", text_of(node.http), "--user", "ops")
+    assert refused.returncode == 5 and "no administrator" in refused.stderr
+    guest.call("ACL", "SETUSER", "ops", "+acl")
+    assert operator.asks("secure", "--finish")["stage"] == "closed"
+
+
 def test_init_prints_the_ports_that_it_was_given(tmp_path):
     ports = "--http-port {} --peer-port {}".format(*free_ports(2))
     init = ("init", "--secure", "--data", tmp_path / "data", *ports.split())

@@ -1,4 +1,5 @@
 module(COLD
        DEPS base wire/json wire/admin port core/catalogue core/feed core/users proto/resp
             runtime/epoll service/node/identity
-            service/cluster client/console client client/tls app/config proto/http edge/shared)
+            service/cluster client/console client client/tls app/config facet/rights
+            proto/http edge/shared)

@@ -6,6 +6,8 @@
 #include "app/admin/secure_steps.h"
 #include "app/config/load.h"
 #include "core/users/section.h"
+#include "edge/shared/guard.h"
+#include "facet/rights/check.h"
 #include "service/cluster/services.h"
 
 namespace asterias::app {
@@ -23,6 +25,19 @@ Result<catalogue::Catalogue> with_administrator(const catalogue::Catalogue& now,
     table.guests = std::max(table.guests, earlier.guests);
     table.users.begin()->second.serial = table.last_serial = earlier.last_serial + 1;
     return with_section(now, catalogue::Section::Users, encode(table));
+}
+
+Result<catalogue::Catalogue> closed_to_guests(const AdminTarget& target,
+                                              const catalogue::Catalogue& now) {
+    catalogue::Catalogue next = TRY(users::without_guests(now));
+    const users::Table before = TRY(users::decode_table(now.section(catalogue::Section::Users)));
+    const users::Table after = TRY(users::decode_table(next.section(catalogue::Section::Users)));
+    const edge::DirectoryPtr known = target.guard.directory();
+    users::UserMap configured;
+    for (const auto& [name, account] : known->accounts())
+        if (target.settings.settings.users.contains(name)) configured[name] = account->user;
+    TRY(users::check_administrator_stays(before, after, {rights::vocabulary(), configured, 0}));
+    return next;
 }
 
 // Both arguments outlive the task.
@@ -45,7 +60,9 @@ AdminReply answer_secure(const AdminTarget& target, const Arguments& arguments) 
     const std::string op = arguments.op();
     Result<void> done;
     if (op == "begin") done = co_await keeper.begin();
-    if (op == "finish") done = co_await keeper.finish(users::without_guests);
+    if (op == "finish")
+        done = co_await keeper.finish(
+            [&target](const catalogue::Catalogue& now) { return closed_to_guests(target, now); });
     if (op == "administrator") done = co_await add_administrator(target, arguments);
     if (op == "authority") done = co_await keeper.replace_authority(arguments.body);
     if (op == "revoke") done = co_await keeper.revoke_tokens();

@@ -229,6 +229,14 @@ bool is_administrator(const Table& table, const User& user, const Vocabulary& vo
     return Rights(selectors_of(table, user), vocabulary).runs(vocabulary.edits_users);
 }
 
+Result<void> check_administrator_stays(const Table& before, const Table& after,
+                                       const Surroundings& around) {
+    if (has_administrator(after, around) || !has_administrator(before, around)) return {};
+    return fail(Errc::Conflict,
+                "nothing was done: no administrator could log in afterwards. Add one first: "
+                "asterias user add NAME --role admin");
+}
+
 Result<Table> changed(const Table& table, const Change& change, const Surroundings& around) {
     Table next = table;
     if (change.removes_others) remove_others(next, change, around.configured);
@@ -246,10 +254,7 @@ Result<Table> changed(const Table& table, const Change& change, const Surroundin
                     "rules that several users have into a role");
     TRY(check_size_of_rights(next));
     TRY(check_cost_of_patterns(next));
-    if (!has_administrator(next, around) && has_administrator(table, around))
-        return fail(Errc::Conflict,
-                    "nothing was done: no administrator could log in afterwards. Add one first: "
-                    "asterias user add NAME --role admin");
+    TRY(check_administrator_stays(table, next, around));
     return next;
 }
 

@@ -43,6 +43,10 @@ struct Surroundings {
 // Errors: InvalidArgument, NotFound, Conflict, Limit.
 Result<Table> changed(const Table& table, const Change& change, const Surroundings& around);
 
+// Rule 2, for a table that is changed in another way. Errors: Conflict.
+Result<void> check_administrator_stays(const Table& before, const Table& after,
+                                       const Surroundings& around);
+
 // Whether the user may edit users.
 bool is_administrator(const Table& table, const User& user, const Vocabulary& vocabulary);
 
