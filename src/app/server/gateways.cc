@@ -77,14 +77,24 @@ edge::About Gateways::about(ShardId shard) {
         return out + "asterias_keyspaces:" + names + "\r\n";
     };
     about.find_cursor = std::bind_front(&Gateways::find_cursor, this, shard);
-    about.other_gateways = [this, shard](const std::function<void(edge::Gateway&)>& what) {
-        for (size_t i = 0; i < opened_.size(); ++i)
-            if (i != shard.value)
-                parts_.runtime.shard(shard).submit(ShardId(i), [this, i, what] {
-                    if (opened_[i].gateway) what(*opened_[i].gateway);
-                });
-    };
+    if (opened_.size() > 1) {
+        about.visit = std::bind_front(&Gateways::visit, this, shard);
+        about.count_client = [this] { return ++clients_; };
+    }
     return about;
+}
+
+// On `from`.
+void Gateways::visit(ShardId from, std::vector<ShardId> route,
+                     std::function<void(edge::Gateway&)> visitor) {
+    if (route.empty()) return;
+    const ShardId next = route.front();
+    route.erase(route.begin());
+    parts_.runtime.shard(from).submit(
+        next, [this, next, route = std::move(route), visitor = std::move(visitor)]() mutable {
+            if (const auto& gateway = opened_[next.value].gateway) visitor(*gateway);
+            visit(next, std::move(route), std::move(visitor));
+        });
 }
 
 edge::DoorHost Gateways::host(ShardId shard) {

@@ -1,7 +1,8 @@
 // app/server/gateways.h: the gateway and the doors of each shard of a process, and what passes
-// between the gateways: settings, cursors, pauses and the lines of MONITOR.
+// between the gateways: settings, cursors, the count of clients, and visitors.
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <vector>
 
@@ -52,6 +53,8 @@ private:
 
     port::Shard& home() { return parts_.runtime.shard(ShardId(0)); }
     edge::About about(ShardId shard);
+    void visit(ShardId from, std::vector<ShardId> route,
+               std::function<void(edge::Gateway&)> visitor);
     edge::DoorHost host(ShardId shard);
     Result<std::unique_ptr<port::Listener>> listen(ShardId shard, const port::Address& address,
                                                    edge::Acceptor acceptor,
@@ -62,6 +65,7 @@ private:
 
     const Parts parts_;
     SharedRecords records_;
+    std::atomic<uint64_t> clients_{0};
     std::vector<Opened> opened_;  // each belongs to its shard
     bool closing_ = false;        // on shard 0, as the next one
     port::Scope fetches_{home()};

@@ -40,7 +40,7 @@ public:
     void on_outcome(uint32_t tag, execute::Outcome&& outcome) final {
         replies.complete(tag, std::move(outcome.reply), outcome.listing.get());
     }
-    void on_listeners(kv::Reply reply) final { replies.on_listeners(std::move(reply)); }
+    void on_answer(kv::Reply reply) final { replies.on_answer(std::move(reply)); }
     void on_room() final { intake.on_room(); }
     void on_turn() final { intake.on_turn(); }
     const port::PeerIdentity& peer() const final { return connection->peer(); }

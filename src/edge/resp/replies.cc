@@ -128,7 +128,7 @@ void Replies::complete(uint32_t tag, kv::Reply&& reply, const execute::Listing* 
                                                           : client_.intake.regulate();
 }
 
-void Replies::on_listeners(kv::Reply reply) {
+void Replies::on_answer(kv::Reply reply) {
     Slot& slot = slots_.front();
     if (slot.pending)
         slot.pending->asking()->answer = std::move(reply);

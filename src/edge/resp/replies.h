@@ -37,7 +37,7 @@ public:
     virtual bool cancel() { return false; }
     // True if it may wait for ever.
     virtual bool blocks() const { return false; }
-    // The command that waits for an answer of the subscribers.
+    // The command that waits for an answer of the subscribers, or of other shards.
     virtual Queued* asking() { return nullptr; }
 };
 
@@ -93,7 +93,7 @@ public:
 
     // These make a slot ready, and write what is then in turn. A tag is the low half of its number.
     void complete(uint32_t tag, kv::Reply&& reply, const execute::Listing* listing);
-    void on_listeners(kv::Reply reply);
+    void on_answer(kv::Reply reply);
     void wake(uint64_t slot);
     // Also ends a client that is ending and has all its replies.
     void write_ready();

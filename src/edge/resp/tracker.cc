@@ -13,34 +13,29 @@ using edge::bulk_of, edge::is;
 constexpr Duration kOpenPatience = seconds(1);
 constexpr size_t kPrefixesMax = 1000;     // tracking-prefixes-max
 constexpr size_t kPrefixBytesMax = 1024;  // tracking-prefix-bytes-max
+constexpr std::string_view kNoTarget = "ERR The client ID you want redirect to does not exist";
 
 // Returns the error, or an empty text.
-std::string take_redirect(const Client& client, const Bytes& argument, Tracker::Options& options) {
+std::string take_redirect(const Bytes& argument, Tracker::Options& options) {
     if (options.redirect) return "ERR A client can only redirect to a single other client";
     const auto parsed = resp::integer_argument(argument);
     if (const auto* error = std::get_if<resp::ArgumentError>(&parsed))
         return std::string(error->text);
-    if (client.gateway.shard.shard_count() > 1)
-        return "ERR REDIRECT needs a node with one shard, because client IDs are unique only on "
-               "their shard; use HELLO 3 and receive the invalidations on this connection";
     options.redirect = static_cast<uint64_t>(std::get<int64_t>(parsed));
-    const auto target = client.door.sessions.find(options.redirect);
-    if (target == client.door.sessions.end())
-        return "ERR The client ID you want redirect to does not exist";
-    // The target would receive what it has not asked for, and is ended if it reads too slowly.
-    if (client.user.restrictions() && target->second->user.name != client.user.name)
-        return "NOPERM REDIRECT takes only a connection of the same user";
-    return {};
+    return std::string(options.redirect ? "" : kNoTarget);
 }
 
-std::expected<Tracker::Options, std::string> tracking_options(const Client& client,
-                                                              const resp::Request& request) {
+bool is_on_other_shard(const Client& client, uint64_t target) {
+    return target && client.gateway.shard_of(target) != client.gateway.shard.id();
+}
+
+std::expected<Tracker::Options, std::string> tracking_options(const resp::Request& request) {
     Tracker::Options options;
     for (size_t i = 3; i < request.size(); ++i) {
         const Bytes& word = request[i];
         const bool has_value = i + 1 < request.size();
         if (is(word, "redirect") && has_value) {
-            if (auto error = take_redirect(client, request[++i], options); !error.empty())
+            if (auto error = take_redirect(request[++i], options); !error.empty())
                 return std::unexpected(std::move(error));
         } else if (is(word, "prefix") && has_value) {
             options.prefixes.push_back(Bytes::copy(request[++i].view()));
@@ -97,21 +92,41 @@ Tracker::~Tracker() { table_.remove(client_.id, options_.prefixes); }
 // ------------------------------------------------------------------------------- commands
 
 void Tracker::configure(Client& client, const resp::Request& request) {
-    auto wanted = tracking_options(client, request);
+    auto wanted = tracking_options(request);
     if (!wanted) return client.refuse(wanted.error());
     if (is(request[2], "off")) {
         client.tracker.reset();
         return client.replies.ok();
     }
     if (!is(request[2], "on")) return client.refuse(resp::kSyntaxError);
+    const uint64_t id = wanted->redirect;
+    if (!is_on_other_shard(client, id)) {
+        const Client* target = id ? connection_of(client.gateway, id) : &client;
+        return turn_on(client, std::move(*wanted),
+                       target ? std::optional(target->user.name) : std::nullopt);
+    }
+    client.intake.hold(Hold::Answer);
+    visit_target(client, id, {}, [options = std::move(*wanted)](Client& asker, const auto& user) {
+        asker.intake.release(Hold::Answer);
+        turn_on(asker, options, user);
+        asker.intake.regulate();
+    });
+}
+
+void Tracker::turn_on(Client& client, Options wanted,
+                      const std::optional<std::string>& user_of_target) {
+    if (!user_of_target) return client.refuse(kNoTarget);
+    // The target would receive what it has not asked for, and is ended if it reads too slowly.
+    if (client.user.restrictions() && *user_of_target != client.user.name)
+        return client.refuse("NOPERM REDIRECT takes only a connection of the same user");
     if (!client.gateway.about.feed || !client.gateway.about.feed->is_released())
         return client.refuse(kv::kNotReleased);
-    std::string error = contradiction(*wanted);
+    std::string error = contradiction(wanted);
     if (error.empty())
-        error = client.tracker ? client.tracker->conflict(*wanted) : overlap({}, wanted->prefixes);
+        error = client.tracker ? client.tracker->conflict(wanted) : overlap({}, wanted.prefixes);
     if (!error.empty()) return client.refuse(error);
     if (!client.tracker) client.tracker = std::make_unique<Tracker>(client);
-    client.tracker->adopt(std::move(*wanted));
+    client.tracker->adopt(std::move(wanted));
 }
 
 std::string Tracker::conflict(const Options& wanted) const {
@@ -225,7 +240,7 @@ void Tracker::on_open() {
 }
 
 // If too much is held, one invalidation of everything stands for it.
-void Tracker::hold(std::optional<std::vector<Bytes>> keys) {
+void Tracker::hold(Invalidation keys) {
     if (client_.ended) return;
     if (const users::Rights* rules = client_.user.restrictions();
         rules && keys && options_.broadcast) {
@@ -247,37 +262,46 @@ void Tracker::hold(std::optional<std::vector<Bytes>> keys) {
 
 // A command that blocks is the last one that was read, and it reads nothing into a cache.
 void Tracker::write_due() {
+    if (is_sending_) return;
     const Replies& replies = client_.replies;
     const bool only_waits = client_.wait && client_.wait->is_resting() && replies.size() == 1;
+    std::vector<Invalidation> due;
     for (; !held_.empty() && (only_waits || held_.front().behind <= replies.first());
          held_.pop_front())
-        write(held_.front());
+        due.push_back(std::move(held_.front().keys));
     if (held_.empty()) held_bytes_ = 0;
+    if (due.empty()) return;
+    if (is_on_other_shard(client_, options_.redirect)) return send(std::move(due));
+    for (const Invalidation& keys : due) {
+        Client* target =
+            options_.redirect ? connection_of(client_.gateway, options_.redirect) : &client_;
+        if (target) push_invalidation(*target, keys, options_.redirect != 0);
+        note_target(target != nullptr);
+    }
 }
 
-void Tracker::write(const Held& invalidation) {
-    Client* target = &client_;
-    if (options_.redirect) {
-        const auto found = client_.door.sessions.find(options_.redirect);
-        redirect_broken_ = found == client_.door.sessions.end() || found->second->ended;
-        if (!redirect_broken_) target = found->second.get();
-    }
-    const bool is_resp3 = target->version == resp::ProtocolVersion::Resp3;
-    const bool listens = options_.redirect && !redirect_broken_ && target->details().subscribed();
-    if (target->ended || (!is_resp3 && !listens)) return;
-    resp::ReplyWriter out(target->pushes.out(), target->version);
-    out.push(is_resp3 ? 2 : 3);
-    if (redirect_broken_) {
-        out.bulk("tracking-redir-broken");
-        out.integer(static_cast<int64_t>(options_.redirect));
-    } else {
-        if (!is_resp3) out.bulk("message");
-        out.bulk(is_resp3 ? "invalidate" : "__redis__:invalidate");
-        invalidation.keys ? out.array(invalidation.keys->size()) : out.null();
-        for (const Bytes& key : invalidation.keys.value_or(std::vector<Bytes>()))
-            out.bulk(key);
-    }
-    target->pushes.enforce_limit();
+// Only one batch is on its way, so what a slow shard has not taken counts as held.
+void Tracker::send(std::vector<Invalidation> due) {
+    is_sending_ = true;
+    visit_target(client_, options_.redirect, std::move(due),
+                 [target = options_.redirect](Client& client, const auto& user) {
+                     Tracker* tracker = client.tracker.get();
+                     if (!tracker) return;
+                     tracker->is_sending_ = false;
+                     if (tracker->options_.redirect == target)
+                         tracker->note_target(user.has_value());
+                     tracker->write_due();
+                 });
+}
+
+void Tracker::note_target(bool exists) {
+    redirect_broken_ = !exists;
+    if (exists || client_.ended || client_.version != resp::ProtocolVersion::Resp3) return;
+    resp::ReplyWriter out(client_.pushes.out(), client_.version);
+    out.push(2);
+    out.bulk("tracking-redir-broken");
+    out.integer(static_cast<int64_t>(options_.redirect));
+    client_.pushes.enforce_limit();
 }
 
 }  // namespace asterias::edge_resp

@@ -6,6 +6,7 @@
 #include <deque>
 #include <memory>
 
+#include "edge/resp/redirect.h"
 #include "edge/resp/tracking.h"
 
 namespace asterias::edge_resp {
@@ -38,8 +39,8 @@ public:
 
 private:
     struct Held {
-        uint64_t behind;                         // the slots before this one come first
-        std::optional<std::vector<Bytes>> keys;  // nullopt: all
+        uint64_t behind;  // the slots before this one come first
+        Invalidation keys;
     };
 
     bool ignores_own_writes() const override { return options_.no_loop; }
@@ -47,18 +48,22 @@ private:
     void invalidate_all() override;
     void on_open() override;
 
+    static void turn_on(Client& client, Options wanted,
+                        const std::optional<std::string>& user_of_target);
     std::string conflict(const Options& wanted) const;
     void adopt(Options wanted);
     void answer_on();
     void remember(const kv::Command& command);
-    void hold(std::optional<std::vector<Bytes>> keys);
-    void write(const Held& invalidation);
+    void hold(Invalidation keys);
+    void send(std::vector<Invalidation> due);
+    void note_target(bool exists);
     kv::Reply info() const;
 
     Client& client_;
     TrackingTable& table_;
     Options options_;
     bool caching_ = false, redirect_broken_ = false;
+    bool is_sending_ = false;          // to another shard
     bool may_have_keys_ = false;       // false until the first ON is answered
     std::optional<uint64_t> on_slot_;  // of a reply to ON that waits
     std::deque<Held> held_;

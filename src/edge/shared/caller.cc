@@ -234,7 +234,7 @@ void Caller::unwrap_version(kv::Reply& reply) {
     }
 }
 
-void Caller::on_listeners(kv::Reply reply) {
+void Caller::on_answer(kv::Reply reply) {
     if (!transaction_) return finish(std::move(reply));
     transaction_->batch.asking().answer = std::move(reply);
     finish_batch();

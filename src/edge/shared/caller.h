@@ -24,7 +24,7 @@ private:
     void begin(std::unique_ptr<Steps> steps, Show show) override;
     void ask(uint32_t tag, kv::Command&& command, size_t held) override;
     void on_outcome(uint32_t tag, execute::Outcome&& outcome) override;
-    void on_listeners(kv::Reply reply) override;
+    void on_answer(kv::Reply reply) override;
     void resume(const resp::CommandSpec& spec, resp::Request&& request) override;
     void on_room() override { take_turn(false); }
     void on_turn() override;

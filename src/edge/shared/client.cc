@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "edge/shared/commands/client_search.h"
 #include "edge/shared/feed/feed_command.h"
 #include "edge/shared/gateway.h"
 #include "edge/shared/users/acl.h"
@@ -16,7 +17,7 @@ constexpr Duration kInfoPatience = seconds(1);
 }  // namespace
 
 Client::Client(Gateway& owner)
-    : gateway(owner), id(++owner.last_client), began(owner.now()), notes(owner.recorder, *this) {
+    : gateway(owner), id(owner.new_client_id()), began(owner.now()), notes(owner.recorder, *this) {
     gateway.clients.emplace_hint(gateway.clients.end(), id, this);
 }
 
@@ -73,6 +74,8 @@ bool Client::start(const resp::CommandSpec& spec, const resp::Request& request) 
         read_feed(*this, request);
     else if (awaits_users(spec))
         run_acl_change(*this, spec, request);
+    else if (visits_shards(gateway, spec))
+        search_clients(*this, spec, request);
     else if (spec.id == resp::CommandId::Info && Info::tells_keyspaces(request) &&
              !gateway.command_budget.full())
         run_info(*this, request);

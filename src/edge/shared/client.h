@@ -69,8 +69,8 @@ public:
     // records a refusal, and the command of an administrator.
     std::optional<std::string> refusal(const resp::CommandSpec& spec,
                                        const resp::Request& request) const;
-    // Starts a command that needs the store; its reply comes through one of the methods below.
-    // Returns false, and does nothing, for any other command.
+    // Starts a command that needs the store or other shards; its reply comes through one of the
+    // methods below. Returns false, and does nothing, for any other command.
     bool start(const resp::CommandSpec& spec, const resp::Request& request);
     // Sends a command to the store, with the deadline of the gateway. on_outcome() receives `tag`
     // and the answer. The command and `held` further bytes are charged until then.
@@ -100,8 +100,8 @@ public:
         execute(tag, std::move(command), held);
     }
     virtual void on_outcome(uint32_t tag, execute::Outcome&& outcome) = 0;
-    // The answer that ask_listeners() did not have at once.
-    virtual void on_listeners(kv::Reply reply) = 0;
+    // The answer that ask_listeners() or ask_shards() did not have at once.
+    virtual void on_answer(kv::Reply reply) = 0;
     // The end of a wait for a pause, for ReplyBudget, and for TurnBudget.
     virtual void resume(const resp::CommandSpec& spec, resp::Request&& request) = 0;
     virtual void on_room() = 0;

@@ -50,7 +50,22 @@ struct Context {
     // Runs `what` with this gateway now, and with the others of the node a moment later.
     void everywhere(const std::function<void(Gateway&)>& what) const {
         what(self);
-        if (about.other_gateways) about.other_gateways(what);
+        elsewhere(what);
+    }
+    void elsewhere(const std::function<void(Gateway&)>& what) const {
+        for (const ShardId other : other_shards())
+            about.visit({other}, what);
+    }
+    size_t gateway_count() const { return about.visit ? shard.shard_count() : 1; }
+    std::vector<ShardId> other_shards() const {
+        std::vector<ShardId> others;
+        for (size_t i = 0; about.visit && i < gateway_count(); ++i)
+            if (i != shard.id().value) others.emplace_back(i);
+        return others;
+    }
+    // Where the client with this id is, if it exists.
+    ShardId shard_of(uint64_t client) const {
+        return about.visit ? ShardId(client % gateway_count()) : shard.id();
     }
 };
 

@@ -104,6 +104,11 @@ void Gateway::review_users() {
     if (on_tuned) on_tuned();
 }
 
+uint64_t Gateway::new_client_id() {
+    if (!about.count_client) return ++last_client_;
+    return about.count_client() * gateway_count() + shard.id().value;
+}
+
 Client* Gateway::find(uint64_t id) const {
     const auto it = clients.find(id);
     return it == clients.end() ? nullptr : it->second;

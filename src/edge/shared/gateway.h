@@ -35,7 +35,9 @@ public:
     void tune(const Live& live);
     // The users have changed, or a token has expired.
     void review_users();
-    // Null if there is no such client.
+    // Above the ids of all earlier clients of the node. It names the shard (shard_of()).
+    uint64_t new_client_id();
+    // Null if this shard has no such client.
     Client* find(uint64_t id) const;
 
     std::function<void()> on_tuned;  // also after review_users()
@@ -55,13 +57,13 @@ public:
     Monitors monitors{*this};
     Cursors cursors{about.node, shard.id(), options.cursors_max, options.cursors_bytes_max};
     std::map<uint64_t, Client*> clients;  // by id
-    uint64_t last_client = 0;
 
 private:
     friend class Caller;
     void on_turn_end() override;
 
     std::list<Caller> calls_, ended_calls_;
+    uint64_t last_client_ = 0;
     bool draining_ = false;
     Timer drain_timer_{shard};
 

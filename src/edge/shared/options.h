@@ -78,9 +78,12 @@ struct About {
     // this shard, never inside. Errors: NotFound (it is lost), Unavailable. Empty: nobody knows.
     using Found = std::move_only_function<void(Result<Cursors::Place>)>;
     std::function<void(uint64_t cursor, Found found)> find_cursor;
-    // Runs it a moment later with each other gateway of this node that is open, on that one's
-    // shard; in the order of the calls. Empty: there are none.
-    std::function<void(std::function<void(Gateway&)>)> other_gateways;
+    // These two are empty if the node has no other gateway.
+    // Takes `visitor` to each shard of the route in turn, and runs it there if that gateway is open.
+    // Visitors with the same route keep their order. Never calls it inside.
+    std::function<void(std::vector<ShardId> route, std::function<void(Gateway&)> visitor)> visit;
+    // Counts a new client of any shard, and returns the count.
+    std::function<uint64_t()> count_client;
 };
 
 }  // namespace asterias::edge

@@ -16,7 +16,7 @@ struct Queued {
     const resp::CommandSpec* spec;
     resp::Request request;
     std::optional<Guard::Verdict> verdict{};  // of the password in it, when EXEC runs it
-    std::optional<kv::Reply> answer{};        // if it asks all subscribers
+    std::optional<kv::Reply> answer{};        // if it asks all subscribers, or all shards
 
     size_t bytes() const { return sizeof(Queued) + request.bytes(); }
 };

@@ -55,7 +55,7 @@ constexpr std::array<CommandSpec, kCommandCount> kListed = {{
     {ClientGetName, "client|getname", 2, kSession, 0, 0, 0, kConn, kLocal, "Returns the name given to this connection, if it has one", Client},
     {ClientGetRedir, "client|getredir", 2, kSession, 0, 0, 0, kConn, kLocal, "Returns the ID of the connection that receives the invalidations of this one", Client},
     {ClientHelp, "client|help", 2, kAlways, 0, 0, 0, kConn, kLocal, "Lists the subcommands", Client},
-    {ClientId, "client|id", 2, kSession, 0, 0, 0, kConn, kLocal, "Returns the ID of this connection, which is unique only on its shard", Client},
+    {ClientId, "client|id", 2, kSession, 0, 0, 0, kConn, kLocal, "Returns the ID of this connection, which is unique on its node", Client},
     {ClientInfo, "client|info", 2, kSession, 0, 0, 0, kConn, kLocal, "Describes this connection in the format of CLIENT LIST", Client},
     {ClientKill, "client|kill", -3, kAdmin | kSession, 0, 0, 0, kConn, kLocal, "Disconnects clients on the shard of this connection", Client},
     {ClientList, "client|list", -2, kAdmin | kSession, 0, 0, 0, kConn, kLocal, "Lists the clients on the shard of this connection", Client},

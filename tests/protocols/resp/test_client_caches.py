@@ -6,7 +6,7 @@ import threading
 import pytest
 import redis
 from _cluster import free_ports, run
-from _resp import Error, Resp, encode
+from _resp import Resp, encode
 from _tap import poll
 
 
@@ -106,12 +106,6 @@ def test_notifications_can_be_set_for_all_nodes(cluster):
     assert done.returncode == 0, done.stderr
     with node.resp_client() as client:
         poll(lambda: client.call("CONFIG", "GET", "notify-*")[1] == b"xE", 20, "the node has it")
-
-
-@pytest.mark.cluster(nodes=1, shards=2)
-def test_a_redirect_that_could_name_the_wrong_client_is_refused(cluster):
-    with cluster.nodes[0].resp_client() as client, pytest.raises(Error, match="HELLO 3"):
-        client.call("CLIENT", "TRACKING", "ON", "REDIRECT", client.call("CLIENT", "ID"))
 
 
 COMMANDS = """

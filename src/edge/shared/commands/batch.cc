@@ -1,6 +1,7 @@
 #include "edge/shared/commands/batch.h"
 
 #include "edge/shared/commands/admin.h"
+#include "edge/shared/commands/client_search.h"
 #include "edge/shared/commands/messages.h"
 #include "edge/shared/gateway.h"
 #include "edge/shared/users/permits.h"
@@ -163,6 +164,11 @@ bool Batch::emit(Client& client, kv::Reply& stored, uint64_t micros, Output& out
             output.put(error_of(not_run->error), Show::AsIs);
         } else if (Queued& local = asking(); emitted_ > kLocalBytesMax && only_tells(*local.spec)) {
             output.put(kv::Reply::error(kRepliesTooLong), Show::AsIs);
+        } else if (visits_shards(client.gateway, *local.spec)) {
+            if (!ask_shards(client, local)) return false;
+            recorder.ran(*local.spec, 0, local.answer->kind == kv::Reply::Kind::Error);
+            emitted_ += local.answer->content_bytes();
+            output.put(std::move(*local.answer), show_of_local(*local.spec));
         } else {
             if (!ask_listeners(client, local, true)) return false;
             const auto stopwatch = client.notes.start(*local.spec);

@@ -65,7 +65,7 @@ public:
     // The first call shows the transaction to the monitors.
     bool ran(Client& client, const kv::Reply& stored);
     // Takes the replies out of `stored`. Each of them is recorded with the time of the whole step.
-    // Returns false if asking() waits for Client::on_listeners(); the next call continues there.
+    // Returns false if asking() waits for Client::on_answer(); the next call continues there.
     bool emit(Client& client, kv::Reply& stored, uint64_t micros, Output& output);
     Queued& asking() { return std::get<Queued>(parts_[next_]); }
 

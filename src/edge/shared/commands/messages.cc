@@ -58,7 +58,7 @@ bool ask_listeners(Client& client, Queued& command, bool admitted) {
                         bytes](auto said) {
         if (!gateway.get()) return;
         gateway.get()->command_budget.release(bytes);
-        if (sender.get()) sender.get()->on_listeners(reply_of(std::move(said)));
+        if (sender.get()) sender.get()->on_answer(reply_of(std::move(said)));
     };
     if (is_publish(spec->id)) {
         if (!admitted && client.gateway.command_budget.refuses()) {

@@ -15,7 +15,7 @@ bool asks_listeners(const Queued& command);
 std::string_view check_names(const resp::CommandSpec& spec, const resp::Request& request);
 
 // For the command whose reply is the client's next. Returns true if the command has its answer, or
-// needs none; else Client::on_listeners() receives the answer. `admitted`: the command is a part of
+// needs none; else Client::on_answer() receives the answer. `admitted`: the command is a part of
 // an EXEC whose other parts are done.
 bool ask_listeners(Client& client, Queued& command, bool admitted = false);
 // The reply to one of the three commands. Requires: ask_listeners() has returned true.

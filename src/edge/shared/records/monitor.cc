@@ -140,9 +140,7 @@ void Monitors::on_turn_end() {
     const Bytes lines = Bytes::copy(std::exchange(shown_, {}));
     deliver(lines);
     const bool others = counts_.size() > counts_.count(gateway_.shard.id());
-    if (others && gateway_.about.other_gateways)
-        gateway_.about.other_gateways(
-            [lines](Gateway& gateway) { gateway.monitors.deliver(lines); });
+    if (others) gateway_.elsewhere([lines](Gateway& gateway) { gateway.monitors.deliver(lines); });
 }
 
 void Monitors::deliver(const Bytes& lines) {

@@ -1,0 +1,261 @@
+#include "edge/shared/commands/client_search.h"
+
+#include <algorithm>
+#include <expected>
+#include <map>
+
+#include "edge/shared/commands/admin.h"
+#include "edge/shared/commands/waiting.h"
+#include "edge/shared/gateway.h"
+#include "proto/resp/errors.h"
+
+namespace asterias::edge {
+namespace {
+
+// Of Redis; there are neither replicas nor masters among the clients here.
+enum class ClientType : uint8_t { Normal, PubSub, Other };
+
+std::optional<int64_t> client_id_in(const Bytes& argument) {
+    const auto parsed = resp::integer_argument(argument);
+    const auto* number = std::get_if<int64_t>(&parsed);
+    return number ? std::optional(*number) : std::nullopt;
+}
+
+// What a command looks for, and what it has found so far. One shard has it at a time.
+class ClientSearch {
+public:
+    // The error is the reply.
+    static std::expected<ClientSearch, kv::Reply> of(const Client& asker, resp::CommandId command,
+                                                     const resp::Request& request);
+    void visit(Gateway& gateway);
+    kv::Reply reply();
+
+private:
+    // These return the error, or an empty text.
+    std::string parse_list(const resp::Request& request);
+    std::string parse_kill(const resp::Request& request);
+    std::string parse_unblock(const resp::Request& request);
+    std::string take_filter(const Bytes& name, const Bytes& value);
+    std::string take_type(const Bytes& name);
+
+    bool fits(const Client& client) const;
+    void treat(Client& client);
+
+    resp::CommandId command_{};
+    uint64_t asker_ = 0;
+    std::vector<uint64_t> ids_;  // empty: any
+    std::optional<ClientType> type_;
+    std::optional<std::string> address_, local_, user_;
+    bool skips_asker_ = false, is_by_address_ = false, with_error_ = false;
+
+    bool knows_user_ = false;
+    uint64_t count_ = 0;
+    std::map<uint64_t, std::string> lines_;  // by id
+};
+
+std::expected<ClientSearch, kv::Reply> ClientSearch::of(const Client& asker,
+                                                        resp::CommandId command,
+                                                        const resp::Request& request) {
+    if (request.size() > kLocalArgumentsMax) return std::unexpected(error_of(kTooManyArguments));
+    ClientSearch search;
+    search.command_ = command;
+    search.asker_ = asker.id;
+    const std::string error = command == resp::CommandId::ClientList ? search.parse_list(request)
+                              : command == resp::CommandId::ClientKill
+                                  ? search.parse_kill(request)
+                                  : search.parse_unblock(request);
+    if (!error.empty()) return std::unexpected(error_of(error));
+    Guard* guard = asker.gateway.options.guard;
+    search.knows_user_ =
+        !search.user_ || *search.user_ == kDefaultUser || (guard && guard->knows(*search.user_));
+    return search;
+}
+
+std::string ClientSearch::parse_list(const resp::Request& request) {
+    if (request.size() == 2) return {};
+    if (request.size() == 4 && is(request[2], "type")) return take_type(request[3]);
+    if (request.size() == 3 || !is(request[2], "id")) return std::string(resp::kSyntaxError);
+    for (const Bytes& argument : request.arguments().subspan(3)) {
+        const auto id = client_id_in(argument);
+        if (!id) return "ERR Invalid client ID";
+        ids_.push_back(static_cast<uint64_t>(*id));
+    }
+    return {};
+}
+
+// By an address alone, or by what all have in common.
+std::string ClientSearch::parse_kill(const resp::Request& request) {
+    is_by_address_ = request.size() == 3;
+    if (is_by_address_) {
+        address_ = request[2].str();
+        return {};
+    }
+    skips_asker_ = true;
+    for (size_t i = 2; i < request.size(); i += 2) {
+        if (i + 1 == request.size()) return std::string(resp::kSyntaxError);
+        if (auto error = take_filter(request[i], request[i + 1]); !error.empty()) return error;
+    }
+    return {};
+}
+
+std::string ClientSearch::parse_unblock(const resp::Request& request) {
+    if (request.size() > 4) return wrong_form(request, "CLIENT");
+    with_error_ = request.size() == 4 && is(request[3], "error");
+    if (request.size() == 4 && !with_error_ && !is(request[3], "timeout"))
+        return "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR";
+    const auto id = resp::integer_argument(request[2]);
+    if (const auto* error = std::get_if<resp::ArgumentError>(&id)) return std::string(error->text);
+    ids_ = {static_cast<uint64_t>(std::get<int64_t>(id))};
+    skips_asker_ = true;
+    return {};
+}
+
+std::string ClientSearch::take_filter(const Bytes& name, const Bytes& value) {
+    if (is(name, "type")) return take_type(value);
+    if (is(name, "id")) {
+        const int64_t id = client_id_in(value).value_or(0);
+        if (id < 1) return "ERR client-id should be greater than 0";
+        ids_ = {static_cast<uint64_t>(id)};
+    } else if (is(name, "addr")) {
+        address_ = value.str();
+    } else if (is(name, "laddr")) {
+        local_ = value.str();
+    } else if (is(name, "user")) {
+        user_ = value.str();
+    } else if (is(name, "skipme") && (is(value, "yes") || is(value, "no"))) {
+        skips_asker_ = is(value, "yes");
+    } else {
+        return std::string(resp::kSyntaxError);
+    }
+    return {};
+}
+
+std::string ClientSearch::take_type(const Bytes& name) {
+    if (is(name, "normal"))
+        type_ = ClientType::Normal;
+    else if (is(name, "pubsub"))
+        type_ = ClientType::PubSub;
+    else if (is(name, "slave") || is(name, "replica") || is(name, "master"))
+        type_ = ClientType::Other;
+    else
+        return "ERR Unknown client type '" + name.str() + "'";
+    return {};
+}
+
+bool ClientSearch::fits(const Client& client) const {
+    const ClientType type = client.details().subscribed() ? ClientType::PubSub : ClientType::Normal;
+    return !client.ended && !(skips_asker_ && client.id == asker_) && (!type_ || *type_ == type) &&
+           (!user_ || *user_ == client.user.name) &&
+           (!address_ || *address_ == client.peer().address) &&
+           (!local_ || *local_ == client.gateway.redis_address.describe());
+}
+
+// A client that ends is destroyed later, so the map of the gateway stays as it is.
+void ClientSearch::visit(Gateway& gateway) {
+    // A user that was removed from the settings may still have connections.
+    knows_user_ = knows_user_ || std::ranges::any_of(gateway.clients, [this](const auto& one) {
+                      return one.second->user.name == *user_;
+                  });
+    if (ids_.empty())
+        for (const auto& [id, client] : gateway.clients)
+            treat(*client);
+    for (const uint64_t id : ids_)
+        if (Client* client = gateway.find(id)) treat(*client);
+}
+
+void ClientSearch::treat(Client& client) {
+    if (!fits(client)) return;
+    if (command_ == resp::CommandId::ClientList) {
+        lines_[client.id] = client_line(client) + "\n";
+    } else if (command_ == resp::CommandId::ClientUnblock) {
+        count_ += unblock(client, with_error_);
+    } else {
+        ++count_;
+        if (client.id == asker_)
+            client.ending = true;  // behind the answer
+        else
+            client.end();
+    }
+}
+
+kv::Reply ClientSearch::reply() {
+    if (!knows_user_) return error_of("ERR No such user '" + *user_ + "'");
+    if (is_by_address_) return count_ > 0 ? kv::Reply::ok() : error_of("ERR No such client");
+    if (command_ != resp::CommandId::ClientList) return count_of(count_);
+    BytesBuilder text;
+    for (const uint64_t id : ids_)
+        if (const auto line = lines_.extract(id)) text.append(line.mapped());
+    for (const auto& [id, line] : lines_)
+        text.append(line);
+    return kv::Reply::bulk(text.take());
+}
+
+// The shard of the client comes last. `answer` runs there, unless the client has ended.
+void send_round(Client& client, ClientSearch search,
+                std::function<void(Client&, kv::Reply)> answer) {
+    const ShardId home = client.gateway.shard.id();
+    std::vector<ShardId> route = client.gateway.other_shards();
+    route.push_back(home);
+    client.spend(work_of(client.gateway, resp::command_spec(resp::CommandId::ClientList), 0));
+    client.gateway.about.visit(std::move(route),
+                               [home, id = client.id, search = std::move(search),
+                                answer = std::move(answer)](Gateway& gateway) mutable {
+                                   search.visit(gateway);
+                                   if (gateway.shard.id() != home) return;
+                                   if (Client* asker = gateway.find(id); asker && !asker->ended)
+                                       answer(*asker, search.reply());
+                               });
+}
+
+class SearchSteps final : public Steps {
+public:
+    SearchSteps(Client& client, ClientSearch search)
+        : client_(client), search_(std::move(search)) {}
+
+    void begin() override {
+        send_round(client_, std::move(search_), [slot = tag](Client& asker, kv::Reply reply) {
+            asker.on_outcome(slot, {std::move(reply)});
+        });
+    }
+    bool take(kv::Reply&, const execute::Listing*) override { return true; }
+
+private:
+    Client& client_;
+    ClientSearch search_;
+};
+
+}  // namespace
+
+bool visits_shards(const Context& gateway, const resp::CommandSpec& spec) {
+    using enum resp::CommandId;
+    return (spec.id == ClientList || spec.id == ClientKill || spec.id == ClientUnblock) &&
+           gateway.about.visit;
+}
+
+kv::Reply search_clients_here(Client& client, const resp::CommandSpec& spec,
+                              const resp::Request& request) {
+    auto search = ClientSearch::of(client, spec.id, request);
+    if (!search) return search.error();
+    search->visit(client.gateway);
+    return search->reply();
+}
+
+void search_clients(Client& client, const resp::CommandSpec& spec, const resp::Request& request) {
+    auto search = ClientSearch::of(client, spec.id, request);
+    if (!search) return client.refuse(search.error().text.view());
+    client.begin(std::make_unique<SearchSteps>(client, std::move(*search)), show_of_local(spec));
+}
+
+bool ask_shards(Client& client, Queued& part) {
+    if (part.answer || !visits_shards(client.gateway, *part.spec)) return true;
+    auto search = ClientSearch::of(client, part.spec->id, part.request);
+    if (!search) {
+        part.answer = search.error();
+        return true;
+    }
+    send_round(client, std::move(*search),
+               [](Client& asker, kv::Reply reply) { asker.on_answer(std::move(reply)); });
+    return false;
+}
+
+}  // namespace asterias::edge
