@@ -16,6 +16,7 @@ from _secure import Capture, Operator, SecureCluster, close_under_load, text_of,
 from _tap import Claims, expect, poll
 
 RATE_LOST_MAX = 0.15
+RATE_LOST_TO_RIGHTS_MAX = 0.03
 ROUNDS = 5
 
 
@@ -96,9 +97,9 @@ def begin_tls(cluster: Cluster) -> None:
     poll(changed, 30, "TLS between the nodes")
 
 
-def write_rate(cluster: Cluster, pipeline: int) -> float:
+def write_rate(cluster: Cluster, pipeline: int, *login: str) -> float:
     load = ("--connections", 48, "--pipeline", pipeline, "--seconds", 3, "--warmup", 1, "--keep")
-    done = run("bench", "set", *load, "--node", cluster.endpoints(), "--json")
+    done = run("bench", "set", *load, *login, "--node", cluster.endpoints(), "--json")
     expect(done.returncode == 0, done.stdout + done.stderr)
     return float(json.loads(done.stdout)["per_second"])
 
@@ -116,7 +117,24 @@ def cost(_: _sandbox.Network) -> None:
         expect(max(lost.values()) <= RATE_LOST_MAX, f"lost, by pipeline: {lost}")
 
 
-CHECKS = (five_commands, open_ways, closing, renewals, cost)
+def cost_of_rights(_: _sandbox.Network) -> None:
+    """the check of rights costs at most 3 % of the write rate"""
+    with Cluster() as cluster, tempfile.NamedTemporaryFile("w") as password:
+        print("secret", file=password, flush=True)
+        with cluster.nodes[0].resp_client() as client:
+            client.call("ACL", "SETUSER", "free", "on", ">secret", "~*", "&*", "+@all")
+            patterns = ("~cart:*", "%R~stock:*", "~bench:*")
+            client.call("ACL", "SETUSER", "bound", "on", ">secret", *patterns, "+@all", "-@admin")
+        rates: dict[str, list[float]] = {"free": [], "bound": []}
+        for user in ("free", "bound", "bound", "free") * ROUNDS:
+            login = ("--user", user, "--password-file", password.name)
+            rates[user].append(write_rate(cluster, 16, *login))
+        free, bound = (statistics.median(column) for column in rates.values())
+        print(f"  pipeline 16: {free:,.0f} SET/s with all rights, {bound:,.0f} with three patterns")
+        expect(bound >= free * (1 - RATE_LOST_TO_RIGHTS_MAX), f"rates: {rates}")
+
+
+CHECKS = (five_commands, open_ways, closing, renewals, cost, cost_of_rights)
 
 
 def main() -> None:
