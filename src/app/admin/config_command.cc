@@ -4,6 +4,7 @@
 #include "app/admin/invocation.h"
 #include "app/config/cluster.h"
 #include "client/console/json_output.h"
+#include "core/users/section.h"
 #include "service/cluster/services.h"
 
 namespace asterias::app {
@@ -24,8 +25,8 @@ AdminReply change_setting(const AdminTarget& target, const Arguments& arguments)
         arguments.op() == "set" ? std::optional(arguments.text("value")) : std::nullopt;
     const auto stored = co_await target.cluster.access().change_catalogue(
         [&](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
-            return with_settings(now,
-                                 TRY(config::changed(now.settings, arguments.text("name"), value)));
+            return with_settings(now, TRY(config::changed(now.settings, arguments.text("name"),
+                                                          value, users::has_stored_users(now))));
         });
     if (!stored) co_return std::unexpected(stored.error());
     co_return co_await list_settings(target, arguments);

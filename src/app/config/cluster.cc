@@ -69,7 +69,8 @@ bool is_of_one_machine(const Row& row) {
 
 Result<catalogue::ClusterSettings> changed(catalogue::ClusterSettings settings,
                                            std::string_view given,
-                                           const std::optional<std::string>& value) {
+                                           const std::optional<std::string>& value,
+                                           bool stores_users) {
     const auto refuse = [](std::string why) { return fail(Errc::InvalidArgument, std::move(why)); };
     const std::string name = plain_name(given);
     const Row* row = find_row(name);
@@ -93,7 +94,9 @@ Result<catalogue::ClusterSettings> changed(catalogue::ClusterSettings settings,
                 (row->kind == Kind::Time ? ". A time needs its unit: ms, s, min or h" : ""));
         settings[name] = get(*row, parsed);
     }
-    for (const auto& [other, why] : at_start(load({}), settings).unused)
+    Loaded plain = load({});
+    plain.settings.stores_users = stores_users;
+    for (const auto& [other, why] : at_start(std::move(plain), settings).unused)
         if (find_row(other)) return refuse(why);
     return settings;
 }

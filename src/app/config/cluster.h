@@ -14,7 +14,8 @@ bool is_of_one_machine(const Row& row);
 // Errors: InvalidArgument, with what is allowed.
 Result<catalogue::ClusterSettings> changed(catalogue::ClusterSettings settings,
                                            std::string_view name,
-                                           const std::optional<std::string>& value);
+                                           const std::optional<std::string>& value,
+                                           bool stores_users = false);
 
 enum class Moment : uint8_t { Start, Running };
 // `loaded` with these settings of the cluster in the place of the earlier ones. A value that this

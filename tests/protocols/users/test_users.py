@@ -38,10 +38,10 @@ def stream(node, path, authorization=None):
     return lines
 
 
-def wait_until_ready(node):
+def wait_until_ready(node, user=None):
     def is_ready():
         with contextlib.suppress(OSError):
-            return Http(node).ask("GET", "/readyz").status == 200
+            return http_as(node, user).ask("GET", "/readyz").status == 200
 
     poll(is_ready, 30, "the restart")
 
@@ -70,6 +70,18 @@ def test_the_first_user_closes_the_routes_of_operators_and_locks_nobody_out(clus
     wait_until_ready(other)
     assert refusal(other.resp_client(), "GET", "k").startswith("NOAUTH")
     assert logged_in(other, "root").call("GET", "k") == b"1"
+
+
+@pytest.mark.cluster(nodes=1)
+def test_stored_users_are_enough_to_close_the_probes(cluster):
+    node = cluster.nodes[0]
+    assert "protects nothing" in operate(node, "config", "set", "http-open", "none").stderr
+    close(cluster)
+    order(node, "config", "set", "http-open", "none")
+    node.terminate()
+    node.start()
+    wait_until_ready(node, "root")
+    assert Http(node).ask("GET", "/metrics").status == 401
 
 
 @pytest.mark.cluster(shards=2)
