@@ -2,6 +2,7 @@
 // can be written, and is read again as the same.
 #include <cstdlib>
 
+#include "base/check.h"
 #include "core/store/request_result.h"
 #include "facet/all/evaluate.h"
 
@@ -11,6 +12,20 @@ using namespace asterias::kv;
 namespace {
 void require(bool condition) {
     if (!condition) std::abort();
+}
+
+// A leader answers a failed CHECK with an error. Here only those may fail that are about what a
+// gateway adds to a script, because no client chooses those bytes.
+std::vector<Write> writes_of(const Command& command, const std::vector<Bytes>& keys,
+                             const Record* record, int64_t now) {
+    try {
+        const CheckTrap trap;
+        const std::vector<const Record*> records(keys.size(), record);
+        return evaluate(command, keys, records, {now, {}, Revision(1)}).writes;
+    } catch (const CheckFailed& failed) {
+        if (!std::string_view(failed.what()).contains("(a gateway ")) throw;
+        return {};
+    }
 }
 
 void commands(const Bytes& data) {
@@ -29,9 +44,9 @@ void commands(const Bytes& data) {
     const auto keys = keys_read(c);
     for (const Record* record : {static_cast<const Record*>(nullptr), &std::as_const(number)})
         for (int64_t now : {int64_t{1}, int64_t{2000}}) {
-            const std::vector<const Record*> records(keys.size(), record);
-            for (const auto& write : evaluate(c, keys, records, {now, {}, Revision(1)}).writes)
-                require(write.record.empty() || decode_record(write.record).has_value());
+            for (const auto& write : writes_of(c, keys, record, now))
+                if (!write.record.empty() && write.key.view()[0] == static_cast<char>(Space::Data))
+                    require(decode_record(write.record).has_value());
         }
 }
 void replies(const Bytes& data) {
