@@ -29,6 +29,7 @@ need_earlier_program() {
         fi
     fi
     [[ -x "$ASTERIAS_EARLIER" ]] || fail "ASTERIAS_EARLIER is not a program: $ASTERIAS_EARLIER"
+    export -n ASTERIAS_EARLIER # a node would refuse it as an unknown setting
 }
 
 # make_root RELEASE PACKAGE,...: a bare Debian 12 or 13 in $BARE, which is removed at the exit.

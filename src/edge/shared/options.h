@@ -79,8 +79,8 @@ struct About {
     using Found = std::move_only_function<void(Result<Cursors::Place>)>;
     std::function<void(uint64_t cursor, Found found)> find_cursor;
     // These two are empty if the node has no other gateway.
-    // Takes `visitor` to each shard of the route in turn, and runs it there if that gateway is open.
-    // Visitors with the same route keep their order. Never calls it inside.
+    // Takes `visitor` to each shard of the route in turn, and runs it there if that gateway is
+    // open. Visitors with the same route keep their order. Never calls it inside.
     std::function<void(std::vector<ShardId> route, std::function<void(Gateway&)> visitor)> visit;
     // Counts a new client of any shard, and returns the count.
     std::function<uint64_t()> count_client;
