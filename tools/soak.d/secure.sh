@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# shows: a closed cluster in five commands, closing under load, twelve renewals, cost of TLS and rights
+# shows: closing a cluster in five commands and under load, twelve renewals, cost of TLS and rights
 set -euo pipefail
 source tools/soak.d/shared.bash
 ./dev build release asterias
