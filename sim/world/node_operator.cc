@@ -182,7 +182,7 @@ void NodeOperator::plan_new_addresses() {
     stages_.push_back({"nodes.readdressed", true, begin, missing});
 }
 
-// What was committed without the survivor is in the log of `second`.
+// The log of `second` has the entries that the group committed without the survivor.
 void NodeOperator::plan_first_loss(uint32_t first, uint32_t second, uint32_t survivor) {
     const auto missing = [this, second, survivor]() -> std::string {
         if (!cluster_.ready({second, survivor})) return "the two other nodes are not up";

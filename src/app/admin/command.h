@@ -86,7 +86,7 @@ struct Operation {
     int (*run)(Invocation&) = nullptr;
 };
 
-// Who may use /v1/NAME. /v1/admin/NAME always needs a user.
+// The rights that a client needs for /v1/NAME. /v1/admin/NAME always needs a user.
 enum class Rights : uint8_t {
     Operator,  // a user with asterias.view; to change something, with asterias.operate
     Users,     // a user who may run ACL LIST; to change something, ACL SETUSER

@@ -27,7 +27,7 @@ void realign_created(Keyspace& k, const Boundary& own, bool unfenced, bool defau
         // Clients may have written there, so nothing is copied again. The order that announces a
         // restore leaves a group open, too.
         if (was_opened && k.settings.restore.empty()) reopen(k);
-        // What was copied is newer than what `default` has now, and the two must not mix.
+        // The copied keys are newer than those of `default`, and the two must not mix.
         if (own.closed && unfenced && default_went_back) k.state = State::Lifting;
     } else if (!was_opened && (serves(k) || (k.state == State::Opening && !k.served))) {
         k.state = State::Copying;

@@ -1,5 +1,5 @@
-// The record of recoveries and the holdings of a node. What is accepted is read again as the same,
-// and a plan can be made of any holdings.
+// The record of recoveries and the holdings of a node. If the decoder accepts an input, its
+// encoding decodes to the same value. The planner takes any holdings.
 #include <cstdlib>
 
 #include "core/recovery/plan.h"

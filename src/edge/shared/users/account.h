@@ -35,7 +35,7 @@ struct Account {
 };
 using AccountPtr = std::shared_ptr<const Account>;
 
-// Who a client is.
+// The user as which a client acts.
 struct User {
     std::string name;         // empty for a request over HTTP that names no user
     bool reads_only = false;  // by the setting read-only-users

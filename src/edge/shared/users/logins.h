@@ -21,7 +21,7 @@ public:
 
     // Null if the node can store no users.
     DirectoryPtr directory() const { return guard_ ? guard_->directory() : nullptr; }
-    // Who a client is before it gives a password: the user of its certificate, or `default`.
+    // The user of a client that has given no password: that of its certificate, or `default`.
     std::optional<User> without_password(const port::PeerIdentity& peer) const;
     // As Guard::check(). A token is right with the name of its user, and with `default`.
     Guard::GiveUp check(const port::PeerIdentity& peer, const std::string& name,

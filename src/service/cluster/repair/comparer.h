@@ -29,7 +29,7 @@ public:
     // The referenced objects outlive this one.
     Comparer(ClusterAccess& access, ReplicaChanger& replicas, Registry& registry);
 
-    // Errors: NotFound (the keyspace was dropped), Unavailable (for now), Cancelled, Closed.
+    // Errors: NotFound (the keyspace was dropped), Unavailable (try again), Cancelled, Closed.
     port::Task<Result<Comparison>> compare(GroupId group, ComparePlan plan);
     // Waits until `bytes`, read since `began`, keep to the pace. False: the pace has ended.
     port::Task<bool> keep_pace(ComparePace pace, Instant began, uint64_t bytes);
