@@ -29,8 +29,6 @@ bool push_compiled(lua_State* lua, std::string_view text, const char* name, int 
         lua_pushliteral(lua, "precompiled code is not accepted");
         return false;
     }
-    Machine& machine = machine_of(lua);
-    machine.largest_source = std::max(machine.largest_source, text.size());
     // The collector could free the name of the chunk while the compiler uses it (CVE-2025-49844).
     lua_gc(lua, LUA_GCSTOP, 0);
     const int status = lua_load(lua, next_piece, &text, name);

@@ -32,6 +32,16 @@ TEST(Sha1, HasTheDigestsOfTheStandard) {
     EXPECT_EQ(sha1_hex(std::string(1'000'000, 'a')), "34aa973cd4c4daa4f61eeb2bdbad27316534016f");
 }
 
+TEST(LuaBudget, ALongStringThatAnEarlierScriptHasLeftMakesReportsAsFrequent) {
+    Interpreter interpreter;
+    const std::vector<Bytes> arguments = {Bytes::copy(std::string(200'000, 'a'))};
+    for (int run = 0; run < 8; ++run) {
+        TestHost host(UINT64_MAX);
+        host.run(interpreter, "for i = 1, 20000 do end", arguments);
+        EXPECT_GT(host.reports, 500u) << "run " << run;
+    }
+}
+
 TEST_F(Lua, EveryWayToWorkForEverIsCounted) {
     std::string conditions = "local a = 1 return a";
     for (int i = 0; i < 50'000; ++i)

@@ -1,5 +1,6 @@
 // The budgets of a Lua state: its allocator, and its hook for instructions and calls.
 #include <algorithm>
+#include <bit>
 #include <cstdlib>
 #include <utility>
 
@@ -15,10 +16,11 @@ constexpr uint64_t kAllocatedBetweenReports = 256 * 1024;
 // One instruction may compare two long strings, or walk a large table. So the more memory a script
 // has, the more often the host has a chance to end it.
 int interval_for(const Machine& machine) {
-    const size_t by_block = (size_t{1} << 24) / (machine.largest_block + 1);
+    // Lua compares zero bytes one call of strcoll() at a time, some 40 MB in a second.
+    const size_t by_block = (size_t{1} << 22) / (machine.largest_block + 1);
     const size_t by_total = (size_t{1} << 30) / (machine.used + 1);
     // A large block is mostly a table, and a script that fills one must not crawl.
-    const size_t least = by_block == 0 ? 2 : 8;
+    const size_t least = machine.largest_block >= size_t{1} << 24 ? 2 : 8;
     return static_cast<int>(std::clamp<size_t>(std::min(by_block, by_total), least, 1000));
 }
 
@@ -94,6 +96,9 @@ void* allocate(void* owner, void* block, size_t old_size, size_t size) {
     else if (moved = std::realloc(block, size); !moved)
         return nullptr;
     machine.used += size - old_size;
+    if (old_size > 0) --machine.blocks[std::bit_width(old_size)];
+    machine.largest_block = std::max(machine.largest_block, size);
+    if (size > 0) ++machine.blocks[std::bit_width(size)];
     return moved;
 }
 
@@ -123,8 +128,11 @@ void Machine::begin(Host& of_script) {
     host = &of_script;
     unreported = 0;
     collects_at = kScriptMemoryMax / 4;
-    // Only the variables of libraries and the constants of scripts outlive a call.
-    if (libraries.empty()) largest_block = largest_source;
+    // Garbage counts too: a script that makes the same string again gets it without an allocation.
+    size_t bits = blocks.size() - 1;
+    while (bits > 0 && blocks[bits] == 0)
+        --bits;
+    largest_block = std::min(largest_block, size_t{1} << bits);
     if (settings.objects_named > 0) {
         lua_pushboolean(main, false);
         lua_rawseti(main, LUA_REGISTRYINDEX, object_names);

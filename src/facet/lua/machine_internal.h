@@ -1,6 +1,7 @@
 // facet/lua/machine_internal.h: one Lua state with its budgets, and what the libraries share.
 #pragma once
 
+#include <array>
 #include <exception>
 #include <initializer_list>
 #include <lua5.1/lua.hpp>
@@ -48,7 +49,10 @@ struct Machine {
     Host* host = nullptr;
     std::exception_ptr stopped;  // why the script has to end
     uint64_t unreported = 0;     // work
-    size_t used = 0, largest_block = 0, largest_source = 0;
+    size_t used = 0;
+    size_t largest_block = 0;  // of those that the script can reach, or more
+    // How many blocks exist, by the number of bits of their size.
+    std::array<uint32_t, 65> blocks{};
     size_t collects_at = 0;  // of `used`, which includes every Text
     int interval = 0;        // instructions between two reports
 

@@ -15,6 +15,7 @@ public:
     void spend(uint64_t work) override {
         if (work > left_) throw Tired{};
         left_ -= work;
+        ++reports;
     }
     kv::Reply call(const resp::Request& words) override {
         if (words[0].view() == "wait") throw kv::MustWait{};
@@ -31,6 +32,8 @@ public:
                   const std::vector<Bytes>& arguments = {}) {
         return interpreter.run(*this, {sha1_hex(script), script}, {"", {}, arguments});
     }
+
+    uint64_t reports = 0;  // each is a chance to end the script
 
 private:
     uint64_t left_;

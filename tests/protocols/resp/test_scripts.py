@@ -15,6 +15,9 @@ from import_export import send
 COUNT = "return redis.call('incr', KEYS[1])"
 FILL = "local s = 'x' while true do s = s .. s end"
 TIMEOUTS = "asterias_group_script_timeouts_total"
+# On a busy machine only script-timeout may end a script, and only where a test lowers it.
+PATIENT = ["--command-timeout", "60s", "--script-timeout", "30s"]
+pytestmark = pytest.mark.cluster(options=PATIENT)
 
 
 def digest(script):
@@ -65,7 +68,7 @@ def test_what_is_loaded_outlives_flushes_restarts_and_a_restore(cluster, start_c
     expect_loaded(target.nodes[0])
 
 
-@pytest.mark.cluster(keyspaces=["app"])
+@pytest.mark.cluster(keyspaces=["app"], options=PATIENT)
 def test_a_script_runs_in_the_keyspace_of_its_keys(cluster):
     one, other = cluster.nodes[0].resp, cluster.nodes[1].resp
     call, by_digest = ("FCALL", "f", 1, "app:k"), ("EVALSHA", digest(COUNT), 1, "app:n")
@@ -89,7 +92,7 @@ def test_a_script_runs_in_the_keyspace_of_its_keys(cluster):
     poll(lambda: "NOSCRIPT" in str(send(other, [by_digest])[0]), 10, "the flush reaches all nodes")
 
 
-@pytest.mark.cluster(options=["--script-timeout", "300ms", "--balance", "off"])
+@pytest.mark.cluster(options=[*PATIENT, "--balance", "off"])
 def test_a_script_that_never_ends_leaves_nothing_and_causes_no_election(cluster):
     leader, term = cluster.leader(), cluster.groups()["default"]
     endless = [
@@ -102,11 +105,12 @@ def test_a_script_that_never_ends_leaves_nothing_and_causes_no_election(cluster)
         "local s, t = ('0'):rep(2e6) .. 10, {} for i = 1, 1e5 do t['k' .. i] = s end "
         "table.foreach(t, tonumber)",
     ]
-    with cluster.followers()[0].resp_client() as client:
+    with cluster.followers()[0].resp_client(90) as client:
+        client.call("CONFIG", "SET", "script-timeout", "300ms")
         for script in endless:
             with pytest.raises(Error, match="script-timeout"):
                 client.call("EVAL", f"redis.call('set', 'left', 1) {script}", 0)
-        client.call("CONFIG", "SET", "script-timeout", "4s")
+        client.call("CONFIG", "SET", "script-timeout", "30s")
         with pytest.raises(Error, match="script-memory-max"):
             client.call("EVAL", f"redis.call('set', 'left', 1) {FILL}", 0)
         assert client.call("GET", "left") is None
@@ -120,7 +124,7 @@ def test_a_script_that_never_ends_leaves_nothing_and_causes_no_election(cluster)
     assert "a script was ended at script-timeout" in why.stdout
 
 
-@pytest.mark.cluster(nodes=1, options=["--script-timeout", "4s"])
+@pytest.mark.cluster(nodes=1, options=PATIENT)
 def test_a_long_script_sees_recent_writes_and_keeps_a_key_that_expires_meanwhile(cluster):
     node = cluster.nodes[0]
     fill = ("HSET", "h", *(word for number in range(300) for word in (number, number)))
@@ -136,7 +140,7 @@ def test_a_long_script_sees_recent_writes_and_keeps_a_key_that_expires_meanwhile
     assert node.metric("asterias_group_background_commands_total") > 0
 
 
-@pytest.mark.cluster(nodes=1)
+@pytest.mark.cluster(nodes=1, options=PATIENT)
 def test_a_cursor_of_a_script_is_good_for_the_next_one(cluster):
     with cluster.nodes[0].resp_client() as client:
         keys = {b"k%d" % number for number in range(50)}
@@ -152,12 +156,13 @@ def test_a_message_is_published_once_and_only_with_the_writes(cluster):
     script = "redis.log(redis.LOG_WARNING, 'said', ARGV[1]) redis.call('publish', 'news', ARGV[1]) "
     script += "for _ = 1, tonumber(ARGV[2]) do end"
     sender, hearer = cluster.followers()
-    with hearer.resp_client() as listener, sender.resp_client() as client:
+    with hearer.resp_client(90) as listener, sender.resp_client(90) as client:
         listener.call("SUBSCRIBE", "news")
         client.call("EVAL", script, 0, "moved off the loop", 1_000_000)
         client.call("CONFIG", "SET", "script-timeout", "50ms")
         with pytest.raises(Error, match="script-timeout"):
             client.call("EVAL", script, 0, "never", 1e18)
+        client.call("CONFIG", "SET", "script-timeout", "30s")
         assert client.call("EVAL", "return redis.call('publish', 'news', 'last')", 0) == 1
         assert [listener.reply()[2], listener.reply()[2]] == [b"moved off the loop", b"last"]
     poll(lambda: "said never" in cluster.leader().log(), 10, "the line in the log")
@@ -168,7 +173,7 @@ def test_rights_and_limits_hold_inside_a_script(start_cluster, tmp_path):
     config = tmp_path / "node.toml"
     users = hashed("default", "all") + hashed("reader", "some")
     config.write_text(f'read-only-users = "reader"\nvalue-bytes-max = "2KiB"\n[users]\n{users}')
-    cluster = start_cluster(nodes=1, keyspaces=["small"])
+    cluster = start_cluster(nodes=1, keyspaces=["small"], options=PATIENT)
     node = cluster.nodes[0]
     asterias(cluster, "keyspace", "set", "small", "--bytes-max", "1MiB")
     node.kill()
