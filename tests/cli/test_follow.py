@@ -264,6 +264,20 @@ def test_a_transaction_whose_reply_is_lost_takes_effect_once(cluster, redis, fol
     assert call(cluster.nodes[0].resp, "GET", "n") == b"1"
 
 
+@ONE_NODE
+@pytest.mark.parametrize("loss, code", [(("CLIENT", "KILL", "TYPE", "replica"), 0), (None, 4)])
+def test_a_stop_connects_once_more_if_redis_has_dropped_it(cluster, redis, follow, loss, code):
+    importer = follow(redis).following()
+    importer.process.send_signal(signal.SIGSTOP)
+    os.waitpid(importer.process.pid, os.WUNTRACED)
+    with contextlib.suppress(OSError, Error):
+        send(redis, [loss or ("SHUTDOWN", "NOSAVE"), ("INCR", "late")])
+    importer.process.send_signal(signal.SIGTERM)
+    importer.process.send_signal(signal.SIGCONT)
+    assert importer.result(code)["caught_up"] == (code == 0)
+    assert call(cluster.nodes[0].resp, "EXISTS", "late") == (code == 0)
+
+
 @ONE_NODE_TWO_KEYSPACES
 def test_without_the_backlog_it_copies_anew_and_deleted_keys_go(cluster, start_redis, follow):
     redis = start_redis("--repl-backlog-size", "16kb", "--repl-diskless-sync", "no")
@@ -430,7 +444,7 @@ def test_a_replica_of_redis_is_followed_in_the_database_that_its_stream_has_sele
         poll(lambda: client.call("INCR", "n") and client.call("WAIT", 1, 100), 30, "the replica")
         importer = follow(replica).following()
         client.call("INCR", "n")
-        assert client.call("WAIT", 1, 9000) == 1
+        poll(lambda: client.call("WAIT", 1, 100), 30, "the last write")
     importer.stop()
     assert_equal_content(cluster, primary)
 

@@ -8,6 +8,7 @@ namespace asterias::app::follow {
 namespace {
 
 constexpr Duration kBetweenConnections = milliseconds(200);
+constexpr Duration kLastGreetingMost = seconds(15);
 
 std::string eviction_verdict(uint64_t keys) {
     return "The copy is not complete: the cluster has evicted " + keys_text(keys) +
@@ -37,13 +38,19 @@ Result<Follower::Ending> Follower::run() {
         if (ended) return ended;
         const Error& error = ended.error();
         if (error.code != kSourceLost && error.code != Errc::Cancelled) return ended;
-        if (stop_asked_())
-            return ending(
-                "psync", false,
-                target_.resume().history.empty()
-                    ? "Stopped before the copy was complete; a restart copies anew."
-                    : "Stopped without a connection to Redis, so it may not have caught up.");
         const auto now = Spool::Clock::now();
+        if (stop_asked_()) {
+            if (target_.resume().history.empty())
+                return ending("psync", false,
+                              "Stopped before the copy was complete; a restart copies anew.");
+            if (std::exchange(last_session_since_, now))
+                return ending(
+                    "psync", false,
+                    "Stopped without a connection to Redis, so it may not have caught up.");
+            // Redis drops a replica for many reasons, such as a FLUSHALL right after the snapshot.
+            caller_.tell("connecting once more, for the last writes: " + error.context);
+            continue;
+        }
         if (!lost_since_) {
             lost_since_ = now;
             caller_.tell("connecting again until --timeout has passed: " + error.context);
@@ -85,7 +92,11 @@ Result<> Follower::check_may_replace() {
 // known to cover the bookmark, but not the steps that some keyspaces have taken behind it.
 Result<std::unique_ptr<Replication>> Follower::connect() {
     const Bookmark from = target_.resume();
-    auto replication = TRY(Replication::open(source_, from, stop_asked_));
+    const StopAsked gives_up = [this] {
+        return last_session_since_ ? Spool::Clock::now() - *last_session_since_ > kLastGreetingMost
+                                   : stop_asked_();
+    };
+    auto replication = TRY(Replication::open(source_, from, gives_up));
     const psync::Answer& answer = replication->answer();
     if (answer.kind == psync::Answer::Kind::Continues && answer.history != from.history &&
         target_.is_ahead())
@@ -111,6 +122,10 @@ Result<Follower::Ending> Follower::session() {
     using enum psync::Answer::Kind;
     const auto replication = TRY(connect());
     const psync::Answer& answer = replication->answer();
+    if (last_session_since_ && answer.kind != Continues)
+        return ending("psync", false,
+                      "It has not caught up: Redis cannot resume at the position of the cluster. "
+                      "A restart copies anew.");
     if (answer.kind == Refused) return copy_by_scan(replication->answer_line());
     Bookmark from{answer.history, answer.offset, target_.resume().database};
     const Link::Cluster& cluster = target_.link().cluster();

@@ -1,7 +1,8 @@
 // tool/follow/follower.h: keeps the cluster equal to a Redis until the user stops it.
 //
 // It asks Redis for the writes behind the position that the cluster has stored. If Redis no longer
-// has them, it replaces all keys by a snapshot. It connects again if it loses Redis.
+// has them, it replaces all keys by a snapshot. It connects again if it loses Redis. If that
+// happens at the stop, it connects once more for the writes that are missing.
 // Errors: those of Source and Target. Threading: one thread.
 #pragma once
 
@@ -47,6 +48,7 @@ private:
     std::map<std::string, uint64_t> evicted_by_node_;  // as last read, by address
     uint64_t evicted_ = 0;
     std::optional<Spool::Clock::time_point> lost_since_;
+    std::optional<Spool::Clock::time_point> last_session_since_;  // the one after the stop
 };
 
 }  // namespace asterias::app::follow
