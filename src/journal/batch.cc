@@ -16,7 +16,7 @@ Batch::Part& Batch::begin_record(const RecordHeader& header, size_t inlined) {
     }
     Part& part = parts_.back();
     items_.push_back({header.type, header.fragment, header.body_bytes, part.buffer.size(),
-                      header.group, header.index, header.at.segment});
+                      header.group, header.index, header.at});
     part.buffer.reserve(part.buffer.size() + kRecordHeaderBytes + inlined + kRecordAlign);
     lay_out(header, part.buffer.extend(kRecordHeaderBytes));
     const uint64_t size = record_bytes(header.body_bytes);

@@ -23,7 +23,7 @@ public:
         size_t header_at;  // in the part's buffer
         GroupId group;
         LogIndex index;
-        uint64_t segment;
+        Position at;
     };
 
     bool empty() const { return items_.empty(); }

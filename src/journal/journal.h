@@ -103,6 +103,15 @@ public:
     // `through` may lie above the last entry (a snapshot from elsewhere): the log is empty then and
     // goes on at through + 1.
     virtual void purge(GroupId group, LogIndex through) = 0;
+    // Entries from `from` on stay readable although they are purged later, or none for 0. That
+    // holds in this opening only: the next one does not return them, and so needs no memory for
+    // them.
+    virtual void keep(GroupId group, LogIndex from) = 0;
+    // The durable entries from `from` on, as far as `through`, until they have `bytes` of payload.
+    // Fewer, or none, if they are purged or moved meanwhile. The caller awaits the task before
+    // close(). Errors: Corrupt, and those of the disk.
+    virtual port::Task<Result<std::vector<wire::Entry>>> read(GroupId group, LogIndex from,
+                                                              LogIndex through, size_t bytes) = 0;
     // A snapshot of `at` is about to be installed into the engine (RecoveredGroup::installing says
     // so until reset() or installed() does not). Wait until it is durable before touching the
     // engine.

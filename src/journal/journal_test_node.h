@@ -241,6 +241,12 @@ public:
         journal->remove(GroupId(group));
         shard->touch();
     }
+    Result<std::vector<wire::Entry>> read(uint64_t group, uint64_t from, uint64_t through,
+                                          size_t bytes = SIZE_MAX) {
+        return sim::run(*shard,
+                        journal->read(GroupId(group), LogIndex(from), LogIndex(through), bytes))
+            .value();
+    }
     // The state after everything appended, durable or not.
     Model staged() const {
         Model model = covered;

@@ -182,8 +182,7 @@ Result<void> Writer::widen(Move& move, const Bytes& window, uint64_t end) const 
     const auto header = decode_record_header(window.span(), move.at, life_);
     if (!header || window.size() == end - move.at.offset ||
         move.window >= record_bytes(header->body_bytes))
-        return fail(Errc::Corrupt,
-                    spares_.path(move.at.segment) + " at offset " + std::to_string(move.at.offset));
+        return damage_at(move.at);
     move.window = record_bytes(header->body_bytes);
     return {};
 }

@@ -273,6 +273,7 @@ port::Task<Result<void>> replay_all(port::Disk& disk, Recovery& out, std::vector
     out.recovered.groups = std::move(result->recovered);
     out.chains = std::move(result->chains);
     out.retention = std::move(result->retention);
+    out.places = std::move(result->places);
     co_return Result<void>();
 }
 

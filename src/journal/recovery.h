@@ -11,6 +11,7 @@
 #include "base/result.h"
 #include "journal/chain.h"
 #include "journal/journal.h"
+#include "journal/places.h"
 #include "journal/record.h"
 #include "journal/retention.h"
 #include "port/disk.h"
@@ -29,6 +30,7 @@ struct Recovery {
     Recovered recovered;
     std::map<GroupId, GroupChain> chains;
     Retention retention;
+    Places places;
     uint64_t life = 0;               // 0: nothing was ever written here
     Position end;                    // of the journal
     Bytes unproven;                  // the last bytes before `end`, not provably synced

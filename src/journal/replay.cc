@@ -1,7 +1,5 @@
 #include "journal/replay.h"
 
-#include <iterator>
-
 #include "base/mutant.h"
 
 namespace asterias::journal {
@@ -33,7 +31,7 @@ Replay::Verdict Replay::apply(const Record& record) {
                 verdict = place(h,
                                 Bytes::copy({reinterpret_cast<const char*>(record.body.data()),
                                              record.body.size()}),
-                                h.at.segment, record_bytes(h.body_bytes));
+                                h.at, record_bytes(h.body_bytes));
             else
                 verdict = apply_slice(record);
             break;
@@ -157,10 +155,11 @@ Replay::Verdict Replay::apply_slice(const Record& record) {
     sliced_->record_bytes += record_bytes(h.body_bytes);
     if (!last) return Verdict::Applied;
 
-    const uint64_t segment = first.at.segment, bytes = sliced_->record_bytes;
+    const Position at = first.at;
+    const uint64_t bytes = sliced_->record_bytes;
     Bytes payload = sliced_->payload.take();
     sliced_.reset();
-    return place(h, std::move(payload), segment, bytes);
+    return place(h, std::move(payload), at, bytes);
 }
 
 // The entry began in a segment that is no longer needed, so its content is not, either; but it was
@@ -177,8 +176,7 @@ Replay::Verdict Replay::apply_headless(const RecordHeader& h) {
     return Verdict::Applied;
 }
 
-Replay::Verdict Replay::place(const RecordHeader& h, Bytes payload, uint64_t segment,
-                              uint64_t bytes) {
+Replay::Verdict Replay::place(const RecordHeader& h, Bytes payload, Position at, uint64_t bytes) {
     wire::Entry entry{h.term, h.index, wire::EntryKind{h.entry_kind}, h.entry_crc,
                       std::move(payload)};
     if (h.fragment != Fragment::Whole && !wire::entry_intact(h.group, entry))
@@ -187,19 +185,20 @@ Replay::Verdict Replay::place(const RecordHeader& h, Bytes payload, uint64_t seg
     auto [found, fresh] = groups_.try_emplace(h.group);
     Group& group = found->second;
     const bool moved = h.type == RecordType::Moved;
+    Placed placed{std::move(entry), {at, bytes}};
     const Verdict verdict =
-        moved ? place_moved(h, group, std::move(entry)) : place_entry(h, group, std::move(entry));
+        moved ? place_moved(h, group, std::move(placed)) : place_entry(h, group, std::move(placed));
     if (verdict != Verdict::Applied) {
         if (fresh) groups_.erase(found);
     } else if (!moved) {
-        retention_.entry(h.group, h.index, segment, bytes);
+        retention_.entry(h.group, h.index, at.segment, bytes);
     } else if (h.index > group.chain.purged_through()) {
-        retention_.moved(h.group, h.index, segment, bytes);
+        retention_.moved(h.group, h.index, at.segment, bytes);
     }
     return verdict;
 }
 
-Replay::Verdict Replay::place_entry(const RecordHeader& h, Group& group, wire::Entry entry) {
+Replay::Verdict Replay::place_entry(const RecordHeader& h, Group& group, Placed entry) {
     if (h.index <= group.chain.purged_through())
         return breaks("an entry lies below its purge mark");
     if (h.index > group.chain.last().next()) {
@@ -225,12 +224,15 @@ Replay::Verdict Replay::place_entry(const RecordHeader& h, Group& group, wire::E
     return Verdict::Applied;
 }
 
-Replay::Verdict Replay::place_moved(const RecordHeader& h, Group& group, wire::Entry entry) {
+Replay::Verdict Replay::place_moved(const RecordHeader& h, Group& group, Placed entry) {
     if (h.index > group.chain.last()) return breaks("a moved entry was never there");
     if (h.index <= group.chain.purged_through()) return Verdict::Applied;
     if (auto known = group.chain.crc(h.index); known && *known != h.entry_crc)
         return breaks("a moved entry is not the one that was there");
-    if (h.index.value <= group.base) group.moved.insert_or_assign(h.index.value, std::move(entry));
+    if (h.index.value <= group.base)
+        group.moved.insert_or_assign(h.index.value, std::move(entry));
+    else if (const uint64_t at = h.index.value - group.base - 1; at < group.tail.size())
+        group.tail[at].place = entry.place;
     return Verdict::Applied;
 }
 
@@ -244,9 +246,13 @@ Result<Replay::Result> Replay::finish() {
         out.installing = group.chain.installing;
         uint64_t next = out.purged_through.value;
         out.entries.reserve(group.moved.size() + group.tail.size());
-        for (auto& [index, entry] : group.moved) {
+        const auto take = [&](Placed& placed) {
+            result.places.entry(id, placed.entry.index, placed.place);
+            out.entries.push_back(std::move(placed.entry));
+        };
+        for (auto& [index, placed] : group.moved) {
             if (index != ++next) break;
-            out.entries.push_back(std::move(entry));
+            take(placed);
         }
         if (out.entries.size() != group.moved.size() || next != group.base)
             return fail(Errc::Corrupt,
@@ -254,7 +260,8 @@ Result<Replay::Result> Replay::finish() {
                             std::to_string(out.purged_through.value + out.entries.size()) +
                             " are missing, those above " + std::to_string(group.base) +
                             " are there");
-        std::move(group.tail.begin(), group.tail.end(), std::back_inserter(out.entries));
+        for (Placed& placed : group.tail)
+            take(placed);
         result.recovered.emplace(id, std::move(out));
         result.chains.emplace(id, std::move(group.chain));
     }

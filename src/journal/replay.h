@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "journal/chain.h"
 #include "journal/journal.h"
+#include "journal/places.h"
 #include "journal/record.h"
 #include "journal/retention.h"
 
@@ -39,18 +40,23 @@ public:
         std::map<GroupId, RecoveredGroup> recovered;
         std::map<GroupId, GroupChain> chains;
         Retention retention;
+        Places places;
     };
     // The sum of it. Errors: Corrupt when entries above a purge mark are missing. Called last.
     asterias::Result<Result> finish();
 
 private:
+    struct Placed {
+        wire::Entry entry;
+        Place place;
+    };
     struct Group {
         GroupChain chain;
         // Entries up to base that are not purged lie in segments before first_segment_, unless
         // they were moved; the newer ones are in `tail`.
         uint64_t base = 0;
-        std::map<uint64_t, wire::Entry> moved;
-        std::deque<wire::Entry> tail;
+        std::map<uint64_t, Placed> moved;
+        std::deque<Placed> tail;
     };
     struct Sliced {
         RecordHeader first;
@@ -66,9 +72,9 @@ private:
     Verdict apply_groups(const Record& record);
     Verdict apply_slice(const Record& record);
     Verdict apply_headless(const RecordHeader& header);
-    Verdict place(const RecordHeader& header, Bytes payload, uint64_t segment, uint64_t bytes);
-    Verdict place_entry(const RecordHeader& header, Group& group, wire::Entry entry);
-    Verdict place_moved(const RecordHeader& header, Group& group, wire::Entry entry);
+    Verdict place(const RecordHeader& header, Bytes payload, Position at, uint64_t bytes);
+    Verdict place_entry(const RecordHeader& header, Group& group, Placed entry);
+    Verdict place_moved(const RecordHeader& header, Group& group, Placed entry);
     Verdict apply_vote(const Record& record);
     Verdict begin_install(const RecordHeader& header);
     void purge(const RecordHeader& header);

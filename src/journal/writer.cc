@@ -49,6 +49,7 @@ Writer::Writer(port::Shard& shard, Options options, Registry& registry, Log log,
       next_sequence_(recovery.next_sequence),
       durable_(recovery.end),
       retention_(std::move(recovery.retention)),
+      places_(std::move(recovery.places)),
       oldest_(recovery.oldest),
       spares_(shard.disk(), options, shard.id(), life_, recovery.next_sequence),
       prepare_sequence_(recovery.next_sequence),
@@ -114,6 +115,16 @@ void Writer::purge(GroupId group, LogIndex through) {
     chains_[group].purge(through);
 }
 
+void Writer::keep(GroupId group, LogIndex from) {
+    if (!from && !kept_.contains(group)) return;
+    kept_[group].from = from;
+    const LogIndex purged = kept_[group].purged;
+    if (!from) kept_.erase(group);
+    if (!purged) return;
+    forget_purged(group, purged);
+    release();
+}
+
 void Writer::begin_install(GroupId group, LogPlace at) {
     CHECK(at.index.value > 0, "a snapshot holds at least one entry");
     stage({.type = RecordType::Begin, .group = group, .term = at.term, .index = at.index}, {});
@@ -130,6 +141,7 @@ void Writer::installed(GroupId group) {
 void Writer::reset(GroupId group, LogPlace at) {
     stage({.type = RecordType::Reset, .group = group, .term = at.term, .index = at.index}, {});
     chains_[group].reset(at);
+    kept_.erase(group);
 }
 
 void Writer::stage_entry(RecordType type, GroupId group, const wire::Entry& entry,
@@ -268,23 +280,29 @@ void Writer::settle() {
         const uint64_t bytes = record_bytes(item.body_bytes);
         switch (item.type) {
             case RecordType::Purge:
-                retention_.purge(item.group, item.index);
+                forget_purged(item.group, item.index);
                 break;
             case RecordType::Reset:
                 retention_.forget(item.group);
+                places_.forget(item.group);
+                if (const auto kept = kept_.find(item.group); kept != kept_.end())
+                    kept->second.purged = {};
                 break;
             case RecordType::Entry:
             case RecordType::Moved: {
                 if (item.fragment <= Fragment::First) {
-                    sliced_segment_ = item.segment;
+                    sliced_at_ = item.at;
                     sliced_bytes_ = 0;
                 }
                 sliced_bytes_ += bytes;
                 if (item.fragment == Fragment::First || item.fragment == Fragment::Middle) break;
-                if (item.type == RecordType::Entry)
-                    retention_.entry(item.group, item.index, sliced_segment_, sliced_bytes_);
-                else if (retention_.lives_in(item.group, item.index, oldest_))
-                    retention_.moved(item.group, item.index, sliced_segment_, sliced_bytes_);
+                if (item.type == RecordType::Entry) {
+                    retention_.entry(item.group, item.index, sliced_at_.segment, sliced_bytes_);
+                    places_.entry(item.group, item.index, {sliced_at_, sliced_bytes_});
+                } else if (retention_.lives_in(item.group, item.index, oldest_)) {
+                    retention_.moved(item.group, item.index, sliced_at_.segment, sliced_bytes_);
+                    places_.moved(item.group, item.index, {sliced_at_, sliced_bytes_});
+                }
                 break;
             }
             case RecordType::Start:
@@ -296,6 +314,16 @@ void Writer::settle() {
                 break;
         }
     }
+}
+
+// Requires: the purge is durable.
+void Writer::forget_purged(GroupId group, LogIndex through) {
+    if (const auto kept = kept_.find(group); kept != kept_.end()) {
+        kept->second.purged = through;
+        through = std::min(through, kept->second.from.prev());
+    }
+    retention_.purge(group, through);
+    places_.purge(group, through);
 }
 
 // Every record tells the oldest segment still needed. Segments below go when a record that says so

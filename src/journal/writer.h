@@ -33,6 +33,9 @@ public:
     void append(GroupId group, const std::vector<wire::Entry>& entries) override;
     void set_vote(GroupId group, Vote vote) override;
     void purge(GroupId group, LogIndex through) override;
+    void keep(GroupId group, LogIndex from) override;
+    port::Task<Result<std::vector<wire::Entry>>> read(GroupId group, LogIndex from,
+                                                      LogIndex through, size_t bytes) override;
     void begin_install(GroupId group, LogPlace at) override;
     void installed(GroupId group) override;
     void reset(GroupId group, LogPlace at) override;
@@ -63,6 +66,7 @@ private:
     port::Task<> write_out();
     port::Task<bool> use_segment(uint64_t sequence);
     void settle();
+    void forget_purged(GroupId group, LogIndex through);
     void release();
     void fail_node(const std::string& why);
     void update_gauges();
@@ -96,6 +100,13 @@ private:
     bool wants_move(const RecordHeader& header, uint64_t sequence) const;
     port::Task<> until_persisted(BatchId batch);
 
+    // Reading entries (reading.cc).
+    struct Window;
+    uint64_t span_of(GroupId group, LogIndex index, LogIndex through) const;
+    port::Task<Result<wire::Entry>> read_entry(Window& window, Position at, uint64_t ahead);
+    port::Task<Result<void>> fill(Window& window, Position at, uint64_t bytes);
+    std::unexpected<Error> damage_at(Position at) const;
+
     port::Shard& shard_;
     const Options options_;
     Log log_;
@@ -118,10 +129,17 @@ private:
     BatchId persisted_;
     Position durable_;
     Retention retention_;
+    Places places_;
+    struct Kept {
+        LogIndex from;
+        LogIndex purged;  // durably, since it is kept
+    };
+    std::map<GroupId, Kept> kept_;
     uint64_t oldest_;                    // needed, as far as is durable
     std::map<uint64_t, Sealed> sealed_;  // by sequence
     OpenSegment current_;
-    uint64_t sliced_segment_ = 0, sliced_bytes_ = 0;  // of an entry whose last slice is to come
+    Position sliced_at_;  // of an entry whose last slice is to come
+    uint64_t sliced_bytes_ = 0;
     Duration last_sync_{};
 
     // Ahead.

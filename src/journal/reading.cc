@@ -1,0 +1,122 @@
+// Reading entries again, for a peer that lags. The journal goes on meanwhile: an entry may be moved
+// or purged, and its segment recycled. A record names its own place, so that is never mistaken for
+// the entry.
+#include <algorithm>
+#include <iterator>
+
+#include "journal/writer.h"
+
+namespace asterias::journal {
+namespace {
+// One read of the disk takes in the neighbours of an entry, and the records of other groups
+// between.
+constexpr uint64_t kReadAheadBytes = 1024 * 1024, kReadGapBytes = 32 * 1024;
+}  // namespace
+
+struct Writer::Window {
+    std::unique_ptr<port::File> file;  // of at.segment
+    Position at;
+    Bytes bytes;
+
+    // What it holds from there on.
+    Bytes from(Position place) const {
+        const bool inside = place.segment == at.segment && place.offset >= at.offset &&
+                            place.offset - at.offset < bytes.size();
+        return inside ? bytes.suffix(place.offset - at.offset) : Bytes();
+    }
+};
+
+port::Task<Result<std::vector<wire::Entry>>> Writer::read(GroupId group, LogIndex from,
+                                                          LogIndex through, size_t bytes) {
+    std::vector<wire::Entry> entries;
+    Window window;
+    size_t taken = 0;
+    for (LogIndex index = from; index <= through && taken < bytes; index = index.next()) {
+        const std::optional<Place> place = places_.find(group, index);
+        if (!place) break;
+        const Position at = place->at(durable_.segment);
+        const bool is_there = window.from(at).size() >= place->bytes();
+        auto entry = co_await read_entry(window, at, is_there ? 0 : span_of(group, index, through));
+        if (places_.find(group, index) != place) break;
+        if (entry && (entry->index != index || !wire::entry_intact(group, *entry)))
+            entry = damage_at(at);
+        if (!entry && !entries.empty()) break;  // the next read reports it
+        if (!entry) {
+            if (entry.error().code == Errc::Corrupt) metrics_.damaged.add();
+            co_return std::unexpected(entry.error());
+        }
+        taken += kRecordHeaderBytes + entry->payload.size();
+        entries.push_back(std::move(*entry));
+    }
+    co_return entries;
+}
+
+// The bytes from this entry to the end of the last one that lies close behind it.
+uint64_t Writer::span_of(GroupId group, LogIndex index, LogIndex through) const {
+    const Position first = places_.find(group, index)->at(durable_.segment);
+    uint64_t end = first.offset;
+    for (; index <= through && end - first.offset < kReadAheadBytes; index = index.next()) {
+        const std::optional<Place> place = places_.find(group, index);
+        if (!place) break;
+        const Position at = place->at(durable_.segment);
+        if (at.segment != first.segment || at.offset < end || at.offset - end > kReadGapBytes)
+            break;
+        end = at.offset + place->bytes();
+    }
+    return end - first.offset;
+}
+
+// The slices of an entry follow each other, but for the first records of a new segment. `window` is
+// the awaiting caller's, and is filled with `ahead` bytes if it lacks a record.
+port::Task<Result<wire::Entry>> Writer::read_entry(Window& window, Position at, uint64_t ahead) {
+    BytesBuilder sliced;
+    for (;;) {
+        std::optional<Record> record = decode_record(window.from(at).span(), at, life_);
+        if (!record) {
+            auto filled = co_await fill(window, at, ahead);
+            if (!filled) co_return std::unexpected(filled.error());
+            record = decode_record(window.bytes.span(), at, life_);
+            if (!record) co_return damage_at(at);
+        }
+        const RecordHeader& h = record->header;
+        if (h.type == RecordType::Entry || h.type == RecordType::Moved) {
+            Bytes body = window.from(at).slice(kRecordHeaderBytes, h.body_bytes);
+            if (h.fragment != Fragment::Whole) sliced.append(body.view());
+            if (h.fragment == Fragment::Last) body = sliced.take();
+            if (h.fragment == Fragment::Whole || h.fragment == Fragment::Last)
+                co_return wire::Entry{h.term, h.index, wire::EntryKind{h.entry_kind}, h.entry_crc,
+                                      std::move(body)};
+        }
+        at.offset += record_bytes(h.body_bytes);
+        const auto sealed = sealed_.find(at.segment);
+        if (sealed == sealed_.end() || at.offset < sealed->second.end) continue;
+        const auto next = std::next(sealed);
+        at = {next == sealed_.end() ? current_.sequence : next->first, kSegmentHeaderBytes};
+    }
+}
+
+// With `bytes` from `at` on, and at least the record there.
+port::Task<Result<void>> Writer::fill(Window& window, Position at, uint64_t bytes) {
+    if (!window.file || window.at.segment != at.segment) {
+        auto opened = co_await shard_.disk().open(spares_.path(at.segment), port::OpenMode::Read);
+        if (!opened) co_return std::unexpected(opened.error());
+        window.file = std::move(*opened);
+    }
+    auto read =
+        co_await window.file->read(at.offset, std::max<uint64_t>(bytes, kRecordHeaderBytes));
+    if (!read) co_return std::unexpected(read.error());
+    const auto header = decode_record_header(read->span(), at, life_);
+    if (header && record_bytes(header->body_bytes) > read->size())
+        read = co_await window.file->read(at.offset, record_bytes(header->body_bytes));
+    if (!read) co_return std::unexpected(read.error());
+    window.at = at;
+    window.bytes = std::move(*read);
+    co_return Result<void>{};
+}
+
+std::unexpected<Error> Writer::damage_at(Position at) const {
+    return fail(Errc::Corrupt,
+                spares_.path(at.segment) + " at offset " + std::to_string(at.offset));
+}
+
+}  // namespace asterias::journal
