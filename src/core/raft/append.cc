@@ -47,8 +47,13 @@ void Core::Impl::send_appends() {
             if (p.may_send(window)) send_append(p);
             continue;
         }
-        while (p.next() <= log.last() && p.may_send(window))
-            send_append(p);
+        if (p.next() <= log.unloaded()) {
+            if (p.may_send(window) && p.begin_reading())
+                out.entries_wanted.push_back({p.member().replica, p.next(), log.unloaded()});
+        } else {
+            while (p.next() <= log.last() && p.may_send(window))
+                send_append(p);
+        }
         if (p.query_due()) {
             // Is anything missing there? Empty, because what is merely slow need not be sent twice.
             send(p.member().replica, term,
@@ -62,7 +67,8 @@ void Core::Impl::send_append(Progress& p) {
     AppendRequest request{p.next().prev(), log.term(p.next().prev()), commit, {}};
     size_t bytes = 0;
     LogIndex last = request.prev_index;
-    while (last < log.last()) {
+    // A probe needs no entries, so none are read for it.
+    while (last < log.last() && last >= log.unloaded()) {
         const size_t size = log.at(last.next()).payload.size();
         if (last > request.prev_index && bytes + size > config.append_bytes_max) break;
         bytes += size;
@@ -72,6 +78,30 @@ void Core::Impl::send_append(Progress& p) {
     const size_t count = request.entries.size();
     send(p.member().replica, term, std::move(request));
     p.sent(count, bytes, clock);
+}
+
+// They are committed, so it does not matter in which term they were asked for. The window had room
+// then, and one read may exceed it.
+void Core::Impl::send_unloaded(EntriesRead& read) {
+    Progress* p = peer(read.to);
+    if (!p) return;
+    p->end_reading();
+    sends_due = true;
+    if (p->state() != Progress::State::Replicate) return;
+    const auto follows = [&](const Entry& e, size_t place) {
+        return e.index == p->next().plus(place) && log.matches(e.index, e.term);
+    };
+    for (auto e = read.entries.begin(); e != read.entries.end() && follows(*e, 0);) {
+        AppendRequest request{p->next().prev(), log.term(p->next().prev()), commit, {}};
+        size_t bytes = 0;
+        do {
+            bytes += e->payload.size();
+            request.entries.push_back(std::move(*e++));
+        } while (e != read.entries.end() && follows(*e, request.entries.size()) &&
+                 bytes + e->payload.size() <= config.append_bytes_max);
+        p->sent(request.entries.size(), bytes, clock);
+        send(read.to, term, std::move(request));
+    }
 }
 
 // Leader: commit -----------------------------------------------------------------------------

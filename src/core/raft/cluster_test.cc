@@ -138,6 +138,14 @@ void Cluster::drain(ReplicaId id) {
         check_committed(id, out.committed);
         if (out.persist_id)
             n.writes.push_back({out.persist_id, out.hard_state, std::move(out.append)});
+        // Unloaded entries are applied, so the history has them. Each read gives a few.
+        for (const EntriesWanted& wanted : out.entries_wanted) {
+            EntriesRead read{wanted.to, {}};
+            for (LogIndex i = wanted.from; i <= wanted.through && i < wanted.from.plus(3);
+                 i = i.next())
+                read.entries.push_back(history.at(i));
+            n.core->step({n.now, std::move(read)});
+        }
         if (n.writes_at_once)
             while (persist(id)) {
             }

@@ -33,7 +33,7 @@ struct Overloads : Fs... {
 bool Output::empty() const {
     return !hard_state && append.empty() && messages.empty() && committed.empty() &&
            reads_confirmed.empty() && reads_refused.empty() && !role_change && !forgotten &&
-           snapshots_wanted.empty() && !membership && !removed;
+           snapshots_wanted.empty() && entries_wanted.empty() && !membership && !removed;
 }
 
 uint64_t quorum_value(std::vector<uint64_t>& values, size_t majority) {
@@ -81,23 +81,29 @@ Core::Impl::Impl(Config config_in, Recovered recovered, Prng prng_in, Instant no
 void Core::Impl::step(Input input) {
     advance_clock(input.now);
     std::visit(
-        Overloads{[&](Tick) { tick(); }, [&](Received& e) { receive(std::move(e.message)); },
-                  [&](Persisted e) { persisted(e.through); },
-                  [&](Applied e) { applied(e.through); },
-                  [&](PeerDisconnected e) { peer_disconnected(e.peer); },
-                  [&](ReadRequested e) { read_requested(e.context); },
-                  [&](Stalled e) { stalled(e.stalled); }, [&](Compact e) { compact(e.through); },
-                  [&](const SnapshotSent& e) { snapshot_sent(e); },
-                  [&](const Installed& e) { installed(e.meta); }, [&](Wake) { used(); }},
+        Overloads{
+            [&](Tick) { tick(); }, [&](Received& e) { receive(std::move(e.message)); },
+            [&](Persisted e) { persisted(e.through); }, [&](Applied e) { applied(e.through); },
+            [&](PeerDisconnected e) { peer_disconnected(e.peer); },
+            [&](ReadRequested e) { read_requested(e.context); },
+            [&](Stalled e) { stalled(e.stalled); }, [&](Compact e) { compact(e.through); },
+            [&](const SnapshotSent& e) { snapshot_sent(e); },
+            [&](const Installed& e) { installed(e.meta); }, [&](Wake) { used(); },
+            [&](const PeerSilent& e) { peer_silent(e); }, [&](PeerHeard e) { peer_heard(e.peer); },
+            [&](Unload e) { log.unload(std::min(e.through, applied_index)); },
+            [&](EntriesRead& e) { send_unloaded(e); }},
         input.event);
     check_invariants();
 }
 
 // A process that was paused for a minute finds its peers' messages waiting; taking the whole minute
-// as silence would fire an election (or depose a leader) before they are read.
+// as silence would fire an election (or depose a leader) before they are read. A quiet group
+// gets few ticks, and has no timer that a long step could fire.
 void Core::Impl::advance_clock(Instant now) {
     if (now <= last_input) return;
-    clock += std::min<Duration>(now - last_input, config.heartbeat_interval);
+    const Duration passed = now - last_input;
+    clock += quiet ? passed : std::min(passed, config.heartbeat_interval);
+    if (quiet) disk_moved = clock;
     last_input = now;
 }
 
@@ -117,6 +123,7 @@ void Core::Impl::tick() {
         }
         return;
     }
+    watch_leader();
     // Alone there is nobody to hear from first.
     if (clock < election_deadline && !(alone() && role_name() == Role::Follower)) return;
     if (promise_holds()) {  // its own vote is one, too
@@ -385,19 +392,19 @@ Status Core::Impl::status() const {
              .membership_committed = memberships.index() <= commit,
              .quiet = quiet,
              .lease = lease_holds(),
-             .snapshots_installed = snapshots_installed};
+             .snapshots_installed = snapshots_installed,
+             .last_term = log.last_term()};
     if (const Leader* l = leading()) {
         s.uncommitted_bytes = l->uncommitted_bytes;
         if (l->transfer) s.transferring_to = node_of(l->transfer->to);
         for (const Progress& p : l->peers)
-            s.peers.push_back(
-                {.member = p.member(),
-                 .match = p.match(),
-                 .next = p.next(),
-                 .recently_heard = clock - p.last_heard() < config.election_timeout_min,
-                 .needs_snapshot = p.needs_snapshot(),
-                 .inflight_messages = p.inflight_messages(),
-                 .inflight_bytes = p.inflight_bytes()});
+            s.peers.push_back({.member = p.member(),
+                               .match = p.match(),
+                               .next = p.next(),
+                               .recently_heard = heard_lately(p.member().replica),
+                               .needs_snapshot = p.needs_snapshot(),
+                               .inflight_messages = p.inflight_messages(),
+                               .inflight_bytes = p.inflight_bytes()});
     }
     return s;
 }
@@ -439,6 +446,7 @@ Term Core::term() const { return impl_->term; }
 NodeId Core::leader() const { return impl_->node_of(impl_->leader); }
 LogIndex Core::commit() const { return impl_->commit; }
 LogIndex Core::last_index() const { return impl_->log.last(); }
+bool Core::is_quiet() const { return impl_->quiet; }
 size_t Core::uncommitted_bytes() const {
     const Leader* l = impl_->leading();
     return l ? l->uncommitted_bytes : 0;

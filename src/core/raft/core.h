@@ -9,9 +9,11 @@
 //      held back inside the core until its Persisted arrives (rules 1, 2, 7, 8, 45);
 //   3. applies Output::committed in order and feeds Applied;
 //   4. sends snapshots that are wanted and feeds SnapshotSent; asks begin_install() before it
-//      installs one;
+//      installs one; reads entries that are wanted from its journal, and feeds EntriesRead;
 //   5. feeds Tick at least every 20 ms, with now constant within a turn; a longer gap counts as one
-//      heartbeat interval at most (rule 34). A quiet group needs no ticks until it wakes (rule 40).
+//      heartbeat interval at most (rule 34). A quiet group needs no ticks until it wakes (rule 40);
+//   6. if Config::quiesce_after is set, feeds what its failure detector says of other nodes:
+//      PeerSilent and PeerHeard. Only the time of an election depends on these (rule 48).
 // step() is total: any input in any role, duplicated, reordered, late, or from an earlier life. No
 // message fails a CHECK, for its bytes are somebody else's: what only a broken or lying peer can
 // send (a second leader of one term, an acknowledgement beyond the log, another entry in the place
@@ -89,6 +91,18 @@ struct Applied {
 struct PeerDisconnected {
     NodeId peer;
 };
+// The failure detector suspects this node, until PeerHeard. No beat of it has come for `silence`.
+// If `patience` is below the shortest election timeout, a leader on that node whose group is in use
+// is given up after so much silence of its own. Both are 0 for a node that never sent a beat.
+struct PeerSilent {
+    NodeId peer;
+    Duration silence, patience;
+};
+// The node sends beats, and what this replica knows of its replica there may be outdated: the node
+// was suspected, has started again, or has reported a fault.
+struct PeerHeard {
+    NodeId peer;
+};
 // One linearizable read, or many that the driver batches under one context [6.4, rule 22]. A
 // follower asks its leader, and confirms when it has applied what the leader named (rule 24); it
 // refuses when it knows no leader, loses it, or has no answer after an election timeout. A context
@@ -107,6 +121,16 @@ struct Stalled {
 struct Compact {
     LogIndex through;
 };
+// Applied entries up to here leave the memory and stay in the log. A leader that needs them for a
+// peer asks with Output::entries_wanted (rule 31).
+struct Unload {
+    LogIndex through;
+};
+// The answer to EntriesWanted: the first of these entries, or none if they cannot be read now.
+struct EntriesRead {
+    ReplicaId to;
+    std::vector<Entry> entries;
+};
 // What became of a snapshot that Output::snapshots_wanted asked for. Delivered: the peer has said
 // that it is installed there; else it was given up, and may be asked for again (rule 30: what the
 // peer matches moves only by its own AppendReply).
@@ -123,7 +147,8 @@ struct Installed {
 // Somebody needs this group: a quiet one wakes up (rule 40).
 struct Wake {};
 using Event = std::variant<Tick, Received, Persisted, Applied, PeerDisconnected, ReadRequested,
-                           Stalled, Compact, SnapshotSent, Installed, Wake>;
+                           Stalled, Compact, SnapshotSent, Installed, Wake, PeerSilent, PeerHeard,
+                           Unload, EntriesRead>;
 
 struct Input {
     Instant now;
@@ -160,6 +185,13 @@ struct SnapshotWanted {
     bool operator==(const SnapshotWanted&) const = default;
 };
 
+// A peer needs entries that were unloaded. It gets no others until EntriesRead answers this.
+struct EntriesWanted {
+    ReplicaId to;
+    LogIndex from, through;
+    bool operator==(const EntriesWanted&) const = default;
+};
+
 struct RoleChange {
     Role role;
     Term term;
@@ -178,6 +210,7 @@ struct Output {
     std::optional<RoleChange> role_change;  // the last one since the previous output
     std::optional<Forgotten> forgotten;
     std::vector<SnapshotWanted> snapshots_wanted;
+    std::vector<EntriesWanted> entries_wanted;
     // The membership in force (appended, perhaps not committed) changed: where messages go.
     std::optional<Membership> membership;
     // This replica was removed from its group, and that is committed: it says nothing more, and
@@ -229,7 +262,7 @@ struct Status {
         Member member;
         LogIndex match;
         LogIndex next;
-        bool recently_heard;                       // within the shortest election timeout
+        bool recently_heard;                       // within an election timeout, or at rest
         bool needs_snapshot;                       // its log ends below ours
         size_t inflight_messages, inflight_bytes;  // sent and not answered
     };
@@ -245,6 +278,7 @@ struct Status {
     bool lease = false;      // a leader's, now
     NodeId transferring_to;  // 0: nobody
     uint64_t snapshots_installed = 0;
+    Term last_term{};  // of the entry at `last`
 };
 
 class Core {
@@ -289,6 +323,7 @@ public:
     NodeId leader() const;
     LogIndex commit() const;
     LogIndex last_index() const;
+    bool is_quiet() const;             // rule 40
     size_t uncommitted_bytes() const;  // payload, changes of membership included; leading only
     // Leader whose no-op of this term is applied: may evaluate, propose and read.
     bool ready_to_lead() const;
@@ -310,7 +345,7 @@ public:
     // equal fingerprints answer every later input alike. For tests that explore; what it leaves
     // out, and what the driver must keep to for that, is said in fingerprint.cc. Output drained.
     std::string fingerprint() const;
-    // The log in memory, for the same tests.
+    // The entries in memory: all that are not applied, and those before that were not unloaded.
     std::vector<Entry> entries() const;
 
 private:

@@ -90,6 +90,12 @@ struct EventText {
         return "installed " + to_string(e.meta.index) + "/" + to_string(e.meta.term);
     }
     std::string operator()(const Wake&) const { return "wake"; }
+    std::string operator()(const PeerSilent& e) const { return "silent n" + to_string(e.peer); }
+    std::string operator()(const PeerHeard& e) const { return "heard n" + to_string(e.peer); }
+    std::string operator()(const Unload& e) const { return "unload " + to_string(e.through); }
+    std::string operator()(const EntriesRead& e) const {
+        return "read for r" + to_string(e.to) + " " + entry_list(e.entries);
+    }
 };
 
 }  // namespace
@@ -144,6 +150,9 @@ std::string describe(const Output& output) {
     for (const SnapshotWanted& s : output.snapshots_wanted)
         line("snapshot wanted for r" + to_string(s.to.replica) + "@n" + to_string(s.to.node) +
              ", at least " + to_string(s.at_least));
+    for (const EntriesWanted& e : output.entries_wanted)
+        line("entries " + to_string(e.from) + ".." + to_string(e.through) + " wanted for r" +
+             to_string(e.to));
     if (!output.committed.empty()) line("committed " + entry_list(output.committed));
     for (const ReadConfirmed& r : output.reads_confirmed)
         line("read " + std::to_string(r.context) + " confirmed");

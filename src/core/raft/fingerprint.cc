@@ -16,7 +16,7 @@
 //     to keep no order and to double messages.
 //   - The configuration (but for the membership): it never changes.
 //   - Counters that are only looked at.
-//   - What only leases and quiet groups use: both have to be off.
+//   - What only leases and quiet groups use: both have to be off. Nothing may be unloaded.
 #include <algorithm>
 
 #include "core/raft/impl.h"
@@ -230,7 +230,7 @@ std::string Core::fingerprint() const {
 
 std::vector<Entry> Core::entries() const {
     std::vector<Entry> entries;
-    impl_->log.copy(impl_->log.start().next(), impl_->log.last(), entries);
+    impl_->log.copy(impl_->log.unloaded().next(), impl_->log.last(), entries);
     return entries;
 }
 

@@ -1,7 +1,7 @@
 // core/raft/impl.h: the inside of Core, private to this room. One state machine, written in several
 // files by noun: core.cc (turns, time, what is durable), vote.cc (elections), append.cc (the log),
-// read.cc (heartbeats and reads), change.cc (membership), snapshot.cc, transfer.cc, quiet.cc. Its
-// members are values: a copy is another replica in the same state.
+// read.cc (heartbeats and reads), change.cc (membership), snapshot.cc, transfer.cc, quiet.cc,
+// suspicion.cc. Its members are values: a copy is another replica in the same state.
 #pragma once
 
 #include <algorithm>
@@ -48,6 +48,7 @@ struct Leader {
     std::optional<Transfer> transfer;  // nothing is proposed meanwhile (rule 21)
     bool lead_offered = false;         // in this term, to anybody
     uint64_t round = 0;                // the last heartbeat round begun
+    uint64_t round_of_waking = 0;      // the peers answer it before the group is quiet again
 
     struct Read {
         uint64_t context;
@@ -132,6 +133,7 @@ struct Core::Impl {
     void acknowledge(LogIndex at_least);
     void send_appends();
     void send_append(Progress& peer);
+    void send_unloaded(EntriesRead& read);
     LogIndex own_match() const;
     void advance_commit_by_quorum();
     void commit_to(LogIndex index);
@@ -147,6 +149,7 @@ struct Core::Impl {
     void on(const Message& message, Heartbeat& heartbeat);
     void on(const Message& message, HeartbeatReply& reply);
     void broadcast_heartbeats();
+    void send_heartbeat(const Progress& peer);
     void round_answered();
     void confirm_reads(uint64_t round);
     bool leases_on() const { return config.lease_drift_ppm > 0; }
@@ -168,8 +171,24 @@ struct Core::Impl {
     bool may_go_quiet() const;
     void go_quiet();
     void follow_into_quiet(const Heartbeat& heartbeat);
+    bool rests_with(const Progress& peer) const;
+    void ask_for_heartbeat();
+    void heartbeat_asked(const Progress& peer);
     void used();
     void wake();
+
+    // suspicion.cc
+    struct Suspect {
+        NodeId node;
+        Duration patience;
+    };
+    bool has_detector() const { return config.quiesce_after != Duration{}; }
+    const Suspect* suspect(NodeId node) const;
+    bool depends_on(NodeId node) const;
+    void peer_silent(const PeerSilent& verdict);
+    void peer_heard(NodeId peer);
+    bool leader_is_overdue() const;
+    void watch_leader();
 
     // change.cc
     ChangeOutcome change(const Change& change);
@@ -242,6 +261,10 @@ struct Core::Impl {
 
     bool quiet = false;  // rule 40
     Instant last_use;    // somebody needed the group: a leader's
+    // A follower's: the leader said last that the group is idle, and no client has asked since.
+    bool told_to_rest = false;
+    Instant next_question;          // a follower asks for a heartbeat then
+    std::vector<Suspect> suspects;  // of the failure detector, also nodes without a member
 
     Instant disk_moved;  // no write was under way, or one completed
     // A leader's completed writes, one after another, each slow while a quorum was faster (D8).

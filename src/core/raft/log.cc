@@ -10,31 +10,30 @@ constexpr size_t kSmallestRing = 64;
 }
 
 Log::Log(LogIndex start, Term start_term, std::vector<Entry> entries)
-    : ring_(kSmallestRing), start_(start), runs_{{start, start_term}} {
+    : ring_(kSmallestRing), start_(start), unloaded_(start), runs_{{start, start_term}} {
     for (Entry& entry : entries)
         append(std::move(entry));
 }
 
 Term Log::term(LogIndex index) const {
-    if (index == start_) return runs_.front().term;
-    return at(index).term;
+    return index > unloaded_ ? at(index).term : run_of(index)->term;
+}
+
+std::vector<Log::Run>::const_iterator Log::run_of(LogIndex index) const {
+    CHECK(index >= start_ && index <= last(), "the caller keeps to the log's range");
+    return std::prev(std::ranges::upper_bound(runs_, index, {}, &Run::first));
 }
 
 const Entry& Log::at(LogIndex index) const {
-    CHECK(index > start_ && index <= last(), "the caller keeps to the log's range");
-    return nth(index.value - start_.value - 1);
+    CHECK(index > unloaded_ && index <= last(), "the caller keeps to the log's range");
+    return nth(index.value - unloaded_.value - 1);
 }
 
 bool Log::matches(LogIndex index, Term term) const {
     return index >= start_ && index <= last() && this->term(index) == term;
 }
 
-LogIndex Log::run_start(LogIndex index) const {
-    CHECK(index >= start_ && index <= last(), "the caller keeps to the log's range");
-    auto after = std::upper_bound(runs_.begin(), runs_.end(), index,
-                                  [](LogIndex i, const Run& run) { return i < run.first; });
-    return std::prev(after)->first;
-}
+LogIndex Log::run_start(LogIndex index) const { return run_of(index)->first; }
 
 LogIndex Log::last_of_term(Term term) const {
     auto run = std::lower_bound(runs_.begin(), runs_.end(), term,
@@ -45,7 +44,7 @@ LogIndex Log::last_of_term(Term term) const {
 
 void Log::copy(LogIndex first, LogIndex last, std::vector<Entry>& out) const {
     if (first > last) return;
-    CHECK(first > start_ && last <= this->last(), "the caller keeps to the log's range");
+    CHECK(first > unloaded_ && last <= this->last(), "the caller keeps to the log's range");
     out.reserve(out.size() + (last.value - first.value + 1));
     for (LogIndex i = first; i <= last; i = i.next())
         out.push_back(at(i));
@@ -62,7 +61,7 @@ void Log::append(Entry entry) {
 
 void Log::truncate_from(LogIndex from, LogIndex commit) {
     CHECK(from > commit, "nothing at or below commit is ever truncated (I4)");
-    CHECK(from > start_ && from <= last(), "the caller keeps to the log's range");
+    CHECK(from > unloaded_ && from <= last(), "the caller keeps to the log's range");
     while (last() >= from) {
         --size_;
         ring_[slot(size_)] = Entry{};
@@ -73,18 +72,19 @@ void Log::truncate_from(LogIndex from, LogIndex commit) {
 
 void Log::compact(LogIndex through) {
     if (through <= start_) return;
+    unload(through);
+    runs_.erase(runs_.begin(), run_of(through));
+    runs_.front().first = start_ = through;
+}
+
+void Log::unload(LogIndex through) {
     CHECK(through <= last(), "the caller keeps to the log's range");
-    const Term start_term = term(through);
-    while (start_ < through) {
+    while (unloaded_ < through) {
         ring_[slot(0)] = Entry{};
         head_ = slot(1);
         --size_;
-        start_ = start_.next();
+        unloaded_ = unloaded_.next();
     }
-    auto after = std::upper_bound(runs_.begin(), runs_.end(), through,
-                                  [](LogIndex i, const Run& run) { return i < run.first; });
-    runs_.erase(runs_.begin(), std::prev(after));
-    runs_.front() = {through, start_term};
     if (ring_.size() > kSmallestRing && size_ < ring_.size() / 8) resize(ring_.size() / 4);
 }
 

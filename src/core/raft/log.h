@@ -1,5 +1,6 @@
-// core/raft/log.h: the log of one replica in memory: entries (start, last], and the term of each by
-// index and by run of equal terms (for the fast back-off of section 5.3 of the Raft paper).
+// core/raft/log.h: the log of one replica: entries (start, last], and the term of each by index and
+// by run of equal terms (for the fast back-off of section 5.3 of the Raft paper). Of the entries up
+// to unloaded() only the terms are in memory.
 // Not thread-safe. An index outside the stated range is a bug of the caller and CHECKed.
 #pragma once
 
@@ -16,11 +17,12 @@ public:
     Log(LogIndex start, Term start_term, std::vector<Entry> entries);
 
     LogIndex start() const { return start_; }
-    LogIndex last() const { return start_.plus(size_); }
+    LogIndex unloaded() const { return unloaded_; }  // not below start()
+    LogIndex last() const { return unloaded_.plus(size_); }
     Term last_term() const { return term(last()); }
     // start() <= index <= last().
     Term term(LogIndex index) const;
-    // start() < index <= last().
+    // unloaded() < index <= last().
     const Entry& at(LogIndex index) const;
     // Whether (index, term) is in the log or is its start; false outside.
     bool matches(LogIndex index, Term term) const;
@@ -37,6 +39,8 @@ public:
     void truncate_from(LogIndex from, LogIndex commit);
     // Drops (start(), through].
     void compact(LogIndex through);
+    // Frees the entries (unloaded(), through], which stay in the log.
+    void unload(LogIndex through);
     // Drops everything: the log goes on behind (start, term).
     void reset(LogIndex start, Term term) { *this = Log(start, term, {}); }
 
@@ -45,6 +49,7 @@ private:
         LogIndex first;
         Term term;
     };
+    std::vector<Run>::const_iterator run_of(LogIndex index) const;
     size_t slot(size_t position) const { return (head_ + position) & (ring_.size() - 1); }
     const Entry& nth(size_t position) const { return ring_[slot(position)]; }
     void resize(size_t capacity);
@@ -53,7 +58,7 @@ private:
     std::vector<Entry> ring_;  // its size is a power of two
     size_t head_ = 0;
     size_t size_ = 0;
-    LogIndex start_;
+    LogIndex start_, unloaded_;
     std::vector<Run> runs_;  // ascending; the first one begins at start_
 };
 

@@ -114,6 +114,7 @@ private:
                 return;
             case 8:
                 if (prng_.chance(0.02)) cluster_.node(id).now += seconds(60);
+                if (quiet_ && prng_.chance(0.2)) draw_verdict(id);
                 return;
             case 9:
                 return change_members(id);
@@ -122,6 +123,16 @@ private:
             default:
                 return deliver_something();
         }
+    }
+
+    // The failure detector says anything, whatever is true (rule 48).
+    void draw_verdict(ReplicaId id) {
+        const NodeId peer = cluster_.node(any()).node;
+        const auto time = [this] { return milliseconds(prng_.below(800)); };
+        if (prng_.chance(0.5))
+            cluster_.feed(id, PeerSilent{peer, time(), time()});
+        else
+            cluster_.feed(id, PeerHeard{peer});
     }
 
     // Most are refused, for another one is under way.
@@ -185,6 +196,7 @@ private:
     // the impatient, what the own one holds: the others need a snapshot then.
     void flush_and_compact(ReplicaId id) {
         if (prng_.chance(0.3)) cluster_.flush(id);
+        if (prng_.chance(0.1)) cluster_.feed(id, Unload{cluster_.node(id).applied});
         if (!prng_.chance(0.1)) return;
         LogIndex through = cluster_.node(id).disk.applied;
         // A witness keeps what any other lacks (rule 46).
@@ -225,6 +237,9 @@ private:
             cluster_.node(id).writes_at_once = cluster_.node(id).applies_at_once = true;
             if (!cluster_.up(id)) cluster_.start(id);
         }
+        for (const ReplicaId id : cluster_.ids())
+            for (const ReplicaId other : cluster_.ids())
+                if (cluster_.up(id)) cluster_.feed(id, PeerHeard{cluster_.node(other).node});
         if (!cluster_.settle()) cluster_.violations.push_back("messages do not come to rest");
         ReplicaId leader = cluster_.elect();
         cluster_.run(seconds(5));

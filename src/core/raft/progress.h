@@ -9,6 +9,7 @@
 
 #include <deque>
 #include <optional>
+#include <utility>
 
 #include "core/raft/core.h"
 #include "core/raft/log.h"
@@ -59,6 +60,9 @@ public:
     bool may_send(const Window& window) const;
     // Something may be lost: ask with an empty AppendRequest at next - 1 if entries cannot be sent.
     bool query_due() const { return query_due_; }
+    // Entries for it are being read from the journal. False: they are already.
+    bool begin_reading() { return !std::exchange(reading_, true); }
+    void end_reading() { reading_ = false; }
     // An AppendRequest with `count` entries of `bytes` payload from next() on leaves.
     void sent(size_t count, size_t bytes, Instant now);
 
@@ -79,6 +83,7 @@ private:
     bool snapshot_failed_ = false;
     bool probe_unanswered_ = false;
     bool query_due_ = false;
+    bool reading_ = false;
     std::deque<Inflight> inflight_;
     size_t inflight_bytes_ = 0;
     Instant last_heard_;

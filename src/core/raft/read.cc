@@ -59,8 +59,14 @@ void Core::Impl::broadcast_heartbeats() {
     }
     if (leases_on()) l.rounds.push_back({l.round, last_input});
     for (const Progress& p : l.peers)
-        send(p.member().replica, term, Heartbeat{std::min(commit, p.match()), l.round, quiet});
+        send_heartbeat(p);
     round_answered();  // alone, the round is over at once
+}
+
+void Core::Impl::send_heartbeat(const Progress& p) {
+    send(
+        p.member().replica, term,
+        Heartbeat{std::min(commit, p.match()), leading()->round, quiet && p.match() == log.last()});
 }
 
 void Core::Impl::on(const Message& message, Heartbeat& heartbeat) {
@@ -80,6 +86,7 @@ void Core::Impl::on(const Message& message, Heartbeat& heartbeat) {
 void Core::Impl::on(const Message& message, HeartbeatReply& reply) {
     Progress* p = peer(message.from);
     if (!p) return;
+    if (reply.round == 0 && has_detector()) return heartbeat_asked(*p);
     p->heard(clock);
     p->said_stalled(reply.stalled);
     p->heartbeat_answered(std::min(reply.round, leading()->round), clock,

@@ -13,6 +13,8 @@
 //   settle [only=..]     deliver until nothing moves
 //   persist ID [all] | crash ID [kept=N] | start ID
 //   cut A B | cut from=A to=B | heal | disconnect ID peer=ID | wake ID
+//   silent ID peer=ID ms=N | heard ID peer=ID                    verdicts of the failure detector
+//   unload ID through=N
 //   propose ID text.. | read ID context
 //   add ID node=N [witness=1] | remove ID node=N | replace ID node=N by=N | transfer ID to=N
 //   flush ID             the engine becomes durable
@@ -143,6 +145,12 @@ private:
             k.feed(id, ReadRequested{std::strtoull(c.positional[1].c_str(), nullptr, 10)});
         } else if (c.name == "wake") {
             k.feed(id, Wake{});
+        } else if (c.name == "silent") {
+            k.feed(id, silence_of(c));
+        } else if (c.name == "heard") {
+            k.feed(id, PeerHeard{NodeId(c.number("peer"))});
+        } else if (c.name == "unload") {
+            k.feed(id, Unload{LogIndex(c.number("through"))});
         } else if (c.name == "disconnect") {
             k.feed(id, PeerDisconnected{NodeId(c.number("peer"))});
         } else if (c.name == "add" || c.name == "remove" || c.name == "replace") {
@@ -217,6 +225,11 @@ private:
                     (p.recently_heard ? "" : " silent") +
                     (p.needs_snapshot ? " needs-snapshot" : "");
         return text + "\n";
+    }
+
+    static PeerSilent silence_of(const DatadrivenCommand& c) {
+        const Duration silence = milliseconds(c.number("ms"));
+        return {NodeId(c.number("peer")), silence, silence};
     }
 
     static Change change_of(const DatadrivenCommand& c) {

@@ -9,6 +9,7 @@ namespace asterias::raft {
 
 bool Core::Impl::heard_lately(ReplicaId replica) const {
     const Progress* p = peer(replica);
+    if (p && quiet) return !suspect(p->member().node);
     return p && clock - p->last_heard() < config.election_timeout_min;
 }
 

@@ -120,7 +120,7 @@ struct Heartbeat {
     bool operator==(const Heartbeat&) const = default;
 };
 struct HeartbeatReply {
-    uint64_t round = 0;
+    uint64_t round = 0;    // 0: no answer, but a request for a heartbeat (rule 40)
     bool stalled = false;  // its applied state takes no writes, and has not for a while
     bool operator==(const HeartbeatReply&) const = default;
 };

@@ -153,14 +153,15 @@ void Core::Impl::heard_from_leader(ReplicaId from) {
     if (role_name() != Role::Follower) become_follower(term, from);
     leader = from;
     heard_leader = promised = clock;
-    quiet = false;
+    quiet = told_to_rest = false;
+    next_question = clock + 2 * config.heartbeat_interval;
     passed_over = 0;
     election_deadline = clock + election_timeout;
 }
 
 void Core::Impl::peer_disconnected(NodeId peer) {
+    if (depends_on(peer)) wake();
     if (role_name() != Role::Follower || !leader || node_of(leader) != peer) return;
-    wake();
     heard_leader.reset();
     const auto bound = static_cast<uint64_t>(kAfterDisconnect.count());
     const Duration wait(static_cast<int64_t>(prng.between(0, bound)));
@@ -231,6 +232,7 @@ bool Core::Impl::lets_others_go_first() {
 
 bool Core::Impl::leader_is_alive() const {
     if (leading()) return true;  // check-quorum would have ended it
+    if (leader_is_overdue()) return false;
     return heard_leader && (quiet || clock - *heard_leader < config.election_timeout_min);
 }
 
@@ -258,8 +260,13 @@ bool Core::Impl::prefers_own_candidacy(ReplicaId rival, const VoteRequest& reque
 void Core::Impl::on_pre_vote_request(const Message& message, const VoteRequest& request) {
     if (known_removed(message.from)) return say_removed(message.from);
     const bool held_off = leader_is_alive() || promise_holds();
-    const bool grant = message.term > term && !held_off && log_is_current(request) &&
-                       !prefers_own_candidacy(message.from, request);
+    const bool is_open = message.term > term && !held_off;
+    const bool grant =
+        is_open && log_is_current(request) && !prefers_own_candidacy(message.from, request);
+    // Detectors suspect a leader at slightly different times. The rival may have refused this
+    // replica a moment ago, and would grant now. A question without a log comes from no rival.
+    if (is_open && !grant && has_detector() && request.last_index && role_name() != Role::Candidate)
+        election_deadline = clock;
     // It promises nothing, so it waits for nothing. Refused, it tells our term: a pre-candidate
     // that has missed terms catches up by it.
     send(message.from, grant ? message.term : term, VoteReply{true, grant});
