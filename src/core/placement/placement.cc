@@ -31,26 +31,28 @@ public:
         for (const Group& g : view.groups) {
             leads_[g.leader] += lead_weight(g);
             for (const Voter& v : g.voters)
-                if (!v.witness) copies_[v.node] += copy_weight(g);
+                if (!v.witness && v.node != g.retiring) copies_[v.node] += copy_weight(g);
+            if (g.learner) copies_[g.learner] += copy_weight(g);
         }
     }
 
-    std::optional<Move> next() {
+    std::optional<Move> next(size_t copies_max) {
         const std::optional<Move> repair = next_repair();
-        bool busy = false;
-        for (const Group& g : view_.groups) {
-            if (!g.changing) continue;
-            if (!g.refused && is_hopeless(g, repair.has_value()))
+        // An operator may force a copy onto a node that is down.
+        const auto moving = static_cast<size_t>(std::ranges::count_if(view_.groups, [&](auto& g) {
+            return g.changing && (!g.learner || presence(g.learner) < Presence::Away);
+        }));
+        const bool busy = moving >= copies_max;
+        for (const Group& g : view_.groups)
+            if (g.changing && !g.refused && is_hopeless(g, busy && repair))
                 return Move{Kind::Remove, g.id, g.learner, {}, Reason::GivenUp};
-            // An operator may force a copy onto a node that is down.
-            busy |= !g.learner || presence(g.learner) < Presence::Away;
-        }
         if (busy) return std::nullopt;
         if (repair) return repair;
         if (!std::ranges::all_of(view_.groups, all_heard)) return std::nullopt;
         if (view_.spread_copies)
             if (auto move = spread_copies()) return move;
-        return view_.spread_leaders ? spread_leaders() : std::nullopt;
+        // A copy that moves may take a lead along.
+        return view_.spread_leaders && moving == 0 ? spread_leaders() : std::nullopt;
     }
 
     std::optional<Move> way_off(const Group& g, NodeId from) {
@@ -244,6 +246,27 @@ private:
     std::map<NodeId, double> copies_, leads_;  // weights
 };
 
+// A copy needs room for its data, and as much again for a snapshot. No room at all means full.
+void reserve_room(View& view, const Group& g) {
+    const auto node = std::ranges::find(view.nodes, g.learner, &Node::id);
+    if (node != view.nodes.end() && node->room > 0)
+        node->room -= std::min(node->room - 1, 2 * g.bytes);
+}
+
+// The view as it is once the move has begun. The group gets no other move in this round.
+void begin(View& view, const Move& move) {
+    Group& g = *std::ranges::find(view.groups, move.group, &Group::id);
+    g.refused = true;
+    if (move.kind == Kind::Transfer) {
+        g.leader = move.to;
+        return;
+    }
+    g.changing = move.reason != Reason::GivenUp;
+    g.learner = move.to;
+    g.retiring = g.changing ? move.from : NodeId();
+    reserve_room(view, g);
+}
+
 }  // namespace
 
 bool Report::votes(NodeId node) const {
@@ -255,7 +278,23 @@ const Node* View::find(NodeId node) const {
     return it == nodes.end() || it->id != node ? nullptr : &*it;
 }
 
-std::optional<Move> next_move(const View& view) { return Planner(view).next(); }
+std::vector<Move> next_moves(View view, size_t copies_max) {
+    for (const Group& g : view.groups)
+        if (g.learner) reserve_room(view, g);
+    std::vector<Move> moves;
+    for (size_t transfers = 0; transfers < kTransfersMax;) {
+        const std::optional<Move> move = Planner(view).next(copies_max);
+        if (!move) break;
+        moves.push_back(*move);
+        begin(view, *move);
+        transfers += move->kind == Kind::Transfer;
+        // The next step of a repair would have to give up what is begun beside it.
+        if (move->reason < Reason::Zones) view.spread_copies = view.spread_leaders = false;
+    }
+    return moves;
+}
+
+std::optional<Move> next_move(const View& view) { return Planner(view).next(1); }
 
 std::optional<Move> under_way(const View& view, const Group& group) {
     return group.learner ? Planner(view).under_way(group) : std::nullopt;

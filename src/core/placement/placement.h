@@ -1,9 +1,9 @@
 // core/placement/placement.h: where copies and leaders should be. From one view of the cluster it
-// returns the one move that is most urgent. It remembers nothing, so any node can take over.
+// returns the moves that are most urgent. It remembers nothing, so any node can take over.
 //
 // Promises:
 // 1. A copy that is up is taken away only for another one, or if enough others are up.
-// 2. While a group changes its members, no other change begins.
+// 2. A group has one move at a time, and no more copies move at a time than the caller allows.
 // 3. If the view stays the same but for the moves, the moves come to an end.
 // Threading: values.
 #pragma once
@@ -82,7 +82,13 @@ struct Move {
     bool operator==(const Move&) const = default;
 };
 
-// nullopt: there is nothing to do, or nothing that can be done now.
+// Leads that are moved at a time.
+inline constexpr size_t kTransfersMax = 16;
+
+// The moves to begin now, the most urgent first. Together with those under way, at most
+// `copies_max` groups change their members. Each move is planned as if those before it were done.
+std::vector<Move> next_moves(View view, size_t copies_max);
+// The first of these if nothing is under way. nullopt: there is nothing to do, or not now.
 std::optional<Move> next_move(const View& view);
 // The copy of this group that is being made.
 std::optional<Move> under_way(const View& view, const Group& group);

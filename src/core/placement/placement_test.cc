@@ -125,6 +125,38 @@ TEST(Placement, AMoveBlocksOthersUntilItsNodeIsAway) {
     EXPECT_TRUE(step(view).starts_with("removing the copy of a from node 5"));
 }
 
+TEST(Placement, SeveralCopiesMoveAtATimeAndThoseUnderWayCount) {
+    View view = view_of(5, std::vector<std::vector<uint64_t>>(10, {1, 2, 3}));
+    const std::vector<Move> moves = next_moves(view, 4);
+    ASSERT_EQ(moves.size(), 4u);
+    EXPECT_EQ(std::ranges::count(moves, NodeId(4), &Move::to), 2);
+    EXPECT_EQ(std::ranges::count(moves, NodeId(5), &Move::to), 2);
+    for (size_t i = 0; i < 3; ++i) {
+        view.groups[i].changing = true;
+        view.groups[i].learner = NodeId(4);
+        view.groups[i].retiring = NodeId(i + 1);
+    }
+    const std::vector<Move> more = next_moves(view, 4);
+    ASSERT_EQ(more.size(), 1u);
+    EXPECT_EQ(more[0].to, NodeId(5));
+    EXPECT_TRUE(next_moves(view, 3).empty());
+}
+
+TEST(Placement, CopiesThatMoveTogetherShareTheRoomOfTheirNode) {
+    View view = view_of(4, std::vector<std::vector<uint64_t>>(8, {1, 2, 3}));
+    for (Group& g : view.groups)
+        g.bytes = kGiB;
+    view.nodes[3].room = 5 * kGiB;
+    EXPECT_EQ(next_moves(view, 4).size(), 2u);
+}
+
+TEST(Placement, ManyLeadsMoveAtATime) {
+    const View view = view_of(3, std::vector<std::vector<uint64_t>>(100, {1, 2, 3}));
+    const std::vector<Move> moves = next_moves(view, 1);
+    ASSERT_EQ(moves.size(), kTransfersMax);
+    EXPECT_EQ(std::ranges::count(moves, NodeId(2), &Move::to), kTransfersMax / 2);
+}
+
 View drawn(Prng& prng) {
     std::vector<uint64_t> nodes(prng.between(7, 12));
     for (size_t i = 0; i < nodes.size(); ++i)
@@ -153,13 +185,21 @@ TEST(Placement, MovesEndWithAllCopiesOnGoodNodesInDifferentZones) {
         SCOPED_TRACE(seed);
         Prng prng(seed);
         View view = drawn(prng);
-        for (size_t moves = 0; const auto move = next_move(view); ++moves) {
-            ASSERT_LT(moves, 12 * view.groups.size());
-            const Group& g = view.groups[move->group.value - 2];
-            const auto up = [&g] { return std::ranges::count_if(g.voters, &Voter::heard); };
-            const auto needed = std::min<ptrdiff_t>(up(), g.wanted);
-            make(view, *move);
-            ASSERT_GE(up(), needed);
+        const size_t copies_max = 1 + seed % 6;
+        size_t made = 0;
+        for (std::vector<Move> moves; !(moves = next_moves(view, copies_max)).empty();) {
+            std::set<GroupId> groups;
+            size_t copies = 0;
+            for (const Move& move : moves) {
+                ASSERT_LT(made++, 12 * view.groups.size());
+                ASSERT_TRUE(groups.insert(move.group).second);
+                ASSERT_LE(copies += move.kind != Move::Kind::Transfer, copies_max);
+                const Group& g = view.groups[move.group.value - 2];
+                const auto up = [&g] { return std::ranges::count_if(g.voters, &Voter::heard); };
+                const auto needed = std::min<ptrdiff_t>(up(), g.wanted);
+                make(view, move);
+                ASSERT_GE(up(), needed);
+            }
         }
         EXPECT_TRUE(is_empty(view, NodeId(1)) && is_empty(view, NodeId(2)));
         for (const Group& g : view.groups) {
