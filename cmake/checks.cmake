@@ -59,7 +59,8 @@ if(NOT ASTERIAS_FUZZ)
           snapshots rollbacks slow_links figure8 aba stranded oneway bridge
           unsynced nodes scrub disaster
           wrong_clocks rot_votes witness removed_leader snapshot_compaction joint
-          loss cut crash_loop oneway_long bridge_long expiry expiry_clocks)
+          loss cut crash_loop oneway_long bridge_long expiry expiry_clocks
+          failover idle jitter overload)
     sim_test(${scenario} --seeds 2 --scenario sim/scenarios/${scenario}.txt)
   endforeach()
   # What once went wrong, with the draws of today.

@@ -69,6 +69,8 @@ constexpr Planted kPlanted[] = {
     {"raft_removed_leader_counts_itself", "rollbacks"},
     {"replica_log_dropped_early", "snapshots"},
     {"rpc_handshake_without_end", "wire"},
+    {"raft_quiet_ignores_silence", "idle"},
+    {"liveness_never_adapts", "overload"},
     {"sim_door_impatient", "basic"},  // judges the demand that a healed cluster serves
     {"replica_fence_not_checked", "keyspaces"},
     {"replica_fence_not_in_snapshot", "keyspaces"},

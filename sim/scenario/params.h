@@ -247,10 +247,11 @@ struct Hope {
     bool share = false, within = false, per_minute = false;
 };
 inline constexpr std::array kHopes = {
-    Hope{.name = "rate", .share = true},       Hope{.name = "serves", .within = true},
-    Hope{.name = "refuses", .within = true},   Hope{.name = "steps_down", .within = true},
-    Hope{.name = "expiry", .within = true},    Hope{.name = "leaders", .per_minute = true},
-    Hope{.name = "terms", .per_minute = true},
+    Hope{.name = "rate", .share = true},           Hope{.name = "serves", .within = true},
+    Hope{.name = "refuses", .within = true},       Hope{.name = "steps_down", .within = true},
+    Hope{.name = "expiry", .within = true},        Hope{.name = "leaders", .per_minute = true},
+    Hope{.name = "terms", .per_minute = true},     Hope{.name = "resumes", .within = true},
+    Hope{.name = "elections", .per_minute = true},
 };
 
 const Verb* find_verb(std::string_view name);  // null: there is none

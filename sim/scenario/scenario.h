@@ -322,6 +322,9 @@ struct Script {
 //                        nodes may be apart
 //   leaders per_minute=  new leaders of a group while a cut lasts; one at least is allowed
 //   terms per_minute=    the same of terms that begin
+//   resumes within=      what the large side is asked in the first half of this time after a cut is
+//                        done by its end
+//   elections per_minute=  terms that begin in the safety phase in a group that had a leader
 struct Expectation {
     std::string what;
     double share = 1;

@@ -84,6 +84,35 @@ std::string serves(Duration within, const Timeline& t, const Cut& cut) {
     return {};
 }
 
+std::string resumes(Duration within, const Timeline& t, const Cut& cut) {
+    const std::vector<bool> large = large_side(cut, t.nodes);
+    for (const Question& a : t.asked) {
+        if (!large[a.node] || a.asked < cut.begin || a.asked > cut.begin + within / 2) continue;
+        if (a.fate != Fate::Ok || a.ended > cut.begin + within)
+            return describe(a) + ", and not done within " + text::text_of(within) +
+                   " of the cut at " + seconds_of(cut.begin);
+    }
+    return {};
+}
+
+// A group may need several terms to find its first leader.
+std::string elections(uint64_t per_minute, const Timeline& t) {
+    const auto length = static_cast<uint64_t>((t.end - t.begin) / milliseconds(1));
+    const auto replaces_a_leader = [&t](const TermBegun& term) {
+        return std::ranges::any_of(t.leads, [&term](const Lead& lead) {
+            return lead.group == term.group && lead.term < term.term;
+        });
+    };
+    std::map<GroupId, uint64_t> count;
+    for (const TermBegun& term : t.terms)
+        if (replaces_a_leader(term) && term.at > t.begin && term.at <= t.end &&
+            ++count[term.group] > per_minute * length / 60'000)
+            return "term " + to_string(term.term) + " of group " + to_string(term.group) +
+                   " begins at " + seconds_of(term.at) + ": more than " +
+                   std::to_string(per_minute) + " elections a minute";
+    return {};
+}
+
 std::string refuses(Duration within, const Timeline& t, const Cut& cut) {
     const std::vector<bool> large = large_side(cut, t.nodes);
     for (const Question& a : t.asked) {
@@ -125,6 +154,7 @@ std::string few(std::string_view what, uint64_t per_minute, const Cut& cut,
 
 std::string in_cut(const Expectation& e, const Timeline& t, const Cut& cut) {
     if (e.what == "serves") return serves(e.within, t, cut);
+    if (e.what == "resumes") return resumes(e.within, t, cut);
     if (e.what == "refuses") return refuses(e.within, t, cut);
     if (e.what == "steps_down") return steps_down(e.within, t, cut);
     std::vector<std::pair<GroupId, Duration>> events;
@@ -150,6 +180,7 @@ uint64_t done(const Timeline& t) {
 std::string unmet(const Expectation& e, const Timeline& timeline, const Timeline& quiet) {
     if (e.what == "expiry") return {};  // the checkers judge it
     if (e.what == "rate") return rate(e.share, timeline, quiet);
+    if (e.what == "elections") return elections(e.per_minute.high, timeline);
     for (const Cut& cut : timeline.cuts)
         if (std::string text = in_cut(e, timeline, cut); !text.empty()) return text;
     return {};

@@ -88,6 +88,10 @@ node::Options RaftProcess::options() const {
     constexpr uint64_t kCacheBytes[] = {0, 16 * 1024, 16 * 1024 * 1024};
     o.leader_cache_bytes =
         kCacheBytes[(static_cast<uint64_t>(birth_.machine.index) + birth_.machine.boots) % 3];
+    // Groups that are quiet between any two commands, and logs that are read from the disk.
+    const uint64_t variant = static_cast<uint64_t>(birth_.machine.index) + birth_.machine.boots / 2;
+    if (variant % 2 == 1) o.quiet_after = milliseconds(100);
+    if (variant % 3 != 2) o.log_memory_bytes = variant % 3 * 1024;
     o.snapshot_pace = sizes.snapshot_pace;
     o.change_timeout = sizes.change_timeout;
     o.balance.mode = sizes.nodes_change ? "on" : "off";
@@ -464,10 +468,17 @@ std::map<std::string, uint64_t> RaftProcess::counted() const {
         {"snapshot.installed", "asterias_group_snapshots_installed_total"},
         {"snapshot.refused", "asterias_group_snapshots_refused_total"},
     };
+    static constexpr std::pair<const char*, const char*> kNodeCounters[] = {
+        {"log.read_again", "asterias_journal_entries_read_total"},
+        {"copy.paced", "asterias_balancer_copies_paced_total"},
+        {"node.suspected", "asterias_peer_suspicions_total"},
+    };
     std::map<std::string, uint64_t> out;
     if (!ready()) return out;
     if (const uint64_t n = registry_.counter("asterias_repairs_total", "").value())
         out["repair.finished"] = n;
+    for (const auto& [site, name] : kNodeCounters)
+        if (const uint64_t n = registry_.counter(name, "").value()) out[site] = n;
     for (const GroupId group : node::groups_of(*node_->member(ShardId(0)).known_catalogue()))
         for (const auto& [site, name] : kCounters)
             if (const uint64_t n =

@@ -25,6 +25,15 @@ Result<std::string> checked_token(std::string_view text) {
     return std::string(text);
 }
 
+// Three heartbeats have to fit into it. What is no time at all is refused later.
+Result<std::string> checked_election_timeout(std::string_view text) {
+    constexpr uint64_t kLeastMillis = 300;
+    if (const auto millis = millis_of(text); millis && *millis > 0 && *millis < kLeastMillis)
+        return fail(Errc::InvalidArgument,
+                    "takes 0, or 300ms to 1min, not '" + std::string(text) + "'");
+    return std::string(text);
+}
+
 // clang-format off
 #define AT(member) +[](Settings& s) -> auto& { return s.member; }
 const Row kRows[] = {
@@ -96,6 +105,7 @@ const Row kRows[] = {
     {"Balancer", "balance", Kind::Choice, 0, 0, "on|repair|off", kLive, "Moves that the balancer makes: all, only those that drains and missing copies need (repair), or none", AT(node.balance.mode)},
     {"Balancer", "balance-after", Kind::Time, 0, 24 * kHour, "", kLive, "Time for which all nodes have to be up before copies and leaders are spread more evenly", AT(node.balance.after)},
     {"Balancer", "balance-rate", Kind::Bytes, 0, 16 * kGiB, "", kLive, "Bytes per second at which a new copy is filled, or 0 for no limit", AT(node.balance.rate)},
+    {"Balancer", "balance-moves-max", Kind::Number, 1, 64, "", kLive, "Copies that the balancer makes or moves at the same time, each at balance-rate", AT(node.balance.moves_max)},
     {"Balancer", "replace-after", Kind::Time, 0, 720 * kHour, "", kLive, "Time after which the copies of a node that is away are made anew on other nodes, or 0 for never", AT(node.balance.replace_after)},
 
     {"Repair", "repair", Kind::Choice, 0, 0, "on|off", kLive, "Whether a damaged copy or directory is made anew from the other copies, if those are a healthy majority", AT(node.repair.mode)},
@@ -103,6 +113,7 @@ const Row kRows[] = {
     {"Repair", "scrub-interval", Kind::Time, 0, 8760 * kHour, "", kLive, "Time between two passes in which the copies of all keyspaces are compared, or 0 for no scrub", AT(node.repair.scrub_interval)},
     {"Repair", "scrub-rate", Kind::Bytes, 0, 16 * kGiB, "", kLive, "Bytes per second that each copy reads for the scrub and for asterias verify, or 0 for no limit", AT(node.repair.scrub_rate)},
 
+    {"Groups", "election-timeout", Kind::Time, 0, kMinute, "", kStart, "Silence of a leader after which it is replaced: at least 300ms and the same on all nodes, or 0 to follow the delays between the nodes, from 250ms to 600ms", AT(node.election_timeout), checked_election_timeout},
     {"Groups", "router-inflight-max", Kind::Number, 1, 10'000'000, "", kStart, "Unanswered commands from a shard to a group before further ones are refused with -TRYAGAIN", AT(node.router.inflight_max)},
     {"Groups", "replica-queue-max", Kind::Number, 1, 10'000'000, "", kStart, "Commands that wait at the leader of a group before further ones are refused with -TRYAGAIN", AT(node.replica_queue_max)},
     {"Groups", "replica-queue-bytes-max", Kind::Bytes, kMiB, 16 * kGiB, "", kStart, "Size of the commands that wait at the leader of a group before further ones are refused with -TRYAGAIN", AT(node.replica_queue_bytes_max)},

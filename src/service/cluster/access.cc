@@ -71,13 +71,15 @@ port::Task<> ClusterAccess::pause(Duration most, uint64_t generation) {
     waiters_.erase(entry);
 }
 
-port::Task<std::vector<ShardStatus>> ClusterAccess::status() {
-    std::vector<ShardStatus> all{first().status()};
+port::Task<std::vector<ShardStatus>> ClusterAccess::status(Listed listed) {
+    std::vector<ShardStatus> all;
+    all.push_back(first().status(listed));
     for (size_t i = 1; i < shards_.size(); ++i) {
         port::OneShot<ShardStatus> answer(shard_);
-        shard_.submit(ShardId(i), [other = shards_[i].get(), &answer] {
-            other->shard().submit(
-                ShardId(0), [&answer, s = other->status()]() mutable { answer.set(std::move(s)); });
+        shard_.submit(ShardId(i), [other = shards_[i].get(), listed, &answer] {
+            other->shard().submit(ShardId(0), [&answer, s = other->status(listed)]() mutable {
+                answer.set(std::move(s));
+            });
         });
         all.push_back(co_await answer);
     }
@@ -85,7 +87,7 @@ port::Task<std::vector<ShardStatus>> ClusterAccess::status() {
 }
 
 port::Task<std::vector<catalogue::Member>> ClusterAccess::reachable() {
-    const auto connected = connected_nodes(co_await status(), identity_.node);
+    const auto connected = connected_nodes(co_await status(Listed::System), identity_.node);
     std::vector<catalogue::Member> members = catalogue()->nodes;
     std::erase_if(members,
                   [&](const auto& m) { return !std::ranges::binary_search(connected, m.node); });
@@ -94,7 +96,7 @@ port::Task<std::vector<catalogue::Member>> ClusterAccess::reachable() {
 
 // By its own replica. The router knows only where it sends commands.
 port::Task<bool> ClusterAccess::leads_system() {
-    const auto shards = co_await status();
+    const auto shards = co_await status(Listed::System);
     const replica::Status* system = status_of(shards, kSystemGroup);
     co_return !closing_ && system && system->raft.role == raft::Role::Leader;
 }

@@ -42,6 +42,7 @@ Node::Node(std::vector<port::Shard*> shards, Options options, EngineFactory engi
       cluster_(std::make_unique<ClusterServices>(access_, identity_, options_.balance, calls_,
                                                  registry, log_)),
       steps_changed_(*shards_[0]) {
+    options_.follow_election_timeout();
     cluster_->repairs().tune(options_.repair);
     calls_.add(kCursor, std::bind_front(&Node::answer_cursor, this));
 }

@@ -106,6 +106,7 @@ public:
     rpc::Options rpc;
     uint64_t log_retained_bytes_max = 64 * 1024 * 1024;
     uint64_t compact_entries = 1000;
+    Duration election_timeout{};
     NodeId replace;
     BalanceOptions balance{.mode = "off"};
     RepairOptions repair{.mode = "off", .scrub_interval = {}};
@@ -136,6 +137,7 @@ public:
             options.journal_segment_bytes = segment_bytes;
             options.journal_slice_bytes = segment_bytes / 4;
             options.rpc = rpc;
+            options.election_timeout = election_timeout;
             options.log_retained_bytes_max = log_retained_bytes_max;
             options.compact_entries = compact_entries;
             auto p =

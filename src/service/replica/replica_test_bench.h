@@ -307,6 +307,7 @@ public:
         turns_until([&] { return answered(ticket) > 0; }, 2000);
         return answer_to(ticket);
     }
+    Registry& registry() { return *registry_; }
     uint64_t counted(std::string_view counter) const {
         return registry_->counter(counter, "", "group=\"" + to_string(kGroup) + "\"").value();
     }

@@ -36,8 +36,9 @@ enum class FrameType : uint16_t {
     SnapshotReply = 9,
     Pubsub = 10,  // messages of clients, and who wants which
     Feed = 11,    // the subscription channel; only from kv::Level::Feed on
+    Beat = 12,    // for the failure detector; only from kv::Level::Sections on
 };
-inline constexpr uint16_t kLastFrameType = 11;
+inline constexpr uint16_t kLastFrameType = 12;
 
 // Heartbeats never wait behind commands, commands never behind snapshots. Relay: commands to a node
 // that is only reached through another one.

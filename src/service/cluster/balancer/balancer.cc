@@ -146,25 +146,41 @@ port::Task<bool> Balancer::round() {
     if (access_.closing() || seen.catalogue != access_.catalogue()) co_return true;
     add_pace(seen);
     note_findings(seen);
-    const auto move = next_move(seen.view);
-    if (!move) {
+    std::vector<Move> moves = next_moves(seen.view, options_.moves_max);
+    if (moves.empty()) {
         co_await remove_empty(seen);
         co_await give_up_lost_keyspace(access_, seen, log_);
         co_return !seen.agreed || !refused_until_.empty() ||
             std::ranges::any_of(seen.view.groups,
                                 [](const auto& g) { return g.changing || !g.leader; });
     }
-    const std::string words = describe(seen.view, *move);
-    if (const auto begun = co_await carry_out(access_, seen, *move); !begun) {
-        refused_until_[move->group] = access_.now() + kAfterRefusal;
-        log_.info("not " + words + ": " + begun.error().context);
-        co_return true;
-    }
-    log_.info(words);
-    moves_.add();
-    if (move->reason == Reason::Leaders)
-        resting_until_[move->group] = access_.now() + options_.after * kRests;
+    co_await begin_all(seen, std::move(moves));
     co_return true;
+}
+
+port::Task<> Balancer::begin_all(const ClusterView& seen, std::vector<Move> moves) {
+    port::Signal ended(access_.shard());
+    size_t left = moves.size();
+    for (const Move& move : moves)
+        access_.scope().spawn("node.begin_move", begin(seen, move, left, ended));
+    while (left > 0)
+        co_await ended.wait();
+}
+
+port::Task<> Balancer::begin(const ClusterView& seen, Move move, size_t& left,
+                             port::Signal& ended) {
+    const std::string words = describe(seen.view, move);
+    if (const auto begun = co_await carry_out(access_, seen, move); !begun) {
+        refused_until_[move.group] = access_.now() + kAfterRefusal;
+        log_.info("not " + words + ": " + begun.error().context);
+    } else {
+        log_.info(words);
+        moves_.add();
+        if (move.reason == Reason::Leaders)
+            resting_until_[move.group] = access_.now() + options_.after * kRests;
+    }
+    --left;
+    ended.notify();
 }
 
 // Moves that can wait do so while nodes are being started, restarted or drained.

@@ -1,7 +1,7 @@
-// service/cluster/balancer/balancer.h: orders the moves that core/placement decides, one at a time,
-// and removes a leaving node once it is empty. Every node has one, and that of the leader of the
-// system group works. Two may work for a moment: an order names the membership that it was planned
-// for, and a leader refuses it if the members have changed since. Threading: shard 0.
+// service/cluster/balancer/balancer.h: orders the moves that core/placement decides, several at a
+// time, and removes a leaving node once it is empty. Every node has one, and that of the leader of
+// the system group works. Two may work for a moment: an order names the membership that it was
+// planned for, and a leader refuses it if the members have changed since. Threading: shard 0.
 #pragma once
 
 #include "service/cluster/balancer/surveyor.h"
@@ -26,6 +26,10 @@ public:
 
 private:
     port::Task<bool> round();
+    // The caller awaits the end of all, so the references outlive the tasks.
+    port::Task<> begin_all(const ClusterView& seen, std::vector<placement::Move> moves);
+    port::Task<> begin(const ClusterView& seen, placement::Move move, size_t& left,
+                       port::Signal& ended);
     void add_pace(ClusterView& seen);
     void note_findings(const ClusterView& seen);
     port::Task<> remove_empty(const ClusterView& seen);

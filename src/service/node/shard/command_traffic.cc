@@ -182,6 +182,7 @@ void CommandTraffic::announce_leads(NodeId node) {
 // A frame without answers tells the nodes without a copy that this one leads. They would otherwise
 // ask all nodes in turn. `only` is one node, or 0 for all.
 void CommandTraffic::announce_lead(const replica::Replica& replica, NodeId only) {
+    if (replica.leader() != context_.identity.node) return;
     const raft::Status status = replica.status().raft;
     if (status.role != raft::Role::Leader) return;
     for (const auto& [node, contact] : peers_.contacts()) {

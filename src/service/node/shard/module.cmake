@@ -1,3 +1,3 @@
 module(DEPS base wire port core/raft core/store core/catalogue journal service/rpc service/replica
             service/router service/pubsub service/feed core/feed core/recovery core/trust
-            service/node/identity)
+            core/liveness service/node/identity)

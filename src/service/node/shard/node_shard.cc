@@ -40,10 +40,11 @@ NodeShard::NodeShard(port::Shard& shard, const Identity& identity, CataloguePtr 
                                 "Frames dropped because their content could not be decoded.")},
       catalogue_(context_, std::move(catalogue), [this](bool newer) { on_catalogue(newer); }),
       peers_(context_, catalogue_),
+      watch_(context_, catalogue_, replicas_),
       raft_(context_, catalogue_, replicas_),
       commands_(context_, catalogue_, replicas_, peers_),
       feed_(context_, catalogue_, replicas_, peers_),
-      host_(context_, catalogue_, replicas_, raft_, commands_, messages_, feed_),
+      host_(context_, catalogue_, replicas_, raft_, commands_, messages_, feed_, watch_),
       replicas_(context_, catalogue_, host_),
       router_(shard, identity.node, routes_of(*catalogue_.known()),
               members_of(identity.founding, *catalogue_.known()), commands_, options.router,
@@ -71,6 +72,7 @@ Result<void> NodeShard::start() {
         return listening;
     started_ = true;
     peers_.follow_catalogue();
+    watch_.follow_catalogue();
     tick();
     return {};
 }
@@ -83,14 +85,15 @@ port::Task<> NodeShard::close() {
     co_await replicas_.close();
 }
 
-ShardStatus NodeShard::status() const {
+ShardStatus NodeShard::status(Listed listed) const {
     ShardStatus status;
-    replicas_.report(status);
+    replicas_.report(status, listed);
     peers_.report(status);
+    status.loop = shard_.loop_load();
+    if (listed != Listed::All) return status;
     status.in_flight = router_.in_flight();
     for (const GroupId group : groups_of(*catalogue_.known()))
         status.leaders[group] = router_.leader_of(group);
-    status.loop = shard_.loop_load();
     return status;
 }
 
@@ -112,6 +115,7 @@ void NodeShard::on_turn_end() {
 }
 
 void NodeShard::tick() {
+    watch_.tick();
     replicas_.tick();
     router_.tick();
     feed_.channel().tick();
@@ -120,7 +124,6 @@ void NodeShard::tick() {
     peers_.replace_plain_link();
     if (!better_leaders_.empty()) replicas_.hand_over(better_leaders_);
     replicas_.pace_flushes();
-    replicas_.follow_catalogue();
     catalogue_.persist();
     ticker_ = shard_.timers().after(context_.options.tick, [this] { tick(); });
 }
@@ -130,10 +133,11 @@ void NodeShard::on_catalogue(bool newer) {
         const catalogue::Catalogue& known = *catalogue_.known();
         router_.set_catalogue(routes_of(known), members_of(context_.identity.founding, known));
         for (const auto& [group, replica] : replicas_.all())
-            if (const NodeId leader = replica->status().raft.leader)
-                router_.on_leader(group, leader);
+            if (const NodeId leader = replica->leader()) router_.on_leader(group, leader);
+        replicas_.rouse_all();
         feed_.follow_catalogue();
         if (started_) peers_.follow_catalogue();
+        if (started_) watch_.follow_catalogue();
         if (started_ && shard_.id() == ShardId(0)) context_.node.on_catalogue();
     }
     if (!started_) return;
@@ -162,6 +166,8 @@ void NodeShard::on_frame(const rpc::Peer& from, rpc::Frame frame) {
             return;
         case rpc::FrameType::Feed:
             return feed_.receive(from, frame.body);
+        case rpc::FrameType::Beat:
+            return watch_.receive(from, frame.body);
         case rpc::FrameType::Hello:
         case rpc::FrameType::CallReply:
         case rpc::FrameType::Alive:

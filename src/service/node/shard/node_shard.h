@@ -28,6 +28,7 @@ public:
     CatalogueFollower& catalogue() { return catalogue_; }
     ReplicaSet& replicas() { return replicas_; }
     Peers& peers() { return peers_; }
+    PeerWatch& watch() { return watch_; }
     RaftTraffic& raft() { return raft_; }
     CommandTraffic& commands() { return commands_; }
     FeedTraffic& feed() { return feed_; }
@@ -39,7 +40,7 @@ public:
     catalogue::Settings settings_of(KeyspaceId keyspace) const {
         return catalogue_.settings_of(keyspace);
     }
-    ShardStatus status() const;
+    ShardStatus status(Listed listed = Listed::All) const;
     void set_copy_rate(uint64_t rate) { host_.set_copy_rate(rate); }
     // While `nodes` is not empty, the leaders on this shard hand over to one of these nodes.
     void prefer_leaders(std::vector<NodeId> nodes) { better_leaders_ = std::move(nodes); }
@@ -79,6 +80,7 @@ private:
     ShardContext context_;
     CatalogueFollower catalogue_;
     Peers peers_;
+    PeerWatch watch_;
     RaftTraffic raft_;
     CommandTraffic commands_;
     FeedTraffic feed_;

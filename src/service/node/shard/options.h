@@ -1,6 +1,7 @@
 // service/node/shard/options.h: the settings of a node.
 #pragma once
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -19,6 +20,7 @@ struct BalanceOptions {
     Duration after = seconds(30);               // all nodes are up for so long before others begin
     Duration replace_after = seconds(15 * 60);  // or 0 for never
     uint64_t rate = 32 * 1024 * 1024;  // bytes per second into a new copy, or 0 for no limit
+    uint64_t moves_max = 4;            // copies that are being moved at a time
     bool repairs() const { return mode != "off"; }
     bool spreads() const { return mode == "on"; }
 };
@@ -49,6 +51,10 @@ struct Options {
     RepairOptions repair;
     std::string damage;  // that the last start found in the journal or the engine, or empty
     Duration tick = milliseconds(20);
+    // What an operator has set, or 0 if the failure detector adapts. See follow_election_timeout().
+    Duration election_timeout{};
+    Duration suspicion_timeout_min = milliseconds(250);  // the longest is election_timeout_min
+    Duration quiet_after = seconds(1);  // an idle group stops its heartbeats; 0: never
     Duration election_timeout_min = milliseconds(600);
     Duration election_timeout_max = milliseconds(900);
     Duration heartbeat_interval = milliseconds(100);
@@ -61,6 +67,7 @@ struct Options {
     size_t replica_held_replies_max = 16 * 1024 * 1024;     // bytes evaluated and not yet answered
     size_t replica_unwritten_bytes_max = 64 * 1024 * 1024;  // applied, while the engine stalls
     uint64_t log_retained_bytes_max = 64 * 1024 * 1024;     // of each group, for who is behind
+    uint64_t log_memory_bytes = 2 * 1024 * 1024;            // of these, in memory
     // Of all shards: memory in which leaders keep records that the engine has, too.
     uint64_t leader_cache_bytes = 16 * 1024 * 1024;
     size_t snapshots_sending_max = 2;  // of a shard, at a time
@@ -70,6 +77,16 @@ struct Options {
     router::Options router;
     rpc::Options rpc;
 
+    // Sets the time-outs that follow from `election_timeout`. A connection that is closed for its
+    // silence starts an election, too, so connections wait longer than that.
+    void follow_election_timeout() {
+        if (election_timeout == Duration()) return;
+        suspicion_timeout_min = election_timeout_min = election_timeout;
+        election_timeout_max = election_timeout * 3 / 2;
+        rpc.heartbeat_silence_max = std::max(rpc.heartbeat_silence_max, 2 * election_timeout);
+        if (rpc.silence_max == rpc::Options().silence_max)
+            rpc.silence_max = std::max(rpc.silence_max, rpc.heartbeat_silence_max);
+    }
     port::Address listen_address() const {
         return {listen_host.empty() ? peer_address.host : listen_host, peer_address.port};
     }

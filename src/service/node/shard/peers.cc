@@ -150,7 +150,7 @@ void Peers::on_relay_down(NodeId node) {
 
 void Peers::relay_around_silent() {
     for (const auto& [node, contact] : contacts_)
-        if (contact.connected && context_.router.waits_for(node) && context_.endpoint.silent(node))
+        if (contact.connected && context_.endpoint.silent(node) && context_.router.waits_for(node))
             context_.endpoint.relay(node);
 }
 

@@ -4,6 +4,7 @@
 
 #include "service/node/shard/command_traffic.h"
 #include "service/node/shard/feed_traffic.h"
+#include "service/node/shard/peer_watch.h"
 #include "service/node/shard/raft_traffic.h"
 #include "service/pubsub/messages.h"
 
@@ -14,7 +15,7 @@ public:
     // The arguments outlive this object.
     ReplicaHost(const ShardContext& context, CatalogueFollower& catalogue, ReplicaSet& replicas,
                 RaftTraffic& raft, CommandTraffic& commands, pubsub::Messages& messages,
-                FeedTraffic& feed)
+                FeedTraffic& feed, PeerWatch& watch)
         : self_(context.identity.node),
           catalogue_(catalogue),
           replicas_(replicas),
@@ -22,6 +23,7 @@ public:
           commands_(commands),
           messages_(messages),
           feed_(feed),
+          watch_(watch),
           copy_rate_(context.options.balance.rate) {}
 
     void set_copy_rate(uint64_t rate) { copy_rate_ = rate; }
@@ -50,6 +52,7 @@ private:
     }
     void wake(GroupId group) override { replicas_.wake(group); }
     void on_removed(GroupId group) override { replicas_.remove(group); }
+    void on_stopped(GroupId) override { watch_.note_fault(); }
     void on_watched(GroupId, const Bytes& record, LogIndex) override {
         catalogue_.on_record(record);
     }
@@ -78,6 +81,7 @@ private:
     CommandTraffic& commands_;
     pubsub::Messages& messages_;
     FeedTraffic& feed_;
+    PeerWatch& watch_;
     uint64_t copy_rate_;
 };
 

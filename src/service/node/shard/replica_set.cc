@@ -11,6 +11,8 @@ namespace {
 
 constexpr Duration kSoon = milliseconds(2);
 constexpr int kFirstElections = 20;  // with pauses that grow by kSoon
+// A look at all replicas takes a microsecond or two for each, which is a hundredth of this.
+constexpr Duration kLookPauseEach = microseconds(200);
 
 // The low bits of a high replica number are a life, so high node numbers stand above them.
 ReplicaId first_replica(NodeId node) {
@@ -106,6 +108,7 @@ raft::Config ReplicaSet::config_of(GroupId group, ReplicaId self) const {
     config.election_timeout_min = context_.options.election_timeout_min;
     config.election_timeout_max = context_.options.election_timeout_max;
     config.heartbeat_interval = context_.options.heartbeat_interval;
+    config.quiesce_after = context_.options.quiet_after;
     // Who came later hears of the membership with the log or a snapshot.
     if (self != founding_replica(group)) return config;
     for (const auto& birth : births_of(context_.identity.founding, catalogue_.durable(), group))
@@ -123,6 +126,8 @@ replica::Parts ReplicaSet::parts(GroupId group) {
     parts.held_replies_max = context_.options.replica_held_replies_max;
     parts.unwritten_bytes_max = context_.options.replica_unwritten_bytes_max;
     parts.log_retained_bytes_max = context_.options.log_retained_bytes_max;
+    parts.log_memory_bytes = context_.options.log_memory_bytes;
+    parts.long_journal_bytes = context_.options.journal_flush_bytes;
     parts.snapshot_pace = context_.options.snapshot_pace;
     parts.sending = &sending_;
     parts.receiving = &receiving_;
@@ -178,6 +183,8 @@ port::Task<Result<void>> ReplicaSet::open_replica(GroupId group, raft::Config co
     auto replica = co_await replica::Replica::open(parts(group), catalogue::keyspace_of(group),
                                                    std::move(config), std::move(recovered));
     if (!replica) co_return std::unexpected(replica.error());
+    for (const auto& [node, verdict] : suspects_)
+        (*replica)->on_peer_silent(verdict);
     woken_.push_back(replica->get());
     replicas_[group] = std::move(*replica);
     co_return Result<void>{};
@@ -221,20 +228,57 @@ void ReplicaSet::run_woken() {
     for (int round = 0; round < 2 && !woken_.empty(); ++round) {
         std::vector<replica::Replica*> woken;
         woken.swap(woken_);
-        for (auto* replica : woken)
+        for (auto* replica : woken) {
+            ticks_.rouse(replica->group());
             replica->run();
+        }
     }
 }
 
 void ReplicaSet::tick() {
-    for (auto& [group, replica] : replicas_)
+    const Instant now = shard_.clock().now();
+    if (const bool full = journal_->usage().no_space; std::exchange(was_full_, full) != full)
+        rouse_all();
+    ticks_.end_rests(now);
+    for (auto next = ticks_.awake().begin(); next != ticks_.awake().end();) {
+        const GroupId group = *next++;
+        replica::Replica* const replica = find(group);
+        if (!replica) {
+            ticks_.forget(group);
+            continue;
+        }
         replica->tick();
+        if (replica->may_rest(TickPlan::kRest)) ticks_.rest(group, now);
+    }
     leader_cache_.tick();
+    if (now >= next_catalogue_look_ || !changing_.empty()) follow_catalogue();
+}
+
+void ReplicaSet::rouse_all() {
+    for (const auto& [group, replica] : replicas_)
+        ticks_.rouse(group);
+}
+
+void ReplicaSet::follow(const liveness::Verdict& verdict) {
+    if (context_.closing) return;
+    const raft::PeerSilent silent{verdict.node, verdict.silence, verdict.timeout};
+    if (verdict.suspected)
+        suspects_[verdict.node] = silent;
+    else
+        suspects_.erase(verdict.node);
+    for (const auto& [group, replica] : replicas_) {
+        if (verdict.suspected)
+            replica->on_peer_silent(silent);
+        else
+            replica->on_peer_heard(verdict.node);
+    }
 }
 
 void ReplicaSet::pace_flushes() {
     const uint64_t bytes = journal_->usage().bytes;
-    if (!flush_pace_.over(bytes)) return;
+    const Instant now = shard_.clock().now();
+    if (!flush_pace_.over(bytes) || now < next_flush_look_) return;
+    next_flush_look_ = now + kLookPauseEach * std::ssize(replicas_);
     std::vector<replica::Status> groups;
     for (const auto& [group, replica] : replicas_)
         groups.push_back(replica->status());
@@ -244,8 +288,11 @@ void ReplicaSet::pace_flushes() {
 void ReplicaSet::on_persisted(journal::BatchId through) {
     persisted_ = through;
     persisted_changed_.notify();
-    for (auto& [group, replica] : replicas_)
-        replica->on_persisted(through);
+    // A replica that was woken and has not run yet may have staged something, too.
+    for (const replica::Replica* replica : woken_)
+        ticks_.rouse(replica->group());
+    for (const GroupId group : ticks_.awake())
+        if (replica::Replica* replica = find(group)) replica->on_persisted(through);
     // This comes behind the turn's Work phase: what it woke must not wait for the next event.
     if (!woken_.empty()) shard_.post([] {});
 }
@@ -253,6 +300,7 @@ void ReplicaSet::on_persisted(journal::BatchId through) {
 // The best one is up, and has the most of the log.
 void ReplicaSet::hand_over(const std::vector<NodeId>& nodes) {
     for (auto& [group, replica] : replicas_) {
+        if (replica->leader() != context_.identity.node) continue;
         const auto status = replica->status();
         const raft::Status& s = status.raft;
         if (s.role != raft::Role::Leader || s.transferring_to || status.stopped) continue;
@@ -267,9 +315,16 @@ void ReplicaSet::hand_over(const std::vector<NodeId>& nodes) {
     }
 }
 
-void ReplicaSet::report(ShardStatus& status) const {
-    for (const auto& [group, replica] : replicas_)
-        status.groups.push_back(replica->status());
+void ReplicaSet::report(ShardStatus& status, Listed listed) const {
+    if (listed == Listed::All) status.groups.reserve(replicas_.size());
+    if (listed == Listed::System) {
+        if (const replica::Replica* system = find(kSystemGroup))
+            status.groups.push_back(system->status());
+    } else {
+        for (const auto& [group, replica] : replicas_)
+            if (listed == Listed::All || replica->is_faulty())
+                status.groups.push_back(replica->status());
+    }
     for (const auto& [group, why] : unopened_) {
         auto& unopened = status.groups.emplace_back();
         unopened.group = group;
@@ -308,9 +363,11 @@ bool ReplicaSet::is_due(const recovery::Seed& seed) const {
     return replica->in_engine() < seed.index && !replica->status().stopped;
 }
 
-void ReplicaSet::follow_seeds() {
+bool ReplicaSet::follow_seeds() {
+    bool any = false;
     for (const recovery::Seed& seed : recoveries().seeds) {
         if (changing_.contains(seed.group) || !is_due(seed)) continue;
+        any = true;
         replica::Replica* replica = find(seed.group);
         if (!replica) {
             create_if_new(seed.group, seed.replica);
@@ -323,6 +380,7 @@ void ReplicaSet::follow_seeds() {
             context_.scope.spawn("node.refound", refound(std::move(taken), std::move(*log)));
         }
     }
+    return any;
 }
 
 port::Task<> ReplicaSet::refound(std::unique_ptr<replica::Replica> replica,
@@ -348,11 +406,14 @@ port::Task<> ReplicaSet::wait_for_journal() {
 
 // ------------------------------------------------------------------------------- creating
 
+// Runs with each catalogue, at each tick while replicas come or go, and else now and then.
 void ReplicaSet::follow_catalogue() {
     if (context_.closing || catalogue_.durable().generation == 1) return;
-    follow_seeds();
-    for (const auto& k : catalogue_.durable().keyspaces) {
-        const GroupId group = k.group();
+    const bool is_settled = !follow_seeds() && changing_.empty() && unopened_.empty();
+    std::vector<GroupId> listed = groups_of(catalogue_.durable());
+    std::ranges::sort(listed);
+    for (const GroupId group : listed) {
+        if (group == kSystemGroup) continue;
         if (!context_.is_home_of(group) || highest_.contains(group) || changing_.contains(group))
             continue;
         if (recoveries().seed_of(group)) continue;  // its founders are void
@@ -361,8 +422,9 @@ void ReplicaSet::follow_catalogue() {
             context_.scope.spawn("node.create", create(group, self));
     }
     for (const auto& [group, replica] : replicas_)
-        if (group != kSystemGroup && !catalogue_.durable().of(group) && !changing_.contains(group))
-            remove(group);
+        if (!std::ranges::binary_search(listed, group) && !changing_.contains(group)) remove(group);
+    next_catalogue_look_ =
+        shard_.clock().now() + (is_settled ? 10 * kLookPauseEach * std::ssize(listed) : Duration());
     for (const auto& [group, why] : unopened_) {
         if (group == kSystemGroup || catalogue_.durable().of(group) ||
             !changing_.insert(group).second)
@@ -380,8 +442,7 @@ void ReplicaSet::create_if_new(GroupId group, ReplicaId replica) {
 // this node may have been there (ADR 0015).
 bool ReplicaSet::may_create(GroupId group, ReplicaId replica) const {
     if (context_.closing || changing_.contains(group)) return false;
-    const auto groups = groups_of(catalogue_.durable());
-    if (std::find(groups.begin(), groups.end(), group) == groups.end()) return false;
+    if (group != kSystemGroup && !catalogue_.durable().of(group)) return false;
     if (!context_.is_home_of(group)) return false;
     if (raft::life_of(replica) != life_of(context_.identity.incarnation)) return false;
     const auto it = highest_.find(group);

@@ -11,11 +11,13 @@
 #include <set>
 #include <vector>
 
+#include "core/liveness/detector.h"
 #include "journal/journal.h"
 #include "port/sync.h"
 #include "service/node/shard/catalogue_follower.h"
 #include "service/node/shard/flush_pace.h"
 #include "service/node/shard/status.h"
+#include "service/node/shard/tick_plan.h"
 #include "service/replica/cache/overlay.h"
 
 namespace asterias::node {
@@ -40,7 +42,7 @@ public:
     }
     // Whether the replica of that group is being created or destroyed.
     bool changing(GroupId group) const { return changing_.contains(group); }
-    void report(ShardStatus& status) const;
+    void report(ShardStatus& status, Listed listed) const;
     // Adds the replicas of this shard.
     void report(recovery::Holdings& holdings);
 
@@ -51,6 +53,9 @@ public:
     bool any_woken() const { return !woken_.empty(); }
     void run_woken();
     void tick();
+    // Every replica gets the next tick.
+    void rouse_all();
+    void follow(const liveness::Verdict& verdict);
     // Asks the engine for a flush if that would shorten a long journal.
     void pace_flushes();
     // Transfers each leadership to the best of `nodes`, which are ascending.
@@ -79,7 +84,8 @@ private:
     // As the durable catalogue has them. The result is valid until the next suspension.
     const recovery::Record& recoveries();
     bool is_due(const recovery::Seed& seed) const;
-    void follow_seeds();
+    // False: all seeds of this shard are in place.
+    bool follow_seeds();
     port::Task<> refound(std::unique_ptr<replica::Replica> replica, journal::RecoveredGroup log);
     port::Task<> wait_for_journal();
 
@@ -110,6 +116,10 @@ private:
     journal::BatchId persisted_;
     port::Signal persisted_changed_;
     FlushPace flush_pace_;
+    Instant next_flush_look_, next_catalogue_look_;
+    TickPlan ticks_;
+    bool was_full_ = false;  // the journal, at the last tick
+    std::map<NodeId, raft::PeerSilent> suspects_;
 };
 
 }  // namespace asterias::node

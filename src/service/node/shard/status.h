@@ -18,11 +18,14 @@ struct Contact {
     NodeId through{};   // commands go there through this one; 0: not so
 };
 
+// The replicas that a report has. All of them are many, so whatever runs regularly asks for less.
+enum class Listed : uint8_t { All, System, Faulty };
+
 struct ShardStatus {
     std::vector<replica::Status> groups;
     journal::Journal::Usage journal;
-    size_t in_flight = 0;
-    std::map<GroupId, NodeId> leaders;
+    size_t in_flight = 0;               // only with Listed::All
+    std::map<GroupId, NodeId> leaders;  // only with Listed::All
     std::map<NodeId, Contact> contacts;
     std::map<NodeId, std::string> refused;  // old copies that came lately, and why
     port::LoopLoad loop{};

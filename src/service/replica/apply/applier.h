@@ -61,6 +61,12 @@ public:
     // `needs_all`: some of that work is due.
     bool tick(bool needs_all);
     bool end_turn();
+    // The engine has all that is committed, and no background work is due.
+    bool is_idle() const {
+        const bool has_chores = collector_.is_due(group_.now()) || indexes_.wants_walk();
+        return to_apply_.empty() && !has_unwritten() && !writing_ && !pauses_ && !engine_stalled_ &&
+               (!has_chores || is_witness());
+    }
     // True if the engine has all that was applied. If it is still writing, nothing more is applied,
     // and the group is woken for a turn in which this is true.
     bool catch_up();

@@ -68,8 +68,8 @@ bool DiskSpace::follower_has_space(const raft::Message& message, const LogSizes&
     const auto* append = std::get_if<raft::AppendRequest>(&message.body);
     if (!append || append->entries.empty()) return true;
     // What cannot be applied stays in memory. The leader hears that this engine takes no writes.
-    const bool waits = applier_.is_blocked() &&
-                       log.exceeds(applier_.applied().index, group_.parts.unwritten_bytes_max);
+    const bool waits = applier_.is_blocked() && log.bytes_behind(applier_.applied().index) >
+                                                    group_.parts.unwritten_bytes_max;
     if (waits) return false;
     return !journal_full_ || group_.parts.journal.fits(append->entries);
 }

@@ -79,6 +79,8 @@ public:
     virtual void send_snapshot_reply(NodeId to, const SnapshotReply& reply) = 0;
     // This replica was removed from its group for good (rule 19): close() it, then erase().
     virtual void on_removed(GroupId group) = 0;
+    // This replica has stopped for another reason. Its peers may be quiet, and rely on it.
+    virtual void on_stopped(GroupId) {}
     // At each change of role, leader or term as this replica sees it; leader 0: nobody.
     virtual void on_leader(GroupId group, NodeId leader, Term term) = 0;
     // The record under Parts::watched is this as of entry `at` (as far as it is applied here).
@@ -117,8 +119,12 @@ struct Parts {
     // Of replies that are kept for a session's second deliveries.
     size_t window_bytes_max = 8 * 1024 * 1024;  // session-window-bytes-max
     // The payload that a log keeps for peers who are behind (log-retained-bytes-max); half of it is
-    // kept in any case. Twice as much while a snapshot is on its way to one.
+    // kept in any case. A copy that is being made gets more (new_copies.h).
     uint64_t log_retained_bytes_max = 64 * 1024 * 1024;
+    // Of these, so much stays in memory while the group is in use. The journal has the rest.
+    uint64_t log_memory_bytes = 2 * 1024 * 1024;
+    // If the journal is longer, logs are shortened in small steps: its groups may be many.
+    uint64_t long_journal_bytes = 256 * 1024 * 1024;
     SnapshotPace snapshot_pace{};
     // Shared by the replicas of a shard (snapshots-sending-max, snapshots-receiving-max); nullptr:
     // no limit.

@@ -143,10 +143,11 @@ recovery::Copy Replica::describe_copy() const {
     copy.witness = applier_->is_witness();
     copy.leads = !copy.stopped && group_->core->ready_to_lead();
     const std::vector<wire::Entry> entries = group_->core->entries();
+    const bool has_log = status.first <= status.last;
     const bool votes =
         status.membership.votes(self()) || (copy.campaigns && !status.membership_committed);
-    copy.campaigns = votes && !(copy.witness && entries.empty());
-    if (!entries.empty()) copy.last_term = entries.back().term;
+    copy.campaigns = votes && !(copy.witness && !has_log);
+    if (has_log) copy.last_term = status.last_term;
     const Bytes& watched = group_->parts.watched;
     const Bytes boundary_key = catalogue::boundary_key(group());
     for (const wire::Entry& entry : entries) {

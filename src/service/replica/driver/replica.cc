@@ -4,7 +4,7 @@
 
 #include "base/mutant.h"
 #include "service/replica/leader/evaluator.h"
-#include "service/replica/snapshot/snapshots.h"
+#include "service/replica/snapshot/new_copies.h"
 
 namespace asterias::replica {
 namespace {
@@ -25,6 +25,7 @@ Replica::Replica(const Parts& parts, KeyspaceId keyspace, raft::Config config, A
       publisher_(std::make_unique<Publisher>(*group_, *applier_)),
       evaluator_(std::make_unique<Evaluator>(*group_, *applier_, *space_, *publisher_)),
       outgoing_(std::make_unique<OutgoingSnapshots>(*group_, *applier_)),
+      new_copies_(std::make_unique<NewCopies>(*group_, stored_log_->sizes(), *outgoing_)),
       installer_(
           std::make_unique<Installer>(*group_, *applier_, *stored_log_, [this] { drain(); })),
       corrupt_entries_(
@@ -42,15 +43,19 @@ GroupId Replica::group() const { return group_->id(); }
 ReplicaId Replica::self() const { return group_->config.self; }
 bool Replica::wants_run() const { return group_->is_awake(); }
 LogIndex Replica::in_engine() const { return applier_->in_engine(); }
+NodeId Replica::leader() const { return group_->stopped() ? NodeId() : group_->core->leader(); }
+bool Replica::is_faulty() const { return group_->stopped() || !group_->damage().empty(); }
 
 void Replica::submit(Incoming request) { evaluator_->queue().submit(std::move(request)); }
 
 void Replica::receive_feed(NodeId node, const Origin& from, feed::Message message) {
     publisher_->receive(node, from, std::move(message));
+    group_->wake();
 }
 
 void Replica::receive_snapshot(NodeId from, SnapshotMessage message) {
     installer_->receive_snapshot(from, std::move(message));
+    group_->wake();
 }
 
 void Replica::receive_snapshot_reply(const SnapshotReply& reply) { outgoing_->on_reply(reply); }
@@ -89,7 +94,10 @@ void Replica::tick() {
     if (group_->stopped()) return;
     group_->core->step({group_->now(), raft::Tick{}});
     ask_around();
-    stored_log_->compact(!outgoing_->senders().empty(), space_->journal_full());
+    new_copies_->tick();
+    const bool full = space_->journal_full();
+    stored_log_->compact(full ? std::nullopt : new_copies_->kept(), full);
+    stored_log_->unload();
     outgoing_->tick(stored_log_->sizes().bytes());
     installer_->watch_snapshot();
     if (applier_->tick(evaluator_->removals().is_due())) evaluator_->removals().search();
@@ -97,6 +105,17 @@ void Replica::tick() {
     evaluator_->tick();
     publisher_->tick();
     if (group_->core->has_output() || applier_->waiting() || evaluator_->has_work()) group_->wake();
+}
+
+bool Replica::may_rest(Duration time) const {
+    if (group_->stopped()) return scope_.active() == 0;
+    if (!group_->core->is_quiet() || group_->is_awake() || scope_.active() > 0) return false;
+    if (stored_log_->is_writing() || !applier_->is_idle() || !outgoing_->is_idle()) return false;
+    if (!group_->leading) return true;
+    const int64_t until_ms = group_->parts.shard.clock().wall().millis() + time / milliseconds(1);
+    return evaluator_->queue().size() == 0 && evaluator_->spans().is_idle() &&
+           !evaluator_->removals().is_due() &&
+           (!group_->keyspace || evaluator_->removals().is_past(until_ms));
 }
 
 void Replica::on_persisted(journal::BatchId through) { stored_log_->on_persisted(through); }
@@ -108,13 +127,25 @@ void Replica::on_peer_down(NodeId peer) {
     group_->wake();
 }
 
+void Replica::on_peer_silent(const raft::PeerSilent& verdict) {
+    if (group_->stopped()) return;
+    group_->core->step({group_->now(), verdict});
+    if (!group_->core->is_quiet()) group_->wake();
+}
+
+void Replica::on_peer_heard(NodeId peer) {
+    if (group_->stopped()) return;
+    group_->core->step({group_->now(), raft::PeerHeard{peer}});
+    if (!group_->core->is_quiet()) group_->wake();
+}
+
 void Replica::run() {
     group_->begin_run();
     if (group_->stopped()) return;
     applier_->begin_turn();
     applier_->apply_committed();
     drain();
-    evaluator_->evaluate_queue();
+    if (!new_copies_->holds_writers()) evaluator_->evaluate_queue();
     drain();
     evaluator_->spans().start();
     if (group_->stopped()) return;
@@ -188,6 +219,8 @@ void Replica::drain() {
             send(message);
         for (const auto& wanted : out.snapshots_wanted)
             outgoing_->want(wanted);
+        for (const auto& wanted : out.entries_wanted)
+            stored_log_->read(wanted);
         for (auto& entry : out.committed)
             applier_->add(std::move(entry));
         applier_->apply_committed();
@@ -267,6 +300,8 @@ void Replica::halted() {
     publisher_->lose();
     outgoing_->end("the group is stopped on this node");
     installer_->drop_snapshot();
+    stored_log_->halt();
+    if (!removed_) group_->parts.host.on_stopped(group_->id());
 }
 
 void Replica::leave(const std::string& why) {

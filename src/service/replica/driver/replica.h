@@ -34,6 +34,7 @@ class DiskSpace;
 class Evaluator;
 class Group;
 class Installer;
+class NewCopies;
 class OutgoingSnapshots;
 class Publisher;
 class StoredLog;
@@ -129,16 +130,25 @@ public:
     void release();
     // A reader outside the replica has found its state unreadable.
     void note_damage(const Error& error);
-    // At least every 20 ms: time for the core, writes that the engine refused, expiry.
+    // Every 20 ms: time for the core, writes that the engine refused, expiry.
     void tick();
+    // After a tick: the replica needs neither tick() nor on_persisted() for so long, unless it
+    // calls Host::wake(), or the catalogue or the space on the disk changes.
+    bool may_rest(Duration time) const;
     // Everything staged in batches up to `through` is durable.
     void on_persisted(journal::BatchId through);
     // The connection to that node ended.
     void on_peer_down(NodeId peer);
+    // The verdicts of the failure detector. A new replica is told of all suspected nodes.
+    void on_peer_silent(const raft::PeerSilent& verdict);
+    void on_peer_heard(NodeId peer);
     void run();
     bool wants_run() const;
 
     Status status() const;
+    // Cheaper than status().
+    NodeId leader() const;
+    bool is_faulty() const;  // stopped or damaged
     // All that a reader of the engine finds there now.
     LogIndex in_engine() const;
     GroupId group() const;
@@ -168,6 +178,7 @@ private:
     const std::unique_ptr<Publisher> publisher_;
     const std::unique_ptr<Evaluator> evaluator_;
     const std::unique_ptr<OutgoingSnapshots> outgoing_;
+    const std::unique_ptr<NewCopies> new_copies_;
     const std::unique_ptr<Installer> installer_;
     bool removed_ = false;
     // Where replicas were last heard from, for answers to those that no membership here names.

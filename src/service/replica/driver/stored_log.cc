@@ -14,10 +14,12 @@ constexpr Duration kFlushInterval = seconds(1);
 // node.
 constexpr uint64_t kWitnessKeeps = 16;
 constexpr uint64_t kStepsWhileFull = 50;  // for one at other times
+constexpr size_t kLogReadBytes = 1024 * 1024;
+constexpr Duration kLogReadAgain = milliseconds(100);
 }  // namespace
 
 void StoredLog::begin(const raft::Recovered& recovered) {
-    compacted_ = dropped_ = recovered.log_start;
+    compacted_ = purged_ = dropped_ = recovered.log_start;
     log_sizes_.reset(recovered.log_start);
     log_sizes_.append(recovered.entries);
 }
@@ -58,18 +60,20 @@ void StoredLog::installed(const raft::SnapshotMeta& meta) {
     } else {
         group_.parts.journal.reset(group_.id(), {meta.index, meta.term});
         log_sizes_.reset(meta.index);
-        compacted_ = meta.index;
+        compacted_ = purged_ = meta.index;
     }
 }
 
-LogIndex StoredLog::compactable(bool sending) {
+LogIndex StoredLog::compactable() {
     if (MUTANT(replica_purge_early)) return applier_.applied().index;
     const LogIndex wanted = std::min(applier_.durable(), applier_.applied().matched_by_all);
     const bool keeps = applier_.is_witness();
     const uint64_t most = group_.parts.log_retained_bytes_max * (keeps ? kWitnessKeeps : 1);
-    // Who gets a snapshot goes on with what comes behind it: to drop that would mean another one.
-    if (log_sizes_.bytes() <= (sending ? 2 * most : most)) return wanted;
-    const LogIndex bound = log_sizes_.start_for(sending ? most : most / 2);
+    // A peer that needs an unreadable entry gets a snapshot. A witness has none to give.
+    LogIndex bound = keeps ? LogIndex() : unreadable_;
+    if (log_sizes_.bytes_behind(purged_) > most)
+        bound = std::max(bound, log_sizes_.start_for(most / 2));
+    if (bound <= purged_) return wanted;
     if (MUTANT(replica_log_dropped_early)) return std::min(bound, applier_.applied().index);
     const Instant now = group_.now();
     if (applier_.durable() < bound && now >= next_flush_request_) {
@@ -92,22 +96,73 @@ void StoredLog::drop_tail(LogIndex through) {
     dropped_ = through;
 }
 
-void StoredLog::compact(bool sending, bool disk_full) {
+// Each step costs a journal record. But a few large entries are a long log, too, and so are the
+// short logs of many groups. The steps are also smaller while the disk is full.
+bool StoredLog::is_worth_a_step(LogIndex through, bool disk_full) const {
+    if (through <= purged_) return false;
+    const Parts& parts = group_.parts;
+    const bool is_pressed = disk_full || parts.journal.usage().bytes > parts.long_journal_bytes;
+    const uint64_t part = is_pressed ? kStepsWhileFull : 1;
+    return through.value >= purged_.value + parts.compact_entries / part ||
+           log_sizes_.bytes_behind(purged_) > parts.log_retained_bytes_max / part ||
+           unreadable_ > purged_;
+}
+
+void StoredLog::compact(std::optional<LogIndex> kept, bool disk_full) {
     if (applier_.is_installing()) return;
     applier_.note_flushes();
-    const LogIndex through = compactable(sending);
-    if (through <= compacted_) return;
-    // In steps: each costs a journal record. But a few large entries are a long log, too. The steps
-    // are smaller while the disk is full.
-    const uint64_t part = disk_full ? kStepsWhileFull : 1;
-    if (through.value < compacted_.value + group_.parts.compact_entries / part &&
-        log_sizes_.bytes() <= group_.parts.log_retained_bytes_max / part)
-        return;
-    compacted_ = through;
-    log_sizes_.compact(through);
-    group_.core->step({group_.now(), raft::Compact{through}});
-    // The entry at the log's start stays in the journal: its term is asked for at the next start.
-    group_.parts.journal.purge(group_.id(), through.prev());
+    const bool was_longer = compacted_ < purged_;
+    if (const LogIndex through = compactable(); is_worth_a_step(through, disk_full)) {
+        purged_ = through;
+        // The entry at the log's start stays in the journal: its term is asked for at the next
+        // start.
+        group_.parts.journal.purge(group_.id(), through.prev());
+    }
+    const LogIndex start = kept ? std::min(std::max(*kept, unreadable_), purged_) : purged_;
+    if (start > compacted_) {
+        compacted_ = start;
+        log_sizes_.compact(start);
+        group_.core->step({group_.now(), raft::Compact{start}});
+    }
+    if (compacted_ < purged_ || was_longer)
+        group_.parts.journal.keep(group_.id(),
+                                  compacted_ < purged_ ? compacted_.next() : LogIndex());
+}
+
+void StoredLog::halt() {
+    if (compacted_ < purged_) group_.parts.journal.keep(group_.id(), {});
+}
+
+// No peer needs what all have. The peers of a quiet group that lack anything are down.
+void StoredLog::unload() {
+    if (applier_.is_installing()) return;
+    const uint64_t most = group_.core->is_quiet() ? 0 : group_.parts.log_memory_bytes;
+    const LogIndex through =
+        std::max(applier_.applied().matched_by_all, log_sizes_.start_for(most));
+    group_.core->step({group_.now(), raft::Unload{through}});
+}
+
+void StoredLog::read(const raft::EntriesWanted& wanted) {
+    group_.scope.spawn("replica.read_log", read_entries(wanted));
+}
+
+port::Task<> StoredLog::read_entries(raft::EntriesWanted wanted) {
+    Result<std::vector<wire::Entry>> entries;
+    if (wanted.from != unreadable_ || applier_.is_witness())
+        entries = co_await group_.parts.journal.read(group_.id(), wanted.from, wanted.through,
+                                                     kLogReadBytes);
+    if (!entries) {
+        group_.log.warn("group " + to_string(group_.id()) + ": entry " + to_string(wanted.from) +
+                        " cannot be read from the journal: " + entries.error().describe());
+        // Too many open files is no fault of the journal.
+        if (entries.error().code != Errc::Limit) unreadable_ = std::max(unreadable_, wanted.from);
+        entries.emplace();
+    }
+    if (entries->empty()) co_await port::sleep(group_.parts.shard, kLogReadAgain);
+    if (group_.stopped() || group_.scope.stop_requested()) co_return;
+    entries_read_.add(entries->size());
+    group_.core->step({group_.now(), raft::EntriesRead{wanted.to, std::move(*entries)}});
+    group_.wake();
 }
 
 }  // namespace asterias::replica

@@ -31,6 +31,7 @@ public:
     void confirm(uint64_t context);
     void refuse(uint64_t context);
     void start();
+    bool is_idle() const { return confirmed_spans_.empty() && counts_.empty(); }
     void lose(const Answer& lost);
     BackupViews& backup_views() { return backup_views_; }
 

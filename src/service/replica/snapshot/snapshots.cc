@@ -83,7 +83,7 @@ void OutgoingSnapshots::end(const std::string& why) {
 }
 
 void OutgoingSnapshots::tick(uint64_t log_bytes) {
-    // A snapshot that takes longer than the log is kept for it would have to be sent again.
+    // The log is kept for a snapshot, so a slow one would take much of the disk.
     const bool urgent = log_bytes > group_.parts.log_retained_bytes_max;
     for (auto& [to, sender] : sending_) {
         if (!group_.core->membership().find(to)) sender->stop("the node is no longer a member");

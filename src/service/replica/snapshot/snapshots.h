@@ -23,6 +23,7 @@ public:
     void on_peer_down(NodeId peer);
     void end(const std::string& why);
     const auto& senders() const { return sending_; }
+    bool is_idle() const { return sending_.empty() && wanted_.empty(); }
 
 private:
     void start_snapshot(const raft::SnapshotWanted& wanted);

@@ -1,0 +1,190 @@
+#!/usr/bin/python3
+"""detector.py [idle[=GROUPS]] [silent[=ROUNDS]] [overload[=SECONDS]]: the figures of the failure
+detector and of quiet groups, on three nodes. Without arguments it runs all three parts.
+
+idle      processor and memory of a node with so many idle groups, and the failover of all of them
+silent    the longest gap in acknowledged writes when the leader gets SIGSTOP under load
+overload  elections while busy processes crowd the cores: with the detector, and with a fixed
+          election-timeout of 600 ms, which is what earlier versions had"""
+import contextlib
+import os
+import pathlib
+import statistics
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Iterator
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests"))
+from _cluster import Cluster, Node, run  # noqa: E402
+from _idle import pss  # noqa: E402
+from _resp import Error  # noqa: E402
+from _tap import expect, poll  # noqa: E402
+
+OPTIONS = ["--balance", "off", "--log-level", "warn"]
+CORE_PERCENT_MOST, MEMORY_MIB_MOST, ALL_GROUPS_SECONDS_MOST, GAP_MS_MOST = 2, 200, 2, 400
+SETTLE_SECONDS, IDLE_SECONDS = 10, 60
+CLIENTS = 8
+SPINNERS_PER_CORE = 16
+
+
+def pid_of(node: Node) -> int:
+    assert node.process, f"{node} does not run"
+    return node.process.pid
+
+
+def processor_seconds(node: Node) -> float:
+    threads = pathlib.Path(f"/proc/{pid_of(node)}/task").glob("*/schedstat")
+    return sum(int(path.read_text().split()[0]) for path in threads) / 1e9
+
+
+def groups_of(node: Node) -> list[dict]:
+    return poll(lambda: node.status(30), 60, f"the status of {node}")["groups"]
+
+
+def create_keyspaces(cluster: Cluster, count: int) -> list[str]:
+    names = [f"k{number}" for number in range(count)]
+    address = "{}:{}".format(*cluster.nodes[0].http)
+    for name in names:
+        made = run("keyspace", "create", name, "--node", address)
+        expect(made.returncode == 0, made.stderr)
+    return names
+
+
+def time_all_groups(cluster: Cluster, names: list[str], kill: bool) -> float:
+    """From the failure of the node with the most leads until each keyspace has answered a read."""
+    victim = max(cluster.nodes, key=lambda n: sum(g["role"] == "Leader" for g in groups_of(n)))
+    survivor = next(node for node in cluster.nodes if node is not victim)
+    began = time.monotonic()
+    (victim.kill if kill else victim.stop)()
+    with survivor.resp_client(60) as client:
+        while names:
+            client.send(b"".join(f"GET {name}:x\r\n".encode() for name in names))
+            names = [name for name in names if isinstance(client.reply(), Error)]
+    took = time.monotonic() - began
+    (victim.start if kill else victim.carry_on)()
+    poll(lambda: cluster.answers(victim), 60, f"{victim} serving")
+    return took
+
+
+def idle(groups: int = 1000) -> list[str]:
+    with Cluster(options=OPTIONS) as cluster:
+        names = create_keyspaces(cluster, groups - 2)
+        with cluster.nodes[0].resp_client(60) as client:
+            for name in names:
+                client.call("SET", f"{name}:x", "1")
+        time.sleep(SETTLE_SECONDS)
+        before = [processor_seconds(node) for node in cluster.nodes]
+        time.sleep(IDLE_SECONDS)
+        used = max(processor_seconds(node) - then for node, then in zip(cluster.nodes, before))
+        percent = 100 * used / IDLE_SECONDS
+        memory = max(pss(pid_of(node)) for node in cluster.nodes) >> 20
+        stopped = time_all_groups(cluster, names, kill=False)
+        time.sleep(SETTLE_SECONDS)
+        killed = time_all_groups(cluster, names, kill=True)
+    print(
+        f"figure: {groups} idle groups take {percent:.1f} % of a core and {memory} MiB (PSS) of "
+        f"a node; all serve {stopped:.2f} s after SIGSTOP, and {killed:.2f} s after kill -9",
+        flush=True,
+    )
+    misses = {
+        "processor of idle groups": percent > CORE_PERCENT_MOST,
+        "memory of idle groups": memory > MEMORY_MIB_MOST,
+        "failover of all groups": max(stopped, killed) > ALL_GROUPS_SECONDS_MOST,
+    }
+    return [what for what, is_missed in misses.items() if is_missed]
+
+
+@contextlib.contextmanager
+def writing(node: Node) -> Iterator[list[float]]:
+    """Clients write through this node. The list gets the time of each acknowledgement."""
+    acknowledged: list[float] = []
+    ended = threading.Event()
+
+    def write(key: str) -> None:
+        with node.resp_client(60) as client:
+            while not ended.is_set():
+                with contextlib.suppress(Error):
+                    client.call("SET", key, "v" * 256)
+                    acknowledged.append(time.monotonic())
+
+    clients = [threading.Thread(target=write, args=[f"key{i}"]) for i in range(CLIENTS)]
+    for client in clients:
+        client.start()
+    try:
+        yield acknowledged
+    finally:
+        ended.set()
+        for client in clients:
+            client.join()
+
+
+def silent(rounds: int = 20) -> list[str]:
+    gaps = []
+    with Cluster(options=OPTIONS) as cluster:
+        for _ in range(rounds):
+            time.sleep(3)
+            leader = cluster.leader()
+            with writing(cluster.followers()[0]) as times:
+                time.sleep(2)
+                leader.stop()
+                time.sleep(2)
+            leader.carry_on()
+            times = sorted([*times, time.monotonic()])
+            gaps.append(1000 * max(b - a for a, b in zip(times, times[1:])))
+    median = statistics.median(gaps)
+    print(
+        f"figure: with a silent leader no write is acknowledged for {median:.0f} ms (median of "
+        f"{rounds}, worst {max(gaps):.0f})",
+        flush=True,
+    )
+    return ["gap with a silent leader"] if median > GAP_MS_MOST else []
+
+
+@contextlib.contextmanager
+def crowded_cores() -> Iterator[None]:
+    count = SPINNERS_PER_CORE * len(os.sched_getaffinity(0))
+    spinners = [subprocess.Popen(["sh", "-c", "while :; do :; done"]) for _ in range(count)]
+    try:
+        yield
+    finally:
+        for spinner in spinners:
+            spinner.kill()
+            spinner.wait()
+
+
+def terms(cluster: Cluster) -> int:
+    return sum(group["term"] for group in groups_of(cluster.nodes[0]))
+
+
+def overload(seconds: int = 600) -> list[str]:
+    """Both clusters run at once, so that they meet the same overload."""
+    fixed_options = [*OPTIONS, "--election-timeout", "600ms"]
+    with Cluster(options=OPTIONS) as adaptive, Cluster(options=fixed_options) as fixed:
+        time.sleep(3)
+        before = terms(adaptive), terms(fixed)
+        with writing(adaptive.nodes[0]), writing(fixed.nodes[0]), crowded_cores():
+            time.sleep(seconds)
+        elections = terms(adaptive) - before[0], terms(fixed) - before[1]
+    print(
+        f"figure: {seconds} s on overloaded cores cause {elections[0]} elections, and "
+        f"{elections[1]} with a fixed time-out",
+        flush=True,
+    )
+    return ["elections on overloaded cores"] if elections[0] > elections[1] else []
+
+
+def main() -> None:
+    parts = {"idle": idle, "silent": silent, "overload": overload}
+    missed = []
+    for word in sys.argv[1:] or parts:
+        name, *size = word.split("=")
+        if name not in parts or not all(number.isdigit() for number in size):
+            sys.exit(__doc__)
+        missed += parts[name](*map(int, size))
+    expect(not missed, "beyond its aim: " + ", ".join(missed))
+
+
+if __name__ == "__main__":
+    main()
