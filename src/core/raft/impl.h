@@ -188,6 +188,7 @@ struct Core::Impl {
     void peer_silent(const PeerSilent& verdict);
     void peer_heard(NodeId peer);
     bool leader_is_overdue() const;
+    bool waits_for_suspects_only(const Tally& tally) const;
     void watch_leader();
 
     // change.cc

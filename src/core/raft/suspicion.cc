@@ -50,6 +50,14 @@ bool Core::Impl::leader_is_overdue() const {
            clock - *heard_leader >= s->patience;
 }
 
+bool Core::Impl::waits_for_suspects_only(const Tally& tally) const {
+    return std::ranges::all_of(voting_members(membership()), [&](const Member& m) {
+        const Suspect* s = suspect(m.node);
+        return std::ranges::count(tally.granted, m.replica) > 0 ||
+               std::ranges::count(tally.refused, m.replica) > 0 || (s && s->patience > Duration{});
+    });
+}
+
 // At each tick of a replica that is awake and does not lead.
 void Core::Impl::watch_leader() {
     if (!has_detector() || !leader) return;

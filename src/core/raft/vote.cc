@@ -249,10 +249,13 @@ bool Core::Impl::log_is_current(const VoteRequest& request) const {
 // Two survivors that notice a dead leader at once would grant each other's pre-vote and then split
 // the vote for a whole timeout. So for one heartbeat interval after it has asked, a pre-candidate
 // grants only to a better log or, of equals, to the lower replica. Only so long: the preferred one
-// may be unable to win, and nobody may have to wait for it for ever.
+// may be unable to win, and nobody may have to wait for it for ever. With a detector it is half a
+// timeout: the questions of all groups of a node cross at once, and take longer to be read.
 bool Core::Impl::prefers_own_candidacy(ReplicaId rival, const VoteRequest& request) const {
     const auto* own = std::get_if<PreCandidate>(&role);
-    if (!own || is_witness() || clock - own->since >= config.heartbeat_interval) return false;
+    const Duration time =
+        has_detector() ? config.election_timeout_min / 2 : config.heartbeat_interval;
+    if (!own || is_witness() || clock - own->since >= time) return false;
     return request.last_term == log.last_term() && request.last_index == log.last() &&
            config.self < rival;
 }
@@ -305,7 +308,10 @@ void Core::Impl::on(const Message& message, VoteReply& reply) {
     if (!tally) return;
     tally->count(message.from, reply.granted);
     if (won(*tally)) return reply.pre ? start_election(false) : become_leader();
-    if (lost(*tally)) become_follower(term, ReplicaId(0));
+    if (lost(*tally)) return become_follower(term, ReplicaId(0));
+    // The vote is split, and no further answer will come.
+    if (!reply.pre && waits_for_suspects_only(*tally))
+        election_deadline = std::min(election_deadline, clock + config.heartbeat_interval);
 }
 
 }  // namespace asterias::raft

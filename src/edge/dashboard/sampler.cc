@@ -1,5 +1,7 @@
 #include "edge/dashboard/sampler.h"
 
+#include <algorithm>
+
 #include "service/cluster/calls.h"
 #include "service/rpc/call.h"
 #include "wire/json/writer.h"
@@ -9,6 +11,9 @@ namespace {
 
 constexpr Duration kInterval = seconds(1);
 constexpr Duration kFirstInterval = milliseconds(200);  // a rate needs two reports
+// Without a viewer, a node with more than a hundred copies samples less often: each copy costs a
+// sample some tens of microseconds.
+constexpr Duration kIntervalEach = milliseconds(10);
 constexpr Duration kAnswerTime = milliseconds(500);
 constexpr Duration kLinger = seconds(120);  // a short absence leaves no hole in the charts
 constexpr size_t kPoints = 120;
@@ -62,8 +67,11 @@ port::Task<> Sampler::sample_loop() {
     for (uint64_t watched_rounds = 0; !scope_.stop_requested();) {
         if (events_.viewers() > 0) watched_until_ = shard_.clock().now() + kLinger;
         watched_rounds = watched() ? watched_rounds + 1 : 0;
-        const auto timer = shard_.timers().after(watched_rounds == 1 ? kFirstInterval : kInterval,
-                                                 [this] { due_.notify(); });
+        Duration interval = watched_rounds == 1 ? kFirstInterval : kInterval;
+        if (const auto own = sample_.reports.find(source_.self());
+            watched_rounds == 0 && own != sample_.reports.end())
+            interval = std::max(interval, kIntervalEach * std::ssize(own->second.copies));
+        const auto timer = shard_.timers().after(interval, [this] { due_.notify(); });
         if (watched_rounds % 2 == 1 && !std::exchange(asking_why_, true))
             scope_.spawn("dashboard.why", ask_why());
 

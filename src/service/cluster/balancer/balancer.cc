@@ -15,6 +15,7 @@ using placement::Reason;
 
 constexpr Duration kAtRest = seconds(2), kAtWork = milliseconds(200),
                    kNotLeading = milliseconds(500);
+constexpr Duration kAtRestEach = milliseconds(5);  // for each group, if that is longer
 constexpr Duration kOrderTime = seconds(6);
 constexpr Duration kElections = seconds(5);  // time for several
 constexpr Duration kAfterRefusal = seconds(1);
@@ -129,7 +130,8 @@ port::Task<> Balancer::run() {
         Duration pause = kNotLeading;
         if (options_.repairs()) co_await remove_lost_copies(access_, known);
         if (options_.repairs() && check_changeable(*known) && co_await access_.leads_system()) {
-            pause = co_await round() ? kAtWork : kAtRest;
+            const Duration rest = std::max(kAtRest, kAtRestEach * std::ssize(known->keyspaces));
+            pause = co_await round() ? kAtWork : rest;
         } else {
             nodes_ = 0;
             findings_.clear();

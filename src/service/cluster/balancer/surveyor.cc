@@ -11,19 +11,22 @@ namespace asterias::node {
 namespace {
 
 constexpr Duration kSurveyorInterval = seconds(1);
+constexpr Duration kSurveyorIntervalEach = milliseconds(3);  // for each copy, if that is longer
 constexpr Duration kSurveyorAnswerTime = seconds(1);
 constexpr Duration kWeighEvery = seconds(5);  // a group that has changed
 constexpr int kWeighingPart = 200;            // of the time is spent on weighing
 constexpr Duration kRestMax = seconds(30);
 constexpr double kLoadSeconds = 30;  // over which the load is averaged
 constexpr Duration kGiveUpAfter = seconds(30);
-constexpr Duration kTransferTold = seconds(10);  // longer than the balancer pauses
+// Longer than the balancer pauses, which also depends on the number of groups.
+constexpr Duration kTransferTold = seconds(10), kTransferToldEach = milliseconds(5);
 
 }  // namespace
 
 port::Task<> Surveyor::run() {
     for (Instant before = access_.now(); !access_.closing();) {
-        co_await access_.pause(kSurveyorInterval);
+        co_await access_.pause(
+            std::max(kSurveyorInterval, kSurveyorIntervalEach * std::ssize(measured_)));
         if (access_.closing()) break;
         auto shards = co_await access_.status();
         const Instant now = access_.now();
@@ -117,7 +120,9 @@ port::Task<NodeReport> Surveyor::report() {
         report.room =
             space->available - std::min(space->available, port::default_reserve(space->total));
     report.may_lead = !clocks_.wrong();
-    report.transferred = transferred_ && access_.now() - *transferred_ < kTransferTold;
+    const Duration told =
+        kTransferTold + kTransferToldEach * std::ssize(access_.catalogue()->keyspaces);
+    report.transferred = transferred_ && access_.now() - *transferred_ < told;
     const auto shards = co_await access_.status();
     for (const ShardStatus& shard : shards) {
         if (shard.journal.no_space) report.room = 0;

@@ -90,9 +90,10 @@ std::string keyspace_name(const catalogue::Catalogue& catalogue, GroupId group) 
 }
 
 bool is_founding_group(const Founding& founding, GroupId group) {
-    for (const GroupId born : groups_of(founding))
-        if (born == group) return true;
-    return false;
+    // The founding keyspaces are numbered from that of `default` on.
+    const uint64_t first = catalogue::Keyspace{.id = catalogue::kDefault}.group().value;
+    return group == kSystemGroup ||
+           (group.value >= first && group.value - first <= founding.keyspaces.size());
 }
 
 std::vector<catalogue::Birth> births_of(const Founding& founding,
