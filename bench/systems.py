@@ -153,7 +153,7 @@ class AsteriasNode(System):
     def launch(self):
         base = free_port_base(3)
         self.ports = [base]
-        data = ["--data", os.path.join(self.directory, "data")]
+        data = ["--data", os.path.join(self.directory, "data"), "--shards", "1"]
         subprocess.run([self.program, "init", *data], check=True, capture_output=True, timeout=60)
         words = ["--resp-port", str(base), "--http-port", str(base + 1)]
         words += ["--peer-port", str(base + 2), "--log-level", "error"]

@@ -79,6 +79,9 @@ class Node:
 
     def command(self):
         join = ["--join", "{}:{}".format(*self.join.peer)] if self.join else []
+        # A new directory would get a shard for each core, and the nodes of a test share the cores.
+        is_new = not os.path.exists(f"{self.data}/identity")
+        shards = ["--shards", "1"] if is_new and "--shards" not in self.options else []
         return [
             *self.prefix,
             self.program,
@@ -96,6 +99,7 @@ class Node:
             "--name",
             f"n{self.index + 1}",
             *join,
+            *shards,
             *self.options,
         ]
 
@@ -156,6 +160,10 @@ class Node:
         lines = re.findall(rf"^{name}(?:{{.*}})? (\S+)$", fetch(self.http, "/metrics"), re.M)
         return sum(map(float, lines))
 
+    def slots_address(self):
+        offset = self.options[self.options.index("--cluster-port-offset") + 1]
+        return self.host, self.resp[1] + int(offset)
+
     def resp_client(self, timeout=10.0):
         return Resp(self.resp, timeout)
 
@@ -173,12 +181,14 @@ def fetch_json(address, path, timeout):
 
 
 class Cluster:
-    def __init__(self, nodes=3, shards=1, keyspaces=(), options=(), hosts=7 * (HOST,)):
+    def __init__(self, nodes=3, shards=1, keyspaces=(), options=(), hosts=7 * (HOST,), slots=False):
+        """`slots`: the nodes have a port for cluster clients, at Node.slots_address()."""
         self.directory = tempfile.mkdtemp(prefix="asterias-test-")
         self.keyspaces = list(keyspaces)
         self.when_ended = []  # called between the nodes' end and that of the directory
-        ports = free_ports(3 * nodes)
+        ports = free_ports(3 * nodes * (2 if slots else 1))
         extra = ["--shards", str(shards), *options]
+        extra += ["--cluster-port-offset", str(3 * nodes)] if slots else []
         self.shards = shards
         self.nodes = [
             Node(i, f"{self.directory}/n{i + 1}", ports[3 * i : 3 * i + 3], extra, hosts[i])

@@ -331,7 +331,7 @@ class Guarded:
             self.shown = ["--tls-cert", f"{d}/client.crt", "--tls-key", f"{d}/client.key"]
 
     def __enter__(self):
-        equal(run("init", "--data", self.node.data).returncode, DONE)
+        equal(run("init", "--data", self.node.data, "--shards", 1).returncode, DONE)
         self.node.start()
         poll(lambda: self.call("get", "ready", *self.key()).returncode == CHECK_FAILED, 30, "ready")
         return self

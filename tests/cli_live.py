@@ -225,7 +225,7 @@ def locked(_):
         file.write("[users]\n" + hashed.stdout)
     node.options += ["--config", cluster.directory + "/node.toml"]
     try:
-        equal(run("init", "--data", node.data).returncode, DONE)
+        equal(run("init", "--data", node.data, "--shards", 1).returncode, DONE)
         node.start()
         poll(lambda: run("top", *door(node), "--once").returncode == DONE, 30, "the node")
         reads = picture(node)["nodes"][0]["reads"]

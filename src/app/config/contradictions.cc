@@ -105,6 +105,22 @@ private:
         ports("resp-port", s.resp_port, "http-port", s.http_port);
         ports("resp-port", s.resp_port, "peer-port", s.peer_port);
         ports("http-port", s.http_port, "peer-port", s.peer_port);
+        if (s.gateway.cluster_port_offset) cluster_port();
+    }
+
+    void cluster_port() {
+        const auto& s = settings_;
+        const int port = s.resp_port + s.gateway.cluster_port_offset;
+        const char* why = s.resp_port == 0      ? "but other nodes could not know that port"
+                          : port > UINT16_MAX   ? "which is above 65535"
+                          : port == s.http_port ? "which is http-port"
+                          : port == s.peer_port ? "which is peer-port"
+                                                : nullptr;
+        if (!why) return;
+        find({"cluster-port-offset", "resp-port"},
+             with_value("cluster-port-offset") + " and " + with_value("resp-port") +
+                 " give cluster clients the port " + std::to_string(port) + ", " + why +
+                 "; change one of them");
     }
 
     void ports(const char* a, uint16_t first, const char* b, uint16_t second) {

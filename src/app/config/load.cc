@@ -70,6 +70,9 @@ public:
             if (meant_.contains(row.name) && loaded_.origins[i].source == Source::Default)
                 doubt(row.name);
         }
+        const auto shards = static_cast<size_t>(find_row("shards") - rows().data());
+        if (said_.default_shards && loaded_.origins[shards].source == Source::Default)
+            loaded_.settings.shards = said_.default_shards(loaded_.settings.data);
         loaded_.settings.secure = said_.is_secure && said_.is_secure(loaded_.settings);
         loaded_.settings.stores_users = said_.stores_users && said_.stores_users(loaded_.settings);
         return std::move(loaded_);
@@ -353,7 +356,7 @@ std::string document() {
             out += std::string("\n## ") + group +
                    "\n\n| name | default | range | changes by | what |\n|---|---|---|---|---|\n";
         }
-        const std::string value = get(row, defaults);
+        const std::string value = &row == find_row("shards") ? "" : get(row, defaults);
         out += std::string("| `") + row.name + "` | " + (value.empty() ? "" : "`" + value + "`") +
                " | " + range_of(row) + " | " + changed_by(row) + " | " + row.what + " |\n";
     }

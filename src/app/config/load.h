@@ -31,6 +31,7 @@ struct Said {
     // For Settings::secure, by what the data directory holds. Empty function: no.
     std::function<bool(const Settings&)> is_secure;
     std::function<bool(const Settings&)> stores_users;  // the same for Settings::stores_users
+    std::function<uint32_t(const std::string& data)> default_shards;  // empty: that of Settings
 };
 
 enum class Source : unsigned char { Default, Cluster, File, Environment, Flag };

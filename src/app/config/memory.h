@@ -3,14 +3,10 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
-#include <optional>
-#include <string>
+
+#include "app/config/cgroups.h"
 
 namespace asterias::app {
-
-// The content of a file; nothing if it cannot be read.
-using ReadFile = std::function<std::optional<std::string>(const std::string& path)>;
 
 // The least limit of the control groups that the process is in (version 2 or 1) and of those above
 // them, or `machine` bytes if there is none below that.

@@ -97,8 +97,11 @@ std::vector<edge::Parameters::Value> Parameters::all() const {
         found.push_back({row.name, shown(row, settings_)});
     for (const Word& alias : kSettingsOfRedis)
         found.push_back({std::string(alias.redis), shown(*find_row(alias.ours), settings_)});
-    for (const Fixed& fixed : kFixed)
-        found.push_back({fixed.name, fixed.value});
+    for (const Fixed& fixed : kFixed) {
+        const bool is_on =
+            equal(fixed.name, "cluster-enabled") && settings_.gateway.cluster_port_offset;
+        found.push_back({fixed.name, is_on ? "yes" : fixed.value});
+    }
     std::ranges::sort(found, {}, &Value::name);
     return found;
 }

@@ -47,7 +47,7 @@ const Row kRows[] = {
     {"Node", "join-token", Kind::Text, 0, 0, "", kStart, "Token of asterias init --secure or asterias secure token, with which an empty directory joins a secure cluster; it is never shown", AT(node.join_token), checked_token},
     {"Node", "zone", Kind::Text, 0, 0, "", kStart, "Rack or availability zone of the machine; the copies of a keyspace are spread over zones", AT(node.zone)},
     {"Node", "replace", Kind::Number, 0, 65535, "", kStart, "Number of the node whose place this one takes because its disk is lost, or 0 for none; needs join and an empty directory", AT(replace)},
-    {"Node", "shards", Kind::Number, 1, 64, "", kStart, "Event loops, each with its own thread; a start with another number rewrites the journal", AT(shards)},
+    {"Node", "shards", Kind::Number, 1, 64, "", kStart, "Event loops, each with its own thread; by default a directory keeps its number, and a new one has one for each core; a start with another number rewrites the journal", AT(shards)},
     {"Node", "memtable-mib", Kind::Number, 1, 1024, "", kStart, "Write buffer of the storage engine in MiB", AT(memtable_mib)},
     {"Node", "cache", Kind::Bytes, 0, 1024 * kGiB, "", kStart, "Memory for recently used data, allocated as needed: at least 32MiB, or 0 for a quarter of what the process may use", AT(cache)},
     {"Node", "salvage", Kind::Flag, 0, 0, "", kStart, "Start on a damaged storage engine to read out what is still readable; the engine is not compacted meanwhile", AT(salvage)},
@@ -61,8 +61,9 @@ const Row kRows[] = {
     {"Log", "log-format", Kind::Choice, 0, 0, "human|json", kStart, "Format of the log: lines for people, or one JSON object per line", AT(log_format)},
     {"Log", "audit-file", Kind::Text, 0, 0, "", kStart, "File that receives one JSON line for each event of the audit log; without it, the lines go to the log at level info", AT(audit_file)},
 
-    {"Redis port", "maxclients", Kind::Number, 1, 1'000'000, "", kStart, "Client connections per shard; fewer if the process has too few file descriptors", AT(gateway.connections_max)},
+    {"Redis port", "maxclients", Kind::Number, 1, 1'000'000, "", kStart, "Client connections of the node; fewer if the process has too few file descriptors", AT(gateway.connections_max)},
     {"Redis port", "databases", Kind::Number, 1, 16, "", kStart, "Number of databases for SELECT, numbered from 0", AT(gateway.databases)},
+    {"Redis port", "cluster-port-offset", Kind::Number, 0, 65535, "", kStart, "Distance from resp-port to a second port, for the clients of Redis Cluster, or 0 for none; it must be the same on all nodes", AT(gateway.cluster_port_offset)},
     {"Redis port", "command-timeout", Kind::Time, 10, kHour, "", kRunning, "Time after which an unanswered command is answered with an error", AT(gateway.command_timeout)},
     {"Redis port", "script-timeout", Kind::Time, 10, 60'000, "", kRunning, "Time after which a script of a client of this node is ended, with nothing done; keep it below command-timeout", AT(gateway.script_timeout)},
     {"Redis port", "auth-timeout", Kind::Time, 100, kHour, "", kRunning, "Time after which a connection that has not authenticated is closed, if users are configured", AT(gateway.auth_timeout)},
@@ -83,7 +84,7 @@ const Row kRows[] = {
     {"Redis port", "acllog-max-len", Kind::Number, 0, 10'000, "", kRunning, "Number of entries that ACL LOG keeps", AT(gateway.acllog_max_len)},
     {"Redis port", "latency-monitor-threshold", Kind::Number, 0, kMost, "", kRunning, "Duration in milliseconds from which LATENCY records a command, or 0 for none", AT(gateway.latency_threshold)},
     {"Redis port", "notify-keyspace-events", Kind::Text, 0, 0, "", kRunning, "Keyspace notifications that the subscribers of this node receive, as letters of `AKEg$lshzxet` like in Redis", AT(gateway.notify_keyspace_events), edge::event_letters},
-    {"Redis port", "tracking-table-max-keys", Kind::Number, 0, kMost, "", kRunning, "Keys that CLIENT TRACKING remembers per shard, or 0 for no limit; beyond it, keys are invalidated early", AT(gateway.tracked_keys_max)},
+    {"Redis port", "tracking-table-max-keys", Kind::Number, 0, kMost, "", kRunning, "Keys that CLIENT TRACKING remembers, in equal shares for the shards, or 0 for no limit; beyond it, keys are invalidated early", AT(gateway.tracked_keys_max)},
     {"Redis port", "enable-debug-command", Kind::Choice, 0, 0, "no|local|yes", kStart, "Connections that may pause themselves with DEBUG SLEEP: none, only those over loopback (local), or all", AT(enable_debug_command)},
 
     {"TLS", "certificate-lifetime", Kind::Time, 4000, 8760 * kHour, "", kLive, "Lifetime of the certificates that a node of a secure cluster issues for itself; it renews them after half of this time", AT(certificate_lifetime)},
@@ -95,10 +96,10 @@ const Row kRows[] = {
 
     {"HTTP port", "http-names", Kind::Text, 0, 0, "", kStart, "Host names under which clients use the API and the dashboard, separated by commas; numeric addresses and localhost always work; the certificates of a secure cluster include these names", AT(http.names)},
     {"HTTP port", "http-open", Kind::Choice, 0, 0, "changes|orders|status|probes|none", kStart, "What needs no user: probes and metrics (probes), also the state of the cluster (status), also changes of copies, keyspaces and formats (changes, or orders), or nothing", AT(http.open)},
-    {"HTTP port", "http-connections-max", Kind::Number, 1, 100'000, "", kStart, "Connections to the HTTP port; fewer if the process has too few file descriptors", AT(http.connections_max)},
+    {"HTTP port", "http-connections-max", Kind::Number, 1, 100'000, "", kStart, "Connections to the HTTP port, in equal shares for the shards; fewer if the process has too few file descriptors", AT(http.connections_max)},
     {"HTTP port", "http-head-bytes-max", Kind::Bytes, kKiB, kMiB, "", kStart, "Maximum size of the head of a request; a larger one is refused with status 431", AT(http.head_bytes_max)},
     {"HTTP port", "http-body-bytes-max", Kind::Bytes, kKiB, 128 * kMiB, "", kStart, "Maximum size of the body of a request; a larger one is refused with status 413", AT(http.body_bytes_max)},
-    {"HTTP port", "http-buffers-bytes-max", Kind::Bytes, kMiB, 64 * kGiB, "", kStart, "Memory for the bodies of all requests, and as much for unread answers; above it, large ones are refused with status 503", AT(http.buffers_bytes_max)},
+    {"HTTP port", "http-buffers-bytes-max", Kind::Bytes, kMiB, 64 * kGiB, "", kStart, "Memory for the bodies of all requests, and as much for unread answers, in equal shares for the shards; above it, large ones are refused with status 503", AT(http.buffers_bytes_max)},
     {"HTTP port", "http-request-timeout", Kind::Time, 100, kHour, "", kStart, "Time for the head of a request, and for each 256KiB of its body; a slower request is refused with status 408", AT(http.request_timeout)},
     {"HTTP port", "http-idle-timeout", Kind::Time, 100, 24 * kHour, "", kStart, "Time between two requests after which the connection is closed", AT(http.idle_timeout)},
 

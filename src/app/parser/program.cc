@@ -41,8 +41,9 @@ CLI::App* add_init(CLI::App& app, InitOptions& init) {
         ->capture_default_str();
     command->add_option("--nodes", init.nodes, "Number of nodes that found the cluster (1 to 7)")
         ->capture_default_str();
-    command->add_option("--shards", init.shards, "Event loops of this node")
-        ->capture_default_str()
+    command
+        ->add_option("--shards", init.shards,
+                     "Event loops of this node; by default one for each core")
         ->check(CLI::Range(1, 64));
     command->add_option(
         "--keyspace", init.keyspaces,

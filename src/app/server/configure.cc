@@ -13,6 +13,7 @@
 
 #include "app/config/cluster.h"
 #include "app/config/identity_file.h"
+#include "app/server/machine/shard_count.h"
 #include "app/server/protection.h"
 #include "client/console/json_output.h"
 #include "runtime/epoll/tls/tls.h"
@@ -141,6 +142,7 @@ std::string read_all(const ConfigOptions& options, config::Said& said) {
     said.variables = variables();
     said.is_secure = is_secure;
     said.stores_users = stores_users;
+    said.default_shards = default_shards;
     if (options.file.empty()) return "";
     const std::string trouble = read_file(options.file, said);
     return trouble.empty() ? "" : "--config " + trouble;
@@ -213,6 +215,7 @@ int run_check_config(const ConfigOptions& options) {
     said.default_data = options.default_data;
     said.is_secure = is_secure;
     said.stores_users = stores_users;
+    said.default_shards = default_shards;
     config::Loaded loaded;
     if (const std::string trouble = read_file(file, said); !trouble.empty())
         loaded.problems.push_back(trouble);

@@ -1,6 +1,7 @@
 #include "app/server/gateways.h"
 
 #include "app/admin/openapi.h"
+#include "app/server/layout.h"
 #include "app/server/process.h"
 #include "client/console/version.h"
 
@@ -18,14 +19,23 @@ edge::DebugFor parse_debug(const std::string& text) {
 
 }  // namespace
 
-Gateways::Gateways(Parts parts) : parts_(std::move(parts)), opened_(parts_.runtime.shard_count()) {
-    parts_.node.on_cursor(std::bind_front(&Gateways::place_of, this));
+Gateways::Gateways(Parts parts)
+    : parts_(std::move(parts)),
+      needs_certificates_(!parts_.settings.tls_client_ca.empty()),
+      opened_(parts_.runtime.shard_count()) {
+    parts_.node.on_cursor([this](uint64_t cursor, CursorFound found) {
+        place_of(cursor, [to = std::move(found)](Result<Cursors::Place> place) mutable {
+            if (!place) return to(std::unexpected(place.error()));
+            to(Cursors::encode(*place));
+        });
+    });
 }
 
 edge::Doors& Gateways::open(ShardId shard) {
     edge::Options options = parts_.settings.gateway;
     static_cast<edge::Live&>(options) = parts_.parameters.live();
-    options.connections_max = parts_.limits.resp;
+    options.connections_max = parts_.limits.clients;
+    options.shard_connections_max = parts_.limits.resp;
     options.guard = &parts_.guard;
     options.parameters = &parts_.parameters;
     options.records = &records_;
@@ -36,6 +46,13 @@ edge::Doors& Gateways::open(ShardId shard) {
                                               parts_.registry, parts_.log);
     doors = std::make_unique<edge::Doors>(*gateway, host(shard));
     return *doors;
+}
+
+std::expected<void, edge::Doors::Failure> Gateways::listen_on(ShardId shard) {
+    edge::Doors& doors = *opened_[shard.value].doors;
+    auto listening = doors.listen();
+    if (listening && shard == ShardId(0)) addresses_ = doors.addresses();
+    return listening;
 }
 
 edge::About Gateways::about(ShardId shard) {
@@ -77,11 +94,21 @@ edge::About Gateways::about(ShardId shard) {
         return out + "asterias_keyspaces:" + names + "\r\n";
     };
     about.find_cursor = std::bind_front(&Gateways::find_cursor, this, shard);
-    if (opened_.size() > 1) {
-        about.visit = std::bind_front(&Gateways::visit, this, shard);
-        about.count_client = [this] { return ++clients_; };
-    }
+    about.layout = [&member] { return layout_of(member); };
+    about.is_of_default = [&member](std::string_view key) {
+        return member.router().catalogue().of(key).id == catalogue::kDefault;
+    };
+    if (opened_.size() > 1) add_siblings(about, shard);
     return about;
+}
+
+void Gateways::add_siblings(edge::About& about, ShardId shard) {
+    about.visit = std::bind_front(&Gateways::visit, this, shard);
+    about.count_client = [this] { return ++clients_; };
+    about.count_connections = [this](int change) {
+        return static_cast<size_t>(connections_ += change);
+    };
+    about.waiting_order = &waiting_order_;
 }
 
 // On `from`.
@@ -99,7 +126,10 @@ void Gateways::visit(ShardId from, std::vector<ShardId> route,
 
 edge::DoorHost Gateways::host(ShardId shard) {
     edge::DoorHost host;
-    host.address = [&settings = parts_.settings](std::string_view name) {
+    host.address = [this, &settings = parts_.settings](std::string_view name) {
+        // With port 0 the first shard has got any port, and the others share it.
+        if (const auto taken = addresses_.find(name); taken != addresses_.end())
+            return port::Address{settings.host, taken->second.port};
         const config::Row* row = config::find_row(std::string(name) + "-port");
         CHECK(row, "each door has a setting for its port");
         const auto number = static_cast<uint16_t>(std::stoul(config::get(*row, settings)));
@@ -109,9 +139,11 @@ edge::DoorHost Gateways::host(ShardId shard) {
     host.descriptors = parts_.limits.resp + parts_.limits.http;
     host.settings = parts_.settings;
     host.settings.http.openapi_paths = admin_openapi_paths();
+    for (size_t* of_node :
+         {&host.settings.http.connections_max, &host.settings.http.buffers_bytes_max})
+        *of_node = (*of_node + opened_.size() - 1) / opened_.size();
     host.settings.http.plain = [this] {
-        if (parts_.tls->closed() || !parts_.running.settings.tls_client_ca.empty())
-            return edge_http::Plain::None;
+        if (parts_.tls->closed() || needs_certificates_) return edge_http::Plain::None;
         return parts_.settings.tls_cert.empty() ? edge_http::Plain::All
                                                 : edge_http::Plain::Loopback;
     };
@@ -144,6 +176,7 @@ Result<std::unique_ptr<port::Listener>> Gateways::listen(ShardId shard,
 void Gateways::tune() {
     for (size_t i = 0; i < opened_.size(); ++i)
         home().submit(ShardId(i), [this, i] {
+            if (i == 0) needs_certificates_ = !parts_.running.settings.tls_client_ca.empty();
             if (opened_[i].gateway) opened_[i].gateway->tune(parts_.parameters.live());
         });
 }
@@ -176,10 +209,9 @@ port::Task<> Gateways::close() {
 
 // On `asker`, where `found` is called.
 void Gateways::find_cursor(ShardId asker, uint64_t cursor, edge::About::Found found) {
-    auto back = [this, asker, to = std::move(found)](Result<Bytes> bytes) mutable {
-        home().submit(asker, [bytes = std::move(bytes), to = std::move(to)]() mutable {
-            if (!bytes) return to(std::unexpected(bytes.error()));
-            to(Cursors::decode(*bytes));
+    auto back = [this, asker, to = std::move(found)](Result<Cursors::Place> place) mutable {
+        home().submit(asker, [place = std::move(place), to = std::move(to)]() mutable {
+            to(std::move(place));
         });
     };
     parts_.runtime.shard(asker).submit(ShardId(0), [this, cursor, to = std::move(back)]() mutable {
@@ -193,15 +225,14 @@ void Gateways::find_cursor(ShardId asker, uint64_t cursor, edge::About::Found fo
 }
 
 // On shard 0, where `found` is called: of a cursor that a gateway of this node gave.
-void Gateways::place_of(uint64_t cursor, CursorFound found) {
+void Gateways::place_of(uint64_t cursor, PlaceFound found) {
     const ShardId at = Cursors::shard_of(cursor);
     if (at.value >= opened_.size())
         return found(fail(Errc::NotFound, "this node does not have this cursor"));
     home().submit(at, [this, at, cursor, to = std::move(found)]() mutable {
-        Result<Bytes> place = fail(Errc::NotFound, "this cursor no longer exists");
+        Result<Cursors::Place> place = fail(Errc::NotFound, "this cursor no longer exists");
         if (const auto& gateway = opened_[at.value].gateway)
-            if (const auto kept = gateway->cursors.find(cursor, gateway->now()))
-                place = Cursors::encode(*kept);
+            if (const auto kept = gateway->cursors.find(cursor, gateway->now())) place = *kept;
         parts_.runtime.shard(at).submit(
             ShardId(0),
             [place = std::move(place), to = std::move(to)]() mutable { to(std::move(place)); });
@@ -209,8 +240,11 @@ void Gateways::place_of(uint64_t cursor, CursorFound found) {
 }
 
 // On shard 0: of a cursor of another node.
-port::Task<> Gateways::fetch_place(uint64_t cursor, CursorFound found) {
-    found(co_await parts_.node.fetch_cursor(Cursors::node_of(cursor), 12, cursor));
+port::Task<> Gateways::fetch_place(uint64_t cursor, PlaceFound found) {
+    const Result<Bytes> bytes =
+        co_await parts_.node.fetch_cursor(Cursors::node_of(cursor), 12, cursor);
+    if (!bytes) co_return found(std::unexpected(bytes.error()));
+    found(Cursors::decode(*bytes));
 }
 
 }  // namespace asterias::app

@@ -1,5 +1,5 @@
 // app/server/gateways.h: the gateway and the doors of each shard of a process, and what passes
-// between the gateways: settings, cursors, the count of clients, and visitors.
+// between the gateways: settings, cursors, counts of clients, the order of waiters, and visitors.
 #pragma once
 
 #include <atomic>
@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "app/config/load.h"
-#include "app/server/descriptors.h"
+#include "app/server/machine/descriptors.h"
 #include "app/server/parameters.h"
 #include "app/server/records.h"
 #include "edge/all/doors.h"
@@ -37,6 +37,8 @@ public:
 
     // On `shard`, when the node has started. The doors do not listen yet.
     edge::Doors& open(ShardId shard);
+    // On `shard`. The first one comes first, and no other one before all are about to open.
+    std::expected<void, edge::Doors::Failure> listen_on(ShardId shard);
     // On any shard. A gateway takes what holds when it comes to it, so the last change wins.
     void tune();
     // On shard 0: the users have changed.
@@ -50,9 +52,11 @@ private:
         std::unique_ptr<edge::Doors> doors;
     };
     using CursorFound = node::Node::CursorFound;
+    using PlaceFound = edge::About::Found;
 
     port::Shard& home() { return parts_.runtime.shard(ShardId(0)); }
     edge::About about(ShardId shard);
+    void add_siblings(edge::About& about, ShardId shard);
     void visit(ShardId from, std::vector<ShardId> route,
                std::function<void(edge::Gateway&)> visitor);
     edge::DoorHost host(ShardId shard);
@@ -60,14 +64,18 @@ private:
                                                    edge::Acceptor acceptor,
                                                    std::function<size_t()> spare);
     void find_cursor(ShardId asker, uint64_t cursor, edge::About::Found found);
-    void place_of(uint64_t cursor, CursorFound found);
-    port::Task<> fetch_place(uint64_t cursor, CursorFound found);
+    void place_of(uint64_t cursor, PlaceFound found);
+    port::Task<> fetch_place(uint64_t cursor, PlaceFound found);
 
     const Parts parts_;
     SharedRecords records_;
+    edge::WaitingOrder waiting_order_;
     std::atomic<uint64_t> clients_{0};
-    std::vector<Opened> opened_;  // each belongs to its shard
-    bool closing_ = false;        // on shard 0, as the next one
+    std::atomic<int64_t> connections_{0};
+    std::atomic<bool> needs_certificates_;  // the setting tls-client-ca, for all shards
+    std::map<std::string_view, port::Address> addresses_;  // of the doors of the first shard
+    std::vector<Opened> opened_;                           // each belongs to its shard
+    bool closing_ = false;                                 // on shard 0, as the next one
     port::Scope fetches_{home()};
 };
 

@@ -2,8 +2,9 @@
 #include <cstdio>
 #include <optional>
 
-#include "app/server/disk_size.h"
 #include "app/server/hopeless.h"
+#include "app/server/machine/disk_size.h"
+#include "app/server/machine/shard_count.h"
 #include "app/server/secure_founding.h"
 #include "app/server/serve.h"
 #include "client/console/json_output.h"
@@ -43,7 +44,8 @@ void print_founded(const InitOptions& options, const std::optional<SecureFoundin
 
 }  // namespace
 
-int run_init(const InitOptions& options) {
+int run_init(InitOptions options) {
+    if (options.shards == 0) options.shards = default_shards(options.data);
     if (const auto why = disk_too_small(options.data, disk_capacity(options.data)); !why.empty())
         return Caller{"init", "--data", options.json}.fail(kRefused, why);
     std::optional<SecureFounding> secure;

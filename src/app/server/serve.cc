@@ -11,10 +11,10 @@
 #include "app/config/memory.h"
 #include "app/server/configure.h"
 #include "app/server/cut_links.h"
-#include "app/server/disk_size.h"
 #include "app/server/gateways.h"
 #include "app/server/hopeless.h"
 #include "app/server/keyring.h"
+#include "app/server/machine/disk_size.h"
 #include "app/server/parameters.h"
 #include "app/server/protection.h"
 #include "app/server/restart.h"
@@ -25,6 +25,7 @@
 #include "client/console/version.h"
 #include "client/operate.h"
 #include "edge/dashboard/node_dashboard.h"
+#include "edge/http/first_shard.h"
 #include "engine/rocks/engine.h"
 #include "runtime/epoll/runtime.h"
 #include "runtime/epoll/system.h"
@@ -239,9 +240,7 @@ private:
         serving_ = true;
         keeper_.emplace(UserKeeper::Parts{runtime_, *node_, guard_, options_,
                                           [this] { gateways_->review_users(); }, log_});
-        open_doors(ShardId(0));
-        for (size_t i = 1; i < runtime_.shard_count() && result_ == kDone; ++i)
-            shard.submit(ShardId(i), [this, i] { open_doors(ShardId(i)); });
+        open_doors(shard);
     }
 
     // The engine counts for itself; on shard 0, where the page is made.
@@ -253,11 +252,23 @@ private:
         cache_misses_.add(use.misses - cache_misses_.value());
     }
 
-    // On the shard. Only the first one has the routes for operators and the dashboard.
-    void open_doors(ShardId shard) {
-        edge::Doors& doors = gateways_->open(shard);
-        if (auto* http = doors.find<edge_http::Door>()) add_routes(*http);
-        if (const auto listening = doors.listen(); !listening)
+    // No shard takes a client before the others have their gateways, which that client may need.
+    void open_doors(port::Shard& first) {
+        edge_http::Door& http = *gateways_->open(first.id()).find<edge_http::Door>();
+        add_routes(http);
+        first_routes_.emplace(http);
+        listen_on(first.id());
+        const size_t count = result_ == kDone ? runtime_.shard_count() : 1;
+        for (size_t i = 1; i < count; ++i)
+            first.submit(ShardId(i), [this, i] {
+                first_routes_->lend_to(*gateways_->open(ShardId(i)).find<edge_http::Door>());
+            });
+        for (size_t i = 1; i < count; ++i)
+            first.submit(ShardId(i), [this, i] { listen_on(ShardId(i)); });
+    }
+
+    void listen_on(ShardId shard) {
+        if (const auto listening = gateways_->listen_on(shard); !listening)
             fail_to_listen(listening.error().error, listening.error().name);
     }
 
@@ -281,6 +292,7 @@ private:
         node_->give_up_orders();
         if (dashboard_) co_await dashboard_->close();
         co_await gateways_->close();
+        if (first_routes_) co_await first_routes_->close();
         if (keeper_) co_await keeper_->close();
         co_await node_->close();
         closed_ = true;
@@ -359,6 +371,7 @@ private:
     std::unique_ptr<Gateways> gateways_;
     std::optional<UserKeeper> keeper_;
     std::unique_ptr<dashboard::NodeDashboard> dashboard_;
+    std::optional<edge_http::FirstShardRoutes> first_routes_;
     std::unique_ptr<port::Scope> scope_;
     bool serving_ = false, stopping_ = false, closed_ = false;
     int result_ = kDone;

@@ -12,7 +12,7 @@ namespace asterias::app {
 struct InitOptions {
     std::string data = "asterias-data";
     uint32_t nodes = 1;
-    uint32_t shards = 1;
+    uint32_t shards = 0;  // 0: default_shards()
     std::vector<std::string> keyspaces;
     bool secure = false;  // the rest is only for that
     std::string host = "127.0.0.1";
@@ -20,7 +20,7 @@ struct InitOptions {
     std::string profile, token_ttl, ca_cert, ca_key;
     bool json = false;
 };
-int run_init(const InitOptions& options);
+int run_init(InitOptions options);
 
 // Settings as they were said on the command line; the environment is read with them.
 struct ConfigOptions {

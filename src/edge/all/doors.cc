@@ -9,7 +9,6 @@ namespace {
 
 struct Row {
     std::string_view name;
-    bool on_every_shard;  // else on the first one
     std::unique_ptr<Door> (*make)(Gateway&, DoorOptions, const DoorSettings&);
 };
 
@@ -28,8 +27,8 @@ std::unique_ptr<Door> with(Gateway& gateway, DoorOptions options, const DoorSett
 
 // HTTP is the first, so that it answers health checks while the other doors drain.
 constexpr Row kDoors[] = {
-    {"http", false, with<edge_http::make_door, &DoorSettings::http>},
-    {"resp", true, plain<edge_resp::make_door>},
+    {"http", with<edge_http::make_door, &DoorSettings::http>},
+    {"resp", plain<edge_resp::make_door>},
 };
 
 }  // namespace
@@ -37,8 +36,7 @@ constexpr Row kDoors[] = {
 Doors::Doors(Gateway& gateway, DoorHost host)
     : gateway_(gateway), host_(std::move(host)), scope_(gateway.shard) {
     for (const Row& row : kDoors)
-        if (row.on_every_shard || gateway.shard.id() == ShardId(0))
-            doors_.push_back({row.name, row.make(gateway, options_of(row.name), host_.settings)});
+        doors_.push_back({row.name, row.make(gateway, options_of(row.name), host_.settings)});
     gateway.on_tuned = [this] {
         for (const Entry& entry : doors_)
             entry.door->tune();
@@ -79,6 +77,13 @@ std::expected<void, Doors::Failure> Doors::listen() {
         if (auto listening = entry.door->listen(); !listening)
             return std::unexpected(Failure{entry.name, listening.error()});
     return {};
+}
+
+std::map<std::string_view, port::Address> Doors::addresses() const {
+    std::map<std::string_view, port::Address> all;
+    for (const Entry& entry : doors_)
+        all[entry.name] = entry.door->address();
+    return all;
 }
 
 void Doors::close(port::Callback done) { scope_.spawn("doors.close", close_all(std::move(done))); }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <expected>
+#include <map>
 #include <vector>
 
 #include "edge/all/settings.h"
@@ -35,7 +36,6 @@ public:
     Doors(Gateway& gateway, DoorHost host);
     ~Doors();
 
-    // Null if this shard has no such door.
     template <typename Kind>
     Kind* find() const {
         for (const Entry& entry : doors_)
@@ -43,6 +43,8 @@ public:
         return nullptr;
     }
     std::expected<void, Failure> listen();
+    // By the names of the doors. Requires: they listen.
+    std::map<std::string_view, port::Address> addresses() const;
     // Drains the gateway, and closes the doors, the last one first. `done` may destroy this object.
     void close(port::Callback done);
 

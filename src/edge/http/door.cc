@@ -33,6 +33,7 @@ Door::Door(port::Shard& shard, Options options, const Log& log)
 Door::~Door() = default;
 
 void Door::add(Route route) { parts_->routes.push_back(std::move(route)); }
+const std::deque<Route>& Door::routes() const { return parts_->routes; }
 Events& Door::events() { return parts_->events; }
 port::Shard& Door::shard() { return parts_->shard; }
 port::Address Door::address() const { return listener_->address(); }

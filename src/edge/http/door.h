@@ -5,6 +5,7 @@
 // Threading: one shard.
 #pragma once
 
+#include <deque>
 #include <memory>
 
 #include "edge/http/events.h"
@@ -21,6 +22,7 @@ public:
     ~Door() override;
 
     void add(Route route);
+    const std::deque<Route>& routes() const;
     Events& events();
     port::Shard& shard();
 

@@ -5,6 +5,7 @@
 
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 
 #include "base/bytes.h"
@@ -17,7 +18,15 @@ std::string event_text(std::string_view name, std::string_view data);
 
 class Events {
 public:
-    explicit Events(port::Shard& shard) : heartbeat_(shard) {}
+    // Null once those events are gone. Other shards only carry it.
+    using Handle = std::shared_ptr<Events*>;
+
+    explicit Events(port::Shard& shard) : shard_(shard), heartbeat_(shard) {}
+    ~Events() { *self_ = nullptr; }
+
+    Handle handle() const { return self_; }
+    // Later viewers become viewers of `source`, which is on the first shard.
+    void follow(Handle source) { source_ = std::move(source); }
 
     void publish(std::string_view name, std::string_view data);
     size_t viewers() const { return viewers_.size(); }
@@ -26,12 +35,18 @@ public:
 
     // For sessions. `send` must not call these two.
     void add(uint64_t viewer, std::function<void(const Bytes&)> send);
-    void remove(uint64_t viewer) { viewers_.erase(viewer); }
+    void remove(uint64_t viewer);
 
 private:
     void send_all(const Bytes& text);
     void beat_later();
+    uint64_t id_at_source(uint64_t viewer) const {
+        return uint64_t{shard_.id().value} << 56 | viewer;
+    }
 
+    port::Shard& shard_;
+    const Handle self_ = std::make_shared<Events*>(this);
+    Handle source_;
     std::map<uint64_t, std::function<void(const Bytes&)>> viewers_;
     std::function<std::string()> greet_;
     edge::Timer heartbeat_;

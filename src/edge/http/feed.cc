@@ -22,6 +22,16 @@ std::string change_text(const kv::Reply& event) {
     return "id: " + event.items.back().text.str() + "\n" + event_text("change", json_of(event));
 }
 
+Bytes error_event(std::string_view why) {
+    return Bytes::copy(event_text(
+        "error",
+        json::Object().add("code", why.substr(0, why.find(' '))).add("detail", why).text()));
+}
+
+bool may_read(const users::Rights& rules, const resp::Request& asked) {
+    return !rights::check(rules, resp::command_spec(resp::CommandId::AsteriasFeed), asked);
+}
+
 class FeedStream final : public EventSource {
 public:
     FeedStream(edge::Gateway& gateway, std::unique_ptr<feed::Reader> reader,
@@ -40,9 +50,7 @@ public:
         send_soon();
     }
 
-    bool is_within(const users::Rights& rules) const override {
-        return !rights::check(rules, resp::command_spec(resp::CommandId::AsteriasFeed), asked_);
-    }
+    bool is_within(const users::Rights& rules) const override { return may_read(rules, asked_); }
 
 private:
     void send_soon() {
@@ -88,9 +96,7 @@ private:
     void end(std::string_view why) {
         has_turn_ = true;  // it takes no further one
         timer_.cancel();
-        viewer_->send_event(Bytes::copy(event_text(
-            "error",
-            json::Object().add("code", why.substr(0, why.find(' '))).add("detail", why).text())));
+        viewer_->send_event(error_event(why));
         reader_.reset();
         viewer_->finish();
     }
@@ -105,6 +111,105 @@ private:
     Instant progress_;   // when the client last read something, or had little to read
     edge::Timer timer_;
     edge::Anchor<FeedStream> anchor_{*this};
+};
+
+// The connection of a FarStream, or null when that has ended. Other shards only carry it.
+using FarConnection = std::shared_ptr<Viewer*>;
+
+// Runs a FeedStream on the keeper of its selection, for a connection of the shard `home`.
+class FarViewer final : public edge::Readers::Guest, private Viewer {
+public:
+    FarViewer(edge::Gateway& keeper, uint64_t id, ShardId home, FarConnection connection)
+        : gateway_(keeper), id_(id), home_(home), connection_(std::move(connection)) {}
+
+    void start(const edge::FeedRequest& request, const std::string& first) {
+        auto reader = gateway_.readers.open(request);
+        if (reader)
+            return stream_.emplace(gateway_, std::move(*reader), first, resp::Request())
+                .start(*this);
+        send_event(error_event(reader.error()));
+        finish();
+    }
+
+private:
+    // The stream asks again while much is unsent, and so receives the answer to this question.
+    size_t unsent() const override {
+        if (unsent_ > 0 && trips_ == 0) carry({});
+        return unsent_;
+    }
+    void send_event(const Bytes& text) override { carry(text); }
+    void finish() override {
+        gateway_.about.visit({home_}, [connection = connection_](edge::Gateway&) {
+            if (*connection) (*connection)->finish();
+        });
+    }
+
+    // Takes `text` to the connection, and brings back how much is unsent there.
+    void carry(const Bytes& text) const {
+        ++trips_;
+        on_way_ += text.size();
+        unsent_ += text.size();
+        gateway_.about.visit({home_, gateway_.shard.id()},
+                             [home = home_, id = id_, connection = connection_, text,
+                              there = size_t{0}](edge::Gateway& gateway) mutable {
+                                 if (gateway.shard.id() != home) {
+                                     if (auto* self = gateway.readers.guest<FarViewer>(id))
+                                         self->on_carried(text.size(), there);
+                                 } else if (*connection) {
+                                     if (!text.empty()) (*connection)->send_event(text);
+                                     there = (*connection)->unsent();
+                                 }
+                             });
+    }
+    void on_carried(size_t bytes, size_t unsent_there) {
+        --trips_;
+        on_way_ -= bytes;
+        unsent_ = on_way_ + unsent_there;
+    }
+
+    edge::Gateway& gateway_;
+    const uint64_t id_;
+    const ShardId home_;
+    const FarConnection connection_;
+    mutable size_t trips_ = 0, on_way_ = 0;
+    mutable size_t unsent_ = 0;  // on its way, or in the connection when that was last seen
+    std::optional<FeedStream> stream_;
+};
+
+// The other end of a FarViewer.
+class FarStream final : public EventSource {
+public:
+    FarStream(edge::Gateway& gateway, edge::FeedRequest request, std::string first,
+              resp::Request asked)
+        : gateway_(gateway),
+          request_(std::move(request)),
+          first_(std::move(first)),
+          asked_(std::move(asked)) {}
+    ~FarStream() override {
+        if (!std::exchange(*connection_, nullptr)) return;
+        gateway_.readers.dismiss(keeper_, id_);
+    }
+
+    void start(Viewer& viewer) override {
+        *connection_ = &viewer;
+        gateway_.about.visit({keeper_}, [id = id_, home = gateway_.shard.id(),
+                                         connection = connection_, request = request_,
+                                         first = std::exchange(first_, {})](edge::Gateway& keeper) {
+            auto guest = std::make_unique<FarViewer>(keeper, id, home, connection);
+            guest->start(request, first);
+            keeper.readers.guests[id] = std::move(guest);
+        });
+    }
+    bool is_within(const users::Rights& rules) const override { return may_read(rules, asked_); }
+
+private:
+    edge::Gateway& gateway_;
+    const edge::FeedRequest request_;
+    std::string first_;
+    const resp::Request asked_;
+    const ShardId keeper_ = gateway_.readers.keeper_of(request_.selection);
+    const uint64_t id_ = gateway_.readers.new_guest_id();
+    const FarConnection connection_ = std::make_shared<Viewer*>();
 };
 
 // Returns the words of ASTERIAS.FEED, or the error.
@@ -142,8 +247,6 @@ Response stream_behind(const kv::Reply& page, edge::Gateway& gateway, Request& r
         {{is_key ? Key : Prefix, Bytes::copy(query[is_key ? "key" : "prefix"])}, query["keyspace"]},
         static_cast<uint16_t>(http::number_of(query["db"]).value_or(0)),
         page.items[1].text.str()};
-    auto reader = gateway.readers.open(rest);
-    if (!reader) return response_of({.reply = edge::error_of(reader.error())});
     const std::vector<kv::Reply>& events = page.items[5].items;
     const std::string& cursor = events.empty() ? rest.cursor : began;
     const auto ready = json::Object().add("history", page.items[3].integer != 0);
@@ -151,11 +254,18 @@ Response stream_behind(const kv::Reply& page, edge::Gateway& gateway, Request& r
                         event_text("ready", ready.text());
     for (const kv::Reply& event : events)
         first += change_text(event);
-    return {.type = "text/event-stream",
-            .headers = "X-Accel-Buffering: no\r\n",
-            .stream = true,
-            .source =
-                std::make_shared<FeedStream>(gateway, std::move(*reader), first, std::move(asked))};
+    Response response{
+        .type = "text/event-stream", .headers = "X-Accel-Buffering: no\r\n", .stream = true};
+    if (gateway.readers.keeper_of(rest.selection) != gateway.shard.id()) {
+        response.source =
+            std::make_shared<FarStream>(gateway, rest, std::move(first), std::move(asked));
+        return response;
+    }
+    auto reader = gateway.readers.open(rest);
+    if (!reader) return response_of({.reply = edge::error_of(reader.error())});
+    response.source =
+        std::make_shared<FeedStream>(gateway, std::move(*reader), first, std::move(asked));
+    return response;
 }
 
 }  // namespace

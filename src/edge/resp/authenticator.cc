@@ -31,7 +31,7 @@ void greet(const Client& client, resp::ReplyWriter& out) {
     out.bulk("version"), out.bulk(edge::kRedisVersion);
     out.bulk("proto"), out.integer(static_cast<int64_t>(client.version));
     out.bulk("id"), out.integer(static_cast<int64_t>(client.id));
-    out.bulk("mode"), out.bulk("standalone");
+    out.bulk("mode"), out.bulk(client.mode_name());
     out.bulk("role"), out.bulk("master");
     out.bulk("modules"), out.array(0);
 }

@@ -1,5 +1,7 @@
 #include "edge/resp/door.h"
 
+#include <algorithm>
+
 #include "edge/resp/session.h"
 
 namespace asterias::edge_resp {
@@ -61,23 +63,47 @@ std::unique_ptr<edge::Door> make_door(Gateway& gateway, edge::DoorOptions option
 port::Address Door::address() const { return parts_->gateway.redis_address; }
 size_t Door::connections() const { return parts_->sessions.size(); }
 
+edge::Acceptor Door::acceptor(bool follows_slots) {
+    Gateway& gateway = parts_->gateway;
+    return {.accept = std::bind_front(&Door::accept, this, follows_slots),
+            .connections_max =
+                std::min(gateway.options.connections_max, gateway.options.shard_connections_max),
+            .refuse =
+                [&gateway] {
+                    gateway.metrics.refused.add();
+                    return kRefusal;
+                },
+            .needs_tls = "-ERR this cluster is closed, and takes only connections with TLS\r\n"};
+}
+
 Result<void> Door::listen() {
     Gateway& gateway = parts_->gateway;
-    edge::Acceptor acceptor{.accept = std::bind_front(&Door::accept, this),
-                            .connections_max = gateway.options.connections_max,
-                            .refuse = [&gateway] {
-                                gateway.metrics.refused.add();
-                                return kRefusal;
-                            }};
-    acceptor.needs_tls = "-ERR this cluster is closed, and takes only connections with TLS\r\n";
-    listener_ = TRY(options_.listener(gateway.shard, std::move(acceptor)));
+    listener_ = TRY(options_.listener(gateway.shard, acceptor(false)));
     gateway.redis_address = listener_->address();
+    if (!gateway.options.cluster_port_offset) return {};
+    edge::DoorOptions second = options_;
+    second.address.port = gateway.redis_address.port + gateway.options.cluster_port_offset;
+    auto listener = second.listener(gateway.shard, acceptor(true));
+    if (!listener)
+        return fail(listener.error().code,
+                    listener.error().context + ". That port is resp-port + cluster-port-offset");
+    cluster_listener_ = std::move(*listener);
     return {};
 }
 
-void Door::accept(std::unique_ptr<port::Connection> connection) {
+bool Door::take_seat() {
+    const edge::Options& options = parts_->options;
+    if (connections() >= std::min(options.connections_max, options.shard_connections_max))
+        return false;
+    const auto& count = parts_->gateway.about.count_connections;
+    if (!count || count(1) <= options.connections_max) return true;
+    count(-1);
+    return false;
+}
+
+void Door::accept(bool follows_slots, std::unique_ptr<port::Connection> connection) {
     const edge::Metrics& metrics = parts_->gateway.metrics;
-    if (connections() >= parts_->options.connections_max) {
+    if (!take_seat()) {
         metrics.refused.add();
         connection->out().append(kRefusal);
         return connection->close_after_flush();
@@ -85,17 +111,22 @@ void Door::accept(std::unique_ptr<port::Connection> connection) {
     metrics.accepted.add();
     metrics.connected.add(1);
     auto session = std::make_unique<Session>(*parts_, std::move(connection));
+    session->follows_slots = follows_slots;
     const uint64_t id = session->id;
     parts_->sessions.emplace(id, std::move(session)).first->second->open();
 }
 
 void Door::remove(uint64_t session) {
-    if (parts_->sessions.erase(session) > 0) parts_->gateway.metrics.connected.add(-1);
+    if (parts_->sessions.erase(session) > 0) {
+        parts_->gateway.metrics.connected.add(-1);
+        if (const auto& count = parts_->gateway.about.count_connections) count(-1);
+    }
     if (!listener_ && parts_->sessions.empty()) emptied_.notify();
 }
 
 port::Task<> Door::close() {
     listener_.reset();
+    cluster_listener_.reset();
     if (parts_->sessions.empty()) co_return;
     for (auto& [id, session] : parts_->sessions)
         session->stop_reading();

@@ -2,7 +2,8 @@
 // to the gateway, and writes the replies back in the order of the
 // requests. Contract: a connection's commands are executed in the order sent, many at a time
 // (pipelining); its replies keep that order. A connection that does not read its replies is not
-// read from beyond Options::pipeline_max and Options::unsent_bytes_max. Threading: one shard.
+// read from beyond Options::pipeline_max and Options::unsent_bytes_max. It may listen on a second
+// port, for cluster clients. Threading: one shard.
 #pragma once
 
 #include <memory>
@@ -35,11 +36,13 @@ public:
     void remove(uint64_t session);
 
 private:
-    void accept(std::unique_ptr<port::Connection> connection);
+    edge::Acceptor acceptor(bool follows_slots);
+    bool take_seat();
+    void accept(bool follows_slots, std::unique_ptr<port::Connection> connection);
     void end_idle();
 
     const edge::DoorOptions options_;
-    std::unique_ptr<port::Listener> listener_;
+    std::unique_ptr<port::Listener> listener_, cluster_listener_;
     const std::unique_ptr<DoorParts> parts_;
     port::Signal emptied_;
     edge::Timer drain_timer_, idle_timer_;

@@ -293,6 +293,7 @@ void Session::reset() {
     version = resp::ProtocolVersion::Resp2;
     database = 0;
     name.clear();
+    reads_anywhere = false;
     mode.turn_on();
     subscriber_.leave_all();
     tracker.reset();

@@ -10,7 +10,7 @@ constexpr size_t kTrackedKeyBytes = 128, kTrackedItemBytes = 48;  // beside the 
 
 void TrackingTable::add(uint64_t client, Cache& cache) {
     caches_[client] = &cache;
-    gateway_.tracking.clients = caches_.size();
+    show_counts();
     if (!subscription_)
         subscription_.emplace(*gateway_.about.feed, feed::Selection(),
                               static_cast<feed::Listener&>(*this));
@@ -23,10 +23,10 @@ void TrackingTable::remove(uint64_t client, const std::vector<Bytes>& prefixes) 
         clients.erase(client);
         if (!clients.empty()) continue;
         prefixes_.erase(filter);
-        --gateway_.tracking.prefixes;
+        --prefix_count_;
     }
     caches_.erase(client);
-    gateway_.tracking.clients = caches_.size();
+    show_counts();
     if (!caches_.empty()) return;
     subscription_.reset();
     forget_keys();
@@ -34,8 +34,9 @@ void TrackingTable::remove(uint64_t client, const std::vector<Bytes>& prefixes) 
 
 void TrackingTable::add_prefix(uint64_t client, const Bytes& prefix) {
     Clients& clients = prefixes_[{feed::Filter::Kind::Prefix, prefix}];
-    gateway_.tracking.prefixes += clients.empty();
+    prefix_count_ += clients.empty();
     clients.insert(client);
+    show_counts();
 }
 
 void TrackingTable::remember(uint64_t client, const Bytes& key) {
@@ -43,20 +44,21 @@ void TrackingTable::remember(uint64_t client, const Bytes& key) {
     if (found == keys_.end()) {
         found = keys_.emplace(Bytes::copy(key.view()), Clients()).first;
         key_bytes_ += key.size() + kTrackedKeyBytes;
-        gateway_.tracking.keys = keys_.size();
     }
-    gateway_.tracking.items += found->second.insert(client).second;
+    items_ += found->second.insert(client).second;
 }
 
 void TrackingTable::trim() {
-    const uint64_t most = gateway_.options.tracked_keys_max;
+    const size_t shards = gateway_.gateway_count();
+    const uint64_t most = (gateway_.options.tracked_keys_max + shards - 1) / shards;
     while ((most && keys_.size() > most) ||
-           key_bytes_ + gateway_.tracking.items * kTrackedItemBytes > kTrackedBytesMax) {
+           key_bytes_ + items_ * kTrackedItemBytes > kTrackedBytesMax / shards) {
         auto next = keys_.upper_bound(trimmed_);
         if (next == keys_.end()) next = keys_.begin();
         trimmed_ = next->first;
         invalidate(next, nullptr);
     }
+    show_counts();
 }
 
 // A key that expires or is evicted is no write of the connection whose command has noticed it.
@@ -67,7 +69,7 @@ bool TrackingTable::is_own(uint64_t client, const feed::Event& event) const {
 
 // A connection that ignores its own write stays in the table: it may have read the key again.
 void TrackingTable::invalidate(Keys::iterator key, const feed::Event* event) {
-    gateway_.tracking.items -= std::erase_if(key->second, [&](uint64_t client) {
+    items_ -= std::erase_if(key->second, [&](uint64_t client) {
         const auto cache = caches_.find(client);
         if (cache == caches_.end()) return true;
         if (event && is_own(client, *event)) return false;
@@ -77,13 +79,15 @@ void TrackingTable::invalidate(Keys::iterator key, const feed::Event* event) {
     if (!key->second.empty()) return;
     key_bytes_ -= key->first.size() + kTrackedKeyBytes;
     keys_.erase(key);
-    gateway_.tracking.keys = keys_.size();
 }
 
 void TrackingTable::on_event(KeyspaceId, const feed::Event& event) {
     if (event.change == feed::Change::Step) return;
     if (!event.names_key()) return invalidate_all();
-    if (const auto found = keys_.find(event.key); found != keys_.end()) invalidate(found, &event);
+    if (const auto found = keys_.find(event.key); found != keys_.end()) {
+        invalidate(found, &event);
+        show_counts();
+    }
     prefixes_.for_each_match(event, [&](const feed::Filter& prefix, const Clients& clients) {
         for (const uint64_t client : clients)
             if (!is_own(client, event)) changed_[{client, prefix.text}].insert(event.key);
@@ -113,7 +117,19 @@ void TrackingTable::invalidate_all() {
 void TrackingTable::forget_keys() {
     keys_.clear();
     changed_.clear();
-    key_bytes_ = gateway_.tracking.keys = gateway_.tracking.items = 0;
+    key_bytes_ = items_ = 0;
+    show_counts();
+}
+
+void TrackingTable::show(Counts counts) {
+    const auto change = [](Gauge& gauge, size_t now, size_t before) {
+        if (now != before) gauge.add(static_cast<int64_t>(now - before));
+    };
+    change(gateway_.metrics.tracking_clients, counts.clients, shown_.clients);
+    change(gateway_.metrics.tracked_keys, counts.keys, shown_.keys);
+    change(gateway_.metrics.tracked_items, counts.items, shown_.items);
+    change(gateway_.metrics.tracked_prefixes, counts.prefixes, shown_.prefixes);
+    shown_ = counts;
 }
 
 }  // namespace asterias::edge_resp

@@ -29,6 +29,7 @@ protected:
 class TrackingTable final : private feed::Listener {
 public:
     explicit TrackingTable(Gateway& gateway) : gateway_(gateway), timer_(gateway.shard) {}
+    ~TrackingTable() { show({}); }
 
     // Requires: the gateway has a subscription channel. `client` is the id of the connection.
     void add(uint64_t client, Cache& cache);
@@ -36,12 +37,15 @@ public:
     bool is_open() const { return subscription_ && subscription_->is_open(); }
     void remember(uint64_t client, const Bytes& key);
     void add_prefix(uint64_t client, const Bytes& prefix);
-    // Invalidates keys until the table is within its limits.
+    // Invalidates keys until the table is within its share of the limits of the node.
     void trim();
 
 private:
     using Clients = std::set<uint64_t>;  // may name connections that no longer track
     using Keys = std::map<Bytes, Clients>;
+    struct Counts {
+        size_t clients = 0, keys = 0, items = 0, prefixes = 0;
+    };
 
     void on_event(KeyspaceId keyspace, const feed::Event& event) override;
     void on_open(KeyspaceId keyspace) override;
@@ -53,11 +57,15 @@ private:
     void invalidate_all();
     void forget_keys();
     void broadcast();
+    // Changes the part of this shard in the gauges of the node.
+    void show(Counts counts);
+    void show_counts() { show({caches_.size(), keys_.size(), items_, prefix_count_}); }
 
     Gateway& gateway_;
     std::map<uint64_t, Cache*> caches_;
     Keys keys_;
-    size_t key_bytes_ = 0;
+    size_t key_bytes_ = 0, items_ = 0, prefix_count_ = 0;
+    Counts shown_;
     Bytes trimmed_;  // trim() goes on behind this key
     feed::FilterMap<Clients> prefixes_;
     // What has changed in this turn, by connection and prefix.

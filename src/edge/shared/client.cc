@@ -49,6 +49,21 @@ void Client::after(Duration delay, std::function<void()> action) const {
 
 Logins Client::logins() const { return {gateway.shard, gateway.options.guard, door_name()}; }
 
+port::Address Client::local_address() const {
+    port::Address address = gateway.redis_address;
+    if (follows_slots) address.port += gateway.options.cluster_port_offset;
+    return address;
+}
+
+// The slots say where the keys of `default` are led, and nothing about those of other keyspaces.
+std::optional<std::string> Client::redirect(const kv::Command& command) const {
+    if (command.keys.empty() || (reads_anywhere && !command.is_write()) ||
+        !gateway.about.is_of_default(command.keys.front().view()))
+        return std::nullopt;
+    gateway.slots.refresh();
+    return gateway.slots.redirect(command.keys.front().view());
+}
+
 std::optional<std::string> Client::refusal(const resp::CommandSpec& spec,
                                            const resp::Request& request) const {
     if (user.reads_only || user.restrictions())
@@ -91,6 +106,8 @@ void Client::start_on_keys(const resp::CommandSpec& spec, const resp::Request& r
     auto translated = kv::translate(spec, request, database, gateway.limits(user));
     if (auto* refused = std::get_if<Refused>(&translated)) return refuse(refused->text);
     auto& [command, show] = std::get<kv::Translated>(translated);
+    if (follows_slots && !identity) [[unlikely]]
+        if (const auto moved = redirect(command)) return refuse(*moved);
     if ((spec.id == resp::CommandId::Restore || spec.id == resp::CommandId::AsteriasXMerge) &&
         !command.values.empty())
         spend(command.values[0].size());  // it was inflated here

@@ -65,6 +65,8 @@ public:
     virtual ~Client();
 
     Logins logins() const;
+    port::Address local_address() const;
+    std::string_view mode_name() const { return follows_slots ? "cluster" : "standalone"; }
     // The error if the user may not run the command, or if an argument is too long. The audit log
     // records a refusal, and the command of an administrator.
     std::optional<std::string> refusal(const resp::CommandSpec& spec,
@@ -120,11 +122,13 @@ public:
     bool is_changing_users = false;  // until its ACL command is answered
     std::string name;
     uint16_t database = 0;
-    bool may_wait = true;       // false: BLPOP answers at once
-    bool keeps_cursor = false;  // the cursor of a SCAN stays valid when the next one is used
-    bool monitoring = false;    // set by Monitors
-    bool ending = false;        // it sends no more commands, and waits for no element
-    bool ended = false;         // set by end()
+    bool may_wait = true;         // false: BLPOP answers at once
+    bool keeps_cursor = false;    // the cursor of a SCAN stays valid when the next one is used
+    bool follows_slots = false;   // it has come to the port for cluster clients
+    bool reads_anywhere = false;  // READONLY: its reads are not redirected
+    bool monitoring = false;      // set by Monitors
+    bool ending = false;          // it sends no more commands, and waits for no element
+    bool ended = false;           // set by end()
     const Instant began;
     Instant active = began;  // when the last command came
     const resp::CommandSpec* last_command = nullptr;
@@ -138,6 +142,7 @@ public:
 private:
     void start_on_keys(const resp::CommandSpec& spec, const resp::Request& request,
                        kv::ClientRequest* identity);
+    std::optional<std::string> redirect(const kv::Command& command) const;
     void start_numbered(const resp::Request& request);
 };
 

@@ -21,6 +21,7 @@ struct Metrics {
 
     Counter &commands, &accepted, &refused, &busy, &cut_turns;
     Gauge &connected, &blocked;
+    Gauge &tracking_clients, &tracked_keys, &tracked_items, &tracked_prefixes;
     Durations durations;
 };
 

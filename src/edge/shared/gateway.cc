@@ -39,6 +39,14 @@ Metrics::Metrics(Registry& registry)
       blocked(registry.gauge("asterias_resp_blocked_clients",
                              "Connections waiting for an element, as in BLPOP, or for the end of "
                              "a CLIENT PAUSE.")),
+      tracking_clients(
+          registry.gauge("asterias_resp_tracking_clients", "Connections with CLIENT TRACKING on.")),
+      tracked_keys(registry.gauge("asterias_resp_tracked_keys",
+                                  "Keys that CLIENT TRACKING remembers, once for each shard.")),
+      tracked_items(registry.gauge("asterias_resp_tracked_items",
+                                   "Pairs of such a key and a connection that has read it.")),
+      tracked_prefixes(registry.gauge("asterias_resp_tracked_prefixes",
+                                      "Prefixes of CLIENT TRACKING, once for each shard.")),
       durations(registry) {}
 
 Gateway::Gateway(port::Shard& home, execute::Strategy& store, About node, Options settings,

@@ -10,6 +10,7 @@
 
 #include "edge/shared/call.h"
 #include "edge/shared/client.h"
+#include "edge/shared/cluster/slot_map.h"
 #include "edge/shared/commands/info.h"
 #include "edge/shared/commands/script_sources.h"
 #include "edge/shared/commands/waiting.h"
@@ -51,9 +52,7 @@ public:
     Waiters waiters{*this};
     Readers readers{*this};
     Notifications notifications{*this};
-    struct {
-        size_t clients = 0, keys = 0, items = 0, prefixes = 0;
-    } tracking;  // for INFO; the Redis door counts them
+    SlotMap slots{*this};
     Monitors monitors{*this};
     Cursors cursors{about.node, shard.id(), options.cursors_max, options.cursors_bytes_max};
     std::map<uint64_t, Client*> clients;  // by id

@@ -4,6 +4,7 @@
 #include <functional>
 #include <string>
 
+#include "edge/shared/cluster/layout.h"
 #include "edge/shared/commands/cursors.h"
 #include "edge/shared/guard.h"
 #include "edge/shared/records/records.h"
@@ -23,7 +24,8 @@ inline constexpr std::string_view kRedisVersion = "7.0.15";  // whose commands t
 enum class DebugFor : unsigned char { Nobody, Loopback, Everybody };
 
 struct Options : Live {
-    size_t connections_max = 10000;                  // maxclients, per shard
+    size_t connections_max = 10000;                  // maxclients, of the node
+    size_t shard_connections_max = SIZE_MAX;         // that this shard has descriptors for
     size_t pipeline_max = 10000;                     // unanswered commands of one connection
     size_t unsent_bytes_max = 8 * 1024 * 1024;       // unsent replies of one connection
     size_t replies_bytes_max = 256 * 1024 * 1024;    // of all commands under way, by estimate
@@ -34,6 +36,7 @@ struct Options : Live {
     size_t cursors_max = Cursors::kMost;             // scan-cursors-max
     size_t cursors_bytes_max = Cursors::kBytesMost;  // scan-cursors-bytes-max
     uint16_t databases = 16;
+    uint16_t cluster_port_offset = 0;  // cluster-port-offset; 0: no port for cluster clients
     DebugFor debug = DebugFor::Nobody;
     Duration drain_timeout =
         seconds(1);  // how long a node that stops waits for the answers it owes
@@ -59,6 +62,7 @@ struct Process {
 };
 
 class Gateway;
+class WaitingOrder;
 
 // What a gateway knows and can of the node around it.
 struct About {
@@ -78,12 +82,18 @@ struct About {
     // this shard, never inside. Errors: NotFound (it is lost), Unavailable. Empty: nobody knows.
     using Found = std::move_only_function<void(Result<Cursors::Place>)>;
     std::function<void(uint64_t cursor, Found found)> find_cursor;
-    // These two are empty if the node has no other gateway.
+    // As this shard knows them. Options::cluster_port_offset requires these two.
+    std::function<Layout()> layout;
+    std::function<bool(std::string_view key)> is_of_default;
+    // The rest is empty if the node has no other gateway.
     // Takes `visitor` to each shard of the route in turn, and runs it there if that gateway is
     // open. Visitors with the same route keep their order. Never calls it inside.
     std::function<void(std::vector<ShardId> route, std::function<void(Gateway&)> visitor)> visit;
     // Counts a new client of any shard, and returns the count.
     std::function<uint64_t()> count_client;
+    // Adds to the number of connections to the Redis port of all shards, and returns the sum.
+    std::function<size_t(int change)> count_connections;
+    WaitingOrder* waiting_order = nullptr;
 };
 
 }  // namespace asterias::edge

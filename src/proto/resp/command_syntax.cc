@@ -40,6 +40,7 @@ constexpr Syntax kSyntaxes[] = {
     {CommandId::ClientSetInfo, "attribute value"},
     {CommandId::ClientSetName, "connection-name"},
     {CommandId::ClientUnblock, "client-id [TIMEOUT|ERROR]"},
+    {CommandId::ClusterKeySlot, "text"},
     {CommandId::CommandDocs, "[command-name...]"},
     {CommandId::CommandGetKeys, "command argument..."},
     {CommandId::CommandInfo, "[command-name...]"},

@@ -31,6 +31,7 @@ enum class CommandId : uint16_t {
     AclSetUser,
     AclUsers,
     AclWhoAmI,
+    Asking,
     AsteriasBackup,
     AsteriasFeed,
     AsteriasRequest,
@@ -54,6 +55,14 @@ enum class CommandId : uint16_t {
     ClientTrackingInfo,
     ClientUnblock,
     ClientUnpause,
+    Cluster,
+    ClusterHelp,
+    ClusterInfo,
+    ClusterKeySlot,
+    ClusterMyId,
+    ClusterNodes,
+    ClusterShards,
+    ClusterSlots,
     Command,
     CommandCount,
     CommandDocs,
@@ -111,6 +120,8 @@ enum class CommandId : uint16_t {
     PUnsubscribe,
     Quit,
     RandomKey,
+    ReadOnly,
+    ReadWrite,
     Reset,
     Scan,
     Select,
@@ -229,7 +240,7 @@ struct UnsupportedCommand {
 // In no order that matters.
 std::span<const UnsupportedCommand> unsupported_commands();
 const UnsupportedCommand* find_unsupported(std::string_view name);
-// "ERR 'x' is not supported: <reason>; see docs/reference/redis.md". READONLY gets Redis' text.
+// "ERR 'x' is not supported: <reason>; see docs/reference/redis.md".
 std::string not_supported(const UnsupportedCommand& command);
 
 // By name alone: "GET"; also "config|get". Null if unknown.

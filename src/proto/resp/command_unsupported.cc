@@ -8,7 +8,8 @@ namespace {
 
 constexpr std::string_view kScripts = "there is no debugger for scripts";
 constexpr std::string_view kUnsupportedSlots =
-    "there are no hash slots, and every node accepts commands on every key";
+    "nodes and slots are managed with the commands asterias node and asterias keyspace";
+constexpr std::string_view kKeysOfSlot = "keys are not stored by slot";
 constexpr std::string_view kSentinel =
     "there is no Sentinel, because every keyspace elects its own leader";
 constexpr std::string_view kReplication =
@@ -26,37 +27,26 @@ constexpr std::string_view kShutdown = "a node is stopped with SIGTERM, not by c
 constexpr UnsupportedCommand kUnsupportedTable[] = {
     {"pfselftest", "a node does not run tests of itself"},
     {"script|debug", kScripts},
-    {"asking", kUnsupportedSlots},
-    {"cluster", kUnsupportedSlots},
     {"cluster|addslots", kUnsupportedSlots},
     {"cluster|addslotsrange", kUnsupportedSlots},
     {"cluster|bumpepoch", kUnsupportedSlots},
     {"cluster|count-failure-reports", kUnsupportedSlots},
-    {"cluster|countkeysinslot", kUnsupportedSlots},
+    {"cluster|countkeysinslot", kKeysOfSlot},
     {"cluster|delslots", kUnsupportedSlots},
     {"cluster|delslotsrange", kUnsupportedSlots},
     {"cluster|failover", kUnsupportedSlots},
     {"cluster|flushslots", kUnsupportedSlots},
     {"cluster|forget", kUnsupportedSlots},
-    {"cluster|getkeysinslot", kUnsupportedSlots},
-    {"cluster|help", kUnsupportedSlots},
-    {"cluster|info", kUnsupportedSlots},
-    {"cluster|keyslot", kUnsupportedSlots},
+    {"cluster|getkeysinslot", kKeysOfSlot},
     {"cluster|links", kUnsupportedSlots},
     {"cluster|meet", kUnsupportedSlots},
-    {"cluster|myid", kUnsupportedSlots},
-    {"cluster|nodes", kUnsupportedSlots},
     {"cluster|replicas", kUnsupportedSlots},
     {"cluster|replicate", kUnsupportedSlots},
     {"cluster|reset", kUnsupportedSlots},
     {"cluster|saveconfig", kUnsupportedSlots},
     {"cluster|set-config-epoch", kUnsupportedSlots},
     {"cluster|setslot", kUnsupportedSlots},
-    {"cluster|shards", kUnsupportedSlots},
     {"cluster|slaves", kUnsupportedSlots},
-    {"cluster|slots", kUnsupportedSlots},
-    {"readonly", kUnsupportedSlots},
-    {"readwrite", kUnsupportedSlots},
     {"sentinel", kSentinel},
     {"sentinel|ckquorum", kSentinel},
     {"sentinel|config", kSentinel},
@@ -122,8 +112,6 @@ const UnsupportedCommand* find_unsupported(std::string_view name) {
 }
 
 std::string not_supported(const UnsupportedCommand& command) {
-    // redis-cli 8 sends READONLY before --bigkeys and --memkeys, and goes on only after this text.
-    if (command.name == "readonly") return "ERR This instance has cluster support disabled";
     return "ERR '" + std::string(command.name) +
            "' is not supported: " + std::string(command.reason) + "; see docs/reference/redis.md";
 }

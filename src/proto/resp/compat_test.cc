@@ -82,9 +82,7 @@ std::string lists() {
     append_supported(out);
     out +=
         "\n## Unsupported commands\n\nEach of these commands returns the error\n`-ERR '...' is not "
-        "supported: <reason>; see docs/reference/redis.md`.\n"
-        "`READONLY` returns the error of a Redis without a cluster, which `redis-cli --bigkeys` "
-        "expects.\n\n";
+        "supported: <reason>; see docs/reference/redis.md`.\n\n";
     append_unsupported(out);
     return out;
 }

@@ -395,6 +395,12 @@ bool Router::waits_for(NodeId node) const {
         groups_, [node](const auto& g) { return g.second.target == node && g.second.unsent > 0; });
 }
 
+NodeId Router::known_leader_of(GroupId group) const {
+    const auto it = groups_.find(group);
+    if (it == groups_.end() || it->second.guessed || it->second.suspended) return {};
+    return it->second.target;
+}
+
 NodeId Router::leader_of(GroupId group) const {
     const auto it = groups_.find(group);
     return it == groups_.end() ? NodeId{} : it->second.target;

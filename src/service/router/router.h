@@ -100,7 +100,8 @@ public:
 
     size_t in_flight() const;
     NodeId leader_of(GroupId group) const;
-    bool waits_for(NodeId node) const;  // something was sent there, and is not answered
+    NodeId known_leader_of(GroupId group) const;  // 0 instead of a guess
+    bool waits_for(NodeId node) const;            // something was sent there, and is not answered
     const Catalogue& catalogue() const { return catalogue_; }
     std::string describe() const;  // where keyspaces are, and what waits; for people
 

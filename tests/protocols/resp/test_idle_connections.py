@@ -129,7 +129,7 @@ def test_a_node_with_few_descriptors_reports_and_enforces_its_limit(cluster):
         with node.resp_client() as client:
             most = clients_of(client.call)[0]
         assert 100 < most < 1_000, f"maxclients is {most} with 1,000 descriptors"
-        poll(lambda: f"maxclients is {most} per shard" in node.log(), 30, "the log tells of it")
+        poll(lambda: f"maxclients is {most}, not" in node.log(), 30, "the log tells of it")
         links.open(most)
         assert (len(links.held), links.refused) == (most, []), "held, refused"
         assert refusal(node.resp) == TOO_MANY, "one more"

@@ -21,7 +21,8 @@ ADMIN = {"root"}
 COMMANDS = [
     (EVERYBODY, "auth hello quit reset"),
     (USERS, """
-        config|get
+        config|get asking readonly readwrite cluster|help cluster|info cluster|keyslot
+        cluster|myid cluster|nodes cluster|shards cluster|slots
         acl|cat acl|genpass acl|help acl|whoami client|caching client|getname client|getredir
         client|help client|id client|info client|reply client|setinfo client|setname
         client|tracking client|trackinginfo command command|count command|docs command|getkeys

@@ -4,6 +4,8 @@
 #include <charconv>
 
 #include "base/glob.h"
+#include "edge/shared/cluster/cluster_command.h"
+#include "edge/shared/commands/client_search.h"
 #include "edge/shared/gateway.h"
 #include "edge/shared/users/acl.h"
 #include "proto/resp/command_info.h"
@@ -138,7 +140,7 @@ kv::Reply run_local(Client& client, const resp::CommandSpec& spec, const resp::R
         case CommandId::Time:
             return time_of(gateway.shard.clock().wall());
         case CommandId::Info:
-            return bulk_of(gateway.info.text(request));
+            return bulk_of(gateway.info.text(client, request));
         case CommandId::Lolwut:
             return lolwut(gateway, request);
         case CommandId::Acl:
@@ -160,7 +162,13 @@ kv::Reply run_local(Client& client, const resp::CommandSpec& spec, const resp::R
         case CommandId::Script:
             return help_of(spec.container);
         case CommandId::Memory:
-            return memory(gateway, spec);
+            return spec.id == CommandId::MemoryHelp ? help_of(CommandId::Memory)
+                                                    : search_clients_here(client, spec, request);
+        case CommandId::Asking:
+        case CommandId::Cluster:
+        case CommandId::ReadOnly:
+        case CommandId::ReadWrite:
+            return cluster_command(client, spec, request);
         case CommandId::Object:
         case CommandId::XGroup:
         case CommandId::XInfo:
@@ -174,8 +182,9 @@ kv::Reply run_local(Client& client, const resp::CommandSpec& spec, const resp::R
 
 Show show_of_local(const resp::CommandSpec& spec) {
     using enum CommandId;
-    constexpr CommandId kTexts[] = {Info,         Lolwut,        ClientInfo,  ClientList,
-                                    MemoryDoctor, LatencyDoctor, LatencyGraph};
+    constexpr CommandId kTexts[] = {Info,         Lolwut,       ClientInfo,
+                                    ClientList,   MemoryDoctor, LatencyDoctor,
+                                    LatencyGraph, ClusterInfo,  ClusterNodes};
     return std::ranges::count(kTexts, spec.id) > 0 ? Show::Text : Show::AsIs;
 }
 
@@ -183,8 +192,9 @@ size_t work_of(const Gateway& gateway, const resp::CommandSpec& spec, size_t wri
     constexpr size_t kOfByte = 16, kOfSession = 32, kShort = 1024;
     size_t work = written < kShort ? 0 : written * kOfByte;
     if (!(spec.flags & resp::kFast) || spec.id == CommandId::Lolwut) work += kWorkOfLocal;
-    if (spec.id == CommandId::ClientList || spec.id == CommandId::ClientKill)
-        work += gateway.clients.size() * kOfSession;
+    if (spec.id == CommandId::ClientList || spec.id == CommandId::ClientKill ||
+        spec.container == CommandId::Memory)
+        work += gateway.clients.size() * gateway.gateway_count() * kOfSession;
     return work;
 }
 

@@ -27,7 +27,6 @@ kv::Reply client_command(Client& client, const resp::CommandSpec& spec,
 std::string client_line(const Client& client);
 kv::Reply slow_log(Gateway& gateway, const resp::CommandSpec& spec, const resp::Request& request);
 kv::Reply latency(Gateway& gateway, const resp::CommandSpec& spec, const resp::Request& request);
-kv::Reply memory(const Gateway& gateway, const resp::CommandSpec& spec);
 kv::Reply lolwut(const Context& gateway, const resp::Request& request);
 
 bool may_debug(const Client& client);

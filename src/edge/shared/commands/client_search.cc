@@ -5,6 +5,7 @@
 #include <map>
 
 #include "edge/shared/commands/admin.h"
+#include "edge/shared/commands/client_memory.h"
 #include "edge/shared/commands/waiting.h"
 #include "edge/shared/gateway.h"
 #include "proto/resp/errors.h"
@@ -38,6 +39,9 @@ private:
     std::string take_filter(const Bytes& name, const Bytes& value);
     std::string take_type(const Bytes& name);
 
+    bool is_about_memory() const {
+        return resp::command_spec(command_).container == resp::CommandId::Memory;
+    }
     bool fits(const Client& client) const;
     void treat(Client& client);
 
@@ -51,6 +55,7 @@ private:
     bool knows_user_ = false;
     uint64_t count_ = 0;
     std::map<uint64_t, std::string> lines_;  // by id
+    ClientMemory memory_;
 };
 
 std::expected<ClientSearch, kv::Reply> ClientSearch::of(const Client& asker,
@@ -60,6 +65,7 @@ std::expected<ClientSearch, kv::Reply> ClientSearch::of(const Client& asker,
     ClientSearch search;
     search.command_ = command;
     search.asker_ = asker.id;
+    if (search.is_about_memory()) return search;
     const std::string error = command == resp::CommandId::ClientList ? search.parse_list(request)
                               : command == resp::CommandId::ClientKill
                                   ? search.parse_kill(request)
@@ -147,11 +153,12 @@ bool ClientSearch::fits(const Client& client) const {
     return !client.ended && !(skips_asker_ && client.id == asker_) && (!type_ || *type_ == type) &&
            (!user_ || *user_ == client.user.name) &&
            (!address_ || *address_ == client.peer().address) &&
-           (!local_ || *local_ == client.gateway.redis_address.describe());
+           (!local_ || *local_ == client.local_address().describe());
 }
 
 // A client that ends is destroyed later, so the map of the gateway stays as it is.
 void ClientSearch::visit(Gateway& gateway) {
+    if (is_about_memory()) return memory_.add(gateway);
     // A user that was removed from the settings may still have connections.
     knows_user_ = knows_user_ || std::ranges::any_of(gateway.clients, [this](const auto& one) {
                       return one.second->user.name == *user_;
@@ -179,6 +186,8 @@ void ClientSearch::treat(Client& client) {
 }
 
 kv::Reply ClientSearch::reply() {
+    if (is_about_memory())
+        return command_ == resp::CommandId::MemoryStats ? memory_.stats() : memory_.advice();
     if (!knows_user_) return error_of("ERR No such user '" + *user_ + "'");
     if (is_by_address_) return count_ > 0 ? kv::Reply::ok() : error_of("ERR No such client");
     if (command_ != resp::CommandId::ClientList) return count_of(count_);
@@ -228,7 +237,8 @@ private:
 
 bool visits_shards(const Context& gateway, const resp::CommandSpec& spec) {
     using enum resp::CommandId;
-    return (spec.id == ClientList || spec.id == ClientKill || spec.id == ClientUnblock) &&
+    return (spec.id == ClientList || spec.id == ClientKill || spec.id == ClientUnblock ||
+            spec.id == MemoryStats || spec.id == MemoryDoctor) &&
            gateway.about.visit;
 }
 

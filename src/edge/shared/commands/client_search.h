@@ -1,6 +1,6 @@
-// edge/shared/commands/client_search.h: CLIENT LIST, KILL and UNBLOCK, which concern the clients of
-// all shards of the node. Such a command visits one gateway after the other, and takes along what
-// it has found.
+// edge/shared/commands/client_search.h: CLIENT LIST, KILL and UNBLOCK, and MEMORY STATS and DOCTOR,
+// which concern the clients of all shards of the node. Such a command visits one gateway after the
+// other, and takes along what it has found.
 #pragma once
 
 #include "edge/shared/context.h"
@@ -8,7 +8,7 @@
 
 namespace asterias::edge {
 
-// Whether the command is one of the three, on a node with several shards.
+// Whether the command is one of these, on a node with several shards.
 bool visits_shards(const Context& gateway, const resp::CommandSpec& spec);
 // Requires: not visits_shards().
 kv::Reply search_clients_here(Client& client, const resp::CommandSpec& spec,

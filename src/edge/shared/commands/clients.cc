@@ -29,10 +29,11 @@ std::string describe(const Client& client) {
     if (details.queued) flags += "x";
     if (client.postponed.waits() || client.wait) flags += "b";
     flags += details.tracking_flags;
+    if (client.reads_anywhere) flags += "r";
     if (client.ending) flags += "c";
     const std::string unsent = std::to_string(details.unsent_bytes);
     return "id=" + std::to_string(client.id) + " addr=" + client.peer().address +
-           " laddr=" + client.gateway.redis_address.describe() + " fd=0 name=" + client.name +
+           " laddr=" + client.local_address().describe() + " fd=0 name=" + client.name +
            " age=" + since(client.began) + " idle=" + since(client.active) +
            " flags=" + (flags.empty() ? "N" : flags) + " db=" + std::to_string(client.database) +
            " sub=" + names(Channel) + " psub=" + names(Pattern) + " ssub=" + names(Shard) +

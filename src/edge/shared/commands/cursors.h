@@ -27,6 +27,7 @@ public:
         KeyspaceId keyspace;
         Bytes from;               // user key
         uint64_t generation = 0;  // of the newest catalogue that was gone by
+        uint64_t share = 0;       // Share::mark() of its SCAN; it does not go to other nodes
     };
     // For the way between doors. Errors: Corrupt.
     static Bytes encode(const Place& place);

@@ -1,4 +1,4 @@
-// Commands that show figures of the node: MEMORY, SLOWLOG, LATENCY; and LOLWUT. The error texts are
+// Commands that show figures of the node: SLOWLOG, LATENCY; and LOLWUT. The error texts are
 // those of Redis 7.0.
 #include <algorithm>
 #include <array>
@@ -34,21 +34,6 @@ std::string starfish(size_t columns, size_t rows) {
         text += line + '\n';
     }
     return text;
-}
-
-// Bytes held for the clients of a shard.
-struct Held {
-    size_t commands = 0, requests = 0, replies = 0;  // on their way; incomplete; unsent
-};
-
-Held held_by(const Gateway& gateway) {
-    Held held{gateway.command_budget.bytes()};
-    for (const auto& [id, client] : gateway.clients) {
-        const Client::Details details = client->details();
-        held.requests += details.request_bytes;
-        held.replies += details.unsent_bytes + details.reply_bytes;
-    }
-    return held;
 }
 
 kv::Reply history_of(const Records& records, std::string_view event) {
@@ -192,46 +177,6 @@ kv::Reply lolwut(const Context& gateway, const resp::Request& request) {
     }
     return bulk_of(starfish(size[0], size[1]) + "\nAsterias " + gateway.about.version +
                    ", speaking as Redis ver. 7.0.15\n");
-}
-
-kv::Reply memory(const Gateway& gateway, const resp::CommandSpec& spec) {
-    if (spec.id != CommandId::MemoryStats && spec.id != CommandId::MemoryDoctor)
-        return help_of(CommandId::Memory);
-    const Held held = held_by(gateway);
-    const Options& o = gateway.options;
-    if (spec.id == CommandId::MemoryStats) {
-        const std::pair<std::string_view, size_t> figures[] = {
-            {"clients.count", gateway.clients.size()},
-            {"clients.normal", held.commands + held.requests + held.replies},
-            {"clients.commands", held.commands},
-            {"clients.commands.max", o.inflight_bytes_max},
-            {"clients.requests", held.requests},
-            {"clients.requests.max", o.requests_bytes_max},
-            {"clients.replies", held.replies},
-            {"clients.replies.awaited", gateway.reply_budget.bytes()},
-            {"clients.replies.awaited.max", o.replies_bytes_max},
-        };
-        kv::Reply all = kv::Reply::list(kv::Reply::Kind::Map);
-        for (const auto& [name, value] : figures) {
-            all.items.push_back(bulk_of(name));
-            all.items.push_back(count_of(value));
-        }
-        return all;
-    }
-    std::string text;
-    const auto look = [&text](const char* what, const char* limit, size_t bytes, size_t most) {
-        if (bytes <= most / 4 * 3) return;
-        text += std::string(what) + " hold " + std::to_string(bytes) + " of " +
-                std::to_string(most) + " bytes (" + limit + ").\n";
-    };
-    look("Unanswered commands", "inflight-bytes-max", held.commands, o.inflight_bytes_max);
-    look("Incomplete requests", "requests-bytes-max", held.requests, o.requests_bytes_max);
-    if (gateway.reply_budget.full())
-        text +=
-            "The shard reads from its connections in turn, because replies hold too much memory "
-            "(replies-bytes-max).\n";
-    if (text.empty()) text = "The clients of this shard are not near any memory limit.\n";
-    return bulk_of(text);
 }
 
 kv::Reply slow_log(Gateway& gateway, const resp::CommandSpec& spec, const resp::Request& request) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "edge/shared/client.h"
 #include "edge/shared/commands/admin.h"
 
 namespace asterias::edge {
@@ -14,6 +15,9 @@ std::string line(std::string_view name, std::string_view value) {
 }
 std::string line(std::string_view name, uint64_t value) {
     return line(name, std::to_string(value));
+}
+std::string line(std::string_view name, const Gauge& gauge) {
+    return line(name, std::to_string(gauge.value()));
 }
 
 std::string with_digits(double value, int digits) {
@@ -98,26 +102,25 @@ enum class Told : unsigned char { Always, InAll, InEverything };
 
 }  // namespace
 
-std::string Info::info_server() const {
+std::string Info::info_server(const Client& client) const {
     const auto uptime =
         std::chrono::duration_cast<std::chrono::seconds>(gateway_.now() - started_).count();
     const Process process = gateway_.about.process ? gateway_.about.process() : Process{};
-    return line("redis_version", kRedisVersion) + line("redis_mode", "standalone") +
+    return line("redis_version", kRedisVersion) + line("redis_mode", client.mode_name()) +
            line("asterias_version", gateway_.about.version) + line("os", process.system) +
            line("arch_bits", uint64_t{8 * sizeof(void*)}) + line("multiplexing_api", "epoll") +
            line("process_id", static_cast<uint64_t>(process.id)) +
-           line("tcp_port", uint64_t{gateway_.redis_address.port}) +
+           line("tcp_port", uint64_t{client.local_address().port}) +
            line("server_time_usec", static_cast<uint64_t>(gateway_.shard.clock().wall().micros)) +
            line("uptime_in_seconds", static_cast<uint64_t>(uptime)) +
            line("uptime_in_days", static_cast<uint64_t>(uptime / 86400));
 }
 
 std::string Info::info_clients() const {
-    return line("connected_clients", static_cast<uint64_t>(gateway_.metrics.connected.value())) +
-           line("maxclients",
-                uint64_t{gateway_.options.connections_max} * gateway_.shard.shard_count()) +
-           line("blocked_clients", static_cast<uint64_t>(gateway_.metrics.blocked.value())) +
-           line("tracking_clients", gateway_.self.tracking.clients);
+    return line("connected_clients", gateway_.metrics.connected) +
+           line("maxclients", uint64_t{gateway_.options.connections_max}) +
+           line("blocked_clients", gateway_.metrics.blocked) +
+           line("tracking_clients", gateway_.metrics.tracking_clients);
 }
 
 std::string Info::info_memory(const Process& p) const {
@@ -151,10 +154,9 @@ std::string Info::info_stats(const Records& records) const {
         out += line("pubsub_channels", messages->name_count(pubsub::Kind::Channel)) +
                line("pubsub_patterns", messages->name_count(pubsub::Kind::Pattern)) +
                line("pubsubshard_channels", messages->name_count(pubsub::Kind::Shard));
-    const auto& tracking = gateway_.self.tracking;
-    out += line("tracking_total_keys", tracking.keys) +
-           line("tracking_total_items", tracking.items) +
-           line("tracking_total_prefixes", tracking.prefixes);
+    out += line("tracking_total_keys", gateway_.metrics.tracked_keys) +
+           line("tracking_total_items", gateway_.metrics.tracked_items) +
+           line("tracking_total_prefixes", gateway_.metrics.tracked_prefixes);
     return out + line("total_error_replies", records.errors());
 }
 
@@ -189,7 +191,7 @@ std::string Info::info_keyspace() const {
 
 // The sections that are named, each once, in this order; a name that is none adds nothing, as in
 // Redis 7.0.
-std::string Info::text(const resp::Request& request) {
+std::string Info::text(const Client& client, const resp::Request& request) {
     const Wanted wanted(request);
     std::string out;
     const auto section = [&](std::string_view name, auto lines, Told told = Told::Always) {
@@ -203,7 +205,7 @@ std::string Info::text(const resp::Request& request) {
     const auto process = [this] {
         return gateway_.about.process ? gateway_.about.process() : Process{};
     };
-    section("Server", [this] { return info_server(); });
+    section("Server", [&] { return info_server(client); });
     section("Clients", [this] { return info_clients(); });
     section("Memory", [&] { return info_memory(process()); });
     section("Persistence", [] {
@@ -231,7 +233,9 @@ std::string Info::text(const resp::Request& request) {
     section("Commandstats", [&] { return with(info_commands); }, Told::InAll);
     section("Errorstats", [&] { return with(info_errors); });
     section("Latencystats", [&] { return with(info_latencies); }, Told::InAll);
-    section("Cluster", [] { return line("cluster_enabled", uint64_t{0}); });
+    section("Cluster", [this] {
+        return line("cluster_enabled", gateway_.options.cluster_port_offset ? "1" : "0");
+    });
     section("Keyspace", [this] { return info_keyspace(); });
     return out;
 }

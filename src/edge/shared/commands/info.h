@@ -15,7 +15,7 @@ public:
     Info(const Context& gateway, Recorder& recorder)
         : gateway_(gateway), recorder_(recorder), started_(gateway.now()) {}
 
-    std::string text(const resp::Request& request);
+    std::string text(const Client& client, const resp::Request& request);
     // Whether the text has the section Keyspace, for which the keys are counted first.
     static bool tells_keyspaces(const resp::Request& request);
     // Without figures, the last ones are shown as stale.
@@ -24,7 +24,7 @@ public:
     void reset_figures();
 
 private:
-    std::string info_server() const;
+    std::string info_server(const Client& client) const;
     std::string info_clients() const;
     std::string info_memory(const Process& process) const;
     std::string info_stats(const Records& records) const;

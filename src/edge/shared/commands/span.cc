@@ -5,6 +5,7 @@
 #include <iterator>
 
 #include "core/store/span.h"
+#include "edge/shared/cluster/share.h"
 #include "edge/shared/commands/admin.h"
 #include "edge/shared/commands/backup.h"
 #include "edge/shared/gateway.h"
@@ -169,18 +170,22 @@ public:
 
     void begin() override { span_.cursor && !span_.place ? find_place() : ask_first(); }
     bool take(kv::Reply& reply, const execute::Listing* listing) override {
-        return !goes_on(reply, listing);
+        if (!share_.mark() || !listing) return !goes_on(reply, listing);
+        const auto own = share_.narrow(span_.command.op, span_.command.keyspace, reply, *listing);
+        return !goes_on(reply, &own);
     }
 
 private:
     void find_place();
     void ask_first();
+    void choose_share();
     void leave_out_foreign_keys(kv::Reply& reply) const;
     bool goes_on(kv::Reply& reply, const execute::Listing* listing);
 
     Gateway& gateway_;
     Client& client_;
     SpanProgress span_;
+    Share share_;
 };
 
 void Span::find_place() {
@@ -194,9 +199,20 @@ void Span::find_place() {
     gateway_.about.find_cursor(span_.cursor, client_.while_alive(found));
 }
 
+// If the share changes during a SCAN, the rest of it returns all keys, so that it misses none.
+void Span::choose_share() {
+    const kv::Op op = span_.command.op;
+    if ((op != kv::Op::Count && op != kv::Op::Keys && op != kv::Op::Scan) || !span_.info.empty())
+        return;
+    gateway_.slots.refresh();
+    share_ = Share(gateway_.slots, NodeId(gateway_.about.node));
+    if (span_.place && span_.place->share != share_.mark()) share_ = {};
+}
+
 // Asks the first keyspace, or the one in which the cursor is. If that one has been dropped, it
 // answers that it is empty.
 void Span::ask_first() {
+    if (client_.follows_slots) choose_share();
     if (span_.place) {
         span_.command.keyspace = span_.place->keyspace;
         span_.command.values[1] = span_.place->from;
@@ -231,7 +247,7 @@ bool Span::goes_on(kv::Reply& reply, const execute::Listing* listing) {
     if (!span_.info.empty()) {
         const bool failed = reply.kind == kv::Reply::Kind::Error;
         gateway_.info.counted(failed ? std::nullopt : std::optional(std::move(span_.figures)));
-        reply = kv::Reply::bulk(Bytes::copy(gateway_.info.text(span_.info)));
+        reply = kv::Reply::bulk(Bytes::copy(gateway_.info.text(client_, span_.info)));
         return false;
     }
     if (span_.command.op != kv::Op::Scan || reply.kind == kv::Reply::Kind::Error) return false;
@@ -240,6 +256,7 @@ bool Span::goes_on(kv::Reply& reply, const execute::Listing* listing) {
         place = {span_.command.keyspace, reply.items[0].text, span_.generation};
     else if (!span_.behind.empty())
         place = {span_.behind.front(), {}, span_.generation};
+    if (place) place->share = share_.mark();
     uint64_t cursor = 0;
     if (place)
         cursor = gateway_.cursors.put(std::move(*place), client_.keeps_cursor ? 0 : span_.cursor,

@@ -88,6 +88,10 @@ private:
     bool unblock(std::optional<kv::Reply> reply) override;
     bool wants_change() const override { return !client_.ended && !client_.ending && !ended_by_; }
     bool is_resting() const override { return state_ == State::Resting; }
+    bool takes_one() const override {
+        return !spec_.name.ends_with("mpop") ||
+               std::ranges::none_of(command_.values, [](auto& word) { return is(word, "count"); });
+    }
     void call() override {
         other_types_ = 0;
         is_resting() ? run() : void(state_ = State::Called);

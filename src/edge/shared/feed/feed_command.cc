@@ -59,98 +59,82 @@ std::expected<FeedQuestion, std::string_view> parse_feed(const Client& client,
     return question;
 }
 
-class FeedPage final : public Steps, private Blocked {
+// Makes one page, on the keeper of its selection.
+class PageReader final : public Readers::Guest {
 public:
-    FeedPage(Client& client, FeedQuestion question)
-        : gateway_(client.gateway),
-          client_(client),
-          question_(std::move(question)),
-          patience_(gateway_.shard),
-          block_(gateway_.shard) {
-        client.wait = this;
-    }
-    ~FeedPage() override { drop(); }
+    using Done = std::function<void(kv::Reply)>;
 
-    void begin() override;
-    bool take(kv::Reply& reply, const execute::Listing*) override;
-    bool blocks() const override { return true; }
+    // `done` is called once, never inside this call, and may destroy the object.
+    PageReader(Gateway& gateway, const FeedQuestion& question, bool waits, Done done);
+    // An empty page will do now.
+    void end_wait() {
+        waits_ = false;
+        look_soon();
+    }
 
 private:
-    void drop() override;
-    bool unblock(std::optional<kv::Reply> reply) override;
     void look_soon();
     size_t look();
     kv::Reply page();
 
     Gateway& gateway_;
-    Client& client_;
-    FeedQuestion question_;
+    const size_t count_;
+    bool waits_;
+    Done done_;
     std::unique_ptr<feed::Reader> reader_;
-    bool has_begun_ = false, waits_ = false;
     bool was_live_ = false;  // an empty page is an answer then
     std::optional<kv::Reply> error_;
     bool has_turn_ = false;
-    Timer patience_, block_;
-    Anchor<FeedPage> anchor_{*this};
+    Timer patience_;
+    Anchor<PageReader> anchor_{*this};
 };
 
-void FeedPage::begin() {
-    has_begun_ = true;
-    auto opened = gateway_.readers.open(question_.request);
+PageReader::PageReader(Gateway& gateway, const FeedQuestion& question, bool waits, Done done)
+    : gateway_(gateway),
+      count_(question.count),
+      waits_(waits),
+      done_(std::move(done)),
+      patience_(gateway.shard) {
+    auto opened = gateway_.readers.open(question.request);
     if (opened) {
         reader_ = std::move(*opened);
         reader_->on_news = [this] { look_soon(); };
     } else {
         error_ = error_of(opened.error());
     }
-    waits_ = question_.block && !question_.request.cursor.empty() && client_.may_wait;
-    gateway_.metrics.blocked.add(waits_);
-    if (waits_ && *question_.block > Duration::zero())
-        block_.start(*question_.block, [this] {
-            gateway_.metrics.blocked.add(-std::exchange(waits_, false));
-            look_soon();
-        });
     patience_.start(gateway_.options.command_timeout, [this] { look_soon(); });
     look_soon();
 }
 
 // Not at once: further events of the same update belong into the page.
-void FeedPage::look_soon() {
+void PageReader::look_soon() {
     if (std::exchange(has_turn_, true)) return;
     gateway_.readers.take_turn(
         [self = anchor_.weak()] { return self.get() ? self.get()->look() : 0; });
 }
 
 // Returns the bytes of its page.
-size_t FeedPage::look() {
+size_t PageReader::look() {
     has_turn_ = false;
     const bool has_events = !error_ && reader_->has_next();
     if (!error_ && reader_->gap()) error_ = kv::Reply::error(Readers::error_of(*reader_->gap()));
     was_live_ |= !error_ && reader_->is_live();
-    const bool goes_on = was_live_ ? waits_ && !client_.ending : patience_.running();
+    const bool goes_on = was_live_ ? waits_ : patience_.running();
     if (!error_ && !has_events && goes_on) return 0;
     if (!error_ && !has_events && !was_live_) error_ = kv::Reply::error(execute::kClusterDown);
     kv::Reply reply = error_ ? std::move(*error_) : page();
     const size_t bytes = reply.content_bytes();
-    client_.on_outcome(tag, {std::move(reply)});  // may destroy this object
+    reader_.reset();
+    patience_.cancel();
+    has_turn_ = true;  // it takes no further one
+    std::exchange(done_, nullptr)(std::move(reply));
     return bytes;
 }
 
-bool FeedPage::take(kv::Reply&, const execute::Listing*) {
-    restarted = gateway_.now();
-    reader_.reset();
-    patience_.cancel();
-    block_.cancel();
-    has_turn_ = true;  // it takes no further one
-    drop();
-    return true;
-}
-
-kv::Reply FeedPage::page() {
+kv::Reply PageReader::page() {
     kv::Reply events = kv::Reply::list();
     size_t bytes = 0;
-    while (reader_->has_next() && events.items.size() < question_.count &&
-           bytes < kFeedPageBytesGoal)
+    while (reader_->has_next() && events.items.size() < count_ && bytes < kFeedPageBytesGoal)
         bytes += events.items.emplace_back(gateway_.readers.take_event(*reader_)).content_bytes();
     const std::string cursor = gateway_.readers.cursor_of(*reader_);
     kv::Reply reply = list_of({bulk_of("cursor"), bulk_of(cursor), bulk_of("history"),
@@ -160,16 +144,91 @@ kv::Reply FeedPage::page() {
     return reply;
 }
 
+// The command, on the shard of its client.
+class FeedPage final : public Steps, private Blocked {
+public:
+    FeedPage(Client& client, FeedQuestion question)
+        : gateway_(client.gateway),
+          client_(client),
+          question_(std::move(question)),
+          keeper_(gateway_.readers.keeper_of(question_.request.selection)),
+          block_(gateway_.shard) {
+        client.wait = this;
+    }
+    ~FeedPage() override { drop(); }
+
+    void begin() override;
+    bool take(kv::Reply& reply, const execute::Listing*) override {
+        if (error_) reply = std::move(*error_);
+        restarted = gateway_.now();
+        drop();
+        return true;
+    }
+    bool blocks() const override { return true; }
+
+private:
+    void ask_keeper();
+    void drop() override;
+    bool unblock(std::optional<kv::Reply> reply) override;
+
+    Gateway& gateway_;
+    Client& client_;
+    const FeedQuestion question_;
+    const ShardId keeper_;
+    std::optional<PageReader> reader_;  // if this shard is the keeper; else these two
+    uint64_t guest_ = 0;
+    std::shared_ptr<FeedPage*> self_;  // other shards only carry it
+    bool waits_ = false;
+    std::optional<kv::Reply> error_;  // of CLIENT UNBLOCK
+    Timer block_;
+};
+
+void FeedPage::begin() {
+    waits_ =
+        question_.block && !question_.request.cursor.empty() && client_.may_wait && !client_.ending;
+    gateway_.metrics.blocked.add(waits_);
+    if (waits_ && *question_.block > Duration::zero())
+        block_.start(*question_.block, [this] { unblock(std::nullopt); });
+    if (keeper_ != gateway_.shard.id()) return ask_keeper();
+    reader_.emplace(gateway_, question_, waits_,
+                    [this](kv::Reply page) { client_.on_outcome(tag, {std::move(page)}); });
+}
+
+void FeedPage::ask_keeper() {
+    guest_ = gateway_.readers.new_guest_id();
+    self_ = std::make_shared<FeedPage*>(this);
+    gateway_.about.visit({keeper_}, [home = gateway_.shard.id(), id = guest_, self = self_,
+                                     question = question_, waits = waits_](Gateway& keeper) {
+        const auto send_home = [&keeper, home, self](kv::Reply made) {
+            keeper.about.visit({home}, [self, page = std::move(made)](Gateway&) mutable {
+                if (FeedPage* asker = *self)
+                    asker->client_.on_outcome(asker->tag, {std::move(page)});
+            });
+        };
+        keeper.readers.guests[id] =
+            std::make_unique<PageReader>(keeper, question, waits, send_home);
+    });
+}
+
 void FeedPage::drop() {
     client_.end_wait(this);
     gateway_.metrics.blocked.add(-std::exchange(waits_, false));
+    block_.cancel();
+    if (!guest_) return;
+    *self_ = nullptr;
+    gateway_.readers.dismiss(keeper_, std::exchange(guest_, 0));
 }
 
 bool FeedPage::unblock(std::optional<kv::Reply> reply) {
-    if (!has_begun_ || !waits_) return false;
+    if (!waits_) return false;
     gateway_.metrics.blocked.add(-std::exchange(waits_, false));
-    if (reply) error_ = std::move(reply);
-    look_soon();
+    error_ = std::move(reply);
+    if (reader_)
+        reader_->end_wait();
+    else
+        gateway_.about.visit({keeper_}, [id = guest_](Gateway& keeper) {
+            if (auto* reader = keeper.readers.guest<PageReader>(id)) reader->end_wait();
+        });
     return true;
 }
 

@@ -1,7 +1,8 @@
 #include "edge/shared/feed/readers.h"
 
+#include "base/hash.h"
 #include "core/store/evaluation.h"
-#include "edge/shared/request.h"
+#include "edge/shared/gateway.h"
 
 namespace asterias::edge {
 namespace {
@@ -19,6 +20,17 @@ std::string_view word_of(feed::Change change) {
 Readers::Readers(Context& gateway)
     : gateway_(gateway), expiry_(gateway.shard), serving_(gateway.shard) {
     if (gateway.about.feed) tails_.emplace(gateway.shard.clock(), *gateway.about.feed);
+}
+
+ShardId Readers::keeper_of(const feed::Selection& selection) const {
+    if (!gateway_.about.visit) return gateway_.shard.id();
+    const uint64_t hash =
+        stable_hash(selection.filter.text.view()) + stable_hash(selection.keyspace);
+    return ShardId(hash % gateway_.gateway_count());
+}
+
+void Readers::dismiss(ShardId keeper, uint64_t id) const {
+    gateway_.about.visit({keeper}, [id](Gateway& gateway) { gateway.readers.guests.erase(id); });
 }
 
 std::expected<std::unique_ptr<feed::Reader>, std::string> Readers::open(

@@ -1,8 +1,12 @@
 // edge/shared/feed/readers.h: what the readers of the feed share, at all doors of a gateway: their
 // tails, the form of an event, and the turns in which they are served.
+//
+// Without a history, a reader can go on only from the tail that it has read before, and its next
+// connection may come to any shard. So all readers of a selection are on one shard, its keeper.
 #pragma once
 
 #include <deque>
+#include <map>
 #include <memory>
 
 #include "edge/shared/context.h"
@@ -18,7 +22,24 @@ struct FeedRequest {
 
 class Readers {
 public:
+    // What this shard reads for a client of another one.
+    class Guest {
+    public:
+        virtual ~Guest() = default;
+    };
+
     explicit Readers(Context& gateway);
+
+    ShardId keeper_of(const feed::Selection& selection) const;
+    // A key of `guests` that no shard has used.
+    uint64_t new_guest_id() { return ++guest_ids_ << 8 | gateway_.shard.id().value; }
+    template <typename Kind>
+    Kind* guest(uint64_t id) const {
+        const auto found = guests.find(id);
+        return found == guests.end() ? nullptr : static_cast<Kind*>(found->second.get());
+    }
+    // Destroys a guest of another shard.
+    void dismiss(ShardId keeper, uint64_t id) const;
 
     // The error is for the client.
     std::expected<std::unique_ptr<feed::Reader>, std::string> open(const FeedRequest& request);
@@ -40,6 +61,10 @@ private:
     std::optional<feed::Tails> tails_;
     std::deque<std::function<size_t()>> turns_;
     Timer expiry_, serving_;
+    uint64_t guest_ids_ = 0;
+
+public:
+    std::map<uint64_t, std::unique_ptr<Guest>> guests;  // last: they use the tails
 };
 
 }  // namespace asterias::edge

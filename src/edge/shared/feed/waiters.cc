@@ -1,5 +1,8 @@
 #include "edge/shared/feed/waiters.h"
 
+#include <algorithm>
+
+#include "edge/shared/gateway.h"
 #include "service/feed/channel.h"
 
 namespace asterias::edge {
@@ -24,16 +27,42 @@ public:
         on_moved();
     }
 
-    void choose(size_t count, std::map<uint64_t, Waiter*>& chosen) const {
-        if (is_drained_ || awaited_.is_for_all()) return;
+    // The last change has left nothing for the queue. Another shard may have seen a later one.
+    bool is_drained() const {
+        return drained_at_ && (!all_.order_ || *drained_at_ > all_.order_->last_change(awaited_));
+    }
+
+    // Among the tickets in [from, end). Returns how many of `count` are left.
+    size_t choose(uint64_t from, uint64_t end, size_t count, Chosen& chosen) const {
         size_t seen = 0;
-        for (auto it = waiting.begin(); it != waiting.end() && count > 0 && seen < kTryingMax;
-             ++it) {
+        for (auto it = waiting.lower_bound(from);
+             it != waiting.end() && it->first < end && count > 0 && seen < kTryingMax; ++it) {
             const Waiter& waiter = *it->second;
             if (!waiter.wants_change() || (seen++ > 0 && !waiter.is_resting())) continue;
             chosen.insert(*it);
             --count;
         }
+        return count;
+    }
+
+    // Asks how many elements the key has, and calls as many of `places`.
+    void share_out(std::vector<WaitingOrder::Place> places) {
+        if (awaited_.type == kv::Type::Stream || is_counting_) return;
+        const resp::CommandSpec& spec = resp::command_spec(
+            awaited_.type == kv::Type::List ? resp::CommandId::LLen : resp::CommandId::ZCard);
+        resp::Request words;
+        words.push_back(Bytes::literal(spec.name));
+        words.push_back(awaited_.key);
+        auto count = kv::translate(spec, words, awaited_.database, all_.gateway_.limits({}));
+        auto* translated = std::get_if<kv::Translated>(&count);
+        if (!translated) return;
+        is_counting_ = true;
+        all_.gateway_.strategy.execute(
+            {std::move(translated->command), execute::Bound::Linearizable,
+             all_.gateway_.options.command_timeout},
+            [self = anchor_.weak(), first = std::move(places)](execute::Outcome outcome) mutable {
+                if (self.get()) self.get()->on_count(outcome.reply.integer, std::move(first));
+            });
     }
 
     void look() {
@@ -52,8 +81,23 @@ public:
     std::map<uint64_t, Waiter*> waiting;  // by ticket
 
 private:
+    void on_count(int64_t elements, std::vector<WaitingOrder::Place> places) {
+        is_counting_ = false;
+        size_t served = 0;
+        while (served < places.size() && std::cmp_less(served, elements))
+            if (!places[served++].takes_one) break;
+        places.resize(served);
+        std::set<ShardId> shards;
+        for (const WaitingOrder::Place& place : places)
+            shards.insert(place.shard);
+        for (const ShardId shard : shards)
+            all_.gateway_.about.visit({shard}, [key = awaited_, places](Gateway& gateway) {
+                gateway.waiters.call_resting(key, places);
+            });
+    }
+
     void call_first() {
-        is_drained_ = false;
+        drained_at_.reset();
         if (!awaited_.is_for_all()) return all_.call({awaited_}, 1);
         for (const auto& [ticket, waiter] : waiting)
             if (waiter->wants_change()) waiter->call();
@@ -65,17 +109,21 @@ private:
             (event.database != awaited_.database && event.database != feed::kAllDatabases))
             return;
         const bool fills = event.change == feed::Change::Put && event.type == awaited_.type;
-        if (fills || awaited_.group || event.change >= feed::Change::Overflow)
+        const uint64_t revision = event.revision().value;
+        if (!fills && !awaited_.group && event.change < feed::Change::Overflow)
+            drained_at_ = revision;
+        else if (!fills || !all_.order_ || awaited_.is_for_all() ||
+                 all_.order_->note_change(awaited_, revision))
             call_first();
         else
-            is_drained_ = true;
+            drained_at_.reset();
     }
     void on_open(KeyspaceId) override {
         all_.blind_.erase(awaited_);
         call_first();
     }
     void on_lost(KeyspaceId) override {
-        is_drained_ = false;
+        drained_at_.reset();
         all_.blind_.insert(awaited_);
         all_.look_later();
     }
@@ -85,17 +133,18 @@ private:
 
     Waiters& all_;
     const Awaited awaited_;
-    bool watched_ = false, looking_ = false;
-    bool is_drained_ = false;  // the last event has left nothing for the queue
+    bool watched_ = false, looking_ = false, is_counting_ = false;
+    std::optional<uint64_t> drained_at_;  // the revision of the last event, if it has left nothing
     std::optional<feed::Subscription> subscription_;
     Anchor<Queue> anchor_{*this};
 };
 
-Waiters::Waiters(Context& gateway) : gateway_(gateway), timer_(gateway.shard) {}
+Waiters::Waiters(Context& gateway)
+    : gateway_(gateway), order_(gateway.about.waiting_order), timer_(gateway.shard) {}
 Waiters::~Waiters() = default;
 
 uint64_t Waiters::add(const std::vector<Awaited>& keys, Waiter& waiter) {
-    ++tickets_;
+    tickets_ = order_ ? order_->add(keys, gateway_.shard.id(), waiter.takes_one()) : tickets_ + 1;
     for (const Awaited& key : keys) {
         auto& queue = queues_[key];
         if (!queue) queue = std::make_unique<Queue>(*this, key);
@@ -111,6 +160,7 @@ void Waiters::watch(const std::vector<Awaited>& keys) {
 }
 
 void Waiters::remove(const std::vector<Awaited>& keys, uint64_t ticket) {
+    if (order_) order_->remove(keys, ticket);
     for (const Awaited& key : keys) {
         const auto found = queues_.find(key);
         if (found == queues_.end()) continue;  // the command names a key twice
@@ -127,12 +177,47 @@ void Waiters::remove(const std::vector<Awaited>& keys, uint64_t ticket) {
 }
 
 void Waiters::call(const std::vector<Awaited>& keys, size_t count) {
-    std::map<uint64_t, Waiter*> chosen;
-    for (const Awaited& key : keys)
-        if (const auto found = queues_.find(key); found != queues_.end())
-            found->second->choose(count, chosen);
+    Chosen chosen;
+    for (const Awaited& key : keys) {
+        const auto found = queues_.find(key);
+        if (!key.is_for_all() && (found == queues_.end() || !found->second->is_drained()))
+            choose(key, 0, count, chosen);
+    }
     for (const auto& [ticket, waiter] : chosen)
         waiter->call();
+}
+
+void Waiters::choose(const Awaited& key, uint64_t from, size_t count, Chosen& chosen) {
+    auto places =
+        order_ ? order_->front(key, from, kTryingMax) : std::vector<WaitingOrder::Place>();
+    const auto foreign = std::ranges::find_if(
+        places, [here = gateway_.shard.id()](const auto& place) { return place.shard != here; });
+    const bool is_cut = foreign == places.end() && places.size() == kTryingMax;
+    const uint64_t end = foreign != places.end() ? foreign->ticket
+                         : is_cut                ? places.back().ticket + 1
+                                                 : UINT64_MAX;
+    const auto found = queues_.find(key);
+    const size_t left =
+        found == queues_.end() ? count : found->second->choose(from, end, count, chosen);
+    if (is_cut && left == count) return choose(key, end, count, chosen);
+    if (left == 0 || foreign == places.end()) return;
+    if (left < count) return found->second->share_out(std::move(places));
+    gateway_.about.visit({foreign->shard}, [key, end, count](Gateway& gateway) {
+        Chosen there;
+        gateway.waiters.choose(key, end, count, there);
+        for (const auto& [ticket, waiter] : there)
+            waiter->call();
+    });
+}
+
+void Waiters::call_resting(const Awaited& key, const std::vector<WaitingOrder::Place>& places) {
+    const auto found = queues_.find(key);
+    if (found == queues_.end()) return;
+    const auto& waiting = found->second->waiting;
+    for (const WaitingOrder::Place& place : places)
+        if (const auto it = waiting.find(place.ticket);
+            it != waiting.end() && it->second->wants_change() && it->second->is_resting())
+            it->second->call();
 }
 
 void Waiters::look_later() {

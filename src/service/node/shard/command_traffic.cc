@@ -116,10 +116,15 @@ void CommandTraffic::submit_here(GroupId group, std::vector<replica::Incoming> r
 void CommandTraffic::answer(GroupId group, const replica::Origin& origin,
                             replica::Answer&& answer) {
     if (origin.shard == shard_.id()) return answer_here(group, origin, std::move(answer));
-    shard_.submit(origin.shard, [s = &context_.sibling(origin.shard), group, origin,
-                                 a = std::move(answer)]() mutable {
-        s->commands().answer_here(group, origin, std::move(a));
-    });
+    for_siblings_[origin.shard].push_back({group, origin, std::move(answer)});
+}
+
+void CommandTraffic::hand_to_siblings() {
+    for (auto& [to, answers] : std::exchange(for_siblings_, {}))
+        shard_.submit(to, [s = &context_.sibling(to), all = std::move(answers)]() mutable {
+            for (auto& [group, origin, answer] : all)
+                s->commands().answer_here(group, origin, std::move(answer));
+        });
 }
 
 void CommandTraffic::answer_here(GroupId group, const replica::Origin& origin,
@@ -152,6 +157,7 @@ void CommandTraffic::flush() {
             }
         }
     }
+    if (!for_siblings_.empty()) hand_to_siblings();
 }
 
 void CommandTraffic::receive_answers(NodeId from, const Bytes& body) {

@@ -42,6 +42,13 @@ public:
     void announce_leads(NodeId node);
 
 private:
+    struct ForSibling {
+        GroupId group;
+        replica::Origin origin;
+        replica::Answer answer;
+    };
+
+    void hand_to_siblings();
     void deliver(GroupId group, std::vector<replica::Incoming> requests);
     void submit_here(GroupId group, std::vector<replica::Incoming> requests);
     void answer_here(GroupId group, const replica::Origin& origin, replica::Answer&& answer);
@@ -55,6 +62,7 @@ private:
     const Peers& peers_;
     // The answers of this turn, by connection and group.
     std::map<std::pair<uint64_t, GroupId>, std::vector<replica::Answered>> answers_out_;
+    std::map<ShardId, std::vector<ForSibling>> for_siblings_;  // the same, by shard
     Counter& relayed_commands_;
     bool router_awake_ = false;
 };

@@ -1,9 +1,15 @@
-#include "app/server/descriptors.h"
+#include "app/server/machine/descriptors.h"
 
 #include <algorithm>
 #include <sys/resource.h>
 
 namespace asterias::app {
+
+uint64_t descriptors_allowed() {
+    rlimit files{};
+    ::getrlimit(RLIMIT_NOFILE, &files);
+    return files.rlim_max;
+}
 
 ConnectionLimits connection_limits(const config::Settings& settings) {
     const size_t shards = settings.shards;
@@ -26,13 +32,14 @@ ConnectionLimits connection_limits(const config::Settings& settings) {
     // HTTP has what the Redis port leaves. The last eighth is for other nodes.
     const size_t left = std::max(each * 7 / 8, resp + kept + 2) - resp - kept;
     const size_t closing = std::min<size_t>(left / 2, 1024);
-    return {each, resp, handshakes, left - closing, closing};
+    return {each,           resp,    handshakes,
+            left - closing, closing, std::min(settings.gateway.connections_max, resp * shards)};
 }
 
 // Else the first to hear of it would be the clients that are turned away.
 void tell_fewer_clients(const config::Settings& settings, const ConnectionLimits& limits, Log log) {
-    if (limits.resp == settings.gateway.connections_max) return;
-    log.warn("maxclients is " + std::to_string(limits.resp) + " per shard, not " +
+    if (limits.clients == settings.gateway.connections_max) return;
+    log.warn("maxclients is " + std::to_string(limits.clients) + ", not " +
              std::to_string(settings.gateway.connections_max) +
              ", because the process may not open more files. Raise its limit (ulimit -Hn).");
 }

@@ -1,5 +1,5 @@
-// app/server/disk_size.h: what follows from the size of the file system that a data directory lies
-// on.
+// app/server/machine/disk_size.h: what follows from the size of the file system that a data
+// directory lies on.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-#include "app/server/disk_size.h"
+#include "app/server/machine/disk_size.h"
 
 #include <gtest/gtest.h>
 

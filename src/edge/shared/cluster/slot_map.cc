@@ -1,0 +1,75 @@
+#include "edge/shared/cluster/slot_map.h"
+
+#include <algorithm>
+
+namespace asterias::edge {
+namespace {
+
+constexpr Duration kMapFresh = milliseconds(100);
+constexpr Duration kPrimarySettled = seconds(1);
+
+}  // namespace
+
+void SlotMap::refresh() {
+    const Instant now = gateway_.now();
+    if (!runs_.empty() && now - refreshed_ < kMapFresh) return;
+    const Layout layout = gateway_.about.layout();
+    take_nodes(layout.nodes);
+    std::vector<Run> runs;
+    runs.reserve(layout.runs.size());
+    for (const Layout::Run& known : layout.runs) {
+        const auto leader = std::ranges::find(nodes_, known.leader, &Node::id);
+        const bool is_reached = leader != nodes_.end() && leader->is_connected;
+        const NodeId primary = is_reached ? known.leader : NodeId(gateway_.about.node);
+        const Run* before = runs_.empty() ? nullptr : &run_of(known.slots.first);
+        runs.push_back(
+            {known, primary, before && before->primary == primary ? before->since : now});
+    }
+    runs_ = std::move(runs);
+    assign_roles();
+    generation_ = layout.generation;
+    refreshed_ = now;
+}
+
+// A node that has just joined, or was just removed, is not in its own catalogue.
+void SlotMap::take_nodes(const std::vector<Layout::Node>& known) {
+    const NodeId self(gateway_.about.node);
+    nodes_.clear();
+    for (const Layout::Node& one : known)
+        nodes_.push_back({one});
+    if (std::ranges::count(nodes_, self, &Node::id) == 0)
+        nodes_.push_back({{self, gateway_.redis_address, 0, true}});
+    for (Node& one : nodes_) {
+        const int port = one.redis.port + gateway_.options.cluster_port_offset;
+        one.is_connected = one.is_connected && (port <= UINT16_MAX || one.id == self);
+        one.redis.port = static_cast<uint16_t>(port);
+    }
+}
+
+void SlotMap::assign_roles() {
+    std::vector<NodeId> primaries;
+    for (Node& one : nodes_)
+        if (std::ranges::find(runs_, one.id, &Run::primary) != runs_.end())
+            primaries.push_back(one.primary = one.id);
+    for (Node& one : nodes_)
+        if (!one.primary) one.primary = primaries[one.id.value % primaries.size()];
+}
+
+const SlotMap::Node& SlotMap::node(NodeId id) const {
+    return *std::ranges::find(nodes_, id, &Node::id);
+}
+
+const SlotMap::Run& SlotMap::run_of(uint32_t slot) const {
+    return *std::ranges::upper_bound(runs_, slot, {}, [](const Run& run) { return run.slots.end; });
+}
+
+std::optional<std::string> SlotMap::redirect(std::string_view key) const {
+    const uint32_t slot = kv::slot_of(key);
+    const Run& run = run_of(slot);
+    if (run.primary.value == gateway_.about.node || gateway_.now() - run.since < kPrimarySettled)
+        return std::nullopt;
+    const port::Address& to = node(run.primary).redis;
+    return "MOVED " + std::to_string(slot) + " " + to.host + ":" + std::to_string(to.port);
+}
+
+}  // namespace asterias::edge

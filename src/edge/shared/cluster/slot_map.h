@@ -1,0 +1,53 @@
+// edge/shared/cluster/slot_map.h: the cluster in the terms of Redis Cluster
+// (docs/internals/adr/0040-all-cores-and-cluster-clients.md).
+// 1. The primary of a slot is its leader. While this node has no connection to a leader, it names
+//    itself, so that a client always has a node to which it can send a command.
+// 2. A node has one role. One that is the primary of no slot is the replica of one primary.
+// 3. A command is redirected only to a node that has been the primary for a while. Until then two
+//    nodes may name each other, and both serve the command.
+// Threading: one shard.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "edge/shared/context.h"
+
+namespace asterias::edge {
+
+class SlotMap {
+public:
+    struct Node : Layout::Node {
+        NodeId primary{};  // itself, if it is one
+    };
+    struct Run : Layout::Run {
+        NodeId primary{};
+        Instant since{};  // when this shard first saw that primary
+    };
+
+    explicit SlotMap(const Context& gateway) : gateway_(gateway) {}
+
+    // Call it before the methods below. It does nothing if the map is still fresh.
+    void refresh();
+    // Their addresses are those of the port for cluster clients.
+    const std::vector<Node>& nodes() const { return nodes_; }
+    const std::vector<Run>& runs() const { return runs_; }
+    // Requires: the node is one of nodes().
+    const Node& node(NodeId id) const;
+    uint64_t generation() const { return generation_; }
+    // The error MOVED, if another node is the primary of this key.
+    std::optional<std::string> redirect(std::string_view key) const;
+
+private:
+    const Run& run_of(uint32_t slot) const;
+    void take_nodes(const std::vector<Layout::Node>& known);
+    void assign_roles();
+
+    const Context& gateway_;
+    std::vector<Node> nodes_;
+    std::vector<Run> runs_;
+    uint64_t generation_ = 0;
+    Instant refreshed_;
+};
+
+}  // namespace asterias::edge

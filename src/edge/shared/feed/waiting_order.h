@@ -1,0 +1,60 @@
+// edge/shared/feed/waiting_order.h: the order in which the commands of all shards of a node have
+// begun to wait for each key. The commands themselves stay in the Waiters of their shards.
+// Threading: any shard.
+#pragma once
+
+#include <map>
+#include <mutex>
+#include <optional>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/ids.h"
+#include "core/store/record.h"
+
+namespace asterias::edge {
+
+// What a command waits for.
+struct Awaited {
+    uint16_t database = 0;
+    kv::Type type = kv::Type::List;
+    Bytes key;
+    std::optional<Bytes> group{};  // of XREADGROUP
+    auto operator<=>(const Awaited&) const = default;
+
+    // XREAD takes nothing away, so each change is for all commands of its queue. It has no order.
+    bool is_for_all() const { return type == kv::Type::Stream && !group; }
+};
+
+class WaitingOrder {
+public:
+    struct Place {
+        uint64_t ticket = 0;
+        ShardId shard;
+        bool takes_one = true;  // element
+    };
+
+    // Returns a ticket, which is above all earlier ones.
+    uint64_t add(const std::vector<Awaited>& keys, ShardId shard, bool takes_one);
+    void remove(const std::vector<Awaited>& keys, uint64_t ticket);
+    // The first places of the queue, from the ticket `from` on.
+    std::vector<Place> front(const Awaited& key, uint64_t from, size_t most) const;
+
+    // Each shard with waiters receives each change of their key. Returns false if another shard has
+    // just noted this one, or if no command waits.
+    bool note_change(const Awaited& key, uint64_t revision);
+    // The highest revision that was noted, or 0.
+    uint64_t last_change(const Awaited& key) const;
+
+private:
+    struct Queue {
+        std::map<uint64_t, Place> places;  // by ticket
+        uint64_t changed = 0;
+    };
+
+    mutable std::mutex mutex_;
+    std::map<Awaited, Queue> queues_;
+    uint64_t tickets_ = 0;
+};
+
+}  // namespace asterias::edge
