@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """The command line as its user meets it: what it says when something is in the way, with which exit
 code, and that it starts and stops as it should."""
+import concurrent.futures
 import contextlib
 import ctypes
 import json
@@ -467,10 +468,10 @@ def status(_):
         expect("# TYPE asterias_" in fetch(cluster.nodes[1].http, "/metrics"), "/metrics")
 
 
-def page_of(node, path):
+def page_of(node, path, timeout=5.0):
     """(status, body), also of what is no success."""
     try:
-        return 200, fetch(node.http, path)
+        return 200, fetch(node.http, path, timeout)
     except urllib.error.HTTPError as error:
         return error.code, error.read().decode()
 
@@ -520,9 +521,16 @@ def hung_loop(_):
     with Cluster(nodes=1, shards=2) as cluster:
         node = cluster.nodes[0]
         poll(lambda: page_of(node, "/readyz") == (200, "ok\n"), 20, "ready")
+
+        # A connection that comes to the shard that hangs has no answer.
+        def first_answer(path):
+            with concurrent.futures.ThreadPoolExecutor(24) as pool:
+                tries = [pool.submit(page_of, node, path, 4.0) for _ in range(24)]
+            return next((one.result() for one in tries if not one.exception()), None)
+
         with thread_held(node.process.pid, "ast-shard-1"):
             for page in ("livez", "readyz"):
-                code, text = page_of(node, "/" + page)
+                code, text = poll(lambda path="/" + page: first_answer(path), 30, page)
                 equal(code, 503, text)
                 expect(text.startswith("[-]loops failed: the event loop of shard 1 did not "), text)
                 expect(text.endswith(f"\n{page} check failed\n"), text)

@@ -352,7 +352,7 @@ def stopping(cluster):
 
 def main():
     claims = Claims()
-    with Cluster(keyspaces=["orders"], shards=2) as cluster:
+    with Cluster(keyspaces=["orders"], shards=2, slots=True) as cluster:
         claims.run([every_row, drawn_commands, transactions, idempotency, conditions], cluster)
         claims.run([quoted_idempotency_keys, key_in_query, forms_of_the_standard], cluster)
         claims.run([no_lost_update, pages, waiting, traces, durations], cluster)
