@@ -87,7 +87,8 @@ port::Task<std::vector<ShardStatus>> ClusterAccess::status(Listed listed) {
 }
 
 port::Task<std::vector<catalogue::Member>> ClusterAccess::reachable() {
-    const auto connected = connected_nodes(co_await status(Listed::System), identity_.node);
+    const auto connected =
+        connected_nodes(co_await status({.group = kSystemGroup}), identity_.node);
     std::vector<catalogue::Member> members = catalogue()->nodes;
     std::erase_if(members,
                   [&](const auto& m) { return !std::ranges::binary_search(connected, m.node); });
@@ -96,7 +97,7 @@ port::Task<std::vector<catalogue::Member>> ClusterAccess::reachable() {
 
 // By its own replica. The router knows only where it sends commands.
 port::Task<bool> ClusterAccess::leads_system() {
-    const auto shards = co_await status(Listed::System);
+    const auto shards = co_await status({.group = kSystemGroup});
     const replica::Status* system = status_of(shards, kSystemGroup);
     co_return !closing_ && system && system->raft.role == raft::Role::Leader;
 }

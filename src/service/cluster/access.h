@@ -44,7 +44,7 @@ public:
     // Ends early when this node knows a catalogue that is newer than `generation`, or closes.
     port::Task<> pause(Duration most, uint64_t generation = UINT64_MAX);
 
-    port::Task<std::vector<ShardStatus>> status(Listed listed = Listed::All);
+    port::Task<std::vector<ShardStatus>> status(Listed listed = {});
     // This node and those that it is connected to.
     port::Task<std::vector<catalogue::Member>> reachable();
     port::Task<bool> leads_system();

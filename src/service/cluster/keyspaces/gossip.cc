@@ -76,7 +76,7 @@ port::Task<> CatalogueGossip::run() {
 // By the leader of the system group, at each change, because commands of clients may wait for it.
 // Even its followers would learn of the commit only with the next heartbeat.
 port::Task<> CatalogueGossip::tell_all() {
-    const auto shards = co_await access_.status(Listed::System);
+    const auto shards = co_await access_.status({.group = kSystemGroup});
     const replica::Status* system = status_of(shards, kSystemGroup);
     if (!system || system->raft.role != raft::Role::Leader) co_return;
     const CataloguePtr known = access_.catalogue();

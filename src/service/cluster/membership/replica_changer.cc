@@ -52,7 +52,7 @@ port::Task<> ReplicaChanger::work_on(std::shared_ptr<Work> work, GroupId group,
 port::Task<Result<std::string>> ReplicaChanger::run_here(ReplicaChange change) {
     const auto group = access_.group_named(change.keyspace);
     if (!group) co_return std::unexpected(group.error());
-    const auto shards = co_await access_.status();
+    const auto shards = co_await access_.status({.group = *group});
     const replica::Status* here = status_of(shards, *group);
     if (!here || here->stopped || here->raft.role != raft::Role::Leader)
         co_return fail(Errc::Unavailable, "node " + to_string(access_.self()) +
@@ -109,7 +109,8 @@ port::Task<Result<std::string>> ReplicaChanger::carry(ReplicaChange change) {
         const catalogue::Member* member = &members[turn % members.size()];
         for (const auto& m : members)
             if (m.node == to) member = &m;
-        const Contact contact = contact_with(co_await access_.status(), member->node);
+        const Contact contact =
+            contact_with(co_await access_.status({.group = *group}), member->node);
         Result<std::string> answer;
         if (member->node == access_.self()) {
             answer = co_await run_here(change);

@@ -63,7 +63,7 @@ port::Task<> Repairs::watch() {
         reader_.forget_old();
         if (!options_.repairs() || !check_repairable(*access_.catalogue())) continue;
         std::map<std::pair<GroupId, ReplicaId>, Attempt> faulty;
-        const auto shards = co_await access_.status(Listed::Faulty);
+        const auto shards = co_await access_.status({.faulty = true});
         for (const ShardStatus& shard : shards)
             for (const replica::Status& g : shard.groups)
                 if (!g.removed && (g.stopped || !g.damage.empty()))

@@ -90,7 +90,7 @@ ShardStatus NodeShard::status(Listed listed) const {
     replicas_.report(status, listed);
     peers_.report(status);
     status.loop = shard_.loop_load();
-    if (listed != Listed::All) return status;
+    if (!listed.all()) return status;
     status.in_flight = router_.in_flight();
     for (const GroupId group : groups_of(*catalogue_.known()))
         status.leaders[group] = router_.leader_of(group);

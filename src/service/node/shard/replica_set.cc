@@ -316,14 +316,13 @@ void ReplicaSet::hand_over(const std::vector<NodeId>& nodes) {
 }
 
 void ReplicaSet::report(ShardStatus& status, Listed listed) const {
-    if (listed == Listed::All) status.groups.reserve(replicas_.size());
-    if (listed == Listed::System) {
-        if (const replica::Replica* system = find(kSystemGroup))
-            status.groups.push_back(system->status());
+    if (listed.all()) status.groups.reserve(replicas_.size());
+    if (listed.group) {
+        if (const replica::Replica* replica = find(listed.group))
+            status.groups.push_back(replica->status());
     } else {
         for (const auto& [group, replica] : replicas_)
-            if (listed == Listed::All || replica->is_faulty())
-                status.groups.push_back(replica->status());
+            if (!listed.faulty || replica->is_faulty()) status.groups.push_back(replica->status());
     }
     for (const auto& [group, why] : unopened_) {
         auto& unopened = status.groups.emplace_back();

@@ -19,13 +19,17 @@ struct Contact {
 };
 
 // The replicas that a report has. All of them are many, so whatever runs regularly asks for less.
-enum class Listed : uint8_t { All, System, Faulty };
+struct Listed {
+    GroupId group{};      // only this one, unless 0
+    bool faulty = false;  // only those that are stopped or damaged
+    bool all() const { return !group && !faulty; }
+};
 
 struct ShardStatus {
     std::vector<replica::Status> groups;
     journal::Journal::Usage journal;
     size_t in_flight = 0;               // only with Listed::All
-    std::map<GroupId, NodeId> leaders;  // only with Listed::All
+    std::map<GroupId, NodeId> leaders;  // likewise
     std::map<NodeId, Contact> contacts;
     std::map<NodeId, std::string> refused;  // old copies that came lately, and why
     port::LoopLoad loop{};
