@@ -28,7 +28,7 @@ struct Listed {
 struct ShardStatus {
     std::vector<replica::Status> groups;
     journal::Journal::Usage journal;
-    size_t in_flight = 0;               // only with Listed::All
+    size_t in_flight = 0;               // only if all replicas are listed
     std::map<GroupId, NodeId> leaders;  // likewise
     std::map<NodeId, Contact> contacts;
     std::map<NodeId, std::string> refused;  // old copies that came lately, and why
