@@ -275,6 +275,16 @@ class Cluster:
 
         return poll(leading, seconds, f"a leader of {keyspace}")
 
+    def keyspace(self, *words):
+        """Runs `asterias keyspace` until it is done, and returns what it has printed as JSON."""
+        nodes = ",".join("{}:{}".format(*node.http) for node in self.running())
+        done = run("keyspace", *words, "--json", "--node-address", nodes, timeout=600)
+        assert done.returncode == 0, done.stdout + done.stderr
+        return json.loads(done.stdout)
+
+    def divide(self, partitions, name="default"):
+        self.keyspace("set", name, "--partitions", partitions, "--timeout", 600)
+
     def followers(self, keyspace="default"):
         leader = self.leader(keyspace)
         return [node for node in self.running() if node is not leader]

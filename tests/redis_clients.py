@@ -409,7 +409,7 @@ def databases(cluster):
 
 
 def keyspaces(cluster):
-    """--keyspace orders: keys orders:... are a group of their own; MSET across is CROSSKEYSPACE"""
+    """--keyspace orders: keys orders:... are a group of their own; MSET works across them"""
     r = library(cluster.nodes[0])
     before = applied(cluster, KEYSPACE)
     for i in range(10):
@@ -418,13 +418,9 @@ def keyspaces(cluster):
     rest = applied(cluster, "default")
     equal(r.mget(f"{KEYSPACE}:0", f"{KEYSPACE}:9"), [b"1", b"1"])
     equal(applied(cluster, "default"), rest, "what the default group applied meanwhile")
-    for command in (
-        ("MSET", f"{KEYSPACE}:1", "2", "other", "2"),
-        ("MGET", "other", f"{KEYSPACE}:1"),
-        ("DEL", "other", f"{KEYSPACE}:1"),
-    ):
-        expect(refused(r.execute_command, *command).startswith("CROSSKEYSPACE "), command)
-    equal(r.get(f"{KEYSPACE}:1"), b"1", "what the refused MSET left")
+    r.mset({f"{KEYSPACE}:1": "2", "other": "3"})
+    equal(r.mget("other", f"{KEYSPACE}:1"), [b"3", b"2"])
+    equal(r.delete("other", f"{KEYSPACE}:1"), 2)
 
 
 def applied(cluster, keyspace):

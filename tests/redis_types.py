@@ -208,13 +208,13 @@ class DrawFor8(Draw):
         return words
 
 
-def drawn(cluster, port):
+def drawn(cluster, port, count=COUNT):
     """random commands, alone, in pipelines and in transactions: the same replies from all nodes"""
     known = names() & known_commands(cluster.nodes[0].resp)
     draw = DrawFor8 if _redis8.IS_PEER else Draw
     comparison = Comparison(cluster, port, draw(SEED, known))
     try:
-        while comparison.count < COUNT:
+        while comparison.count < count:
             comparison.season()
         comparison.contents()
     except Failure:
@@ -367,6 +367,11 @@ def main():
             claims.run([complete, drawn], cluster, server.port)
             for story in STORIES:
                 with claims.claim(story.__doc__):
+                    same_story(story, cluster, server.port)
+            cluster.divide(8)
+            with claims.claim("the same with 8 partitions"):
+                drawn(cluster, server.port, COUNT // 2)
+                for story in STORIES:
                     same_story(story, cluster, server.port)
     claims.end()
 

@@ -359,7 +359,8 @@ port::Task<> RaftProcess::operate_task(Operation op, std::function<void(std::str
 CatalogueView RaftProcess::catalogue() const {
     const auto known = node_->member(ShardId(0)).known_catalogue();
     const uint32_t digest = crc32c(catalogue::encode(*known).view());
-    return {known->generation, digest, known->unsettled(), node::groups_of(*known), known->nodes};
+    return {known->generation, digest, !known->unsettled().empty(), node::groups_of(*known),
+            known->nodes};
 }
 
 void RaftProcess::change_keyspace(bool create, bool force, std::string name, uint32_t copies,

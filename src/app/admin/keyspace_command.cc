@@ -4,6 +4,8 @@
 
 #include "app/admin/invocation.h"
 #include "app/config/settings.h"
+#include "client/console/text.h"
+#include "core/catalogue/partitions.h"
 #include "core/catalogue/restore.h"
 #include "core/feed/history.h"
 #include "proto/resp/arguments.h"
@@ -35,7 +37,8 @@ Result<std::vector<NodeId>> nodes_in(const std::string& numbers) {
 
 bool sets_nothing(const Arguments& arguments) {
     return arguments.op() == "set" && !arguments.has("bytes_max") && !arguments.has("evict") &&
-           !arguments.has("copies") && !arguments.has("history") && !arguments.has("history_bytes");
+           !arguments.has("copies") && !arguments.has("history") &&
+           !arguments.has("history_bytes") && !arguments.has("partitions");
 }
 
 Result<void> add_history(const Arguments& arguments, node::KeyspaceChange& change) {
@@ -60,6 +63,16 @@ Result<void> add_history(const Arguments& arguments, node::KeyspaceChange& chang
     return {};
 }
 
+Result<uint32_t> partitions_in(const std::string& text) {
+    if (resp::equals_ignoring_case("auto", text)) return 0;
+    const auto number = whole_number(text);
+    if (number && *number >= 1 && *number <= catalogue::kPartitionsMax)
+        return static_cast<uint32_t>(*number);
+    return invalid("partitions: takes auto, or a number from 1 to " +
+                   std::to_string(catalogue::kPartitionsMax) + " (partitions-max), not '" + text +
+                   "'");
+}
+
 Result<node::KeyspaceChange> keyspace_change_of(const Arguments& arguments) {
     using What = node::KeyspaceChange::What;
     const std::map<std::string, What> ops{
@@ -81,8 +94,11 @@ Result<node::KeyspaceChange> keyspace_change_of(const Arguments& arguments) {
         change.evict = text == "1";
     }
     TRY(add_history(arguments, change));
+    if (const std::string text = arguments.text("partitions"); !text.empty())
+        change.partitions = TRY(partitions_in(text));
     if (sets_nothing(arguments))
-        return invalid("there is nothing to set: copies, bytes_max, evict and history are missing");
+        return invalid(
+            "there is nothing to set: give copies, partitions, bytes_max, evict or history");
     change.on = TRY(nodes_in(arguments.text("on")));
     change.auto_copies = arguments.text("copies") == "auto";
     if (const std::string text = arguments.text("copies"); !text.empty() && !change.auto_copies) {
@@ -114,6 +130,9 @@ void print_keyspace(const KeyspaceList::Keyspace& k) {
     std::printf("%s: %s, %s %s wanted, founded on node%s %s\n", k.name.c_str(), k.state.c_str(),
                 std::to_string(k.copies).c_str(), k.copies == 1 ? "copy" : "copies",
                 k.founded_on.size() > 1 ? "s" : "", founders.c_str());
+    if (k.partitions > 1 || k.partitions_auto)
+        std::printf("  It has %s%s.\n", count_text(k.partitions, "partition").c_str(),
+                    k.partitions_auto ? ", which split when they are large or busy" : "");
     if (k.bytes_max)
         std::printf(
             "  At most %s. Beyond that, %s.\n", config::text_of_bytes(k.bytes_max).c_str(),
@@ -148,8 +167,9 @@ public:
         const Caller& caller = call_.caller;
         const std::string see = ". To see the progress, run asterias keyspace list";
         if (sets_nothing(call_.arguments))
-            return caller.fail(kUsage,
-                               "give --copies, --bytes-max, --evict, --no-evict or --history");
+            return caller.fail(
+                kUsage,
+                "give --copies, --partitions, --bytes-max, --evict, --no-evict or --history");
         if (const auto learnt = call_.learn_nodes(); !learnt) return learnt.error();
         const auto answer = call_.submit();
         if (!answer)
@@ -185,9 +205,10 @@ private:
         return call_.caller.fail(kRefused, why);
     }
     int done() const {
-        if (op_ == "create")
-            call_.caller.tell("from now on, a command on keys of " + call_.arguments.text("name") +
-                              " and of other keyspaces is refused (CROSSKEYSPACE)");
+        if (call_.arguments.has("partitions") && call_.arguments.text("partitions") != "1")
+            call_.caller.tell(
+                "with partitions, pipelined commands keep their order only for each key and hash "
+                "tag, and all keys of a script need one hash tag, as in cart:{42}:items");
         if (op_ == "set" && call_.arguments.has("copies"))
             call_.caller.tell(
                 "the balancer adds or removes copies as needed, and asterias node list "
@@ -232,7 +253,11 @@ Operation keyspace_change(const std::string& name, const char* help, const char*
 
 AdminCommand keyspace_command() {
     using Type = Parameter::Type;
+    const Parameter partitions{
+        .name = "partitions",
+        .help = "Number of groups that share its keys, or auto to split them by size and load"};
     std::vector<Parameter> create{
+        partitions,
         {.name = "copies",
          .type = Type::Number,
          .help = "Number of nodes that hold it; by default 3, or all nodes if there are fewer",
@@ -242,11 +267,12 @@ AdminCommand keyspace_command() {
                  "fewest copies"},
         {.name = "move",
          .type = Type::Flag,
-         .help = "Move its keys that `default` holds; commands on them wait meanwhile"}};
+         .help = "Move its keys that `default` holds, while they are served"}};
     std::vector<Parameter> drop{{.name = "force",
                                  .type = Type::Flag,
                                  .help = "Drop it even if it holds keys; this deletes them"}};
     std::vector<Parameter> set{
+        partitions,
         {.name = "copies",
          .help = "Number of nodes that hold it, or auto for 3 as soon as there are three nodes",
          .choices = {"auto", "1", "2", "3", "4", "5", "6", "7"}},
@@ -288,7 +314,8 @@ AdminCommand keyspace_command() {
                 "drop",
                 "Drop a keyspace and return its prefix to `default`; refused while it holds keys",
                 "cart", std::move(drop)),
-            keyspace_change("set", "Change the copies, the size limit or the history of a keyspace",
+            keyspace_change("set",
+                            "Change the copies, partitions, size limit or history of a keyspace",
                             "cart --bytes-max 2GiB --evict", std::move(set))}};
 }
 

@@ -15,8 +15,8 @@ edge::Layout layout_of(node::NodeShard& member) {
         layout.nodes.push_back({one.node, node::address_of(one.door), one.peer.port, is_connected});
     }
     const router::Router& router = member.router();
-    const router::Keyspace& whole = router.catalogue().keyspaces.front();
-    layout.runs.push_back({{}, whole.id, router.known_leader_of(whole.group)});
+    for (const router::Partition& holder : router.catalogue().keyspaces.front().holders())
+        layout.runs.push_back({holder.slots, holder.id, router.known_leader_of(holder.group)});
     layout.generation = known->generation;
     return layout;
 }

@@ -4,15 +4,17 @@
 
 #include "base/mutant.h"
 #include "core/catalogue/catalogue.h"
+#include "core/catalogue/changes.h"
 #include "core/catalogue/restore.h"
-#include "core/catalogue/results.h"
+#include "core/store/items.h"
+#include "core/store/request_result.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
 namespace asterias::catalogue {
 namespace {
 
-constexpr uint8_t kFormat = 1, kRestoringFormat = 2, kTrackingFormat = 3;
+constexpr uint8_t kFormat = 1, kRestoringFormat = 2, kMovingFormat = 3;
 constexpr size_t kKeyspaceAt = 1;  // of an engine key: behind its space
 
 bool is_data(const Bytes& key) {
@@ -26,41 +28,36 @@ bool is_element(const Bytes& key) {
     return key.size() >= kv::kElementPrefixBytes && kv::is_element(key.view());
 }
 
-// The same key in another keyspace.
-Bytes moved_key(const Bytes& key, KeyspaceId to) {
-    if (is_request(key)) return kv::request_key(to, key.view().substr(kKeyspaceAt + 4));
-    if (is_element(key)) {
-        BytesBuilder moved(key.size());
-        moved.push_back(key[0]);
-        kv::append_big_endian(moved, to.value, 4);
-        moved.append(key.view().substr(kKeyspaceAt + 4));
-        return moved.take();
-    }
-    const auto database = static_cast<uint16_t>((uint16_t{key[5]} << 8) | key[6]);
-    return kv::data_key(to, database, key.view().substr(kv::kDataPrefixBytes));
+// A request may have results in several sources, and the latest one counts.
+bool is_superseded(const kv::Write& item, const kv::RequestResult& result, kv::View& view) {
+    const auto stored = result.deadline_ms ? std::nullopt : view.get(item.key);
+    if (!stored) return false;
+    const auto other = kv::decode_request_result(*stored);
+    return other && other->sequence > result.sequence;
 }
 
-// As it came, with its deadline; its version and label are those of the entry that takes it in.
-std::optional<Bytes> moved_value(const kv::Write& item, const kv::Context& context) {
-    if (is_request(item.key)) {
-        if (!kv::decode_request_result(item.record)) return std::nullopt;
-        return item.record;
-    }
-    if (is_element(item.key)) return item.record;
-    auto record = kv::decode_record(item.record);
-    if (!record) return std::nullopt;
-    record->commit_time = context.commit_time;
-    record->version = context.revision;
-    return kv::encode(*record);
-}
-
+// A key keeps its deadline. Its version and label are those of the entry that takes it in.
 bool take_in(const Order& order, Place place, const kv::Context& context,
              std::vector<kv::Write>& writes) {
-    for (const auto& item : order.items) {
-        if (!is_data(item.key) && !is_request(item.key) && !is_element(item.key)) return false;
-        auto value = moved_value(item, context);
-        if (!value || value->empty()) return false;
-        writes.push_back({moved_key(item.key, place.keyspace), std::move(*value)});
+    const bool fills = order.what == Order::What::Fill;
+    for (const auto& given : order.items) {
+        if (!is_data(given.key) && !is_request(given.key) && !is_element(given.key)) return false;
+        if ((given.record.empty() && !fills) || (!given.until.empty() && !is_element(given.key)))
+            return false;
+        kv::Write item = kv::in_keyspace(given, place.keyspace);
+        if (is_request(item.key)) {
+            const auto result = kv::decode_request_result(item.record);
+            if (!result) return false;
+            if (fills && context.view && is_superseded(item, *result, *context.view)) continue;
+        } else if (is_data(item.key) && !item.record.empty()) {
+            auto record = kv::decode_record(item.record);
+            if (!record) return false;
+            // Eviction goes by the label, so a key that is filled in keeps its age.
+            if (!fills) record->commit_time = context.commit_time;
+            record->version = context.revision;
+            item.record = kv::encode(*record);
+        }
+        writes.push_back(std::move(item));
     }
     return true;
 }
@@ -77,10 +74,88 @@ bool clear(const Order& order, const Boundary& now, Place place, std::vector<kv:
     return true;
 }
 
-void end_tracking(const Order& order, Boundary& next, Place place, std::vector<kv::Write>& writes) {
-    if (std::erase(next.tracked, order.name) == 0) return;
-    const Bytes prefix = tracked_prefix(place.keyspace, order.name);
+void delete_prefix(const Bytes& prefix, std::vector<kv::Write>& writes) {
     writes.push_back({prefix, {}, kv::after_prefix(prefix)});
+}
+
+void end_tracking(const std::string& name, Boundary& next, Place place,
+                  std::vector<kv::Write>& writes) {
+    if (std::erase(next.tracked, name) == 0 || !next.tracked.empty()) return;
+    next.tracked_since = {};
+    delete_prefix(changes_prefix(place.keyspace), writes);
+}
+
+kv::Reply number_of(uint64_t number) { return kv::Reply::number(static_cast<int64_t>(number)); }
+
+kv::Reply begin_attempt(Boundary& next) {
+    const bool is_complete = next.filled_at || next.filling.complete;
+    kv::Reply reply = kv::Reply::list();
+    reply.items.push_back(number_of(is_complete ? 0 : ++next.filling.attempt));
+    if (is_complete) return reply;
+    // Until it is opened: elements arrive without their key, and must not pass for garbage.
+    next.closed = true;
+    for (const auto& [source, cursor] : next.filling.cursors) {
+        reply.items.push_back(number_of(source.value));
+        reply.items.push_back(kv::Reply::bulk(cursor));
+    }
+    return reply;
+}
+
+// The orders of a move. An error means that nothing is done.
+kv::Reply move(const Order& order, Place place, const kv::Context& context, Boundary& next,
+               std::vector<kv::Write>& writes) {
+    using enum Order::What;
+    const LogIndex entry(context.revision.value >> kv::kRevisionBits);
+    if (order.what == Attempt) return begin_attempt(next);
+    if (order.what == Track) {
+        // A restore stores elements without their key.
+        if (next.restoring.position || (next.restoring && order.name == kAllKeys))
+            return kv::Reply::error(kRestoring);
+        if (next.tracked.empty()) next.tracked_since = entry;
+        if (!std::ranges::binary_search(next.tracked, order.name))
+            next.tracked.insert(std::ranges::lower_bound(next.tracked, order.name), order.name);
+        return number_of(next.tracked_since.value);
+    }
+    if (order.what == Retire) {
+        if (!next.retired_at && !MUTANT(catalogue_retire_ignored)) next.retired_at = entry;
+        return number_of(next.retired_at.value);
+    }
+    if (order.what == Release) {
+        if (!next.retired_at) next.retired_at = entry;  // a recovery may have taken it back
+        for (const Bytes& prefix : kv::flushed_prefixes(place.keyspace, std::nullopt))
+            delete_prefix(prefix, writes);
+        delete_prefix(kv::request_key(place.keyspace, ""), writes);
+        end_tracking(std::string(kAllKeys), next, place, writes);
+        return kv::Reply::ok();
+    }
+    if (!next.filling || next.filling.complete || order.attempt != next.filling.attempt)
+        return kv::Reply::error(kLate);
+    if (!take_in(order, place, context, writes)) return kv::Reply::error(kNoOrder);
+    if (!order.cursor.empty()) next.filling.cursors[order.source] = order.cursor.compact();
+    next.filling.complete = order.what == Complete;
+    return kv::Reply::ok();
+}
+
+void write_move(wire::Writer& out, const Boundary& b) {
+    out.varint(b.tracked_since.value).varint(b.retired_at.value).varint(b.filled_at.value);
+    out.varint(b.filling.attempt).u8(b.filling.complete).varint(b.filling.cursors.size());
+    for (const auto& [source, cursor] : b.filling.cursors)
+        out.varint(source.value).bytes(cursor);
+}
+
+void read_move(wire::Reader& in, Boundary& b) {
+    b.tracked_since = LogIndex(in.varint());
+    b.retired_at = LogIndex(in.varint());
+    b.filled_at = LogIndex(in.varint());
+    b.filling = {in.varint(), in.u8() != 0};
+    for (uint64_t n = in.varint(); n > 0 && in.ok(); --n) {
+        const GroupId source(in.varint());
+        b.filling.cursors[source] = in.bytes().compact();
+    }
+}
+
+bool has_moved(const Boundary& b) {
+    return !b.tracked.empty() || b.retired_at || b.filling || b.filled_at;
 }
 
 void write_names(wire::Writer& out, const std::vector<std::string>& names) {
@@ -110,24 +185,28 @@ std::optional<std::string_view> prefix_of(std::string_view user_key) {
 }
 
 bool Boundary::fences(std::string_view user_key) const {
+    if (retired_at) return true;
     if (fenced.empty()) return false;
     const auto name = prefix_of(user_key);
     return name && std::ranges::binary_search(fenced, *name);
 }
 
 bool Boundary::refuses(const kv::Command& command) const {
-    if ((!closed && !since) || command.for_group()) return false;
-    bool beyond = closed || (command.spans() && command.generation <= since);
+    if ((!closed && !since && !retired_at) || command.for_group()) return false;
+    bool beyond = closed || (command.spans() && (retired_at || command.generation <= since));
     command.for_each_key([&](const Bytes& key) { beyond |= fences(key.view()); });
     return beyond;
 }
 
 Bytes encode(const Boundary& b) {
     wire::Writer out(32);
-    out.u8(!b.tracked.empty() ? kTrackingFormat : b.restoring ? kRestoringFormat : kFormat);
+    out.u8(has_moved(b) ? kMovingFormat : b.restoring ? kRestoringFormat : kFormat);
     out.varint(b.generation).varint(b.since).u8(b.closed);
     write_names(out, b.fenced);
-    if (!b.tracked.empty()) write_names(out, b.tracked);
+    if (has_moved(b)) {
+        write_names(out, b.tracked);
+        write_move(out, b);
+    }
     if (const Restoring& r = b.restoring)
         out.bytes(r.label).varint(r.position).bytes(r.collection).u8(r.sealed);
     return out.take();
@@ -136,7 +215,7 @@ Bytes encode(const Boundary& b) {
 Result<Boundary> decode_boundary(const Bytes& bytes) {
     wire::Reader in(bytes);
     const uint8_t format = in.u8();
-    if (in.ok() && (format < kFormat || format > kTrackingFormat))
+    if (in.ok() && (format < kFormat || format > kMovingFormat))
         return fail(Errc::Unsupported, "boundary format " + std::to_string(format));
     Boundary b;
     b.generation = in.varint();
@@ -144,11 +223,12 @@ Result<Boundary> decode_boundary(const Bytes& bytes) {
     const uint8_t closed = in.u8();
     b.closed = closed == 1;
     b.fenced = read_names(in);
-    if (format == kTrackingFormat) {
+    if (format == kMovingFormat) {
         b.tracked = read_names(in);
-        if (b.tracked.empty()) in.set_failed();
+        read_move(in, b);
+        if (!has_moved(b)) in.set_failed();
     }
-    if (format == kRestoringFormat || (format == kTrackingFormat && !in.at_end())) {
+    if (format == kRestoringFormat || (format == kMovingFormat && !in.at_end())) {
         b.restoring = {in.bytes().str(), in.varint(), in.bytes().str(), in.u8() != 0};
         if (!b.restoring) in.set_failed();
     }
@@ -165,6 +245,10 @@ Bytes encode(const Order& order) {
         bytes += item.key.size() + item.record.size() + 10;
     wire::Writer out(bytes);
     out.u8(static_cast<uint8_t>(order.what)).varint(order.generation).bytes(order.name);
+    if (order.what > Order::What::Track) {
+        kv::write_writes(out, order.items);
+        return out.varint(order.attempt).varint(order.source.value).bytes(order.cursor).take();
+    }
     out.varint(order.items.size());
     for (const auto& item : order.items)
         out.bytes(item.key).bytes(item.record);
@@ -175,15 +259,18 @@ Result<Order> decode_order(const Bytes& bytes) {
     wire::Reader in(bytes);
     Order order;
     const uint8_t what = in.u8();
-    if (what < 1 || what > 8) in.set_failed();
+    if (what < 1 || what > static_cast<uint8_t>(Order::What::Release)) in.set_failed();
     order.what = static_cast<Order::What>(what);
     order.generation = in.varint();
     order.name = in.bytes().str();
-    for (uint64_t n = in.varint(); n > 0 && in.ok(); --n) {
-        kv::Write item;
-        item.key = in.bytes();
-        item.record = in.bytes();
-        order.items.push_back(std::move(item));
+    if (order.what > Order::What::Track) {
+        order.items = kv::read_writes(in);
+        order.attempt = in.varint();
+        order.source = GroupId(in.varint());
+        order.cursor = in.bytes();
+    } else {
+        for (uint64_t n = in.varint(); n > 0 && in.ok(); --n)
+            order.items.push_back({in.bytes(), in.bytes()});
     }
     if (!in.ok() || !in.at_end()) return fail(Errc::Corrupt, "order of a boundary");
     return order;
@@ -197,6 +284,17 @@ kv::Command command_of(const Order& order, KeyspaceId keyspace) {
     return command;
 }
 
+bool is_order(const kv::Command& command, Order::What what) {
+    return command.op == kv::Op::Boundary && !command.values.empty() &&
+           command.values[0].view().starts_with(static_cast<char>(what));
+}
+
+bool withdraws_keys(const kv::Command& command) {
+    using enum Order::What;
+    return command.op == kv::Op::Restore || is_order(command, Fence) || is_order(command, Close) ||
+           is_order(command, Retire);
+}
+
 Decided evaluate(const Boundary& now, const kv::Command& command, Place place,
                  const kv::Context& context) {
     const auto order =
@@ -208,6 +306,7 @@ Decided evaluate(const Boundary& now, const kv::Command& command, Place place,
     Boundary next = now;
     next.generation = std::max(now.generation, order->generation);
     Decided decided;
+    decided.evaluation.reply = kv::Reply::ok();
     auto& writes = decided.evaluation.writes;
     const auto at = std::ranges::lower_bound(next.fenced, order->name);
     const bool there = at != next.fenced.end() && *at == order->name;
@@ -221,20 +320,24 @@ Decided evaluate(const Boundary& now, const kv::Command& command, Place place,
             next.since = next.generation;
             break;
         case Order::What::Track:
-            if (!check_name(order->name)) return refusal(kNoOrder);
-            if (now.restoring.position) return refusal(kRestoring);  // its results still change
-            if (!std::ranges::binary_search(next.tracked, order->name))
-                next.tracked.insert(std::ranges::lower_bound(next.tracked, order->name),
-                                    order->name);
-            break;
+        case Order::What::Attempt:
+        case Order::What::Fill:
+        case Order::What::Complete:
+        case Order::What::Retire:
+        case Order::What::Release:
+            decided.evaluation.reply = move(*order, place, context, next, writes);
+            if (decided.evaluation.reply.kind != kv::Reply::Kind::Error) break;
+            return {{std::move(decided.evaluation.reply), {}}, std::nullopt};
         case Order::What::Lift:
-            end_tracking(*order, next, place, writes);
+            end_tracking(order->name, next, place, writes);
             if (!there) break;
             next.fenced.erase(at);
             next.since = next.generation;
             break;
         case Order::What::Open:
             next.closed = false;
+            if (std::exchange(next.filling, {}))
+                next.filled_at = LogIndex(context.revision.value >> kv::kRevisionBits);
             break;
         case Order::What::Close:
             next.closed = !MUTANT(catalogue_close_ignored);
@@ -249,11 +352,10 @@ Decided evaluate(const Boundary& now, const kv::Command& command, Place place,
             break;
         case Order::What::Clear:
             if (!clear(*order, now, place, writes)) return refusal(kNoOrder);
-            end_tracking(*order, next, place, writes);
+            end_tracking(order->name, next, place, writes);
             break;
     }
     writes.push_back({boundary_key(place.group), encode(next)});
-    decided.evaluation.reply = kv::Reply::ok();
     decided.boundary = std::move(next);
     return decided;
 }

@@ -11,6 +11,7 @@
 // its way, and sees nothing that they hide.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -30,15 +31,31 @@ struct Restoring {
     explicit operator bool() const { return !label.empty(); }
 };
 
+// How far a group is that a move fills (docs/internals/adr/0037-partitions.md).
+struct Filling {
+    uint64_t attempt = 0;  // the only one whose orders are taken; 0: it is not being filled
+    bool complete = false;
+    std::map<GroupId, Bytes> cursors{};  // by source; only the mover reads them
+    bool operator==(const Filling&) const = default;
+    explicit operator bool() const { return attempt != 0; }
+};
+
 struct Boundary {
     uint64_t generation = 0;          // of the newest catalogue that was acted upon here
     uint64_t since = 0;               // of the order that changed `fenced` last
     bool closed = false;              // serves nobody
     std::vector<std::string> fenced;  // names, ascending: their keys are refused
     Restoring restoring{};
-    std::vector<std::string> tracked{};  // names, ascending: see results.h
+    // Names, ascending. While there are any, the group keeps its entries from `tracked_since` on.
+    std::vector<std::string> tracked{};
+    LogIndex tracked_since{};
+    LogIndex retired_at{};  // from this entry on it serves no key, for good
+    Filling filling{};
+    LogIndex filled_at{};  // the entry that opened it behind a move
     bool operator==(const Boundary&) const = default;
 
+    // Its keys may be incomplete, or are not its own: none expires or is evicted.
+    bool is_at_rest() const { return restoring || filling || retired_at; }
     bool fences(std::string_view user_key) const;
     // Is any key of the command beyond it? Of one on all keys: does it go by a catalogue that may
     // not know who holds what is fenced here? (B4)
@@ -67,14 +84,25 @@ struct Order {
         // record (kv::kHeadBytes), which name the collection that goes with it.
         Clear = 6,
         Await = 7,  // serve no client until the restore with the label `name` is finished
-        // Store the results of requests on `name` a second time, until Clear or Lift (results.h).
-        // Needs kv::Level::Overtaking.
+        // The following need kv::Level::Sections.
+        // Keep the entries of the log, until Clear, Lift or Release. `name` is kAllKeys if all keys
+        // move. The reply is the first entry that is kept.
         Track = 8,
+        // Begin an attempt to fill the group. The reply is [attempt, source, cursor, ...], and the
+        // attempt is 0 if the group is complete.
+        Attempt = 9,
+        Fill = 10,      // `items`: writes of `source`, in order
+        Complete = 11,  // the attempt has brought everything
+        Retire = 12,    // the reply is Boundary::retired_at
+        Release = 13,   // a retired group deletes its keys
     };
     What what = What::Fence;
     uint64_t generation = 0;  // of the catalogue that it follows from
     std::string name;
     std::vector<kv::Write> items;
+    uint64_t attempt = 0;  // Fill, Complete
+    GroupId source{};      // Fill
+    Bytes cursor{};        // Fill: behind the items, or empty if it stays
     bool operator==(const Order&) const = default;
 };
 // The value of a kv::Command of Op::Boundary.
@@ -82,6 +110,9 @@ Bytes encode(const Order& order);
 // Items are slices of `bytes`. Errors: Corrupt.
 Result<Order> decode_order(const Bytes& bytes);
 kv::Command command_of(const Order& order, KeyspaceId keyspace);
+bool is_order(const kv::Command& command, Order::What what);
+// It takes keys from clients, so no transaction may be prepared in the group.
+bool withdraws_keys(const kv::Command& command);
 
 // The order came too late (B1), or is not one: nothing was done.
 inline constexpr std::string_view kLate =
@@ -97,7 +128,7 @@ struct Decided {
     kv::Evaluation evaluation;
     std::optional<Boundary> boundary;  // from now on; it is among the writes
 };
-// `context` as for kv::evaluate().
+// `context` as for kv::evaluate(). It passes on what the view throws.
 Decided evaluate(const Boundary& now, const kv::Command& command, Place place,
                  const kv::Context& context);
 

@@ -2,10 +2,14 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <tuple>
+#include <utility>
 
 #include "base/check.h"
+#include "core/catalogue/boundary.h"
 #include "core/catalogue/nodes.h"
+#include "core/catalogue/partitions.h"
 #include "core/store/record.h"
 
 namespace asterias::catalogue {
@@ -33,11 +37,13 @@ std::optional<State> next_of(State state) {
     return std::nullopt;
 }
 
+}  // namespace
+
 Keyspace& in(Catalogue& catalogue, KeyspaceId id) {
-    for (auto& k : catalogue.keyspaces)
-        if (k.id == id) return k;
-    CHECK(false, "a step is of a keyspace that the catalogue has");
-    return catalogue.keyspaces.front();
+    const auto found = std::ranges::lower_bound(catalogue.keyspaces, id, {}, &Keyspace::id);
+    CHECK(found != catalogue.keyspaces.end() && found->id == id,
+          "a step is of a keyspace that the catalogue has");
+    return *found;
 }
 
 Catalogue changed(const Catalogue& catalogue) {
@@ -46,8 +52,6 @@ Catalogue changed(const Catalogue& catalogue) {
     return next;
 }
 
-}  // namespace
-
 const Keyspace* Catalogue::find(std::string_view name) const {
     for (const auto& k : keyspaces)
         if (k.name == name) return &k;
@@ -55,19 +59,58 @@ const Keyspace* Catalogue::find(std::string_view name) const {
 }
 
 const Keyspace* Catalogue::find(KeyspaceId id) const {
-    for (const auto& k : keyspaces)
-        if (k.id == id) return &k;
-    return nullptr;
+    const auto found = std::ranges::lower_bound(keyspaces, id, {}, &Keyspace::id);
+    return found != keyspaces.end() && found->id == id ? &*found : nullptr;
 }
 
-const Keyspace* Catalogue::of(GroupId group) const {
-    for (const auto& k : keyspaces)
-        if (k.group() == group) return &k;
-    return nullptr;
+const Keyspace* Catalogue::of(GroupId group) const { return find(keyspace_of(group)); }
+
+std::vector<const Keyspace*> Catalogue::parts_of(KeyspaceId owner) const {
+    std::vector<const Keyspace*> parts;
+    for (const Keyspace& k : keyspaces)
+        if (k.owner_or_self() == owner) parts.push_back(&k);
+    return parts;
 }
 
-bool Catalogue::unsettled() const {
-    return std::ranges::any_of(keyspaces, [](const auto& k) { return k.state != State::Serving; });
+std::vector<const Keyspace*> Catalogue::holders_of(KeyspaceId owner) const {
+    std::vector<const Keyspace*> holders = parts_of(owner);
+    std::erase_if(holders, [](const Keyspace* k) { return !k->holds(); });
+    std::ranges::sort(holders, {}, [](const Keyspace* k) { return k->slots.first; });
+    return holders;
+}
+
+bool Catalogue::belongs_to(KeyspaceId id, std::string_view key) const {
+    const Keyspace* own = find(id);
+    if (!own || !own->slots.has_key(key)) return false;
+    const auto name = prefix_of(key);
+    const Keyspace* named = name ? find(*name) : nullptr;
+    if (named && named->id == own->owner_or_self()) return true;
+    const bool is_default =
+        !named || named->owner || named->state == State::Founding || named->state == State::Fencing;
+    return is_default && own->owner_or_self() == kDefault;
+}
+
+Settings Catalogue::settings_of(KeyspaceId id) const {
+    const Keyspace* k = find(id);
+    if (!k) return {};
+    if (!k->owner) return k->settings;
+    Settings shared = find(k->owner)->settings;
+    if (const uint64_t all = shared.bytes_max)
+        shared.bytes_max =
+            std::max<uint64_t>(1, all / kv::kSlots * k->slots.size() +
+                                      all % kv::kSlots * k->slots.size() / kv::kSlots);
+    return shared;
+}
+
+bool Catalogue::has_removed(GroupId group) const { return keyspace_of(group) < next && !of(group); }
+
+std::vector<KeyspaceId> Catalogue::unsettled() const {
+    std::set<KeyspaceId> owners;
+    for (const Keyspace& k : keyspaces)
+        if (k.state != State::Serving || k.tenure == Tenure::Retiring ||
+            (k.owner ? !k.holds() : !next_targets(*this, k).empty()))
+            owners.insert(k.owner_or_self());
+    return {owners.begin(), owners.end()};
 }
 
 bool Catalogue::moving() const {
@@ -109,11 +152,11 @@ Result<Catalogue> with(const Catalogue& catalogue, const Wish& wish) {
     if (const Keyspace* there = catalogue.find(wish.name))
         return fail(Errc::Conflict, "there is a keyspace " + wish.name + " already (" +
                                         std::string(word_of(there->state)) + ")");
-    if (catalogue.keyspaces.size() >= kKeyspacesMax)
+    if (std::cmp_greater_equal(
+            std::ranges::count(catalogue.keyspaces, KeyspaceId(), &Keyspace::owner), kKeyspacesMax))
         return fail(Errc::Limit, "there are " + std::to_string(kKeyspacesMax) +
                                      " keyspaces, and no more can be made; drop one first");
-    if (catalogue.next.value >= kNumberMax)
-        return fail(Errc::Limit, "all numbers for keyspaces were given");
+    TRY(check_room(catalogue, 1));
     Catalogue next = changed(catalogue);
     Keyspace made{next.next, wish.name, State::Founding, wish.copies,
                   wish.move, false,     wish.members,    false};
@@ -131,9 +174,16 @@ Result<Catalogue> with(const Catalogue& catalogue, const Wish& wish) {
     return next;
 }
 
-Result<Catalogue> with(const Catalogue& catalogue, std::string_view name, Settings settings) {
+Result<const Keyspace*> owner_named(const Catalogue& catalogue, std::string_view name) {
     const Keyspace* there = catalogue.find(name);
     if (!there) return fail(Errc::NotFound, "there is no keyspace " + std::string(name));
+    if (!there->owner) return there;
+    return fail(Errc::InvalidArgument, there->name + " is a partition. Name its keyspace, " +
+                                           catalogue.find(there->owner)->name);
+}
+
+Result<Catalogue> with(const Catalogue& catalogue, std::string_view name, Settings settings) {
+    const Keyspace* there = TRY(owner_named(catalogue, name));
     if (catalogue.level < (settings.history_ms ? kv::Level::Feed : kv::Level::Collections))
         return fail(
             Errc::Conflict,
@@ -172,12 +222,15 @@ Catalogue released(const Catalogue& catalogue, kv::Level level) {
 }
 
 Result<Catalogue> without(const Catalogue& catalogue, std::string_view name, bool force) {
-    const Keyspace* there = catalogue.find(name);
     if (name == "default" || name == "system")
         return fail(Errc::InvalidArgument,
                     "keyspace " + std::string(name) + " is there as long as the cluster");
-    if (!there) return fail(Errc::NotFound, "there is no keyspace " + std::string(name));
+    const Keyspace* there = TRY(owner_named(catalogue, name));
+    if (has_tenure(catalogue, there->id, Tenure::Taking))
+        return fail(Errc::Conflict, "keyspace " + there->name +
+                                        " is changing over to new partitions; drop it in a moment");
     Catalogue next = changed(catalogue);
+    call_off(next, there->id);
     Keyspace& k = in(next, there->id);
     if (may_be_called_off(k)) {
         k.state = State::Lifting;
@@ -246,7 +299,7 @@ Catalogue refused(const Catalogue& catalogue, KeyspaceId id, std::string why) {
 Catalogue gone(const Catalogue& catalogue, KeyspaceId id) {
     Catalogue next = changed(catalogue);
     CHECK(in(next, id).state == State::Lifting, "a keyspace goes when its prefix was given back");
-    std::erase_if(next.keyspaces, [id](const auto& k) { return k.id == id; });
+    std::erase_if(next.keyspaces, [id](const auto& k) { return k.owner_or_self() == id; });
     return next;
 }
 
@@ -254,7 +307,7 @@ std::vector<Birth> choose(const Catalogue& catalogue, std::vector<Birth> nodes, 
     std::map<NodeId, size_t> replicas;
     for (const auto& k : catalogue.keyspaces)
         for (const auto& m : k.members)
-            ++replicas[m.node];
+            replicas[m.node] += k.tenure <= Tenure::Taking;
     std::map<std::string, size_t> taken;
     const auto in_zone = [&](const Birth& b) -> size_t& {
         const Member* member = catalogue.find(b.node);

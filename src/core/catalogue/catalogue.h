@@ -13,6 +13,7 @@
 //      └──────────┴──────────┴──────────┼────────────────────────────────┼──────────┘  refused,
 //                                       └─────────── holds keys ─────────┘             or dropped
 //
+// A partition is a hidden keyspace, whose state is always Serving (partitions.h).
 // Opening, too, goes to Lifting when it is dropped, unless it served before.
 // Threading: values.
 #pragma once
@@ -27,6 +28,7 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "core/store/level.h"
+#include "core/store/slot.h"
 
 namespace asterias::catalogue {
 
@@ -41,6 +43,16 @@ enum class State : uint8_t {
     Lifting = 8,   // its group serves nothing; `default` takes its keys back, and then it is gone
 };
 inline constexpr uint8_t kLastState = 8;
+
+// What a group has to do with its slots (partitions.h).
+enum class Tenure : uint8_t {
+    Holds = 0,
+    Filling = 1,    // their keys are copied to it, while other groups serve them
+    Taking = 2,     // those groups retire, and it gets their last changes
+    Retiring = 3,   // other groups serve them; its keys are still to be deleted
+    Retired = 4,    // it has no keys; a partition stays for a while, for readers of its history
+    CalledOff = 5,  // it was being filled, and goes
+};
 
 // A member of a group at its birth: the node, in which life (known_starts.h).
 struct Birth {
@@ -74,6 +86,15 @@ struct Keyspace {
     Settings settings{};
     bool copies_chosen = false;  // by an operator; else their number follows the number of nodes
     bool pinned = false;         // an operator chose its nodes
+    KeyspaceId owner{};          // of a partition: the keyspace that it is part of; else 0
+    kv::Slots slots{};
+    Tenure tenure = Tenure::Holds;
+    LogIndex retired_at{};  // its log changes no key behind this entry
+    // Of an owner: how many partitions it wants, or 0 if they split by themselves (`auto`).
+    uint32_t partitions = 1;
+
+    KeyspaceId owner_or_self() const { return owner ? owner : id; }
+    bool holds() const { return tenure == Tenure::Holds; }
     GroupId group() const { return GroupId(id.value + 1); }
     bool operator==(const Keyspace&) const = default;
 };
@@ -137,22 +158,34 @@ struct Catalogue {
     Bytes section(Section which) const;  // empty if there is none
     const Member* find(NodeId node) const;
     bool has_removed(NodeId node) const { return node && node < next_node && !find(node); }
+    bool has_removed(GroupId group) const;
     const Keyspace* find(std::string_view name) const;
     const Keyspace* find(KeyspaceId id) const;
     const Keyspace* of(GroupId group) const;
-    // Something is left to do for whoever carries it on.
-    bool unsettled() const;
+    // The keyspace and its partitions, in any tenure, ascending by number.
+    std::vector<const Keyspace*> parts_of(KeyspaceId owner) const;
+    // Those that serve its keys, ascending by slot. Together they have each slot once.
+    std::vector<const Keyspace*> holders_of(KeyspaceId owner) const;
+    // Whether the group of that keyspace or partition has the key. Until its fence stands, a new
+    // keyspace shares its keys with `default`.
+    bool belongs_to(KeyspaceId id, std::string_view key) const;
+    // Those of its owner. The limit of the size is the share of this group.
+    Settings settings_of(KeyspaceId id) const;
+    // The keyspaces for which something is left to do for whoever carries it on, ascending.
+    std::vector<KeyspaceId> unsettled() const;
     // Keys are on their way between groups, or may be: who counts on this catalogue cannot say who
     // holds all of them.
     bool moving() const;
 };
 
 inline constexpr size_t kNameBytesMax = 64;
-inline constexpr size_t kKeyspacesMax = 1000;
+inline constexpr size_t kKeyspacesMax = 1000;  // without partitions
+inline constexpr size_t kGroupsMax = 8192;     // with them
 inline constexpr size_t kRefusalsKept = 16;
 inline constexpr uint64_t kNumberMax = 1 << 18;  // of keyspaces ever made; kv::Context::group
 inline constexpr uint32_t kCopiesMax = 7;
 inline constexpr KeyspaceId kDefault{1};
+inline constexpr std::string_view kAllKeys = "*";  // in place of the name of a keyspace
 
 // The keyspace of a group that holds one; the system group's is its own.
 inline constexpr KeyspaceId kSystemKeyspace{0xffffffff};
@@ -176,6 +209,9 @@ struct Wish {
     bool copies_chosen = false, pinned = false;
     std::string restore{};
 };
+// The keyspace of that name, for an order that does not apply to a partition. Errors: NotFound,
+// InvalidArgument.
+Result<const Keyspace*> owner_named(const Catalogue& catalogue, std::string_view name);
 // Changes that somebody orders. Errors: InvalidArgument, NotFound, Conflict (there is one already,
 // or it is on its way), Limit (kKeyspacesMax), each with the way out.
 Result<Catalogue> with(const Catalogue& catalogue, const Wish& wish);
@@ -197,10 +233,16 @@ Catalogue advanced(const Catalogue& catalogue, KeyspaceId id);  // Founding .. S
 Catalogue refused(const Catalogue& catalogue, KeyspaceId id, std::string why);
 Catalogue gone(const Catalogue& catalogue, KeyspaceId id);  // Lifting
 
+// A copy with the next generation.
+Catalogue changed(const Catalogue& catalogue);
+// Requires: the catalogue has it.
+Keyspace& in(Catalogue& catalogue, KeyspaceId id);
+
 // The nodes for a new group, of those in `nodes`: in as many zones as possible, and then those on
 // which the fewest groups were founded. Fewer than `copies` if there are no more.
 std::vector<Birth> choose(const Catalogue& catalogue, std::vector<Birth> nodes, uint32_t copies);
 
 std::string_view word_of(State state);
+std::string_view word_of(Tenure tenure);
 
 }  // namespace asterias::catalogue

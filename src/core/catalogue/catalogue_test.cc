@@ -54,7 +54,7 @@ TEST(Catalogue, ANewKeyspaceGoesThroughEveryState) {
         c = advanced(c, id);
         EXPECT_EQ(c.find(id)->state, state);
     }
-    EXPECT_FALSE(c.unsettled());
+    EXPECT_TRUE(c.unsettled().empty());
     c = without(c, "cart", false).value();
     EXPECT_EQ(c.find(id)->state, State::Closing);
     c = gone(advanced(c, id), id);

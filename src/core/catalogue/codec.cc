@@ -1,5 +1,8 @@
 // The catalogue as bytes (docs/internals/formats/catalogue.md).
+#include <set>
+
 #include "core/catalogue/nodes.h"
+#include "core/catalogue/partitions.h"
 #include "wire/fields.h"
 
 namespace asterias::catalogue {
@@ -10,6 +13,8 @@ namespace {
 constexpr uint8_t kFirstFormat = 1, kCodecFormat = 3;
 // Tagged fields of a keyspace, and of the catalogue.
 constexpr uint32_t kBytesMax = 1, kEvict = 2, kRestore = 8, kHistoryMs = 9, kHistoryBytes = 10;
+constexpr uint32_t kOwner = 11, kFirstSlot = 12, kEndSlot = 13, kTenure = 14, kRetiredAt = 15,
+                   kPartitions = 16;
 constexpr uint32_t kLevel = 1;
 constexpr uint8_t kMove = 1, kForce = 2, kServed = 4, kChosen = 8, kPinned = 16;
 
@@ -17,32 +22,59 @@ bool plausible(const Catalogue& c) {
     if (c.keyspaces.empty() || c.keyspaces.front().id != kDefault ||
         c.keyspaces.front().name != "default" || c.keyspaces.front().state != State::Serving)
         return false;
+    std::set<std::string_view> names;
     for (size_t i = 0; i < c.keyspaces.size(); ++i) {
         const Keyspace& k = c.keyspaces[i];
         if (k.id >= c.next || k.members.empty() || (i && k.id <= c.keyspaces[i - 1].id) ||
-            (i && !check_name(k.name)))
+            (i && !k.owner && !check_name(k.name)) || !names.insert(k.name).second)
             return false;
         for (size_t m = 0; m < k.members.size(); ++m)
             if (!k.members[m].node || (m && k.members[m].node <= k.members[m - 1].node))
                 return false;
-        for (size_t j = 0; j < i; ++j)
-            if (c.keyspaces[j].name == k.name) return false;
     }
-    return c.next.value <= kNumberMax;
+    return c.next.value <= kNumberMax && has_each_slot_once(c);
 }
 
-Bytes encode(const Settings& settings) {
+Bytes encode_fields(const Keyspace& k) {
+    const Settings& settings = k.settings;
     wire::Writer out;
     if (settings.bytes_max) wire::field(out, kBytesMax, settings.bytes_max);
     if (settings.evict) wire::field(out, kEvict, uint64_t{1});
     if (!settings.restore.empty()) wire::field(out, kRestore, settings.restore);
     if (settings.history_ms) wire::field(out, kHistoryMs, settings.history_ms);
     if (settings.history_bytes) wire::field(out, kHistoryBytes, settings.history_bytes);
+    if (k.owner) {
+        wire::field(out, kOwner, k.owner.value);
+        wire::field(out, kFirstSlot, uint64_t{k.slots.first});
+        wire::field(out, kEndSlot, uint64_t{k.slots.end});
+    }
+    if (!k.holds()) wire::field(out, kTenure, static_cast<uint64_t>(k.tenure));
+    if (k.retired_at) wire::field(out, kRetiredAt, k.retired_at.value);
+    if (k.partitions != 1) wire::field(out, kPartitions, uint64_t{k.partitions});
     return out.take();
 }
 
+bool read_partition_field(uint32_t id, uint64_t number, Keyspace& k) {
+    if (id == kOwner)
+        k.owner = KeyspaceId(number);
+    else if (id == kFirstSlot && number < kv::kSlots)
+        k.slots.first = static_cast<uint32_t>(number);
+    else if (id == kEndSlot && number <= kv::kSlots)
+        k.slots.end = static_cast<uint32_t>(number);
+    else if (id == kTenure && number <= static_cast<uint64_t>(Tenure::CalledOff))
+        k.tenure = static_cast<Tenure>(number);
+    else if (id == kRetiredAt)
+        k.retired_at = LogIndex(number);
+    else if (id == kPartitions && number <= kPartitionsMax)
+        k.partitions = static_cast<uint32_t>(number);
+    else
+        return false;
+    return true;
+}
+
 // A field that is not known here belongs to a level that is not known either.
-bool read_settings(wire::Reader& reader, Settings& settings) {
+bool read_fields(wire::Reader& reader, Keyspace& k) {
+    Settings& settings = k.settings;
     wire::Fields fields(reader.bytes());
     while (fields.next()) {
         if (fields.id() == kBytesMax)
@@ -55,7 +87,7 @@ bool read_settings(wire::Reader& reader, Settings& settings) {
             settings.history_ms = fields.number();
         else if (fields.id() == kHistoryBytes)
             settings.history_bytes = fields.number();
-        else
+        else if (!read_partition_field(fields.id(), fields.number(), k))
             return false;
     }
     return fields.ok();
@@ -103,7 +135,7 @@ Keyspace read_keyspace(wire::Reader& reader, uint8_t format) {
         if (life > UINT32_MAX) reader.set_failed();
         k.members.push_back({node, static_cast<uint32_t>(life)});
     }
-    if (format != kFirstFormat && !read_settings(reader, k.settings)) reader.set_failed();
+    if (format != kFirstFormat && !read_fields(reader, k)) reader.set_failed();
     return k;
 }
 
@@ -159,7 +191,7 @@ Bytes encode(const Catalogue& c) {
         out.varint(k.members.size());
         for (const auto& m : k.members)
             out.varint(m.node.value).varint(m.life);
-        if (format == kCodecFormat) out.bytes(encode(k.settings).view());
+        if (format == kCodecFormat) out.bytes(encode_fields(k).view());
     }
     out.varint(c.refusals.size());
     for (const auto& r : c.refusals)
@@ -184,7 +216,7 @@ Result<Catalogue> decode_catalogue(const Bytes& bytes) {
     c.generation = reader.varint();
     c.next = KeyspaceId(reader.varint());
     const uint64_t keyspaces = reader.varint();
-    if (keyspaces > kKeyspacesMax) reader.set_failed();
+    if (keyspaces > kGroupsMax) reader.set_failed();
     for (uint64_t n = keyspaces; n > 0 && reader.ok(); --n)
         c.keyspaces.push_back(read_keyspace(reader, format));
     for (uint64_t n = reader.varint(); n > 0 && reader.ok(); --n) {

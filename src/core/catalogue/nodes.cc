@@ -182,16 +182,19 @@ Result<Catalogue> removed(const Catalogue& catalogue, NodeId node) {
 
 Result<Catalogue> with_copies(const Catalogue& catalogue, std::string_view name, uint32_t copies) {
     Catalogue next = TRY(next_generation(catalogue));
-    Keyspace* k = TRY(keyspace_in(next, name));
+    const KeyspaceId owner = TRY(owner_named(next, name))->id;
     const uint32_t active = active_nodes(next);
     if (copies > active)
         return fail(Errc::Conflict, std::to_string(copies) +
                                         " copies need as many active nodes, and the cluster has " +
                                         std::to_string(active) +
                                         ". First add nodes: asterias serve --join HOST");
-    k->copies_chosen = copies != 0;
-    k->copies = copies ? copies : std::min(kUsualCopies, active);
-    k->pinned = false;
+    for (Keyspace& k : next.keyspaces) {
+        if (k.owner_or_self() != owner) continue;
+        k.copies_chosen = copies != 0;
+        k.copies = copies ? copies : std::min(kUsualCopies, active);
+        k.pinned = false;
+    }
     return next;
 }
 

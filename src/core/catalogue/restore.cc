@@ -35,6 +35,11 @@ struct Restorer {
                         "the earlier version cannot read a restore. Run asterias "
                         "upgrade finalize first, or restore into a new cluster");
         Restoring& state = boundary.restoring;
+        if (step.what == What::Begin &&
+            (boundary.retired_at || std::ranges::count(boundary.tracked, kAllKeys)))
+            return fail(Errc::Conflict,
+                        "the partitions of this keyspace are changing. Wait until that is done "
+                        "(asterias keyspace list)");
         if (step.what == What::Begin && !state) state.label = step.label;
         if (step.label != state.label) return {};
         if (step.what == What::Cancel) cancel();
@@ -78,6 +83,7 @@ struct Restorer {
                 auto result = kv::decode_request_result(item.value);
                 if (!result) return malformed();
                 if (context.level < kv::Level::Overtaking) result->prefix.reset();
+                if (context.level < kv::Level::Sections) result->slot.reset();
                 writes.push_back(
                     {kv::request_key(place.keyspace, item.key.view()), kv::encode(*result)});
             } else if (item.space == kv::Space::Scripts) {
@@ -141,10 +147,8 @@ Bytes encode(const RestoreStep& step) {
 }
 
 bool needs_space(const kv::Command& command) {
-    if (command.op == kv::Op::Boundary) {
-        const std::string_view order = command.values[0].view();
-        return order.starts_with(static_cast<char>(Order::What::Import));
-    }
+    if (command.op == kv::Op::Boundary)
+        return is_order(command, Order::What::Import) || is_order(command, Order::What::Fill);
     if (command.op != kv::Op::Restore) return command.grows();
     const auto step = decode_step(command.values[0]);
     return step && (step->what == What::Begin || step->what == What::Load);

@@ -33,7 +33,7 @@ inline constexpr size_t kLoadItemsMax = 8192, kLabelBytesMax = 128;
 // The value of a kv::Command of Op::Restore.
 Bytes encode(const RestoreStep& step);
 // As kv::Command::grows(), but false for the steps that load nothing: a restore that has filled the
-// disk can still be cancelled. Import is the only order of a boundary that needs space.
+// disk can still be cancelled. Of the orders of a boundary, Import and Fill need space.
 bool needs_space(const kv::Command& command);
 // The reply is an error, or the state afterwards: [label, position, 1 if sealed].
 Decided evaluate_restore(const Boundary& now, const Bytes& encoded, Place place,

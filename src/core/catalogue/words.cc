@@ -25,4 +25,21 @@ std::string_view word_of(State state) {
     return "?";
 }
 
+std::string_view word_of(Tenure tenure) {
+    switch (tenure) {
+        case Tenure::Holds:
+            return "serving";
+        case Tenure::Filling:
+            return "being filled";
+        case Tenure::Taking:
+            return "about to serve";
+        case Tenure::Retiring:
+        case Tenure::Retired:
+            return "retired";
+        case Tenure::CalledOff:
+            return "called off";
+    }
+    return "?";
+}
+
 }  // namespace asterias::catalogue

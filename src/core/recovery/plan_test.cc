@@ -188,7 +188,7 @@ TEST(RecoveryPlan, AKeyspaceReturnsToTheStepThatItsGroupsHaveMissed) {
     for (const auto& row : rows)
         EXPECT_EQ(with_cart(row.before, row.of_default, row.of_cart).keyspaces[1].state, row.after)
             << &row - rows;
-    EXPECT_FALSE(with_cart(State::Serving, {}, {}, GroupId(3)).unsettled());
+    EXPECT_TRUE(with_cart(State::Serving, {}, {}, GroupId(3)).unsettled().empty());
     EXPECT_EQ(with_cart(State::Serving, {}, closed, GroupId(3)).keyspaces[1].state, State::Opening);
 }
 

@@ -40,7 +40,8 @@ void realign_created(Keyspace& k, const Boundary& own, bool unfenced, bool defau
 void lift_leftovers(const std::vector<std::string>& names, catalogue::Birth spare,
                     catalogue::Catalogue& next) {
     for (const std::string& name : names) {
-        if (next.find(name) || next.keyspaces.size() >= catalogue::kKeyspacesMax ||
+        if (name == catalogue::kAllKeys || next.find(name) ||
+            next.keyspaces.size() >= catalogue::kGroupsMax ||
             next.next.value >= catalogue::kNumberMax)
             continue;
         next.keyspaces.push_back(
@@ -58,7 +59,7 @@ void realign(const Aftermath& groups, catalogue::Catalogue& next) {
     };
     const Boundary* of_default = boundary_of(next.keyspaces.front());
     for (Keyspace& k : next.keyspaces) {
-        if (k.id == catalogue::kDefault) continue;
+        if (k.id == catalogue::kDefault || k.owner) continue;
         const Boundary* own = boundary_of(k);
         const bool unfenced = of_default && !std::ranges::binary_search(of_default->fenced, k.name);
         if (k.group() <= groups.last_founding) {

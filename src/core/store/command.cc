@@ -54,6 +54,8 @@ constexpr OpTraits kTraits[] = {
     {0, kMany,   kMany, false, false, false, false, false},  // Call: its row says more
     {0, 0,       1,     false, false, false, true, false},  // Backup
     {0, 0,       1,     true,  true,  false, false, false},  // Restore
+    {0, 0,       1,     true,  false, false, false, false},  // Step
+    {0, 0,       1,     false, false, false, false, false},  // Peek
 };
 // clang-format on
 static_assert(std::size(kTraits) == kLastOp + 1);
@@ -62,7 +64,7 @@ bool fits(const Command& c) {
     if (c.op == Op::Call) return c.batch.empty();  // evaluate() says what is wrong with it
     const OpTraits& t = traits(c.op);
     const bool many = t.keys_most == kMany;
-    const size_t values = t.values == kMany ? c.keys.size() : t.values;
+    const size_t values = c.is_step() ? 1 : t.values == kMany ? c.keys.size() : t.values;
     return c.keys.size() >= t.keys_least && (many || c.keys.size() <= t.keys_most) &&
            c.values.size() == values && (c.op == Op::Batch) == !c.batch.empty();
 }
@@ -72,7 +74,15 @@ const OpTraits& traits(Op op) { return kTraits[static_cast<uint8_t>(op)]; }
 
 bool Command::is_write() const {
     if (op == Op::Call) return find_call(number) && find_call(number)->write;
-    return traits(op).write || std::ranges::any_of(batch, &Command::is_write);
+    if (op == Op::Batch) return is_step() || std::ranges::any_of(batch, &Command::is_write);
+    return traits(op).write;
+}
+
+const Bytes* Command::first_key() const {
+    if (!keys.empty()) return &keys.front();
+    for (const Command& one : batch)
+        if (!one.keys.empty()) return &one.keys.front();
+    return nullptr;
 }
 
 bool Command::grows() const {

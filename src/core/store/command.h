@@ -45,6 +45,7 @@ enum class Op : uint8_t {
     IfVersion = 25,
     // `batch`, one after the other, each seeing those before it, in one go: the replies of all but
     // IfVersion. An error does not stop it, but what exceeds a limit is an error as a whole.
+    // With a value it is a step of a transaction over groups (core/transaction/step.h).
     Batch = 26,
     // Commands without keys, on all keys of the keyspace in `database`; see core/store/span.h.
     Flush = 27,  // deletes them; number: 1 in every database
@@ -63,8 +64,11 @@ enum class Op : uint8_t {
     // These two go to the group of `keyspace`, also while keys move.
     Backup = 34,   // reads a frozen view; see ViewStep in items.h
     Restore = 35,  // value: a step of core/catalogue/restore.h, which evaluates it
+    // value: a step of core/transaction/step.h that writes, or one that reads. No door makes one.
+    Step = 36,
+    Peek = 37,
 };
-inline constexpr uint8_t kLastOp = 35;
+inline constexpr uint8_t kLastOp = 37;
 
 // What is fixed about an operation.
 struct OpTraits {
@@ -142,7 +146,11 @@ struct Command {
     // That, or a batch that flushes.
     bool spans() const { return on_all_keys() || flushes(); }
     // Addresses a group as a whole, whichever keys it serves. Never part of a batch.
-    bool for_group() const { return op == Op::Boundary || op == Op::Backup || op == Op::Restore; }
+    bool for_group() const { return op == Op::Boundary || op >= Op::Backup; }
+    // Of a transaction over groups.
+    bool is_step() const { return op >= Op::Step || (op == Op::Batch && !values.empty()); }
+    // Of a batch too. nullptr: it names none.
+    const Bytes* first_key() const;
     // Keys, of a batch those of all its commands.
     template <typename Visit>
     void for_each_key(Visit visit) const {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "core/store/evaluation.h"
 #include "core/store/request_result.h"
 
 namespace asterias::kv {
@@ -77,6 +76,37 @@ const std::vector<Space>& element_spaces() {
 
 void set_spread_id(Record& record, std::string_view id) {
     record.value = Bytes::copy(record.value.str().replace(1, kCollectionIdBytes, id));
+}
+
+Write in_keyspace(Write write, KeyspaceId keyspace) {
+    const auto moved = [keyspace](const Bytes& key) {
+        BytesBuilder out(key.size());
+        out.push_back(key[0]);
+        append_big_endian(out, keyspace.value, 4);
+        out.append(key.view().substr(std::min(key.size(), kKeyspaceEnd)));
+        return out.take();
+    };
+    // The end of a prefix may lie in the next keyspace.
+    const bool is_prefix = !write.until.empty() && write.until == after_prefix(write.key);
+    write.key = moved(write.key);
+    if (!write.until.empty())
+        write.until = is_prefix ? after_prefix(write.key) : moved(write.until);
+    return write;
+}
+
+void write_writes(wire::Writer& out, const std::vector<Write>& writes) {
+    out.varint(writes.size());
+    for (const Write& write : writes)
+        out.bytes(write.key).bytes(write.record).bytes(write.until);
+}
+
+std::vector<Write> read_writes(wire::Reader& in) {
+    std::vector<Write> writes;
+    for (uint64_t n = in.varint(); n > 0 && in.ok(); --n) {
+        writes.push_back({in.bytes(), in.bytes(), in.bytes()});
+        if (writes.back().key.size() < kKeyspaceEnd) in.set_failed();
+    }
+    return writes;
 }
 
 Result<Item> item_of(const Bytes& key, const Bytes& value) {

@@ -6,8 +6,7 @@
 // requests; then stored scripts and functions. Threading: values.
 #pragma once
 
-#include "core/store/command.h"
-#include "core/store/record.h"
+#include "core/store/evaluation.h"
 
 namespace asterias::kv {
 
@@ -35,6 +34,11 @@ bool is_loadable(const Item& item);
 const std::vector<Space>& element_spaces();
 // Changes the id in the record of a spread collection.
 void set_spread_id(Record& record, std::string_view id);
+// The same write of a key, an element or a result, or of a range of them, in another keyspace.
+Write in_keyspace(Write write, KeyspaceId keyspace);
+// The bytes of a list of writes. The reader turns failed on bad bytes.
+void write_writes(wire::Writer& out, const std::vector<Write>& writes);
+std::vector<Write> read_writes(wire::Reader& in);
 // The item of a record of the engine. Errors: those of decode_record().
 Result<Item> item_of(const Bytes& key, const Bytes& value);
 

@@ -26,9 +26,10 @@ enum class Space : uint8_t {
     KeySample = 'k',  // a sample of the keys, to count them (key_counter.h)
     Meta = 'm',       // state of groups: applied index, session windows
     Order = 'o',      // members by their score, fields by their deadline, long values of lists
+    Prepared = 'p',   // transactions over groups that are not finished (transaction/ledger.h)
     Requests = 'r',   // results of ASTERIAS.REQUEST, one per client id
     Scripts = 's',    // stored scripts and libraries of functions (facet/script/shelf.h)
-    Tracked = 't',    // recent results for a keyspace that is being created (catalogue/results.h)
+    Tracked = 't',    // the entries of the log since keys began to move out (catalogue/changes.h)
     Deadlines = 'x',  // keys by their deadline (deadlines.h)
 };
 

@@ -14,9 +14,10 @@ struct RequestResult {
     int64_t deadline_ms = 0;  // from then on it may be deleted; 0: never
     // The prefix of the request's keys, or empty if they have none. Requires a deadline.
     std::optional<Bytes> prefix{};
+    std::optional<uint32_t> slot{};  // of its first key; requires a prefix
 };
 
-// A deadline needs Level::Collections, and a prefix needs Level::Overtaking.
+// A deadline needs Level::Collections, a prefix Level::Overtaking, and a slot Level::Sections.
 Bytes encode(const RequestResult& result);
 Result<RequestResult> decode_request_result(const Bytes& bytes);
 

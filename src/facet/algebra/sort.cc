@@ -17,7 +17,8 @@ constexpr std::string_view kTooLarge =
     "ERR sorting this needs more than 536870912 bytes of memory (sort-bytes-max); keep the "
     "elements in a sorted set instead";
 constexpr std::string_view kOtherKeyspace =
-    "ERR the keys that BY and GET name must be in the keyspace of the key that is sorted";
+    "ERR the keys that BY and GET name must be in the keyspace of the key that is sorted, and in "
+    "its partition, as must that of STORE. A hash tag keeps keys in one partition";
 
 struct SortOptions {
     bool descending = false, alpha = false, sorts = true;

@@ -32,10 +32,10 @@ Reply why_unresolved(const resp::Request& words) {
 [[noreturn]] void refuse_foreign_key(const Bytes& key) {
     std::string shown = excerpt_of(key.view());
     std::ranges::replace_if(shown, [](char c) { return c < ' ' || c == 0x7f; }, '?');
-    throw Aborted{
-        error_of("CROSSKEYSPACE nothing was done: the script uses the key '" + shown +
-                 "' of another keyspace. A script runs in the keyspace of its KEYS, or in "
-                 "default if it has none")};
+    throw Aborted{error_of(
+        "CROSSKEYSPACE nothing was done: the script uses the key '" + shown +
+        "' of another keyspace or partition. A script runs in the keyspace of its KEYS, or in "
+        "default if it has none. A hash tag keeps keys in one partition")};
 }
 
 }  // namespace

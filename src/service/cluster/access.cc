@@ -30,7 +30,8 @@ port::Task<> collect(port::Task<Result<Bytes>> call, Result<Bytes>* out, size_t*
 // Shared, because the task that waits may be gone before the answer comes.
 struct ClusterAccess::Waiter {
     explicit Waiter(port::Shard& shard) : changed(shard) {}
-    std::optional<execute::Outcome> outcome;
+    std::vector<execute::Outcome> outcomes;
+    size_t answered = 0;
     bool late = false;
     port::Signal changed;
 };
@@ -139,19 +140,48 @@ port::Task<std::vector<Result<Bytes>>> ClusterAccess::call_all(
 port::Task<std::optional<execute::Outcome>> ClusterAccess::ask(GroupId group, kv::Command command,
                                                                Duration within,
                                                                execute::StreamId stream) {
-    command.keyspace = catalogue::keyspace_of(group);
+    Questions one;
+    one.emplace_back(group, std::move(command));
+    auto outcomes = co_await ask_all(std::move(one), within, stream);
+    if (outcomes.empty()) co_return std::nullopt;
+    co_return std::move(outcomes.front());
+}
+
+port::Task<std::vector<execute::Outcome>> ClusterAccess::ask_all(Questions questions,
+                                                                 Duration within,
+                                                                 execute::StreamId stream) {
     const auto waiter = std::make_shared<Waiter>(shard_);
     const auto entry = waiters_.emplace(next_waiter_++, waiter).first;
-    first().router().execute_in(group,
-                                {std::move(command), execute::Bound::Linearizable, within, stream},
-                                [waiter](execute::Outcome outcome) {
-                                    waiter->outcome = std::move(outcome);
-                                    waiter->changed.notify();
-                                });
-    while (!waiter->outcome && !closing_)
+    waiter->outcomes.resize(questions.size());
+    for (size_t i = 0; i < questions.size(); ++i) {
+        auto& [group, command] = questions[i];
+        command.keyspace = catalogue::keyspace_of(group);
+        first().router().execute_in(
+            group, {std::move(command), execute::Bound::Linearizable, within, stream},
+            [waiter, i](execute::Outcome outcome) {
+                waiter->outcomes[i] = std::move(outcome);
+                if (++waiter->answered == waiter->outcomes.size()) waiter->changed.notify();
+            });
+    }
+    while (waiter->answered < questions.size() && !closing_)
         co_await waiter->changed.wait();
     waiters_.erase(entry);
-    co_return std::move(waiter->outcome);
+    if (waiter->answered < questions.size()) co_return std::vector<execute::Outcome>();
+    co_return std::move(waiter->outcomes);
+}
+
+std::vector<catalogue::Birth> ClusterAccess::births(const catalogue::Catalogue& catalogue) const {
+    const std::vector<NodeId> reached = connected_nodes({first().status()}, self());
+    std::vector<catalogue::Birth> nodes;
+    for (const catalogue::Member& member : catalogue.nodes) {
+        if (!member.active() || !std::ranges::binary_search(reached, member.node)) continue;
+        const auto seen = identity_.seen.find(member.node);
+        const Incarnation start = member.node == self()          ? identity_.incarnation
+                                  : seen == identity_.seen.end() ? Incarnation()
+                                                                 : seen->second;
+        nodes.push_back({member.node, static_cast<uint32_t>(life_of(start))});
+    }
+    return nodes;
 }
 
 port::Task<Result<ClusterAccess::Recorded>> ClusterAccess::read_record() {

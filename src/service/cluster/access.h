@@ -64,6 +64,14 @@ public:
                                                     Duration within = kAsk,
                                                     execute::StreamId stream = {});
 
+    // All at once. The outcomes are in the same order. None if this node stops.
+    using Questions = std::vector<std::pair<GroupId, kv::Command>>;
+    port::Task<std::vector<execute::Outcome>> ask_all(Questions questions, Duration within = kAsk,
+                                                      execute::StreamId stream = {});
+
+    // The active nodes of that catalogue that are connected, for the founding of a group.
+    std::vector<catalogue::Birth> births(const catalogue::Catalogue& catalogue) const;
+
     struct Recorded {
         int64_t version = 0;
         catalogue::Catalogue catalogue;

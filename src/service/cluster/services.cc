@@ -23,7 +23,7 @@ ClusterServices::ClusterServices(ClusterAccess& access, IdentityStore& identity,
     : access_(access),
       log_(log),
       balance_(std::move(balance)),
-      mover_(access, log),
+      mover_(access, registry, log),
       gossip_(access),
       clocks_(access, log),
       surveyor_(access, balance_, clocks_.clocks()),
@@ -50,7 +50,7 @@ void ClusterServices::add_calls(CallTable& calls) {
     calls.add(kGroups, [this](const Bytes&) { return diagnoser_.answer_groups(); });
     calls.add(kWhy, std::bind_front(&Diagnoser::answer, &diagnoser_));
     calls.add(kReplica, std::bind_front(&ReplicaChanger::answer, &replicas_));
-    calls.add(kSlice, std::bind_front(&KeyspaceMover::answer_slice, &mover_));
+    calls.add(kSlice, [this](Bytes payload) { return answer_slice(access_, std::move(payload)); });
     calls.add(kTrust, std::bind_front(&TrustKeeper::answer_report, &trust_));
     calls.add(kAuthority, std::bind_front(&TrustKeeper::answer_authority, &trust_));
     calls.add(kReport, [this](const Bytes&) { return answer_report(); });

@@ -44,7 +44,10 @@ struct Evidence {
 // one has already reported. A keyspace that is dropped meanwhile answers that it is empty.
 struct Listing {
     uint64_t generation = 0;
-    std::vector<KeyspaceId> keyspaces;
+    std::vector<KeyspaceId> keyspaces;  // in place of one with partitions: these
+    // 0 without partitions. If two listings differ in it, the keys of one of these may have moved
+    // to groups that only the later listing has, and the caller has to begin again.
+    uint64_t layout = 0;
 };
 
 struct Outcome {
@@ -56,7 +59,7 @@ struct Outcome {
 // Called once, on the shard that called execute(), and never from inside that call.
 using Completion = std::move_only_function<void(Outcome)>;
 
-// Identifies a client connection. Commands with the same stream and keyspace take effect in the
+// Identifies a client connection. Commands with the same stream and group take effect in the
 // order of the execute() calls. An id is unique on its shard until the node restarts.
 using StreamId = TaggedId<struct StreamIdTag>;
 
@@ -77,7 +80,8 @@ public:
     // 2. The strategy derives the keyspace of a command from its keys. Only a command on all keys
     //    names its keyspace, or 0 for the first one.
     // 3. A command on all keys waits while any keys are being moved to another keyspace.
-    // 4. A batch without keys works only if there is a single keyspace.
+    // 4. A command whose keys lie in several groups takes effect in all of them at once, or is
+    //    refused with kCrossKeyspace. A flush in a batch has the keys of all groups.
     // 5. A read of all keys of a keyspace sees the state at one moment between the call and the
     //    reply. The caller waits for the reply before it sends the next command of the stream.
     //
@@ -100,7 +104,7 @@ inline constexpr std::string_view kClusterDown =
     "CLUSTERDOWN nothing was done: no leader with a majority could be reached in time. "
     "Run asterias why to see the reason";
 inline constexpr std::string_view kOnTheirWay =
-    "CLUSTERDOWN nothing was done: keys are still being moved to another keyspace. "
+    "CLUSTERDOWN nothing was done: keys are still being moved to another keyspace or partition. "
     "Run asterias keyspace list to see the progress";
 inline constexpr std::string_view kTooSlow =  // only for reads
     "TRYAGAIN nothing was changed: the leader did not answer in time (command-timeout); "
@@ -125,6 +129,9 @@ inline constexpr std::string_view kBusyMemory =
 inline constexpr std::string_view kBusyLeader =
     "TRYAGAIN nothing was done: the leader has too much unfinished work (replica-queue-max, "
     "replica-queue-bytes-max, rpc-unsent-bytes-max); send the command again";
+inline constexpr std::string_view kContended =
+    "TRYAGAIN nothing was done: the keys of the transaction were not all free in time "
+    "(command-timeout). Run asterias transaction list to see who holds them";
 inline constexpr std::string_view kTooLarge =
     "ERR nothing was done: the command is too large to be sent between nodes (command-bytes-max)";
 inline constexpr std::string_view kDiskFull =
@@ -143,5 +150,11 @@ inline constexpr std::string_view kUnknownResult =
 // Sent from a group to its gateways, and never to a client: nothing was done, because the keys
 // belong to another group, or soon will.
 inline constexpr std::string_view kMoved = "MOVED to another keyspace";
+// The same, and that group will never serve them again.
+inline constexpr std::string_view kMovedForGood = "MOVED to another partition";
+inline bool says_moved(const kv::Reply& reply) {
+    return reply.kind == kv::Reply::Kind::Error &&
+           (reply.text.view() == kMoved || reply.text.view() == kMovedForGood);
+}
 
 }  // namespace asterias::execute

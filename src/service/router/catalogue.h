@@ -1,4 +1,4 @@
-// service/router/catalogue.h: which keyspaces there are and which group holds each. A key belongs
+// service/router/catalogue.h: which keyspaces there are and which groups hold each. A key belongs
 // to the keyspace whose name is the key's prefix before its first ':', if there is one of that
 // name; everything else lives in `default`. One that is on its way in or out has no group here: its
 // keys wait for the next catalogue.
@@ -8,21 +8,35 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "core/raft/types.h"
+#include "core/store/command.h"
+#include "core/store/slot.h"
 
 namespace asterias::router {
+
+struct Partition {
+    KeyspaceId id;
+    GroupId group;  // 0: on its way
+    kv::Slots slots{};
+    bool operator==(const Partition&) const = default;
+};
 
 struct Keyspace {
     KeyspaceId id;
     std::string name;
-    GroupId group;  // 0: on its way
+    GroupId group;                        // 0: on its way
+    std::vector<Partition> partitions{};  // ascending by slot; none if its own group has the keys
     bool operator==(const Keyspace&) const = default;
+
+    // The groups that serve its keys, ascending by slot.
+    std::vector<Partition> holders() const;
+    Partition holder_of(std::string_view key) const;
 };
 
 struct Catalogue {
     uint64_t generation = 1;
     std::vector<Keyspace> keyspaces;  // the first one is `default`
     bool moving = false;              // nobody may speak of all keys now: see core/catalogue
+    bool has_transactions = false;    // all nodes understand transactions over groups
     bool operator==(const Catalogue&) const = default;
 
     // The key's keyspace, for every key, the empty one too; `keyspaces` is not empty. Linear in the
@@ -30,6 +44,12 @@ struct Catalogue {
     const Keyspace& of(std::string_view key) const;
     // Of all keys that begin with `name` and a colon.
     const Keyspace& named(std::string_view name) const;
+    Partition holder_of(std::string_view key) const { return of(key).holder_of(key); }
+    // Of all keyspaces, ascending by number.
+    std::vector<Partition> holders() const;
+    // For a command without keys that is no flush. `default` stores scripts in its own group, and a
+    // script runs where the keys are.
+    Partition home_of(const kv::Command& keyless) const;
 };
 
 }  // namespace asterias::router

@@ -1,22 +1,14 @@
-// Keys on their way from one group to another (R5).
+// Where commands go, and the connections that are held meanwhile (R5).
 #include <algorithm>
-#include <set>
 
+#include "base/hash.h"
 #include "base/mutant.h"
-#include "core/catalogue/boundary.h"
 #include "core/store/span.h"
+#include "facet/script/call.h"
 #include "service/router/router.h"
 
 namespace asterias::router {
 namespace {
-
-std::set<std::string, std::less<>> names_of(const kv::Command& command) {
-    std::set<std::string, std::less<>> names;
-    command.for_each_key([&](const Bytes& key) {
-        if (const auto name = catalogue::prefix_of(key.view())) names.emplace(*name);
-    });
-    return names;
-}
 
 // On a line of text: a key is any bytes, and as many as it likes.
 std::string shown(const Bytes& key) {
@@ -29,55 +21,43 @@ std::string shown(const Bytes& key) {
 
 }  // namespace
 
-const Keyspace& Catalogue::named(std::string_view name) const {
-    for (const auto& k : keyspaces)
-        if (k.name == name) return k;
-    return keyspaces.front();
-}
-
-const Keyspace& Catalogue::of(std::string_view key) const {
-    const auto name = catalogue::prefix_of(key);
-    return name ? named(*name) : keyspaces.front();
-}
-
 Router::Wanted Router::look_at(const kv::Command& command) const {
     Wanted wanted;
-    command.for_each_key([&](const Bytes& key) {
-        const Keyspace& of = catalogue_.of(key.view());
-        wanted.crosses |= wanted.keyspace && wanted.keyspace->id != of.id;
-        wanted.waits |= !of.group;
-        wanted.keyspace = &of;
-        if (unsettled_.empty()) return;
-        const auto name = catalogue::prefix_of(key.view());
-        wanted.waits |= name && unsettled_.contains(*name);
-    });
+    const auto add = [&wanted](const Partition& holder) {
+        wanted.crosses |= wanted.to && wanted.to->id != holder.id;
+        wanted.waits |= !holder.group;
+        wanted.to = holder;
+    };
+    const auto add_command = [&](const kv::Command& one) {
+        for (const Bytes& key : one.keys)
+            add(catalogue_->holder_of(key.view()));
+        if (one.op == kv::Op::Flush)
+            std::ranges::for_each(holders_, add);
+        else if (one.keys.empty() && one.op != kv::Op::Batch)
+            add(catalogue_->home_of(one));
+    };
     if (command.spans() && !MUTANT(router_spans_do_not_wait))
-        wanted.waits |=
-            catalogue_.moving || !unsettled_.empty() || catalogue_.generation < command.generation;
+        wanted.waits = catalogue_->moving || catalogue_->generation < command.generation;
     if (command.on_all_keys()) {
-        for (const auto& k : catalogue_.keyspaces)
-            if (k.id == command.keyspace || !command.keyspace)
-                return {&k, false, wanted.waits || !k.group};
+        const auto found = std::ranges::lower_bound(holders_, command.keyspace, {}, &Partition::id);
+        if (found != holders_.end() && (found->id == command.keyspace || !command.keyspace))
+            add(*found);
         return wanted;
     }
-    // Of a transaction FLUSHDB means the keys of all keyspaces, too.
-    if (command.flushes()) {
-        wanted.crosses |= catalogue_.keyspaces.size() > 1;
-        wanted.keyspace = &catalogue_.keyspaces.front();
-    }
-    // A script need not name a key.
-    if (!wanted.keyspace) wanted.keyspace = &catalogue_.keyspaces.front();
+    add_command(command);
+    for (const kv::Command& one : command.batch)
+        // A script without keys runs with the rest of its transaction.
+        if (!one.keys.empty() || one.op == kv::Op::Flush || !kv::runs_script(one)) add_command(one);
+    if (!wanted.to) add(catalogue_->home_of(command.batch.front()));
     // Where keys are that wait is not known yet.
     wanted.crosses &= !wanted.waits;
     return wanted;
 }
 
 bool Router::goes_to_default(const kv::Command& command) const {
-    bool has_keys = false;
-    command.for_each_key([&has_keys](const Bytes&) { has_keys = true; });
-    if (!has_keys) return true;
     const Wanted wanted = look_at(command);
-    return !wanted.waits && wanted.keyspace == &catalogue_.keyspaces.front();
+    return !wanted.waits && !wanted.crosses && wanted.to &&
+           wanted.to->id == catalogue_->keyspaces.front().id;
 }
 
 std::string Router::why_it_crosses(const kv::Command& command) const {
@@ -85,7 +65,7 @@ std::string Router::why_it_crosses(const kv::Command& command) const {
     const Bytes* first = nullptr;
     const Keyspace* home = nullptr;  // none: it is told
     command.for_each_key([&](const Bytes& key) {
-        const Keyspace& of = catalogue_.of(key.view());
+        const Keyspace& of = catalogue_->of(key.view());
         if (!first) {
             first = &key;
             home = &of;
@@ -95,7 +75,7 @@ std::string Router::why_it_crosses(const kv::Command& command) const {
             home = nullptr;
         }
     });
-    return text;
+    return crossings_ ? text + ". Run asterias upgrade finalize to lift this limit" : text;
 }
 
 Histogram& durations_of(Registry& registry, const std::string& keyspace) {
@@ -105,41 +85,59 @@ Histogram& durations_of(Registry& registry, const std::string& keyspace) {
 }
 
 void Router::list_keyspaces() {
+    holders_ = catalogue_->holders();
     auto listing = std::make_shared<execute::Listing>();
-    listing->generation = catalogue_.generation;
-    for (const auto& k : catalogue_.keyspaces)
-        listing->keyspaces.push_back(k.id);
-    std::ranges::sort(listing->keyspaces);
-    listing_ = std::move(listing);
-    for (const auto& k : catalogue_.keyspaces)
-        if (const auto g = groups_.find(k.group); g != groups_.end() && !g->second.durations)
-            g->second.durations = &durations_of(registry_, k.name);
-}
-
-// `behind`: something that came before it waits.
-bool Router::must_wait(const Wanted& wanted, const Parked& what, bool behind) const {
-    return wanted.waits ||
-           (what.command.spans() && (behind || catalogue_.generation <= what.above));
-}
-
-void Router::park(uint64_t serial, Parked what) {
-    if (parked_.size() >= options_.inflight_max)
-        return fail_later(std::move(what.done), execute::kBusy);
-    for (const auto& name : names_of(what.command)) {
-        Unsettled& unsettled = unsettled_[name];
-        unsettled.above = std::max(unsettled.above, what.above);
+    listing->generation = catalogue_->generation;
+    std::string numbers;
+    for (const Partition& holder : holders_) {
+        listing->keyspaces.push_back(holder.id);
+        numbers += to_string(holder.id) + ",";
     }
-    parked_.emplace(serial, std::move(what));
+    for (const Keyspace& k : catalogue_->keyspaces) {
+        if (!k.partitions.empty() && !listing->layout) listing->layout = stable_hash(numbers) | 1;
+        for (const Partition& holder : k.holders())
+            if (const auto g = groups_.find(holder.group);
+                g != groups_.end() && !g->second.durations)
+                g->second.durations = &durations_of(registry_, k.name);
+    }
+    listing_ = std::move(listing);
+}
+
+// ------------------------------------------------------------------------------- holding
+
+bool Router::must_wait(const Wanted& wanted, const Parked& what) const {
+    // The catalogue that names the next group is still to come.
+    const bool is_refused_again = wanted.to && !wanted.crosses &&
+                                  wanted.to->group == what.refused_by &&
+                                  (what.for_good || catalogue_->moving);
+    return wanted.waits || catalogue_->generation <= what.above || is_refused_again;
+}
+
+void Router::look_again(execute::StreamId stream) {
+    unsettled_.insert(stream);
     wake();
 }
 
+void Router::park(uint64_t serial, Parked what) {
+    if (parked_ >= options_.inflight_max) return fail_later(std::move(what.done), execute::kBusy);
+    const execute::StreamId stream = what.stream;
+    held_[stream].parked.emplace(serial, std::move(what));
+    ++parked_;
+    look_again(stream);
+}
+
+void Router::mark_resolved(Flight& f) {
+    f.resolved = true;
+    if (std::exchange(f.stray, false) && --held_.at(f.stream).strays == 0) look_again(f.stream);
+}
+
 // Certainly not done, and no copy of it will be: its refusal is its answer, in that group's log.
-void Router::park_moved(Group& g, size_t index) {
+void Router::park_moved(Group& g, size_t index, bool for_good) {
     moved_.add();
     Flight& f = g.flights[index];
-    f.resolved = true;
-    park(f.serial,
-         {f.deadline, f.stream, std::move(f.command), std::move(f.done), g.id, f.generation});
+    mark_resolved(f);
+    park(f.serial, {f.deadline, f.stream, std::move(f.command), std::move(f.done), g.id,
+                    f.generation, for_good});
 }
 
 // The group is gone. What nobody there can have done finds its way anew, and so does what cannot be
@@ -148,13 +146,24 @@ void Router::leave(Group& g) {
     for (size_t i = 0; i < g.flights.size(); ++i)
         if (const Flight& f = g.flights[i];
             !f.resolved && !f.internal && (!f.maybe_done() || f.command.on_all_keys()))
-            park_moved(g, i);
+            park_moved(g, i, true);
     drop_resolved(g);
+}
+
+// What is under way to where its keys were is answered before anything of its connection goes on.
+void Router::find_strays() {
+    for (Group* g : busy_)
+        for (Flight& f : g->flights) {
+            if (f.resolved || f.internal || f.stray || f.command.on_all_keys()) continue;
+            const Wanted wanted = look_at(f.command);
+            f.stray = wanted.waits || wanted.crosses || wanted.to->group != g->id;
+            if (f.stray) ++held_[f.stream].strays;
+        }
 }
 
 void Router::set_catalogue(Catalogue catalogue,
                            const std::map<GroupId, std::vector<NodeId>>& members) {
-    const bool older = catalogue.generation <= catalogue_.generation;
+    const bool older = catalogue.generation <= catalogue_->generation;
     if (older) return;
     for (const auto& [id, nodes] : members) {
         if (groups_.contains(id)) continue;
@@ -164,94 +173,104 @@ void Router::set_catalogue(Catalogue catalogue,
         for (const NodeId node : nodes_)
             if (std::ranges::find(g.members, node) == g.members.end()) g.members.push_back(node);
     }
-    // What is under way to where a name was is answered before anything goes to where it is.
-    for (const auto* list : {&catalogue_.keyspaces, &catalogue.keyspaces})
-        for (const auto& k : *list)
-            if (catalogue_.named(k.name).group != catalogue.named(k.name).group)
-                unsettled_.try_emplace(k.name);
-    catalogue_ = std::move(catalogue);
+    catalogue_ = std::make_shared<const Catalogue>(std::move(catalogue));
     list_keyspaces();
     for (auto& [id, g] : groups_)
         if (!members.contains(id)) leave(g);
-    std::erase_if(groups_, [&](const auto& entry) {
-        return entry.second.flights.empty() && !members.contains(entry.first);
-    });
-    wake();
+    find_strays();
+    const auto is_gone = [&](const Group* g) {
+        return g->flights.empty() && !members.contains(g->id);
+    };
+    std::erase_if(busy_, is_gone);
+    std::erase_if(groups_, [&](const auto& entry) { return is_gone(&entry.second); });
+    for (const auto& [stream, held] : held_)
+        look_again(stream);
 }
 
-// Names that are where the catalogue says, with nothing under way to where they were.
-void Router::forget_settled() {
-    std::set<std::string_view> busy;
-    for (const auto& [id, g] : groups_)
-        for (const auto& f : g.flights) {
-            if (f.resolved || f.internal) continue;
-            f.command.for_each_key([&, group = id](const Bytes& key) {
-                const auto name = catalogue::prefix_of(key.view());
-                if (!name) return;
-                const auto it = unsettled_.find(*name);
-                if (it != unsettled_.end() && catalogue_.named(*name).group != group)
-                    busy.insert(it->first);
-            });
+void Router::settle(execute::StreamId stream) {
+    const auto found = held_.find(stream);
+    if (found == held_.end()) return;
+    Held& held = found->second;
+    while (held.strays == 0 && !held.is_crossing) {
+        if (held.parked.empty()) {
+            held_.erase(found);
+            return;
         }
-    std::erase_if(unsettled_, [&](const auto& entry) {
-        return catalogue_.named(entry.first).group && catalogue_.generation > entry.second.above &&
-               !busy.contains(entry.first);
-    });
-}
-
-void Router::settle() {
-    if (unsettled_.empty() && parked_.empty()) return;
-    const auto before = unsettled_;
-    forget_settled();
-    bool behind = false;
-    // In their order: behind one that still waits, its names wait, too.
-    for (auto it = parked_.begin(); it != parked_.end();) {
-        const Wanted wanted = look_at(it->second.command);
-        if (must_wait(wanted, it->second, behind)) {
-            behind = true;
-            for (const auto& name : names_of(it->second.command))
-                if (const auto was = before.find(name); was != before.end())
-                    unsettled_.insert(*was);
-            ++it;
-            continue;
-        }
-        auto node = parked_.extract(it++);
+        const Wanted wanted = look_at(held.parked.begin()->second.command);
+        if (must_wait(wanted, held.parked.begin()->second)) return;
+        auto node = held.parked.extract(held.parked.begin());
+        --parked_;
         release(node.key(), std::move(node.mapped()), wanted);
     }
 }
 
 void Router::release(uint64_t serial, Parked what, const Wanted& wanted) {
+    if (wanted.crosses && crossings_ && catalogue_->has_transactions)
+        return cross(serial, std::move(what));
     if (wanted.crosses)
         return fail_later(std::move(what.done), Bytes::copy(why_it_crosses(what.command)));
-    if (!wanted.keyspace)
+    if (!wanted.to)
         return shard_.post(
             [done = std::move(what.done), op = what.command.op, listing = listing_]() mutable {
                 done({kv::nothing_there(op), {}, std::move(listing)});
             });
     // Later commands of its connection may have been done there meanwhile; whoever asks for all
     // keys sends none.
-    if (what.refused_by == wanted.keyspace->group && !what.command.on_all_keys())
+    if (what.refused_by == wanted.to->group && !what.command.on_all_keys())
         return fail_later(std::move(what.done), execute::kKeyspaceChanged);
-    what.command.keyspace = wanted.keyspace->id;
-    depart(groups_.at(wanted.keyspace->group), serial, std::move(what), false);
+    what.command.keyspace = wanted.to->id;
+    depart(groups_.at(wanted.to->group), serial, std::move(what), false);
 }
 
+void Router::cross(uint64_t serial, Parked what) {
+    const Instant begun = shard_.clock().now();
+    held_[what.stream].is_crossing = true;
+    execute::Request request{what.command, execute::Bound::Linearizable, what.deadline - begun,
+                             what.stream};
+    const Bytes* key = what.command.first_key();
+    Histogram* durations =
+        groups_.at(catalogue_->holder_of(key ? key->view() : "").group).durations;
+    what.refused_by = {};
+    what.above = catalogue_->generation;
+    auto done = [this, serial, begun, durations,
+                 what = std::move(what)](execute::Outcome outcome) mutable {
+        held_.at(what.stream).is_crossing = false;
+        look_again(what.stream);
+        if (execute::says_moved(outcome.reply)) {
+            moved_.add();
+            return park(serial, std::move(what));
+        }
+        durations->record_micros(
+            static_cast<uint64_t>((shard_.clock().now() - begun) / microseconds(1)));
+        what.done(std::move(outcome));
+    };
+    crossings_->run(std::move(request), catalogue_, std::move(done));
+}
+
+// What waits behind a transaction of its connection is not stranded: that one is being answered.
 void Router::expire_parked(Instant now) {
-    for (auto it = parked_.begin(); it != parked_.end();) {
-        const auto here = it++;
-        if (here->second.deadline > now) continue;
-        auto node = parked_.extract(here);
-        fail_later(std::move(node.mapped().done), execute::kOnTheirWay);
+    stranded_ = 0;
+    for (auto& [stream, held] : held_) {
+        const std::string_view why = held.is_crossing ? execute::kOverdue : execute::kOnTheirWay;
+        for (auto it = held.parked.begin(); it != held.parked.end();) {
+            const auto here = it++;
+            if (here->second.deadline > now) continue;
+            fail_later(std::move(held.parked.extract(here).mapped().done), why);
+            --parked_;
+            look_again(stream);
+        }
+        if (!held.is_crossing) stranded_ += held.parked.size();
     }
 }
 
 std::string Router::describe() const {
-    std::string text = std::to_string(catalogue_.generation);
-    for (const auto& k : catalogue_.keyspaces)
-        text += " " + k.name + "@" + to_string(k.group);
-    if (!unsettled_.empty()) text += ", " + std::to_string(parked_.size()) + " wait for";
-    for (const auto& [name, unsettled] : unsettled_)
-        text += " " + name + " above " + std::to_string(unsettled.above);
+    std::string text = std::to_string(catalogue_->generation);
+    for (const auto& k : catalogue_->keyspaces) {
+        text += " " + k.name;
+        for (const Partition& holder : k.holders())
+            text += "@" + to_string(holder.group);
+    }
+    if (parked_ > 0) text += ", " + std::to_string(parked_) + " wait";
     return text;
 }
 

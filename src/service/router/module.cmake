@@ -1,2 +1,3 @@
-module(DEPS base port core/raft core/store core/catalogue service/execute service/forward
+module(DEPS base port core/raft core/store core/catalogue facet/script service/execute
+            service/forward
        TEST_DEPS runtime/sim)

@@ -22,7 +22,7 @@ Router::Router(port::Shard& shard, NodeId self, Catalogue catalogue,
                Registry& registry, Log log)
     : shard_(shard),
       self_(self),
-      catalogue_(std::move(catalogue)),
+      catalogue_(std::make_shared<const Catalogue>(std::move(catalogue))),
       outlet_(outlet),
       options_(options),
       registry_(registry),
@@ -70,23 +70,20 @@ void Router::fail_later(execute::Completion done, Bytes error) {
 void Router::execute(execute::Request request, execute::Completion done) {
     if (request.command.for_group()) {
         const GroupId group = catalogue::Keyspace{.id = request.command.keyspace}.group();
-        if (!groups_.contains(group) && catalogue_.generation >= request.command.generation)
+        if (!groups_.contains(group) && catalogue_->generation >= request.command.generation)
             return fail_later(std::move(done), kv::kNoKeyspace);
         return execute_in(group, std::move(request), std::move(done));
     }
     commands_.add();
     const uint64_t serial = next_serial_++;
-    Parked what{shard_.clock().now() + request.remaining,
-                request.stream,
-                std::move(request.command),
-                std::move(done),
-                {},
-                0};
+    Parked what{shard_.clock().now() + request.remaining, request.stream,
+                std::move(request.command), std::move(done)};
     // Before it has a number: nobody will ever hear of it.
     if (execute::bytes_of(what.command) > kCommandBytesMax)
         return fail_later(std::move(what.done), execute::kTooLarge);
+    if (!held_.empty() && held_.contains(what.stream)) return park(serial, std::move(what));
     const Wanted wanted = look_at(what.command);
-    if (must_wait(wanted, what, !parked_.empty())) return park(serial, std::move(what));
+    if (must_wait(wanted, what)) return park(serial, std::move(what));
     release(serial, std::move(what), wanted);
 }
 
@@ -95,12 +92,8 @@ void Router::execute_in(GroupId group, execute::Request request, execute::Comple
     const auto g = groups_.find(group);
     if (g == groups_.end()) return fail_later(std::move(done), execute::kClusterDown);
     depart(g->second, next_serial_++,
-           {shard_.clock().now() + request.remaining,
-            request.stream,
-            std::move(request.command),
-            std::move(done),
-            {},
-            0},
+           {shard_.clock().now() + request.remaining, request.stream, std::move(request.command),
+            std::move(done)},
            true);
 }
 
@@ -117,10 +110,14 @@ void Router::depart(Group& g, uint64_t serial, Parked what, bool internal) {
     f.done = std::move(what.done);
     f.internal = internal;
     f.serial = serial;
-    f.generation = catalogue_.generation;
-    if (f.command.spans() && !internal) f.command.generation = catalogue_.generation;
+    f.generation = catalogue_->generation;
+    if (f.command.spans() && !internal) f.command.generation = catalogue_->generation;
     if (f.command.on_all_keys()) f.listing = listing_;
     g.flights.push_back(std::move(f));
+    if (!std::exchange(g.is_busy, true)) {
+        busy_.push_back(&g);
+        g.suspended &= shard_.clock().now() < g.retry_at;
+    }
     wake();
 }
 
@@ -132,9 +129,12 @@ uint64_t Router::low_water(const Group& g) const {
 
 void Router::run() {
     awake_ = false;
-    settle();
-    for (auto& [id, g] : groups_)
-        if (g.unsent < g.flights.size() && !g.suspended) send_waiting(g);
+    if (!unsettled_.empty())
+        for (const execute::StreamId stream : std::exchange(unsettled_, {}))
+            settle(stream);
+    // An answer from this node may come at once, and make another group busy.
+    for (size_t i = 0; i < busy_.size(); ++i)
+        if (Group& g = *busy_[i]; g.unsent < g.flights.size() && !g.suspended) send_waiting(g);
 }
 
 void Router::send_waiting(Group& g) {
@@ -184,7 +184,7 @@ void Router::give_up_overtaken_reads(Group& g) {
             overtaken.insert(f.stream);
         } else if (f.epoch && !f.resolved && overtaken.contains(f.stream) &&
                    !MUTANT(router_reads_overtaken)) {
-            f.resolved = true;
+            mark_resolved(f);
             fail_later(std::move(f.done), f.unheard ? execute::kSilentLeader : execute::kTryAgain);
         }
     }
@@ -223,7 +223,7 @@ void Router::resolve(Group& g, size_t index, Outcome outcome) {
     if (g.durations && !f.internal)
         g.durations->record_micros(
             static_cast<uint64_t>((shard_.clock().now() - f.begun) / microseconds(1)));
-    f.resolved = true;
+    mark_resolved(f);
     f.command = {};
     auto done = std::move(f.done);
     // Keep resolved writes behind an unanswered read: (R3) asks for them.
@@ -252,9 +252,8 @@ void Router::on_answer(GroupId group, NodeId from, replica::Answered answered) {
             if (!f.write && index >= g.unsent) return;
             g.hops = 0;
             if (answered.epoch == g.epoch) accepted(g);
-            if (!f.internal && a.reply.kind == kv::Reply::Kind::Error &&
-                a.reply.text.view() == execute::kMoved) {
-                park_moved(g, index);
+            if (!f.internal && execute::says_moved(a.reply)) {
+                park_moved(g, index, a.reply.text.view() == execute::kMovedForGood);
                 return drop_resolved(g);
             }
             f.told = !f.write;
@@ -339,9 +338,9 @@ void Router::set_nodes(std::vector<NodeId> nodes) {
 void Router::tick() {
     const Instant now = shard_.clock().now();
     expire_parked(now);
-    if (!parked_.empty()) wake();
-    stranded_ = parked_.size();
-    for (auto& [id, g] : groups_) {
+    std::erase_if(busy_, [](Group* g) { return !(g->is_busy = !g->flights.empty()); });
+    for (size_t n = 0; n < busy_.size(); ++n) {
+        Group& g = *busy_[n];
         const bool silent = g.unsent > 0 && now - g.heard > options_.stranded_after;
         const bool strands = !g.target || g.suspended || g.guessed || silent;
         if (now >= g.retry_at) g.suspended = false;
@@ -378,21 +377,21 @@ void Router::tick() {
 }
 
 size_t Router::in_flight() const {
-    size_t n = parked_.size();
-    for (const auto& [id, g] : groups_)
-        n += g.flights.size();
+    size_t n = parked_;
+    for (const Group* g : busy_)
+        n += g->flights.size();
     return n;
 }
 
 bool Router::crowded() const {
-    return std::ranges::any_of(groups_, [this](const auto& entry) {
-        return entry.second.flights.size() > options_.inflight_max / 2;
-    });
+    const size_t half = options_.inflight_max / 2;
+    return parked_ > half ||
+           std::ranges::any_of(busy_, [half](const Group* g) { return g->flights.size() > half; });
 }
 
 bool Router::waits_for(NodeId node) const {
     return std::ranges::any_of(
-        groups_, [node](const auto& g) { return g.second.target == node && g.second.unsent > 0; });
+        busy_, [node](const Group* g) { return g->target == node && g->unsent > 0; });
 }
 
 NodeId Router::known_leader_of(GroupId group) const {

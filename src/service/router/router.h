@@ -11,15 +11,16 @@
 // answer it behind a later state that an earlier read has shown; (R4) what expires was never sent,
 // or refused by all it was sent to (CLUSTERDOWN), or is a write that may have happened (UNKNOWN); a
 // refusal says that nothing was done only if it speaks for the only copy that is not refused yet;
-// (R5) keys that change their keyspace wait at a gateway until all that it sent for them to the
-// former group is answered, and until its catalogue says where they are; then they go in the order
-// of execute(). What a group refused for a catalogue that this router had outlived goes to another
-// group, or is answered TRYAGAIN; (R6) a command on all keys waits while any keys change their
-// keyspace, and goes behind all that waited before it. Threading: one shard.
+// (R5) a connection is held while one of its commands waits for a newer catalogue, is on its way to
+// a group that no longer has its keys, or runs over several groups. Its commands then go on in the
+// order of execute(). What a group refused for a catalogue that this router had outlived goes to
+// another group, or is answered TRYAGAIN; (R6) a command on all keys waits while any keys change
+// their keyspace. Threading: one shard.
 #pragma once
 
 #include <deque>
 #include <map>
+#include <set>
 #include <vector>
 
 #include "base/log.h"
@@ -66,6 +67,17 @@ public:
     virtual void wake_router() = 0;
 };
 
+// Runs commands whose keys lie in several groups.
+class Crossings {
+public:
+    // As execute::Strategy::execute(), but the reply may say that keys have moved.
+    virtual void run(execute::Request request, std::shared_ptr<const Catalogue> routes,
+                     execute::Completion done) = 0;
+
+protected:
+    ~Crossings() = default;
+};
+
 class Router : public execute::Strategy {
 public:
     // `members`: the nodes that are asked first, for each group.
@@ -84,8 +96,8 @@ public:
 
     // Replaces an older one. `members` as above, of every group that there is.
     void set_catalogue(Catalogue catalogue, const std::map<GroupId, std::vector<NodeId>>& members);
-    // Commands wait for a newer catalogue.
-    bool wants_catalogue() const { return !parked_.empty(); }
+    // Without them such commands are refused. They outlive this router's last run().
+    void set_crossings(Crossings& crossings) { crossings_ = &crossings; }
 
     void on_answer(GroupId group, NodeId from, replica::Answered answered);
     // What a local replica believes; 0: nobody leads.
@@ -102,7 +114,7 @@ public:
     NodeId leader_of(GroupId group) const;
     NodeId known_leader_of(GroupId group) const;  // 0 instead of a guess
     bool waits_for(NodeId node) const;            // something was sent there, and is not answered
-    const Catalogue& catalogue() const { return catalogue_; }
+    const Catalogue& catalogue() const { return *catalogue_; }
     std::string describe() const;  // where keyspaces are, and what waits; for people
 
 private:
@@ -120,6 +132,7 @@ private:
         bool resolved = false;
         bool told = false;  // a read that was answered with what is stored
         bool internal = false;
+        bool stray = false;                               // its keys belong to another group now
         uint64_t serial = 0;                              // of execute()
         uint64_t generation = 0;                          // of the catalogue that it was sent by
         std::shared_ptr<const execute::Listing> listing;  // of that catalogue, if it is on all keys
@@ -143,38 +156,45 @@ private:
         uint64_t first_ticket = 1;  // of flights.front(); tickets are contiguous
         size_t unsent = 0;          // index of the first flight not yet sent in this epoch
         std::deque<Flight> flights;
+        bool is_busy = false;            // it is in busy_
         Histogram* durations = nullptr;  // null unless it holds a keyspace of clients
     };
 
-    // One that waits to be sent, for its keys are between two groups.
+    // One that waits to be sent.
     struct Parked {
         Instant deadline;
         execute::StreamId stream;
         kv::Command command;
         execute::Completion done;
-        GroupId refused_by;  // 0: it was not sent yet
-        uint64_t above = 0;  // the catalogue has to be newer
+        GroupId refused_by{};   // 0: it was not sent yet, or to several groups
+        uint64_t above = 0;     // the catalogue has to be newer
+        bool for_good = false;  // that group will never take it
     };
-    struct Unsettled {
-        uint64_t above = 0;  // the catalogue has to be newer
+    struct Held {                           // a connection (R5)
+        std::map<uint64_t, Parked> parked;  // by serial
+        size_t strays = 0;
+        bool is_crossing = false;
     };
-    struct Wanted {                          // where a command's keys live
-        const Keyspace* keyspace = nullptr;  // none: it is gone, and all its keys
+    struct Wanted {                   // where a command's keys live
+        std::optional<Partition> to;  // none: the keyspace is gone, and all its keys
         bool crosses = false, waits = false;
     };
 
-    Wanted look_at(const kv::Command& command) const;
     void depart(Group& group, uint64_t serial, Parked what, bool internal);
     // keyspaces.cc
+    Wanted look_at(const kv::Command& command) const;
     std::string why_it_crosses(const kv::Command& command) const;
     void list_keyspaces();
-    bool must_wait(const Wanted& wanted, const Parked& what, bool behind) const;
+    bool must_wait(const Wanted& wanted, const Parked& what) const;
     void park(uint64_t serial, Parked what);
-    void park_moved(Group& group, size_t index);
+    void park_moved(Group& group, size_t index, bool for_good);
+    void mark_resolved(Flight& flight);
     void leave(Group& group);
-    void forget_settled();
-    void settle();
+    void find_strays();
+    void look_again(execute::StreamId stream);
+    void settle(execute::StreamId stream);
     void release(uint64_t serial, Parked what, const Wanted& wanted);
+    void cross(uint64_t serial, Parked what);
     void expire_parked(Instant now);
     void send_again(Group& group, NodeId hint);
     void give_up_overtaken_reads(Group& group);
@@ -191,7 +211,8 @@ private:
 
     port::Shard& shard_;
     const NodeId self_;
-    Catalogue catalogue_;
+    std::shared_ptr<const Catalogue> catalogue_;
+    std::vector<Partition> holders_;                   // of it
     std::shared_ptr<const execute::Listing> listing_;  // of it
     std::vector<NodeId> nodes_;                        // that may hold any group
     Outlet& outlet_;
@@ -199,12 +220,15 @@ private:
     Registry& registry_;
     Log log_;
     std::map<GroupId, Group> groups_;
+    std::vector<Group*> busy_;  // all that have flights, and until the next tick some others
+    Crossings* crossings_ = nullptr;
     std::vector<Departure> batch_;  // reused
     bool awake_ = false;
     uint64_t next_serial_ = 1;
-    size_t stranded_ = 0;                                      // at the last tick
-    std::map<uint64_t, Parked> parked_;                        // by serial
-    std::map<std::string, Unsettled, std::less<>> unsettled_;  // names whose keys are parked
+    size_t stranded_ = 0;  // at the last tick
+    std::map<execute::StreamId, Held> held_;
+    std::set<execute::StreamId> unsettled_;  // of these, some may go on
+    size_t parked_ = 0;
     Counter &commands_, &resent_, &unknown_, &unavailable_, &overdue_, &moved_;
 };
 

@@ -27,6 +27,14 @@ constexpr std::string_view kAwayCursor =
     "TRYAGAIN the node that created this cursor does not answer. If it does not come back, start "
     "again with cursor 0";
 
+constexpr size_t kRestartsMax = 20;
+constexpr std::string_view kPartitionsChange =
+    "TRYAGAIN nothing was done: partitions changed again and again while the keys were read. Wait "
+    "until asterias keyspace list shows no change, or use SCAN";
+constexpr std::string_view kFlushCutShort =
+    "UNKNOWN some partitions were emptied, but they changed again and again meanwhile. Send the "
+    "command again when asterias keyspace list shows no change";
+
 bool parse_cursor(std::string_view text, uint64_t& cursor) {
     if (text.empty()) return true;  // as in Redis
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), cursor);
@@ -105,6 +113,21 @@ std::variant<SpanAsked, Refused> translate_span(const resp::CommandSpec& spec,
     return SpanAsked{std::move(command)};
 }
 
+bool SpanProgress::begin_again(const execute::Listing& listing) {
+    if (++restarts > kRestartsMax) {
+        found = kv::Reply::error(command.op == kv::Op::Flush ? kFlushCutShort : kPartitionsChange);
+        return false;
+    }
+    generation = listing.generation;
+    layout = listing.layout;
+    behind = listing.keyspaces;
+    count = 0;
+    found = {};
+    found_bytes = 0;
+    figures.clear();
+    return true;
+}
+
 bool SpanProgress::take(kv::Reply reply, const execute::Listing* listing, uint64_t random) {
     if (reply.kind == kv::Reply::Kind::Error) {
         // The error is about one keyspace, but others have already been emptied.
@@ -115,8 +138,10 @@ bool SpanProgress::take(kv::Reply reply, const execute::Listing* listing, uint64
         found = std::move(reply);
         return true;
     }
+    if (answered > 0 && listing && listing->layout != layout) return !begin_again(*listing);
     if (answered++ == 0 && listing) {
         generation = listing->generation;
+        layout = listing->layout;
         const auto& all = listing->keyspaces;
         if (!command.keyspace) command.keyspace = all.front();
         behind.assign(std::ranges::upper_bound(all, command.keyspace), all.end());

@@ -31,6 +31,8 @@ struct SpanProgress {
     size_t bytes = 0;                     // of the request
     size_t answered = 0;                  // keyspaces
     uint64_t generation = 0;              // of the catalogue that they are of
+    uint64_t layout = 0;                  // as in execute::Listing
+    size_t restarts = 0;                  // because that has changed
     std::vector<KeyspaceId> behind;       // to be asked yet
     // What was heard so far.
     int64_t count = 0;
@@ -43,6 +45,9 @@ struct SpanProgress {
     // The answer to `command`. `random`: any number. True: the answer is complete, in `found`; else
     // the first of those behind is to be asked.
     bool take(kv::Reply reply, const execute::Listing* listing, uint64_t random);
+
+    // Forgets what was heard, and puts all keyspaces behind. False: that has happened too often.
+    bool begin_again(const execute::Listing& listing);
 };
 
 // Of SCAN the cursor, besides; it is a canonical decimal number.

@@ -63,7 +63,7 @@ port::Task<std::vector<Check>> check_ready(ClusterAccess& access) {
     // One that does not turn answers nothing else either.
     if (!checks[0].trouble.empty()) co_return checks;
     std::vector<Question> groups;
-    for (const auto& k : routes_of(*access.catalogue()).keyspaces)
+    for (const auto& k : routes_of(*access.catalogue()).holders())
         if (k.group) groups.push_back({k.group});  // else its keys wait for a moment
     port::Signal changed(access.shard());
     size_t left = groups.size();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/catalogue/partitions.h"
 #include "core/catalogue/restore.h"
 #include "core/feed/history.h"
 
@@ -14,11 +15,22 @@ using catalogue::State;
 // After this time the answer is that the change continues.
 constexpr Duration kKeyspaceAnswerTime = seconds(3);
 
+bool is_settled(const Catalogue& known, const catalogue::Keyspace& k) {
+    return k.state == State::Serving && is_divided_as_wanted(known, k);
+}
+
+std::string state_of(const Catalogue& known, const catalogue::Keyspace& k) {
+    std::string state(word_of(k.state));
+    if (k.state != State::Serving || is_settled(known, k)) return state;
+    return state + ", on its way from " + std::to_string(known.holders_of(k.id).size()) + " to " +
+           std::to_string(k.partitions) + " partitions";
+}
+
 admin::KeyspaceList keyspace_list(const Catalogue& known, const std::string& name) {
     admin::KeyspaceList list;
     list.generation = known.generation;
     for (const auto& k : known.keyspaces) {
-        if (!name.empty() && k.name != name) continue;
+        if (k.owner || (!name.empty() && k.name != name)) continue;
         std::vector<uint64_t> founders;
         founders.reserve(k.members.size());
         for (const auto& member : k.members)
@@ -26,8 +38,8 @@ admin::KeyspaceList keyspace_list(const Catalogue& known, const std::string& nam
         list.keyspaces.push_back({.name = k.name,
                                   .id = k.id.value,
                                   .group = k.group().value,
-                                  .state = std::string(word_of(k.state)),
-                                  .settled = k.state == State::Serving,
+                                  .state = state_of(known, k),
+                                  .settled = is_settled(known, k),
                                   .copies = k.copies,
                                   .founded_on = std::move(founders),
                                   .bytes_max = k.settings.bytes_max,
@@ -35,7 +47,9 @@ admin::KeyspaceList keyspace_list(const Catalogue& known, const std::string& nam
                                   .copies_chosen = k.copies_chosen,
                                   .pinned = k.pinned,
                                   .history_ms = k.settings.history_ms,
-                                  .history_bytes = k.settings.history_bytes});
+                                  .history_bytes = k.settings.history_bytes,
+                                  .partitions = k.holds() ? 1 : known.holders_of(k.id).size(),
+                                  .partitions_auto = k.partitions == 0});
     }
     for (const auto& refusal : known.refusals)
         if (name.empty() || refusal.name == name)
@@ -45,8 +59,7 @@ admin::KeyspaceList keyspace_list(const Catalogue& known, const std::string& nam
 
 // With what the change says of the settings; the others stay.
 Result<Catalogue> settings_of(const KeyspaceChange& change, const Catalogue& now) {
-    const auto* there = now.find(change.name);
-    if (!there) return fail(Errc::NotFound, "there is no keyspace " + change.name);
+    const catalogue::Keyspace* there = TRY(owner_named(now, change.name));
     catalogue::Settings settings = there->settings;
     if (change.bytes_max) settings.bytes_max = *change.bytes_max;
     if (!settings.bytes_max) settings.evict = false;
@@ -70,30 +83,24 @@ Result<Catalogue> settings_of(const KeyspaceChange& change, const Catalogue& now
 }  // namespace
 
 // The catalogue that the change asks for.
-Result<Catalogue> KeyspaceChanger::wished(const KeyspaceChange& change, const Catalogue& now,
-                                          const std::vector<NodeId>& reached) const {
+Result<Catalogue> KeyspaceChanger::wished(const KeyspaceChange& change,
+                                          const Catalogue& now) const {
     if (change.what == KeyspaceChange::What::Drop)
         return catalogue::without(now, change.name, change.force);
     if (change.what == KeyspaceChange::What::Set) return settings_of(change, now);
-    std::vector<catalogue::Birth> nodes;
-    for (const auto& member : now.nodes) {
-        const NodeId node = member.node;
-        const bool named = std::ranges::find(change.on, node) != change.on.end();
-        if (named && !member.active())
+    std::vector<catalogue::Birth> nodes = access_.births(now);
+    for (const NodeId node : change.on) {
+        const catalogue::Member* member = now.find(node);
+        if (member && !member->active())
             return fail(Errc::Conflict,
                         "node " + to_string(node) + " is being drained. Choose another one");
-        if (!member.active() || (!change.on.empty() && !named)) continue;
-        if (!std::ranges::binary_search(reached, node)) {
-            if (!named) continue;
+        if (member && std::ranges::count(nodes, node, &catalogue::Birth::node) == 0)
             return fail(Errc::Conflict, "node " + to_string(node) +
                                             " is not connected. Start it, or choose another one");
-        }
-        const auto seen = access_.identity().seen.find(node);
-        const Incarnation start = node == access_.self() ? access_.identity().incarnation
-                                  : seen == access_.identity().seen.end() ? Incarnation()
-                                                                          : seen->second;
-        nodes.push_back({node, static_cast<uint32_t>(life_of(start))});
     }
+    std::erase_if(nodes, [&change](const catalogue::Birth& birth) {
+        return !change.on.empty() && std::ranges::count(change.on, birth.node) == 0;
+    });
     if (!change.on.empty() && nodes.size() != change.on.size())
         return fail(Errc::InvalidArgument,
                     "--on takes nodes of this cluster, each only once. Their numbers are " +
@@ -124,9 +131,12 @@ Result<Catalogue> KeyspaceChanger::wished(const KeyspaceChange& change, const Ca
 
 port::Task<Result<admin::KeyspaceProgress>> KeyspaceChanger::apply(KeyspaceChange change) {
     if (access_.closing()) co_return fail(Errc::Unavailable, "the node is starting or stopping");
-    const auto next = co_await access_.change_catalogue([&](const Catalogue& now) {
-        return wished(change, now, connected_nodes({access_.first().status()}, access_.self()));
-    });
+    const auto next =
+        co_await access_.change_catalogue([&](const Catalogue& now) -> Result<Catalogue> {
+            Catalogue changed = TRY(wished(change, now));
+            if (!change.partitions) return changed;
+            return with_partitions(changed, change.name, *change.partitions);
+        });
     if (!next) co_return std::unexpected(next.error());
     const auto* made = next->find(change.name);
     CHECK(made, "an order leaves its keyspace in the catalogue");
@@ -146,7 +156,7 @@ port::Task<Result<admin::KeyspaceProgress>> KeyspaceChanger::await_end(KeyspaceC
         if (now.generation < generation) continue;
         seen = now.generation;
         const auto* k = now.find(id);
-        const bool settled = !k || k->state == State::Serving;
+        const bool settled = !k || is_settled(now, *k);
         if (!settled) continue;
         if (drop != (k == nullptr)) {
             std::string why = "another order cancelled this one";
@@ -163,10 +173,10 @@ port::Task<Result<admin::KeyspaceList>> KeyspaceChanger::list(std::string name) 
     if (access_.closing()) co_return fail(Errc::Unavailable, "the node is starting or stopping");
     const auto recorded = co_await access_.read_record();
     if (!recorded) co_return std::unexpected(recorded.error());
-    if (!name.empty() && !recorded->catalogue.find(name)) {
+    if (!name.empty() && !owner_named(recorded->catalogue, name)) {
         std::string names;
         for (const auto& k : recorded->catalogue.keyspaces)
-            names += (names.empty() ? "" : ", ") + k.name;
+            if (!k.owner) names += (names.empty() ? "" : ", ") + k.name;
         for (const auto& refusal : recorded->catalogue.refusals)
             if (refusal.name == name) names += ". A recent order was refused: " + refusal.why;
         co_return fail(Errc::NotFound,

@@ -24,8 +24,9 @@ struct KeyspaceChange {
     std::optional<uint64_t> bytes_max{};
     std::optional<bool> evict{};
     std::optional<uint64_t> history_ms{}, history_bytes{};
-    bool auto_copies = false;  // their number follows the number of nodes again
-    std::string restore{};     // Create: the label of a restore that it waits for
+    bool auto_copies = false;              // their number follows the number of nodes again
+    std::string restore{};                 // Create: the label of a restore that it waits for
+    std::optional<uint32_t> partitions{};  // Create and Set; 0 is `auto`
     bool operator==(const KeyspaceChange&) const = default;
 };
 
@@ -43,8 +44,7 @@ public:
 
 private:
     Result<catalogue::Catalogue> wished(const KeyspaceChange& change,
-                                        const catalogue::Catalogue& now,
-                                        const std::vector<NodeId>& reached) const;
+                                        const catalogue::Catalogue& now) const;
     port::Task<Result<admin::KeyspaceProgress>> await_end(KeyspaceChange change, KeyspaceId id,
                                                           uint64_t generation);
 

@@ -3,44 +3,39 @@
 #include <algorithm>
 
 #include "core/catalogue/results.h"
+#include "service/cluster/calls.h"
 #include "service/cluster/home_shard.h"
+#include "service/cluster/keyspaces/source_reader.h"
 
 namespace asterias::node {
 namespace {
 
 constexpr port::ScanLimit kSliceLimit{.entries = 256, .bytes = 256 * 1024};
 constexpr port::ScanLimit kResultsSlice{.entries = 2048, .bytes = 256 * 1024};
+constexpr Duration kSliceTime = seconds(3);  // until some replica is far enough
+constexpr Duration kSlicePause = milliseconds(10);
 
-// The engine and the shard outlive the task. The pairs have the keys of results, also if they were
-// read from the tracked ones.
+// The engine and the shard outlive these tasks.
+port::Task<Result<Slice>> slice_of_move(port::Engine& engine, port::Shard& shard,
+                                        std::shared_ptr<port::EngineSnapshot> view, SliceOf what) {
+    const auto slice = std::make_shared<Result<Slice>>();
+    co_await engine.visit(shard, std::move(view), [slice, what](port::EngineSnapshot& frozen) {
+        *slice = read_source(frozen, what);
+    });
+    co_return std::move(*slice);
+}
+
 port::Task<Result<Slice>> slice_of_results(port::Engine& engine, port::Shard& shard,
                                            std::shared_ptr<port::EngineSnapshot> view,
                                            SliceOf what) {
-    const KeyspaceId keyspace = catalogue::keyspace_of(what.group);
-    Bytes prefix = kv::request_key(keyspace, "");
-    if (what.part == SliceOf::Part::RecentResults) {
-        const Bytes key = catalogue::boundary_key(what.group);
-        const auto stored =
-            co_await engine.scan_view(shard, view, key, replica::key_behind(key), kSliceLimit);
-        if (!stored) co_return std::unexpected(stored.error());
-        for (const auto& record : *stored) {
-            const auto boundary = catalogue::decode_boundary(record.value);
-            if (!boundary) co_return std::unexpected(boundary.error());
-            if (std::ranges::binary_search(boundary->tracked, what.name))
-                prefix = catalogue::tracked_prefix(keyspace, what.name);
-        }
-    }
-    if (!what.from.empty() && !what.from.view().starts_with(prefix.view()))
-        co_return fail(Errc::Conflict, "keyspace " + what.name + " is no longer being created");
+    const Bytes prefix = kv::request_key(catalogue::keyspace_of(what.group), "");
     const auto found = co_await engine.scan_view(shard, view, std::max(what.from, prefix),
                                                  kv::after_prefix(prefix), kResultsSlice);
     if (!found) co_return std::unexpected(found.error());
     Slice slice;
     if (kResultsSlice.reached_by(*found)) slice.next = replica::key_behind(found->back().key);
-    for (const auto& [key, value] : *found)
-        if (catalogue::may_concern(what.name, value))
-            slice.pairs.push_back(
-                {kv::request_key(keyspace, key.view().substr(prefix.size())), value});
+    for (const port::KeyValue& result : *found)
+        if (catalogue::may_concern(what.name, {}, result.value)) slice.pairs.push_back(result);
     co_return slice;
 }
 
@@ -62,7 +57,9 @@ port::Task<Result<Slice>> slice_here(NodeShard& home, SliceOf what) {
         co_return std::unexpected(elsewhere);
     const KeyspaceId keyspace = catalogue::keyspace_of(what.group);
     const std::shared_ptr<port::EngineSnapshot> view = context.engine.snapshot();
-    if (what.part != SliceOf::Part::Keys)
+    if (what.part >= SliceOf::Part::Records)
+        co_return co_await slice_of_move(context.engine, context.shard, view, std::move(what));
+    if (what.part == SliceOf::Part::Results)
         co_return co_await slice_of_results(context.engine, context.shard, view, std::move(what));
     Slice slice;
     if (!what.collection.empty()) {
@@ -100,12 +97,67 @@ port::Task<Result<Slice>> slice_here(NodeShard& home, SliceOf what) {
     co_return slice;
 }
 
+Bytes encode_slice_of(const SliceOf& what) {
+    wire::Writer out(64);
+    out.varint(what.group.value).varint(what.index.value).bytes(what.name);
+    out.u8(static_cast<uint8_t>(what.part)).bytes(what.from).bytes(what.collection);
+    if (what.part >= SliceOf::Part::Records) out.varint(what.bytes);
+    return out.take();
+}
+
 }  // namespace
 
 port::Task<Result<Slice>> read_local_slice(NodeShard& shard, SliceOf what) {
     const GroupId group = what.group;
     return on_home_shard<Result<Slice>>(
         shard, group, [what = std::move(what)](NodeShard& home) { return slice_here(home, what); });
+}
+
+port::Task<Result<Bytes>> answer_slice(ClusterAccess& access, Bytes payload) {
+    wire::Reader in(payload);
+    SliceOf what;
+    what.group = GroupId(in.varint());
+    what.index = LogIndex(in.varint());
+    what.name = in.bytes().str();
+    what.part = static_cast<SliceOf::Part>(in.u8());
+    if (what.part > SliceOf::Part::Changes) in.set_failed();
+    what.from = in.bytes();
+    what.collection = in.bytes();
+    if (what.part >= SliceOf::Part::Records) what.bytes = in.varint();
+    if (!what.collection.empty() && what.collection.size() < kv::kElementPrefixBytes)
+        in.set_failed();
+    if (!in.ok() || !in.at_end()) co_return fail(Errc::Corrupt, "slice");
+    auto slice = co_await read_local_slice(access.first(), std::move(what));
+    if (!slice) co_return std::unexpected(slice.error());
+    wire::Writer out(1024);
+    out.bytes(replica::encode_pairs(slice->pairs)).bytes(slice->next);
+    co_return out.take();
+}
+
+port::Task<std::optional<Slice>> read_slice(ClusterAccess& access, SliceOf what) {
+    const Instant deadline = access.now() + kSliceTime;
+    for (Duration rest = kSlicePause; !access.closing() && access.now() < deadline;
+         rest += kSlicePause) {
+        if (auto here = co_await read_local_slice(access.first(), what)) co_return std::move(*here);
+        auto members = co_await access.reachable();
+        // The leader is the first to have it.
+        const NodeId leader = access.first().router().leader_of(what.group);
+        std::ranges::rotate(members, std::ranges::find(members, leader, &catalogue::Member::node));
+        for (const auto& member : members) {
+            if (access.closing()) co_return std::nullopt;
+            const auto answer =
+                co_await access.call(member, kSlice, encode_slice_of(what), ClusterAccess::kAsk);
+            if (!answer) continue;
+            wire::Reader in(*answer);
+            auto pairs = replica::decode_pairs(in.bytes());
+            Slice slice{{}, in.bytes()};
+            if (!pairs || !in.ok()) continue;
+            slice.pairs = std::move(*pairs);
+            co_return slice;
+        }
+        co_await access.pause(rest);
+    }
+    co_return std::nullopt;
 }
 
 }  // namespace asterias::node

@@ -213,7 +213,7 @@ port::Task<Result<admin::Recovery>> Recoverer::recover(RecoveryOrder order) {
             std::ranges::all_of(order.stopped, [&](NodeId n) { return known.has_removed(n); });
         // The recovery may have sent keyspaces back to an earlier step.
         const bool waits =
-            is_under_way(known, census->survivors) || (repeated && known.unsettled());
+            is_under_way(known, census->survivors) || (repeated && !known.unsettled().empty());
         reply.outcome = waits ? "under way" : repeated ? "done" : "not needed";
         co_return reply;
     }

@@ -66,12 +66,18 @@ router::Catalogue routes_of(const catalogue::Catalogue& catalogue) {
     router::Catalogue routes;
     routes.generation = catalogue.generation;
     routes.moving = catalogue.moving();
+    routes.has_transactions = catalogue.level >= kv::Level::Sections;
     for (const auto& k : catalogue.keyspaces) {
+        if (k.owner) continue;
         // Until the fence stands `default` serves it.
         if (k.state == State::Founding || k.state == State::Fencing) continue;
         const bool serves =
             k.state == State::Serving || k.state == State::Clearing || k.state == State::Closing;
         routes.keyspaces.push_back({k.id, k.name, serves ? k.group() : GroupId()});
+        if (k.holds() || !serves) continue;
+        for (const catalogue::Keyspace* holder : catalogue.holders_of(k.id))
+            routes.keyspaces.back().partitions.push_back(
+                {holder->id, holder->group(), holder->slots});
     }
     return routes;
 }

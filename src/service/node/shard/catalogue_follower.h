@@ -29,8 +29,7 @@ public:
     const CataloguePtr& known() const { return known_; }
     const catalogue::Catalogue& durable() const { return *durable_; }
     catalogue::Settings settings_of(KeyspaceId keyspace) const {
-        const auto* known = known_->find(keyspace);
-        return known ? known->settings : catalogue::Settings{};
+        return known_->settings_of(keyspace);
     }
 
     // The replica of the system group has applied this record.

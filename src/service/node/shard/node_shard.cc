@@ -44,14 +44,20 @@ NodeShard::NodeShard(port::Shard& shard, const Identity& identity, CataloguePtr 
       raft_(context_, catalogue_, replicas_),
       commands_(context_, catalogue_, replicas_, peers_),
       feed_(context_, catalogue_, replicas_, peers_),
-      host_(context_, catalogue_, replicas_, raft_, commands_, messages_, feed_, watch_),
+      host_(context_, catalogue_, replicas_, raft_, commands_, messages_, feed_, watch_,
+            coordinator_),
       replicas_(context_, catalogue_, host_),
       router_(shard, identity.node, routes_of(*catalogue_.known()),
               members_of(identity.founding, *catalogue_.known()), commands_, options.router,
               registry, log),
       endpoint_(shard, peer_identity(identity, options), options.rpc, *this, registry, log),
       messages_(shard, pubsub_options(identity), *this, registry),
-      scope_(shard) {}
+      coordinator_(
+          shard, router_, engine, scope_, {identity.node, shard.id(), identity.incarnation},
+          [this](GroupId group) { return catalogue_.known()->has_removed(group); }, registry),
+      scope_(shard) {
+    router_.set_crossings(coordinator_);
+}
 
 NodeShard::~NodeShard() {
     if (hooked_) shard_.remove_turn_hook(*this);
@@ -80,6 +86,7 @@ Result<void> NodeShard::start() {
 port::Task<> NodeShard::close() {
     context_.closing = true;
     shard_.timers().cancel(ticker_);
+    coordinator_.close();
     co_await endpoint_.close();
     co_await scope_.close();
     co_await replicas_.close();
@@ -118,6 +125,7 @@ void NodeShard::tick() {
     watch_.tick();
     replicas_.tick();
     router_.tick();
+    coordinator_.tick();
     feed_.channel().tick();
     messages_.tick();
     peers_.relay_around_silent();

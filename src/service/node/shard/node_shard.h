@@ -89,6 +89,7 @@ private:
     router::Router router_;
     rpc::Endpoint endpoint_;
     pubsub::Hub messages_;
+    txn::Coordinator coordinator_;
     std::vector<NodeId> better_leaders_;
     port::TimerId ticker_;
     bool started_ = false, hooked_ = false;

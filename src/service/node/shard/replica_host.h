@@ -7,6 +7,7 @@
 #include "service/node/shard/peer_watch.h"
 #include "service/node/shard/raft_traffic.h"
 #include "service/pubsub/messages.h"
+#include "service/transaction/coordinator.h"
 
 namespace asterias::node {
 
@@ -15,7 +16,7 @@ public:
     // The arguments outlive this object.
     ReplicaHost(const ShardContext& context, CatalogueFollower& catalogue, ReplicaSet& replicas,
                 RaftTraffic& raft, CommandTraffic& commands, pubsub::Messages& messages,
-                FeedTraffic& feed, PeerWatch& watch)
+                FeedTraffic& feed, PeerWatch& watch, txn::Coordinator& coordinator)
         : self_(context.identity.node),
           catalogue_(catalogue),
           replicas_(replicas),
@@ -24,6 +25,7 @@ public:
           messages_(messages),
           feed_(feed),
           watch_(watch),
+          coordinator_(coordinator),
           copy_rate_(context.options.balance.rate) {}
 
     void set_copy_rate(uint64_t rate) { copy_rate_ = rate; }
@@ -56,6 +58,9 @@ private:
     void on_watched(GroupId, const Bytes& record, LogIndex) override {
         catalogue_.on_record(record);
     }
+    void on_doubt(GroupId group, const txn::Unfinished& transaction) override {
+        coordinator_.resolver().on_doubt(group, transaction);
+    }
     static pubsub::Kind kind_of(const kv::Published& message) {
         return message.to_shard_channel ? pubsub::Kind::Shard : pubsub::Kind::Channel;
     }
@@ -82,6 +87,7 @@ private:
     pubsub::Messages& messages_;
     FeedTraffic& feed_;
     PeerWatch& watch_;
+    txn::Coordinator& coordinator_;
     uint64_t copy_rate_;
 };
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "core/catalogue/changes.h"
 #include "port/sync.h"
 
 namespace asterias::replica {
@@ -37,10 +38,13 @@ port::Task<Result<void>> Applier::load(bool born) {
     if (!sessions) co_return std::unexpected(sessions.error());
     auto boundary = co_await load_boundary(group_.parts.engine, group_.parts.shard, group_.id());
     if (!boundary) co_return std::unexpected(boundary.error());
+    auto ledger = co_await load_ledger(group_.parts.engine, group_.parts.shard, group_.id());
+    if (!ledger) co_return std::unexpected(ledger.error());
     auto history = co_await history_.load(group_.parts.engine, group_.parts.shard, applied_.index);
     if (!history) co_return history;
     sessions_ = std::move(*sessions);
     boundary_ = std::move(*boundary);
+    ledger_ = std::move(*ledger);
     co_return co_await indexes_.load(born);
 }
 
@@ -237,6 +241,10 @@ void Applier::apply_effects(const wire::Entry& entry) {
         if (space == kv::Space::Data) history_.note_change(entry.index);
         if (space == kv::Space::History) history_.note(write);
         if (space == kv::Space::Garbage) collector_.note();
+        if (space == kv::Space::Prepared) {
+            const auto noted = ledger_.note(write);
+            CHECK(noted.has_value(), "a committed record of a transaction decodes");
+        }
         if (space == kv::Space::Elements) collector_.note_element(write.key, write.record.size());
         if (write.key == boundary_key_) {
             auto boundary = catalogue::decode_boundary(write.record);
@@ -255,6 +263,11 @@ void Applier::apply_effects(const wire::Entry& entry) {
             unwritten_.batch.put(std::move(write.key), std::move(write.record));
         }
     }
+    // The entry that retires the group may have writes of clients before that order.
+    const bool has_ended = boundary_.retired_at && boundary_.retired_at < entry.index;
+    if (boundary_.tracked.empty() || has_ended || effects->writes.empty()) return;
+    unwritten_.bytes += entry.payload.size();
+    unwritten_.batch.put(catalogue::change_key(group_.keyspace, entry.index), entry.payload);
 }
 
 // No membership that it has seen names it yet: so it does not know whether it is a witness, which

@@ -10,6 +10,7 @@
 #include <deque>
 
 #include "core/session/effects.h"
+#include "core/transaction/ledger.h"
 #include "service/replica/apply/indexes.h"
 #include "service/replica/apply/quarantine.h"
 #include "service/replica/apply/state.h"
@@ -33,6 +34,7 @@ public:
     uint64_t applied_bytes() const { return applied_bytes_; }  // since the start
     const session::Table& sessions() const { return sessions_; }
     const catalogue::Boundary& boundary() const { return boundary_; }
+    const txn::Ledger& ledger() const { return ledger_; }
     const kv::KeyCounter& key_counter() const { return indexes_.key_counter(); }
     const AppliedHistory& history() const { return history_; }
     Overlay& overlay() { return overlay_; }
@@ -126,6 +128,7 @@ private:
     uint64_t applied_bytes_ = 0;
     session::Table sessions_;
     catalogue::Boundary boundary_;
+    txn::Ledger ledger_{group_.id()};
     AppliedHistory history_{group_.id()};
     Overlay overlay_;
     Indexes indexes_;

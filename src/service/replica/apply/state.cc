@@ -101,6 +101,21 @@ port::Task<Result<session::Table>> load_sessions(port::Engine& engine, port::Sha
     }
 }
 
+port::Task<Result<txn::Ledger>> load_ledger(port::Engine& engine, port::Shard& shard,
+                                            GroupId group) {
+    txn::Ledger ledger(group);
+    auto [from, end] = span_of(kv::group_prefix(kv::Space::Prepared, group));
+    while (true) {
+        const auto found = co_await engine.scan(shard, from, end, kSessionsStep);
+        if (!found) co_return std::unexpected(found.error());
+        for (const auto& [key, value] : *found)
+            if (auto noted = ledger.note({key, value}); !noted)
+                co_return std::unexpected(noted.error());
+        if (!kSessionsStep.reached_by(*found)) co_return std::move(ledger);
+        from = key_behind(found->back().key);
+    }
+}
+
 port::Task<Result<ReplicaId>> load_removed(port::Engine& engine, port::Shard& shard,
                                            GroupId group) {
     const auto stored = co_await engine.get(shard, removed_key(group));

@@ -9,6 +9,7 @@
 #include "core/raft/types.h"
 #include "core/session/session.h"
 #include "core/store/record.h"
+#include "core/transaction/ledger.h"
 #include "port/engine.h"
 #include "port/scope.h"
 
@@ -44,6 +45,8 @@ port::Task<Result<catalogue::Boundary>> load_boundary(port::Engine& engine, port
                                                       GroupId group);
 port::Task<Result<session::Table>> load_sessions(port::Engine& engine, port::Shard& shard,
                                                  GroupId group);
+port::Task<Result<txn::Ledger>> load_ledger(port::Engine& engine, port::Shard& shard,
+                                            GroupId group);
 // 0: none.
 port::Task<Result<ReplicaId>> load_removed(port::Engine& engine, port::Shard& shard, GroupId group);
 

@@ -11,7 +11,7 @@ void Removals::reset() {
 
 // The evictor spares keys that the engine does not have yet.
 bool Removals::is_due() {
-    if (!group_.keyspace || !group_.core->ready_to_lead() || applier_.boundary().restoring)
+    if (!group_.keyspace || !group_.core->ready_to_lead() || applier_.boundary().is_at_rest())
         return false;
     return expiry_scanner_.is_due(group_.parts.shard.clock().wall().millis(), group_.now()) ||
            results_.is_due() || (quota_.evicts() && !evictor_.front());
@@ -19,7 +19,7 @@ bool Removals::is_due() {
 
 void Removals::search() {
     if (!group_.keyspace || !group_.core->ready_to_lead()) return;
-    if (applier_.boundary().restoring) return;  // a collection may still lack elements
+    if (applier_.boundary().is_at_rest()) return;  // a collection may still lack elements
     if (expiry_scanner_.is_due(group_.parts.shard.clock().wall().millis(), group_.now()))
         group_.scope.spawn("replica.sweep", sweep_pass(expiry_scanner_.begin()));
     results_.search();

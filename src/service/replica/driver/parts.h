@@ -10,6 +10,7 @@
 #include "core/feed/messages.h"
 #include "core/session/session.h"
 #include "core/store/evaluation.h"
+#include "core/transaction/ledger.h"
 #include "journal/journal.h"
 #include "port/engine.h"
 #include "port/shard.h"
@@ -55,6 +56,13 @@ struct Incoming {
     Lane* lane = nullptr;
     std::shared_ptr<Work> work{};
     uint8_t spoiled = 0;  // evaluations there whose keys had changed afterwards
+    // Filled in by the replica when the command meets a lock (locks.h).
+    struct Awaited {
+        Bytes key{};                // that was locked
+        uint64_t up_to_serial = 0;  // of a read of all keys: the intents that were there
+        bool has_key = false, has_waited = false;
+    };
+    std::shared_ptr<Awaited> awaited{};
     void turn_away();
     size_t held() const;  // what `bytes` should be
 };
@@ -91,6 +99,9 @@ public:
     // The messages of scripts. Must not call the replica.
     virtual void publish(const kv::Published&) {}
     virtual uint64_t count_listeners(const kv::Published&) const { return 0; }
+    // The coordinator of a transaction is silent. Repeated until it is finished. Must not call the
+    // replica.
+    virtual void on_doubt(GroupId, const txn::Unfinished&) {}
     // Bytes per second at which a new copy is filled, or 0 for no limit.
     virtual uint64_t copy_rate() const { return 0; }
     // What the catalogue says, as far as it is known here.

@@ -5,14 +5,12 @@
 
 #include "base/mutant.h"
 #include "core/catalogue/restore.h"
-#include "core/catalogue/results.h"
 #include "core/store/items.h"
-#include "core/store/request_result.h"
 #include "facet/all/evaluate.h"
 #include "facet/script/call.h"
 #include "service/execute/execute.h"
-#include "service/execute/fingerprint.h"
 #include "service/replica/leader/deadline_index.h"
+#include "service/replica/leader/named.h"
 
 namespace asterias::replica {
 namespace {
@@ -20,7 +18,8 @@ constexpr size_t kEntryBytesMax = 512 * 1024;  // soft: one command may exceed i
 constexpr size_t kEntryHeadBytes = 64;         // of an entry without commands
 // Removals in one round: some 0.3 ms.
 constexpr size_t kRemovalsMax = 256, kRemovalBytesMax = 64 * 1024;
-constexpr size_t kHeldKeysMax = 64;  // that a removal is compared with
+constexpr size_t kIntentBytesMax = 4 * 1024 * 1024;  // beside the effects in it
+constexpr size_t kHeldKeysMax = 64;                  // that a removal is compared with
 // Each replica takes so many in one go. Deletions do not count.
 constexpr size_t kEffectsRecordsMax = 262'144;  // effects-records-max
 constexpr std::string_view kTooManyRecords =
@@ -39,10 +38,17 @@ constexpr feed::Cause kEvicted{"evicted", 'e'}, kExpired{"expired", 'x'};
 // A feed that reads the log of `default` later must learn that keys were elsewhere for a while.
 feed::Events events_of(const kv::Command& command, const kv::Evaluation& evaluation) {
     const bool is_order = command.op == kv::Op::Boundary;
+    // The keys stay as they are for their readers.
+    if (catalogue::is_order(command, catalogue::Order::What::Fill) ||
+        catalogue::is_order(command, catalogue::Order::What::Release))
+        return {};
     const feed::Cause cause{is_order                        ? "moved"
                             : command.op == kv::Op::Restore ? "backup"
                                                             : "write"};
     feed::Events events = feed::describe(evaluation.writes, evaluation.notices, cause);
+    if (command.is_step())  // the names are those in the intent
+        for (feed::Event& event : events)
+            event.cause = Bytes::copy(event.cause.view());
     if (!is_order || evaluation.writes.empty()) return events;
     const auto order = catalogue::decode_order(command.values.front());
     if (order && order->what == catalogue::Order::What::Fence)
@@ -76,7 +82,7 @@ kv::Revision last_revision(LogIndex entry) { return kv::revision_of(entry, kv::k
 kv::Reply keyspace_full(const Group& group) {
     const auto known = group.parts.host.known_catalogue();
     const auto* own = known ? known->find(group.keyspace) : nullptr;
-    const std::string name = own ? own->name : "NAME";
+    const std::string name = own ? known->find(own->owner_or_self())->name : "NAME";
     const std::string text = "OOM this write does not fit into keyspace " + name +
                              " (bytes-max); delete keys, or run asterias keyspace set " + name +
                              " --bytes-max SIZE";
@@ -92,18 +98,6 @@ void log_trace(const Group& group, const Incoming& request, const Round& round) 
 
 bool is_chance_needed(const kv::Command& command) {
     return command.op == kv::Op::Call || command.op == kv::Op::Batch;
-}
-
-// A numbered request replaces the result before it, but each Idempotency-Key leaves its own.
-int64_t result_deadline(const kv::Command& command, const kv::Context& context) {
-    const bool keyed = command.request.sequence & execute::kFingerprint;
-    return keyed && context.level != kv::Level::Strings ? context.now_ms + execute::kKeyLifeMs : 0;
-}
-
-// The same request may succeed later, so such a reply is not stored as its result.
-bool is_for_now(const kv::Reply& reply) {
-    return reply.kind == kv::Reply::Kind::Error &&
-           (reply.text.view() == kv::kNotReleased || reply.text.view().starts_with(kInconsistent));
 }
 
 size_t stored_records(const std::vector<kv::Write>& writes) {
@@ -144,12 +138,15 @@ Evaluator::Evaluator(Group& group, Applier& applier, const DiskSpace& space, Pub
                std::bind_front(&Queue::answer_expired, &queue_)),
       quota_(group, overlay_),
       removals_(group, applier, quota_,
-                [this](const Bytes& key) {
-                    return overlay_.is_unwritten(key) || bounds().restoring ||
-                           bounds().fences(key.view().substr(kv::kDataPrefixBytes));
-                }),
+                [this](const Bytes& key) { return overlay_.is_unwritten(key) || is_spared(key); }),
       spans_(group, applier, removals_, std::bind_front(&Queue::answer_expired, &queue_)),
       recorder_(group, applier, publisher) {}
+
+bool Evaluator::is_spared(const Bytes& data_key) const {
+    const std::string_view user_key = data_key.view().substr(kv::kDataPrefixBytes);
+    return bounds().is_at_rest() || bounds().fences(user_key) ||
+           (locks_.ledger().has_locks() && locks_.ledger().locks(Bytes::literal(user_key)));
+}
 
 void Evaluator::answer(const raft::Output& output) {
     const auto held = [this] { return answers_.reply_bytes() + answers_.proposed_bytes(); };
@@ -172,6 +169,7 @@ void Evaluator::tick() {
     if (pruned == Queue::Pruned::Head) lookups_.advance();
     recall();
     if (group_.core->ready_to_lead()) {
+        locks_.tick();
         recorder_.follow_catalogue();
         if (quota_.is_behind(bounds()) || (recorder_.is_due() && !space_.journal_full()))
             group_.wake();
@@ -189,6 +187,7 @@ void Evaluator::lose_leadership() {
     unnamed_writer_.reset();
     queue_.lose();
     lookups_.lose();
+    locks_.lose();
     applier_.drop_overlay();
     quota_.lose();
     recorder_.lose();
@@ -201,10 +200,15 @@ void Evaluator::lose_leadership() {
 // The commands of lanes come before those of the queue.
 void Evaluator::recall() {
     if (queue_.has_lanes() && !lookups_.head().begun)
-        queue_.recall([this](Need need) {
+        queue_.recall([this](Need need, const Incoming& request) {
+            if (need >= Need::Lock) return locks_.may_go_on(need, request, is_drained(request));
             return need == Need::Quota ? quota_.has_changed()
                                        : offload_.has_thread(need == Need::LongThread);
         });
+}
+
+bool Evaluator::is_drained(const Incoming& request) const {
+    return request.command.is_step() && queue_.waits_for(Need::NoLocks);
 }
 
 // Back-pressure: the engine stalls, or too much waits for a quorum. The queue waits; what passes
@@ -283,11 +287,24 @@ Evaluator::Step Evaluator::take_head(Round& round) {
     if (space_.holds_back() && catalogue::needs_space(head.command)) return Step::Waits;
     if (!queue_.admit(head, round)) return Step::Done;
     if (queue_.is_blocked()) return Step::Waits;
+    if (queue_.has_lanes() && Locks::is_impatient(head.command) && queue_.depends_on_lane())
+        return wait_for_locks(head, Need::Lock, round);
     if (queue_.moves_to_lane()) return Step::InLane;
+    if (locks_.ledger().has_locks())
+        if (const Need need = locks_.need_of(head, is_drained(head)); need != Need::Nothing)
+            return wait_for_locks(head, need, round);
     const Step step = fence(head, round) ? evaluate_one(head, round) : Step::GoesOn;
     if (step == Step::Done && !head.command.trace.empty()) [[unlikely]]
         log_trace(group_, head, round);
     return step;
+}
+
+Evaluator::Step Evaluator::wait_for_locks(Incoming& request, Need need, Round& round) {
+    request.work = nullptr;
+    if (Locks::is_impatient(request.command))
+        return settle(request, {kv::Reply::error(txn::kLocked), {}}, {}, round);
+    queue_.hold(false, need);
+    return Step::InLane;
 }
 
 // The group has stopped. These were evaluated and not proposed, so nothing else would answer them
@@ -312,6 +329,10 @@ void Evaluator::log_removals(Round& round) {
          ++n) {
         Removal removal = removals_.front();
         if (std::ranges::find(held, removal.key) != held.end()) return;
+        if (removal.key[0] == static_cast<uint8_t>(kv::Space::Data) && is_spared(removal.key)) {
+            removals_.touch({removal.key, {}});
+            continue;
+        }
         feed::Events events;
         if (recorder_.is_wanted())
             events = feed::describe(removal.writes, {}, removal.evicts ? kEvicted : kExpired);
@@ -372,25 +393,6 @@ void Evaluator::propose(Round& round) {
     group_.stop("the consensus refused an entry of its leader, above uncommitted_bytes_max");
 }
 
-// What a named client (ASTERIAS.REQUEST) heard before, if this or a later request of it is done.
-bool Evaluator::answer_of_client(const kv::Command& command, const Bytes& stored,
-                                 std::optional<kv::Reply>& answer) {
-    auto last = kv::decode_request_result(stored);
-    if (!last) {
-        group_.stop("a stored request result is damaged", last.error());
-        return false;
-    }
-    if (last->sequence == command.request.sequence)
-        answer = std::move(last->reply);
-    else if (command.request.sequence & execute::kFingerprint)
-        answer = kv::Reply::error(execute::kKeyReused);
-    else if (last->sequence > command.request.sequence)
-        answer = kv::Reply::error(
-            "UNKNOWN a later request with this client id has already taken effect, and the result "
-            "of this one is no longer known. Send only one request at a time with a client id");
-    return true;
-}
-
 // The core takes one entry of any size when nothing else is uncommitted, and else no more than its
 // limit: what does not fit waits. It counts changes of membership, too; Answers counts what is not
 // applied.
@@ -410,7 +412,8 @@ void Evaluator::hold_span(const Incoming& request, Round& round) {
         return;
     }
     const bool free = MUTANT(replica_span_before_own_writes);
-    const LogIndex stands_on = free ? LogIndex() : queue_.gateway(request).stands_on;
+    const LogIndex stands_on =
+        free ? LogIndex() : std::max(queue_.gateway(request).stands_on, locks_.released_in());
     const auto& clock = group_.parts.shard.clock();
     round.spans.push_back({request, stands_on, clock.now(), clock.wall().millis()});
 }
@@ -463,21 +466,28 @@ Evaluator::Step Evaluator::evaluate_one(Incoming& request, Round& round) {
     std::vector<const kv::Record*> pointers(records.size());
     for (size_t i = 0; i < records.size(); ++i)
         if (found[i].value) pointers[i] = &records[i];
-    std::optional<kv::Reply> answered_before;
-    if (!command.request.client.empty() && found.back().value &&
-        !answer_of_client(command, found.back().value->bytes, answered_before))
-        return Step::GoesOn;
-    if (request.work && (answered_before || !request.work->is_current(pointers))) {
+    std::optional<kv::Reply> answered;
+    if (!command.request.client.empty() && found.back().value) {
+        auto before = answered_before(command, found.back().value->bytes);
+        if (!before) {
+            group_.stop("a stored request result is damaged", before.error());
+            return Step::GoesOn;
+        }
+        answered = std::move(*before);
+    }
+    if (request.work && (answered || !request.work->is_current(pointers))) {
         request.work = nullptr;
         ++request.spoiled;
     }
-    if (answered_before)
-        return settle(request, {std::move(*answered_before), {}}, depends_on, round);
+    if (answered) return settle(request, {std::move(*answered), {}}, depends_on, round);
     removals_.note_use(command, lookups_.head(), round.effects.commit_time);
     kv::Evaluation evaluation;
     try {
         evaluation = evaluate_head(request, pointers, round, depends_on);
     } catch (const kv::MustWait& wait) {
+        // Another thread does not see the locks.
+        if (locks_.ledger().has_locks() && kv::reads_unnamed_keys(command))
+            return wait_for_locks(request, Need::NoLocks, round);
         return evaluate_elsewhere(request, std::move(records), wait.is_long, round);
     }
     complete(request, pointers, evaluation, round);
@@ -497,13 +507,10 @@ void Evaluator::complete(const Incoming& request, const std::vector<const kv::Re
     for (const bool refuses : {too_many, true}) {
         if (refuses)
             evaluation = {kv::Reply::error(too_many ? kTooManyRecords : kv::kEffectsTooLong), {}};
-        if (!command.request.client.empty() && !is_for_now(evaluation.reply)) {
-            const kv::Context context = context_of(request, round);
-            catalogue::store_result(
-                bounds(), command,
-                {command.request.sequence, evaluation.reply, result_deadline(command, context)},
-                context.level, evaluation.writes);
-        }
+        if (!command.request.client.empty())
+            if (auto result =
+                    result_to_store(command, evaluation.reply, context_of(request, round)))
+                evaluation.writes.push_back(std::move(*result));
         if (logged_bytes(evaluation) <= kv::kEffectsBytesMax) return;
     }
 }
@@ -530,6 +537,8 @@ Evaluator::Step Evaluator::settle(Incoming& request, kv::Evaluation evaluation, 
         evaluation = {keyspace_full(group_), {}};
         weight = {};
     }
+    const bool is_step = request.command.is_step();
+    if (is_step) conclude_step(request.command, evaluation, weight);
     feed::Events events;
     if (recorder_.is_wanted()) events = events_of(request.command, evaluation);
     const size_t bytes = logged_bytes(evaluation) + recorder_.logged_bytes(events);
@@ -539,6 +548,7 @@ Evaluator::Step Evaluator::settle(Incoming& request, kv::Evaluation evaluation, 
     }
     round.full = !has_room(bytes, round);
     if (round.full || verdict == Quota::Verdict::Waits) {
+        if (is_step) request.work = nullptr;  // its evaluation has become an intent
         if (request.work) request.work->evaluation = std::move(evaluation);
         if (round.full) return Step::GoesOn;
         if (kv::reads_unnamed_keys(request.command)) request.work = nullptr;
@@ -553,6 +563,18 @@ Evaluator::Step Evaluator::settle(Incoming& request, kv::Evaluation evaluation, 
     return Step::Done;
 }
 
+// The quota judges the writes of an intent when it is stored, and counts them when it is resolved.
+void Evaluator::conclude_step(const kv::Command& command, kv::Evaluation& evaluation,
+                              Weight& weight) const {
+    locks_.conclude(command, evaluation);
+    if (logged_bytes(evaluation) > kv::kEffectsBytesMax + kIntentBytesMax)
+        evaluation = {kv::Reply::error(kv::kEffectsTooLong), {}};
+    const auto is_own = [](const kv::Write& write) {
+        return write.key[0] == static_cast<uint8_t>(kv::Space::Prepared);
+    };
+    if (std::ranges::all_of(evaluation.writes, is_own)) weight = {};
+}
+
 kv::Context Evaluator::context_of(const Incoming& request, const Round& round) const {
     int64_t now_ms = group_.parts.shard.clock().wall().millis();
     if (request.concluded) now_ms = std::max(now_ms, request.concluded->now_ms);
@@ -560,7 +582,8 @@ kv::Context Evaluator::context_of(const Incoming& request, const Round& round) c
                         group_.id()};
     // The host reads a watched record as it is stored, so it must not lie in pieces.
     context.level = group_.parts.watched.empty() ? group_.parts.host.level() : kv::Level::Strings;
-    context.wants_notices = recorder_.is_wanted();
+    // A stream may open before an intent is resolved.
+    context.wants_notices = recorder_.is_wanted() || request.command.is_step();
     return context;
 }
 
@@ -577,14 +600,11 @@ kv::Evaluation Evaluator::evaluate_head(Incoming& request,
                   served_keys(command));
     context.view = &view;
     if (is_chance_needed(command)) context.random = group_.parts.shard.entropy().next();
-    const catalogue::Place place{group_.id(), group_.keyspace};
+    if (locks_.ledger().has_locks()) view.mind(locks_.ledger());
     const auto evaluate = [&] {
-        if (command.op == kv::Op::Restore)
-            return catalogue::evaluate_restore(bounds(), command.values[0], place, context)
-                .evaluation;
-        if (command.op == kv::Op::Boundary)
-            return catalogue::evaluate(bounds(), command, place, context).evaluation;
-        return kv::evaluate(command, lookups_.head().keys, records, context);
+        if (command.op >= kv::Op::Step)
+            if (auto done = locks_.evaluate(command, bounds(), context)) return std::move(*done);
+        return evaluate_in_group(command, lookups_.head().keys, records, bounds(), context);
     };
     const Scripting::OnLoop scripts(scripting_, command, bounds(), round.work);
     context.scripts = scripts.host();
@@ -598,10 +618,7 @@ ServedKeys Evaluator::served_keys(const kv::Command& command) const {
     if (!is_chance_needed(command) || !kv::reads_unnamed_keys(command)) return {};
     return [known = group_.parts.host.known_catalogue(), boundary = bounds(),
             own = group_.keyspace](std::string_view key) {
-        const auto name = catalogue::prefix_of(key);
-        const auto* named = known && name ? known->find(*name) : nullptr;
-        return !boundary.fences(key) &&
-               (!known || (named ? named->id : catalogue::kDefault) == own);
+        return !boundary.fences(key) && (!known || known->belongs_to(own, key));
     };
 }
 
@@ -620,13 +637,14 @@ Evaluator::Step Evaluator::evaluate_elsewhere(Incoming& request, std::vector<kv:
     if (writes_unnamed) log_removals(round);
     round.work += is_long ? kRoundWorkMax / 4 : kRoundWorkMax / 64;
     // It cannot be told afterwards whether the keys that a command does not name have changed.
-    const bool exclusive =
-        !may_be_overtaken(request) || request.spoiled >= kSpoiledMax || writes_unnamed;
+    const bool exclusive = !may_be_overtaken(request) || request.spoiled >= kSpoiledMax ||
+                           writes_unnamed || request.command.op == kv::Op::Boundary;
     const bool needs_long_thread = is_long || kv::uses_scripts(request.command);
     if (offload_.has_thread(needs_long_thread)) {
         auto work = std::make_shared<Work>(request.command, lookups_.head(), std::move(records),
                                            context_of(request, round), overlay_,
                                            served_keys(request.command), is_long);
+        if (request.command.op == kv::Op::Boundary) work->boundary = bounds();
         work->context.wants_notices = true;  // a stream may open meanwhile
         work->context.random = group_.parts.shard.entropy().next();
         work->scripts = scripting_.lend(request.command, bounds(), false);
@@ -675,6 +693,8 @@ void Evaluator::log_effects(std::vector<kv::Write>& writes, NewCollections fresh
                 deletions_.note(write.key, round.revision());
             else
                 deletions_.note_written(write.key);
+        } else if (space == kv::Space::Prepared) {
+            locks_.note(write, index);
         } else if (space == kv::Space::Requests) {
             removals_.touch_result(write.key);
         } else if (write.key.size() == kv::kElementPrefixBytes && fresh.has(write.key.view())) {
@@ -685,7 +705,7 @@ void Evaluator::log_effects(std::vector<kv::Write>& writes, NewCollections fresh
             if (next.fenced.size() < bounds().fenced.size()) deletions_.begin(round.revision());
             proposed_bounds_ = std::move(next);
             bounds_since_ = index;
-            if (bounds().closed || bounds().restoring) quota_.lose();
+            if (bounds().closed || bounds().is_at_rest()) quota_.lose();
         }
     }
     overlay_.put(writes, index);

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "service/replica/feed/recorder.h"
+#include "service/replica/leader/locks.h"
 #include "service/replica/leader/offload.h"
 #include "service/replica/leader/queue.h"
 #include "service/replica/leader/spans.h"
@@ -37,11 +38,14 @@ private:
     const catalogue::Boundary& bounds() const {
         return bounds_since_ ? proposed_bounds_ : applier_.boundary();
     }
+    bool is_spared(const Bytes& data_key) const;  // by expiry and eviction
     ServedKeys served_keys(const kv::Command& command) const;
 
     bool may_evaluate();
     Round begin_round();
     void recall();
+    // It is a step, and another command waits until no lock is left.
+    bool is_drained(const Incoming& request) const;
     void log_removals(Round& round);
     void give_up(const Round& round);
     void conclude(Round& round);
@@ -50,10 +54,9 @@ private:
     bool fence(const Incoming& request, Round& round);
     Step take_head(Round& round);
     Step evaluate_one(Incoming& request, Round& round);
+    Step wait_for_locks(Incoming& request, Need need, Round& round);
     void hold_span(const Incoming& request, Round& round);
     LogIndex stands_on(const Gateway& gateway, bool moved) const;
-    bool answer_of_client(const kv::Command& command, const Bytes& stored,
-                          std::optional<kv::Reply>& answer);
     kv::Context context_of(const Incoming& request, const Round& round) const;
     kv::Evaluation evaluate_head(Incoming& request, const std::vector<const kv::Record*>& records,
                                  Round& round, LogIndex& stands_on);
@@ -63,6 +66,8 @@ private:
     void complete(const Incoming& request, const std::vector<const kv::Record*>& records,
                   kv::Evaluation& evaluation, const Round& round);
     Step settle(Incoming& request, kv::Evaluation evaluation, LogIndex depends_on, Round& round);
+    void conclude_step(const kv::Command& command, kv::Evaluation& evaluation,
+                       Weight& weight) const;
     bool window_takes(const session::SessionId& id, const kv::Evaluation& evaluation,
                       const Round& round) const;
     void log_effects(std::vector<kv::Write>& writes, NewCollections fresh, Round& round);
@@ -77,6 +82,7 @@ private:
     Answers answers_;
     Queue queue_;
     Lookups lookups_;
+    Locks locks_{group_, applier_};
     Scripting scripting_;
     Offload offload_;
     Quota quota_;

@@ -10,6 +10,10 @@ namespace {
 constexpr size_t kLanesMax = 64;  // further commands share the last one
 }
 
+bool Lanes::has(Need need) const {
+    return std::ranges::any_of(lanes_, [need](const Lane& lane) { return lane.need == need; });
+}
+
 Lane* Lanes::lane_for(const Incoming& request) {
     if (lanes_.empty() || request.lane) return nullptr;
     const auto stream = streams_.find({request.session, request.stream});
@@ -46,14 +50,21 @@ void Lanes::forget_keys(Lane& lane) {
 }
 
 void Lanes::hold(Incoming request, bool exclusive, Need need) {
-    if (!request.lane && !exclusive && lanes_.size() >= kLanesMax)
+    // A lock may be held for a second, and whoever releases it must not wait behind it.
+    const bool needs_own_lane = exclusive || need >= Need::Lock || request.command.is_step() ||
+                                (!lanes_.empty() && lanes_.back().need >= Need::Lock);
+    if (!request.lane && !needs_own_lane && lanes_.size() >= kLanesMax)
         return append(lanes_.back(), std::move(request));
     if (!request.lane) enter(lanes_.emplace_back(), request);
     Lane& lane = *request.lane;
     lanes_.splice(lanes_.end(), lanes_,
                   std::ranges::find_if(lanes_, [&](const Lane& one) { return &one == &lane; }));
     forget_keys(lane);
+    // At first a lock holds up only its own key. From the second one on, no key is taken from under
+    // the command, or it might never find all of them free.
+    const bool keeps_all = need != Need::Lock || std::exchange(request.awaited->has_waited, true);
     request.command.for_each_key([&](const Bytes& key) {
+        if (!keeps_all && key != request.awaited->key) return;
         const auto [first, end] = keys_.equal_range(key);
         if (std::any_of(first, end, [&](const auto& one) { return one.second == &lane; })) return;
         keys_.emplace(key, &lane);
@@ -68,7 +79,7 @@ void Lanes::hold(Incoming request, bool exclusive, Need need) {
 bool Lanes::may_go_on(const Lane& lane, const IsThere& is_there) const {
     const Incoming& first = lane.commands.front();
     if (exclusive_ && exclusive_ != &lane) return false;
-    if (lane.need != Need::Nothing && !is_there(lane.need)) return false;
+    if (lane.need != Need::Nothing && !is_there(lane.need, first)) return false;
     if (first.work) return first.work->is_done;
     bool spoils = false;
     first.command.for_each_key([&](const Bytes& key) {

@@ -1,8 +1,8 @@
 // service/replica/leader/lanes.h: the commands that have left a leader's queue because one of them
 // is evaluated on another thread. The queue goes on with the commands that do not depend on them.
 //
-// 1. The first command of a lane is being evaluated, or waits for a thread or for the quota. Behind
-//    it wait commands on its keys, and later commands of every stream (connection) in the lane.
+// 1. The first command of a lane is being evaluated, or waits for a thread, the quota or a lock.
+//    Behind it wait commands on its keys, and later commands of every stream (connection) in it.
 // 2. A stream is in at most one lane, so its commands take effect in the order sent.
 // 3. Nothing overtakes an exclusive lane, and a command without a stream overtakes no lane.
 // 4. The commands of a lane return to the head of the queue one at a time, and count as part of the
@@ -20,8 +20,8 @@
 namespace asterias::replica {
 
 // What the first command of a lane waits for, beside an evaluation that has begun.
-enum class Need : uint8_t { Nothing, Thread, LongThread, Quota };
-using IsThere = std::function<bool(Need)>;
+enum class Need : uint8_t { Nothing, Thread, LongThread, Quota, Lock, NoLocks };
+using IsThere = std::function<bool(Need, const Incoming&)>;
 
 struct Lane {
     std::deque<Incoming> commands;
@@ -37,6 +37,7 @@ public:
     bool block(const Incoming& request) const {
         return !lanes_.empty() && !request.lane && (exclusive_ || !request.stream);
     }
+    bool has(Need need) const;
     // The lane that the command has to wait in, or nullptr.
     Lane* lane_for(const Incoming& request);
     void append(Lane& lane, Incoming request);

@@ -1,7 +1,9 @@
 #include "service/replica/leader/offload.h"
 
 #include "base/check.h"
+#include "core/catalogue/restore.h"
 #include "core/store/well_formed.h"
+#include "core/transaction/fetch.h"
 #include "facet/all/evaluate.h"
 #include "facet/script/call.h"
 
@@ -16,8 +18,8 @@ Overlay::Frozen freeze_for(const Work& work, Overlay& overlay, bool is_long) {
     for (size_t i = 0; i < work.keys.size(); ++i)
         if (const std::string_view id = kv::spread_id(work.records[i]); !id.empty())
             append_prefixes(work.keys[i], id, prefixes);
-    return kv::reads_unnamed_keys(work.command) ? overlay.freeze_all(prefixes, is_long)
-                                                : overlay.freeze(prefixes, is_long);
+    const bool reads_any = work.command.for_group() || kv::reads_unnamed_keys(work.command);
+    return reads_any ? overlay.freeze_all(prefixes, is_long) : overlay.freeze(prefixes, is_long);
 }
 
 }  // namespace
@@ -27,9 +29,23 @@ kv::Evaluation evaluate_trapped(const std::function<kv::Evaluation()>& evaluate,
         const CheckTrap trap;
         return kv::well_formed(evaluate(), level);
     } catch (const std::exception& failed) {
-        const std::string text = std::string(kInconsistent) + failed.what();
+        const std::string text = std::string(kv::kInconsistent) + failed.what();
         return {{kv::Reply::Kind::Error, 0, Bytes::copy(text), {}}, {}};
     }
+}
+
+kv::Evaluation evaluate_in_group(const kv::Command& command, const std::vector<Bytes>& keys,
+                                 const std::vector<const kv::Record*>& records,
+                                 const catalogue::Boundary& boundary, const kv::Context& context) {
+    if (!command.for_group()) return kv::evaluate(command, keys, records, context);
+    const catalogue::Place place{context.group, command.keyspace};
+    if (command.op == kv::Op::Restore)
+        return catalogue::evaluate_restore(boundary, command.values[0], place, context).evaluation;
+    if (command.op == kv::Op::Boundary)
+        return catalogue::evaluate(boundary, command, place, context).evaluation;
+    const auto step = txn::step_of(command);
+    if (!step) return {kv::Reply::error(txn::kNoStep), {}};
+    return {txn::fetch(step->data, command.keyspace, context), {}};
 }
 
 Work::Work(kv::Command evaluated, const Head& head, std::vector<kv::Record> found,
@@ -56,8 +72,9 @@ void Work::evaluate(port::EngineSnapshot& engine) {
     for (size_t i = 0; i < records.size(); ++i)
         if (present[i]) found[i] = &records[i];
     try {
-        evaluation = evaluate_trapped([&] { return kv::evaluate(command, keys, found, context); },
-                                      context.level);
+        evaluation = evaluate_trapped(
+            [&] { return evaluate_in_group(command, keys, found, boundary, context); },
+            context.level);
     } catch (const FrozenView::Damaged& damaged) {
         damage = damaged.error;
     }

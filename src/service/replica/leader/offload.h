@@ -9,6 +9,7 @@
 
 #include <map>
 
+#include "core/catalogue/boundary.h"
 #include "service/replica/leader/answers.h"
 #include "service/replica/leader/lookups.h"
 #include "service/replica/leader/scripting.h"
@@ -20,9 +21,11 @@ namespace asterias::replica {
 // effects, and a gateway would send the command on to the next leader. kv::MustWait passes.
 // The result is one that all nodes at `level` can decode.
 kv::Evaluation evaluate_trapped(const std::function<kv::Evaluation()>& evaluate, kv::Level level);
-inline constexpr std::string_view kInconsistent =
-    "ERR nothing was done: the stored value contradicts itself, or this is a bug of asterias. "
-    "Delete the key, or restore it from a backup. ";
+
+// Evaluates a command of any kind that needs nothing but these.
+kv::Evaluation evaluate_in_group(const kv::Command& command, const std::vector<Bytes>& keys,
+                                 const std::vector<const kv::Record*>& records,
+                                 const catalogue::Boundary& boundary, const kv::Context& context);
 
 // All that an evaluation touches: the shard goes on meanwhile.
 struct Work {
@@ -40,6 +43,7 @@ struct Work {
     std::vector<bool> present;
     kv::Context context;
     kv::Deletions deletions;
+    catalogue::Boundary boundary;  // only for an order
     Overlay::Frozen frozen;
     ServedKeys served;
     const bool is_long;  // as in kv::MustWait, or it has a script, which may become long

@@ -212,6 +212,7 @@ void Queue::answer_expired(Incoming request, const std::vector<Bytes>& expired, 
     gone.keyspace = request.command.keyspace;
     request.command = std::move(gone);
     request.lane = nullptr;
+    request.awaited = nullptr;
     ++expiring_;
     request.concluded = {now_ms, std::move(reply)};
     request.bytes = request.held();

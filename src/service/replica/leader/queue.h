@@ -57,6 +57,7 @@ public:
     size_t size() const { return queue_.size() + lanes_.commands(); }
     // The following require that the head was admitted.
     bool is_blocked() const { return lanes_.block(queue_.front()); }
+    bool depends_on_lane() { return lanes_.lane_for(queue_.front()) != nullptr; }
     // True if the head depends on a command in a lane, and has moved there.
     bool moves_to_lane();
     // The head moves to the front of a lane.
@@ -64,6 +65,7 @@ public:
     // Makes the next command of a lane the head, if one may go on.
     void recall(const IsThere& is_there);
     bool has_lanes() const { return !lanes_.empty(); }
+    bool waits_for(Need need) const { return lanes_.has(need); }
 
     enum class Pruned : uint8_t { Nothing, BehindHead, Head };
     Pruned prune(bool keep_head);

@@ -14,7 +14,7 @@ constexpr Duration kEvictionPatience = seconds(2);
 // While keys move in or are restored, elements arrive without their key.
 bool Quota::wants_meter(const catalogue::Settings& settings,
                         const catalogue::Boundary& boundary) const {
-    return settings.bytes_max && group_.keyspace && !boundary.closed && !boundary.restoring;
+    return settings.bytes_max && group_.keyspace && !boundary.closed && !boundary.is_at_rest();
 }
 
 bool Quota::is_behind(const catalogue::Boundary& boundary) const {
@@ -63,8 +63,8 @@ void Quota::note(Weight weight) {
 
 Quota::Verdict Quota::judge(const kv::Command& command, const kv::Evaluation& evaluation,
                             const Weight& weight) {
-    if (!meter_.is_started() || weight.growth <= 0 || command.for_group() ||
-        !(command.grows() || evaluation.grows))
+    if (!meter_.is_started() || weight.growth <= 0 ||
+        !((command.grows() && !command.for_group()) || evaluation.grows))
         return Verdict::Taken;
     const Verdict verdict = verdict_of(weight);
     if (verdict != Verdict::Waits) return verdict;

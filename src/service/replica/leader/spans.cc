@@ -29,8 +29,8 @@ constexpr int kDrawsMax = 16;
 }  // namespace
 
 kv::Reply withheld(const catalogue::Boundary& boundary, const kv::Command& command) {
-    return boundary.refuses(command) ? kv::Reply::error(execute::kMoved)
-                                     : catalogue::while_restoring(command);
+    if (!boundary.refuses(command)) return catalogue::while_restoring(command);
+    return kv::Reply::error(boundary.retired_at ? execute::kMovedForGood : execute::kMoved);
 }
 
 void Spans::confirm(uint64_t context) {

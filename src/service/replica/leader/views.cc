@@ -32,6 +32,11 @@ void append_prefixes(const Bytes& data_key, std::string_view id, std::vector<Byt
         prefixes.push_back(kv::element_prefix(space, data_key, id));
 }
 
+bool PagedView::serves(std::string_view user_key) {
+    if (ledger_ && ledger_->locks(Bytes::literal(user_key))) throw kv::MustWait{};
+    return served_(user_key);
+}
+
 std::optional<Bytes> PagedView::shown(Known known) {
     stands_on_ = std::max(stands_on_, known.index);
     if (known.value.empty()) return std::nullopt;
@@ -62,6 +67,7 @@ bool PagedView::step(Pages::Reading& reading) {
 std::vector<kv::Pair> PagedView::range(const Bytes& from, const Bytes& to, size_t limit,
                                        kv::Direction direction) {
     if (is_new(from)) return {};
+    if (ledger_ && from[0] == static_cast<uint8_t>(kv::Space::Data)) throw kv::MustWait{};
     Pages::Reading reading{from, to, limit, direction};
     while (!step(reading)) {
     }

@@ -2,6 +2,7 @@
 // leader: the pages of its overlay, whose gaps are filled from the engine.
 #pragma once
 
+#include "core/transaction/ledger.h"
 #include "port/engine.h"
 #include "service/replica/cache/overlay.h"
 
@@ -26,7 +27,10 @@ class PagedView : public kv::View {
 public:
     std::vector<kv::Pair> range(const Bytes& from, const Bytes& to, size_t limit,
                                 kv::Direction direction) final;
-    bool serves(std::string_view user_key) final { return served_(user_key); }
+    bool serves(std::string_view user_key) final;
+    // From now on it throws kv::MustWait where a command that reads keys which it does not name
+    // could meet a lock. `ledger` outlives this.
+    void mind(const txn::Ledger& ledger) { ledger_ = &ledger; }
     // A part of range(), which reads the engine at most once. True if the reading is complete.
     bool step(Pages::Reading& reading);
 
@@ -47,6 +51,7 @@ private:
     Pages& pages_;
     const NewCollections fresh_;
     const ServedKeys served_;
+    const txn::Ledger* ledger_ = nullptr;
     LogIndex stands_on_;
 };
 

@@ -1,0 +1,83 @@
+#include "core/transaction/fetch.h"
+
+#include "core/store/items.h"
+#include "core/transaction/participant.h"
+
+namespace asterias::txn {
+namespace {
+
+constexpr size_t kReplyBytesGoal = 2 * 1024 * 1024;  // one more record may follow
+constexpr size_t kFirstPairs = 4, kMostPairs = 256;  // of one reading
+
+// Of what is wanted, in the keyspace of the group.
+Fetched::Part read(Wanted wanted, kv::View& view, size_t& bytes) {
+    Fetched::Part part;
+    if (wanted.to.empty()) {
+        if (auto record = view.get(wanted.from)) part.pairs.push_back({wanted.from, *record});
+        bytes += part.pairs.empty() ? 0 : part.pairs.front().value.size();
+        return part;
+    }
+    for (size_t step = kFirstPairs;; step = std::min(2 * step, kMostPairs)) {
+        const std::vector<kv::Pair> found =
+            view.range(wanted.from, wanted.to, step, wanted.direction);
+        for (const kv::Pair& pair : found) {
+            part.has_more = !part.pairs.empty() &&
+                            (part.pairs.size() >= wanted.limit || bytes >= kReplyBytesGoal);
+            if (part.has_more) return part;
+            bytes += pair.key.size() + pair.value.size();
+            part.pairs.push_back(pair);
+        }
+        if (found.size() < step) return part;
+        if (wanted.direction == kv::Direction::Up)
+            wanted.from = kv::next_key(found.back().key);
+        else
+            wanted.to = found.back().key;
+    }
+}
+
+}  // namespace
+
+Bytes encode(const std::vector<Wanted>& wanted) {
+    wire::Writer out;
+    for (const Wanted& one : wanted)
+        out.bytes(one.from).bytes(one.to).varint(one.limit).u8(one.direction == kv::Direction::Up);
+    return out.take();
+}
+
+kv::Reply fetch(const Bytes& wanted, KeyspaceId keyspace, const kv::Context& context) {
+    wire::Writer out(256);
+    out.varint(static_cast<uint64_t>(context.now_ms));
+    size_t bytes = 0;
+    for (wire::Reader in(wanted); !in.at_end() && bytes < kReplyBytesGoal;) {
+        Wanted one{in.bytes(), in.bytes(), in.varint(),
+                   in.u8() != 0 ? kv::Direction::Up : kv::Direction::Down};
+        const bool is_valid =
+            in.ok() && one.from.size() >= kv::kDataPrefixBytes &&
+            (one.to.empty() ? one.from[0] == static_cast<uint8_t>(kv::Space::Data)
+                            : kv::is_element(one.from.view()) && one.from < one.to);
+        if (!is_valid) return kv::Reply::error(kNoStep);
+        const kv::Write here = kv::in_keyspace({one.from, {}, one.to}, keyspace);
+        const Fetched::Part part =
+            read({here.key, here.until, one.limit, one.direction}, *context.view, bytes);
+        out.u8(part.has_more).varint(part.pairs.size());
+        for (const kv::Pair& pair : part.pairs)
+            out.bytes(kv::in_keyspace({pair.key, {}}, kAnyKeyspace).key).bytes(pair.value);
+    }
+    return kv::Reply::bulk(out.take());
+}
+
+Result<Fetched> decode_fetched(const Bytes& bytes) {
+    wire::Reader in(bytes);
+    Fetched fetched{static_cast<int64_t>(in.varint()), {}};
+    while (in.ok() && !in.at_end()) {
+        Fetched::Part& part = fetched.parts.emplace_back();
+        part.has_more = in.u8() != 0;
+        for (uint64_t n = in.varint(); n > 0 && in.ok(); --n)
+            part.pairs.push_back({in.bytes(), in.bytes()});
+        if (part.has_more && part.pairs.empty()) in.set_failed();
+    }
+    if (!in.ok() || fetched.parts.empty()) return fail(Errc::Corrupt, "fetched records");
+    return fetched;
+}
+
+}  // namespace asterias::txn

@@ -1,0 +1,135 @@
+#include "core/transaction/participant.h"
+
+#include <algorithm>
+
+#include "base/mutant.h"
+#include "core/store/items.h"
+
+namespace asterias::txn {
+namespace {
+
+using What = Step::What;
+
+constexpr size_t kGarbageDatabaseAt = 9, kGarbageIdAt = 11;
+constexpr size_t kIdOriginBytes = kv::kCollectionIdBytes - 2;  // its group and revision
+
+// Gives a collection that the coordinator has made an id of this command.
+Bytes with_own_id(const Bytes& bytes, size_t id_at, const kv::Context& context) {
+    if (bytes.size() < id_at + kIdOriginBytes ||
+        bytes.view().substr(id_at, kIdOriginBytes).find_first_not_of('\0') !=
+            std::string_view::npos)
+        return bytes;
+    const Bytes own = kv::collection_id(context.group, context.revision, 0);
+    return Bytes::copy(bytes.str().replace(id_at, kIdOriginBytes, own.view(), 0, kIdOriginBytes));
+}
+
+Result<kv::Write> localised(kv::Write write, KeyspaceId keyspace, const kv::Context& context) {
+    const auto space = static_cast<kv::Space>(write.key[0]);
+    if (space == kv::Space::Garbage && write.key.size() == kGarbageIdAt + kv::kCollectionIdBytes) {
+        const Bytes key = with_own_id(write.key, kGarbageIdAt, context);
+        write.key = Bytes::copy(kv::group_prefix(space, context.group)
+                                    .str()
+                                    .append(key.view().substr(kGarbageDatabaseAt)));
+        return write;
+    }
+    if (space != kv::Space::Data && !kv::is_element(write.key.view()))
+        return fail(Errc::Corrupt, "a write of another space");
+    write = kv::in_keyspace(std::move(write), keyspace);
+    if (space != kv::Space::Data) {
+        write.key = with_own_id(write.key, kv::kDataPrefixBytes, context);
+        write.until = with_own_id(write.until, kv::kDataPrefixBytes, context);
+    } else if (write.until.empty() && write.key.size() < kv::kDataPrefixBytes) {
+        return fail(Errc::Corrupt, "a key without a database");
+    } else if (!write.record.empty()) {
+        kv::Record record = TRY(kv::decode_record(write.record));
+        record.commit_time = context.commit_time;
+        record.version = context.revision;
+        if (!kv::spread_id(record).empty()) record.value = with_own_id(record.value, 1, context);
+        write.record = kv::encode(record);
+    }
+    return write;
+}
+
+Result<kv::Evaluation> stage(const Step& step, KeyspaceId keyspace, const kv::Context& context) {
+    kv::Evaluation evaluation = TRY(decode_effects(step.data));
+    for (kv::Write& write : evaluation.writes)
+        write = TRY(localised(std::move(write), keyspace, context));
+    for (kv::Notice& notice : evaluation.notices)
+        notice.key = kv::in_keyspace({notice.key, {}}, keyspace).key;
+    evaluation.grows = step.grows;
+    return evaluation;
+}
+
+Result<kv::Evaluation> resolve(const Ledger& ledger, const Id& id, bool commits) {
+    kv::Evaluation evaluation{kv::Reply::ok(), {}};
+    const Intent* intent = ledger.intent(id);
+    if (!intent) return evaluation;
+    if (commits) evaluation = TRY(decode_effects(intent->effects));
+    evaluation.writes.push_back(ledger.drop_intent(id));
+    return evaluation;
+}
+
+kv::Evaluation settle(const Ledger& ledger, const Id& id) {
+    const bool is_committed = ledger.is_committed(id);
+    kv::Evaluation evaluation{kv::Reply::number(is_committed), {}};
+    if (!is_committed && !ledger.is_fenced(id) && !MUTANT(transaction_aborted_without_fence))
+        evaluation.writes.push_back(ledger.put_fence(id));
+    return evaluation;
+}
+
+Result<kv::Evaluation> evaluate_step(const Ledger& ledger, const Step& step, KeyspaceId keyspace,
+                                     const kv::Context& context) {
+    const kv::Evaluation aborted{kv::Reply::error(kAborted), {}};
+    switch (step.what) {
+        case What::Stage:
+            return ledger.intent(step.id) ? stage(step, keyspace, context) : aborted;
+        case What::Commit:
+            return ledger.is_fenced(step.id) ? aborted : resolve(ledger, step.id, step.commits);
+        case What::Resolve:
+            return resolve(ledger, step.id, step.commits);
+        case What::Settle:
+            return settle(ledger, step.id);
+        case What::Forget:
+            return kv::Evaluation{kv::Reply::ok(), {}};
+        default:
+            return fail(Errc::InvalidArgument, "this step is evaluated elsewhere");
+    }
+}
+
+std::vector<Bytes> keys_of(const kv::Command& command) {
+    std::vector<Bytes> keys;
+    command.for_each_key([&keys](const Bytes& key) { keys.push_back(key); });
+    std::ranges::sort(keys);
+    keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
+    return keys;
+}
+
+}  // namespace
+
+kv::Evaluation evaluate(const Ledger& ledger, const Step& step, KeyspaceId keyspace,
+                        const kv::Context& context) {
+    return evaluate_step(ledger, step, keyspace, context)
+        .value_or(kv::Evaluation{kv::Reply::error(kNoStep), {}});
+}
+
+void conclude(const Ledger& ledger, const Step& step, const kv::Command& command, bool locks_all,
+              kv::Evaluation& evaluation) {
+    const bool has_batch = command.op == kv::Op::Batch;
+    if (evaluation.reply.kind != (has_batch ? kv::Reply::Kind::Array : kv::Reply::Kind::Ok)) return;
+    if (step.what == What::Commit && ledger.is_fenced(step.id)) {
+        evaluation = {kv::Reply::error(kAborted), {}};
+        return;
+    }
+    if (step.what == What::Commit && !step.participants.empty())
+        evaluation.writes.push_back(ledger.put_decision(step.id, step.participants));
+    for (const Id& id : step.forgotten)
+        if (ledger.is_committed(id)) evaluation.writes.push_back(ledger.drop_decision(id));
+    if (step.what != What::Prepare && step.what != What::Stage) return;
+    Intent intent = step.what == What::Stage ? *ledger.intent(step.id)
+                                             : Intent{step.anchor, locks_all, keys_of(command)};
+    if (MUTANT(transaction_locks_nothing)) intent.keys.clear();
+    intent.effects = encode_effects(evaluation);
+    evaluation = {std::move(evaluation.reply), {ledger.put(step.id, intent)}};
+}
+
+}  // namespace asterias::txn

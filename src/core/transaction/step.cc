@@ -1,0 +1,66 @@
+#include "core/transaction/step.h"
+
+namespace asterias::txn {
+namespace {
+constexpr uint8_t kWaits = 1, kCommits = 2, kGrows = 4;
+
+kv::Op op_of(Step::What what) { return what >= Step::What::Keep ? kv::Op::Peek : kv::Op::Step; }
+}  // namespace
+
+void write_id(wire::Writer& out, const Id& id) {
+    out.varint(id.node.value).varint(id.shard.value).varint(id.start.value).varint(id.number);
+}
+
+Id read_id(wire::Reader& in) {
+    return {NodeId(in.varint()), ShardId(in.varint()), Incarnation(in.varint()), in.varint()};
+}
+
+std::string to_string(const Id& id) {
+    return std::to_string(id.node.value) + "." + std::to_string(id.shard.value) + "." +
+           std::to_string(id.start.value) + "." + std::to_string(id.number);
+}
+
+kv::Command command_of(const Step& step, std::vector<kv::Command> batch) {
+    wire::Writer out(64 + step.data.size());
+    out.u8(static_cast<uint8_t>(step.what));
+    out.u8(static_cast<uint8_t>((step.waits ? kWaits : 0) | (step.commits ? kCommits : 0) |
+                                (step.grows ? kGrows : 0)));
+    write_id(out, step.id);
+    out.varint(step.anchor.value).varint(step.participants.size());
+    for (const GroupId group : step.participants)
+        out.varint(group.value);
+    out.bytes(step.data).varint(step.first_key.size());
+    for (const Bytes& key : step.first_key)
+        out.bytes(key);
+    out.varint(step.forgotten.size());
+    for (const Id& id : step.forgotten)
+        write_id(out, id);
+    const kv::Op op = batch.empty() ? op_of(step.what) : kv::Op::Batch;
+    return {.op = op, .values = {out.take()}, .batch = std::move(batch)};
+}
+
+Result<Step> step_of(const kv::Command& command) {
+    using enum Step::What;
+    wire::Reader in(command.values.empty() ? Bytes() : command.values.front());
+    Step step{static_cast<Step::What>(in.u8())};
+    const uint8_t flags = in.u8();
+    step.waits = (flags & kWaits) != 0;
+    step.commits = (flags & kCommits) != 0;
+    step.grows = (flags & kGrows) != 0;
+    step.id = read_id(in);
+    step.anchor = GroupId(in.varint());
+    for (uint64_t n = in.varint(); n > 0 && in.ok(); --n)
+        step.participants.emplace_back(in.varint());
+    step.data = in.bytes();
+    for (uint64_t n = in.varint(); n > 0 && in.ok(); --n)
+        step.first_key.push_back(in.bytes());
+    for (uint64_t n = in.varint(); n > 0 && in.ok(); --n)
+        step.forgotten.push_back(read_id(in));
+    const bool fits = command.op == kv::Op::Batch ? step.what == Prepare || step.what == Commit
+                                                  : step.what > Prepare && step.what <= List &&
+                                                        command.op == op_of(step.what);
+    if (!in.ok() || !in.at_end() || !fits) return fail(Errc::Corrupt, "step of a transaction");
+    return step;
+}
+
+}  // namespace asterias::txn

@@ -1,0 +1,1 @@
+module(DEPS base wire core/store core/transaction facet/all facet/keys facet/script)

@@ -1,0 +1,77 @@
+// facet/across/plan.h: divides a command among the groups that hold its keys, and makes one reply
+// of theirs.
+//
+// 1. A command is separable if each group can evaluate its part alone. That holds for MGET, MSET,
+//    DEL, EXISTS and WATCH, and for a transaction of these and of commands within one group.
+// 2. Any other command is entangled, such as RENAME or SINTERSTORE. The parts then only check what
+//    is watched and lock the keys, and the coordinator evaluates the command (remote.h).
+// Threading: values.
+#pragma once
+
+#include <functional>
+#include <variant>
+
+#include "core/store/command.h"
+
+namespace asterias::across {
+
+struct Places {
+    std::function<GroupId(std::string_view key)> of_key;
+    // Of a command without keys. A flush has all groups.
+    std::function<std::vector<GroupId>(const kv::Command&)> of_keyless;
+};
+
+class Plan {
+public:
+    struct Part {
+        GroupId group;
+        std::vector<kv::Command> batch;
+    };
+
+    // The reply is the error if the command cannot run over groups.
+    static std::variant<Plan, kv::Reply> make(const kv::Command& command, const Places& places);
+
+    const std::vector<Part>& parts() const { return parts_; }  // ascending by group
+    bool is_entangled() const { return is_entangled_; }
+    // An error of one command takes all of them back (ASTERIAS.EXPECT).
+    bool has_fatal_errors() const { return fatal_from_ < answers_.size(); }
+    // Requires: it is separable. `replies` has the array of each part. If the reply is that of a
+    // batch and no array, the command must not take effect.
+    kv::Reply merge(std::vector<kv::Reply> replies) const;
+    // True if that reply of merge() says so.
+    bool is_refusal(const kv::Reply& merged) const {
+        return is_batch_ && merged.kind != kv::Reply::Kind::Array;
+    }
+
+private:
+    struct Piece {
+        GroupId group;
+        size_t at = 0;               // among the replies of its part
+        std::vector<size_t> keys{};  // their places in the whole command
+    };
+    struct Answer {  // to one command
+        kv::Op op = kv::Op::Get;
+        size_t keys = 0;
+        std::vector<Piece> pieces{};
+    };
+    friend class Divider;
+
+    kv::Reply merge_one(const Answer& answer, std::vector<kv::Reply>& replies) const;
+
+    std::vector<Part> parts_;
+    std::vector<Answer> answers_;
+    size_t fatal_from_ = SIZE_MAX;
+    bool is_batch_ = false, is_entangled_ = false;
+};
+
+// Commands that tell the versions of all keys in the batch.
+std::vector<kv::Command> versions_of(const std::vector<kv::Command>& batch);
+
+inline constexpr std::string_view kScriptCrosses =
+    "CROSSKEYSPACE nothing was done: a script runs in one keyspace, and in one partition of it. "
+    "Give all its keys the same prefix and hash tag, as in cart:{42}:items and cart:{42}:total";
+inline constexpr std::string_view kScriptEntangled =
+    "CROSSKEYSPACE nothing was done: a transaction cannot have both a script and a command such as "
+    "RENAME or LMOVE whose keys lie in different keyspaces or partitions. Send them separately";
+
+}  // namespace asterias::across

@@ -1,0 +1,278 @@
+#include "facet/across/remote.h"
+
+#include <algorithm>
+#include <set>
+
+#include "base/check.h"
+#include "core/store/items.h"
+#include "core/store/well_formed.h"
+#include "core/transaction/participant.h"
+#include "facet/all/evaluate.h"
+
+namespace asterias::across {
+namespace {
+
+constexpr uint64_t kFirstFetch = 16;  // elements, and four times as many with each miss
+constexpr size_t kMissesMax = 6;      // in a collection, before all of it is fetched
+constexpr size_t kPairBytes = 32;     // what a record counts beside its key and value
+constexpr size_t kGarbageIdAt = 11;
+// The numbers of collections that change their group. Those that a command makes stay below.
+constexpr uint16_t kLastNumber = UINT16_MAX - 1, kCarriedMax = 5000;
+
+bool is_in(kv::Space space, const Bytes& key) { return key[0] == static_cast<uint8_t>(space); }
+
+std::string_view id_in(const Bytes& key) {
+    const size_t at = is_in(kv::Space::Garbage, key) ? kGarbageIdAt : kv::kDataPrefixBytes;
+    return key.view().substr(std::min(at, key.size()), kv::kCollectionIdBytes);
+}
+
+bool is_flush(const kv::Write& write) {
+    return !write.until.empty() && write.key.size() <= kv::kDataPrefixBytes;
+}
+
+void apply(const kv::Write& write, std::map<Bytes, Bytes>& state) {
+    if (!write.until.empty())
+        state.erase(state.lower_bound(write.key), state.lower_bound(write.until));
+    else if (write.record.empty())
+        state.erase(write.key);
+    else
+        state[write.key] = write.record;
+}
+
+}  // namespace
+
+Remote::Remote(kv::Command command, const Places& places) : command_(std::move(command)) {
+    command_.keyspace = txn::kAnyKeyspace;
+    // The groups have checked these.
+    std::erase_if(command_.batch, [](const auto& one) { return one.op == kv::Op::IfVersion; });
+    command_.for_each_key([&](const Bytes& key) { groups_[key] = places.of_key(key.view()); });
+    if (command_.flushes()) flushed_ = places.of_keyless({.op = kv::Op::Flush});
+    keys_ = kv::keys_read(command_);
+    for (const Bytes& key : std::set(keys_.begin(), keys_.end()))
+        wanted_[group_of(key)].push_back({key});
+}
+
+GroupId Remote::group_of(const Bytes& data_key) const {
+    const auto found = groups_.find(data_key.suffix(kv::kDataPrefixBytes));
+    CHECK(found != groups_.end(), "a command over groups touches only the keys that it names");
+    return found->second;
+}
+
+// ------------------------------------------------------------------------------- what is known
+
+bool Remote::take(GroupId group, const txn::Fetched& fetched) {
+    now_ms_ = std::max(now_ms_, fetched.now_ms);
+    const std::vector<txn::Wanted> asked = std::move(wanted_.extract(group).mapped());
+    for (size_t i = 0; i < asked.size(); ++i) {
+        txn::Wanted one = asked[i];
+        if (i >= fetched.parts.size()) {
+            wanted_[group].push_back(std::move(one));
+            continue;
+        }
+        const auto& [pairs, has_more] = fetched.parts[i];
+        for (const auto& [key, value] : pairs) {
+            fetched_bytes_ += kPairBytes + key.size() + value.size();
+            known_[key] = value;
+            const std::string_view id = one.to.empty() ? kv::collection_of(value.view()) : "";
+            if (!id.empty()) collections_.try_emplace(std::string(id), group, key);
+        }
+        if (one.to.empty()) continue;
+        if (!has_more) {
+            cover(one.from, one.to);
+        } else if (one.direction == kv::Direction::Down) {
+            cover(pairs.back().key, one.to);
+        } else {
+            const Bytes next = kv::next_key(pairs.back().key);
+            cover(std::exchange(one.from, next), next);
+            if (one.limit == UINT64_MAX) wanted_[group].push_back(std::move(one));
+        }
+    }
+    return fetched_bytes_ <= kFetchedBytesMax;
+}
+
+void Remote::cover(Bytes from, Bytes to) {
+    auto first = covered_.upper_bound(from);
+    if (first != covered_.begin() && std::prev(first)->second >= from) --first;
+    const auto end = covered_.upper_bound(to);
+    if (first != end) {
+        from = std::min(from, first->first);
+        to = std::max(to, std::prev(end)->second);
+    }
+    covered_.erase(first, end);
+    covered_[from] = to;
+}
+
+bool Remote::covers(const Bytes& from, const Bytes& to) const {
+    const auto behind = covered_.upper_bound(from);
+    return behind != covered_.begin() && std::prev(behind)->second >= to;
+}
+
+Remote::Collection* Remote::collection_of(const Bytes& element) {
+    const auto found = collections_.find(id_in(element));
+    return kv::is_element(element.view()) && found != collections_.end() ? &found->second : nullptr;
+}
+
+void Remote::want_whole(std::string_view id, Collection& collection) {
+    if (std::exchange(collection.is_wanted_whole, true)) return;
+    for (const kv::Space space : kv::element_spaces()) {
+        const Bytes prefix = kv::element_prefix(space, collection.key, id);
+        wanted_[collection.group].push_back({prefix, kv::after_prefix(prefix), UINT64_MAX});
+    }
+}
+
+// The other collections would be missed next, one evaluation after the other.
+void Remote::miss(std::string_view id, Collection& collection, txn::Wanted wanted) {
+    constexpr size_t kFewCollections = 4;
+    CHECK(!collection.is_wanted_whole, "a command reads only within the prefixes of a collection");
+    if (collections_.size() > kFewCollections && command_.op != kv::Op::Batch &&
+        std::ranges::count_if(collections_, [](auto& one) { return one.second.misses > 0; }) >=
+            std::ptrdiff_t{kFewCollections}) {
+        for (auto& [other_id, other] : collections_)
+            want_whole(other_id, other);
+    } else if (collection.misses == kMissesMax) {
+        want_whole(id, collection);
+    } else {
+        wanted.limit =
+            std::clamp(wanted.limit, kFirstFetch << 2 * collection.misses++, uint64_t{UINT32_MAX});
+        wanted_[collection.group].push_back(std::move(wanted));
+    }
+    throw Missed{};
+}
+
+std::optional<Bytes> Remote::get(const Bytes& key) {
+    if (const auto found = known_.find(key); found != known_.end()) return found->second;
+    Collection* collection = collection_of(key);
+    if (!collection || covers(key, kv::next_key(key))) return std::nullopt;
+    miss(id_in(key), *collection, {key, kv::after_prefix(key.slice(0, kv::kElementPrefixBytes))});
+}
+
+std::vector<kv::Pair> Remote::range(const Bytes& from, const Bytes& to, size_t limit,
+                                    kv::Direction direction) {
+    Collection* collection = collection_of(from);
+    if (!collection || from >= to || limit == 0) return {};
+    const bool up = direction == kv::Direction::Up;
+    // The part of the range that is known, from where the reading begins.
+    Bytes first = up ? from : to, end = first;
+    const auto behind = up ? covered_.upper_bound(from) : covered_.lower_bound(to);
+    if (behind != covered_.begin()) {
+        const auto& [known_from, known_to] = *std::prev(behind);
+        if (up) end = std::clamp(known_to, from, to);
+        if (!up && known_to >= to) first = std::max(known_from, from);
+    }
+    std::vector<kv::Pair> found = kv::MapView(known_).range(first, end, limit, direction);
+    if (found.size() == limit || (first == from && end == to)) return found;
+    miss(id_in(from), *collection,
+         {up ? end : from, up ? to : first, limit - found.size(), direction});
+}
+
+bool Remote::serves(std::string_view user_key) {
+    const auto is_named = [user_key](const Bytes& key) {
+        return key.view().substr(kv::kDataPrefixBytes) == user_key;
+    };
+    return groups_.contains(Bytes::literal(user_key)) && std::ranges::any_of(keys_, is_named);
+}
+
+// ------------------------------------------------------------------------------- evaluation
+
+kv::Evaluation Remote::evaluate_command(uint64_t random) {
+    std::vector<kv::Record> records(keys_.size());
+    std::vector<const kv::Record*> pointers(keys_.size());
+    for (size_t i = 0; i < keys_.size(); ++i) {
+        const auto found = known_.find(keys_[i]);
+        if (found == known_.end()) continue;
+        auto record = kv::decode_record(found->second);
+        CHECK(record.has_value(), "the record of a key can be decoded");
+        records[i] = std::move(*record);
+        pointers[i] = &records[i];
+    }
+    const kv::Context context{.now_ms = now_ms_,
+                              .commit_time = {},
+                              .revision = {},
+                              .view = this,
+                              .random = random,
+                              .wants_notices = true};
+    return kv::well_formed(kv::evaluate(command_, keys_, pointers, context), context.level);
+}
+
+// Replaces the writes of each collection that changes its group by those of a new one.
+void Remote::carry_over(std::vector<kv::Write>& writes, Result& result) {
+    std::map<std::string, kv::Write*, std::less<>> carried;  // the record of the new key, by id
+    for (kv::Write& write : writes) {
+        if (!is_in(kv::Space::Data, write.key)) continue;
+        const auto old = collections_.find(kv::collection_of(write.record.view()));
+        if (old == collections_.end() || old->second.group == group_of(write.key)) continue;
+        want_whole(old->first, old->second);
+        carried[old->first] = &write;
+    }
+    if (!wanted_.empty()) throw Missed{};
+    if (carried.empty()) return;
+    if (carried.size() > kCarriedMax) throw kv::Aborted{kv::Reply::error(kv::kEffectsTooLong)};
+    const auto is_carried = [&carried](const kv::Write& write) {
+        return kv::is_element(write.key.view()) && carried.contains(id_in(write.key));
+    };
+    for (const kv::Write& write : writes)
+        if (is_carried(write)) apply(write, known_);
+    std::vector<kv::Write> elements;
+    uint16_t number = kLastNumber;
+    for (auto& [id, head] : carried) {
+        const Collection& old = collections_.at(id);
+        const Bytes new_id = kv::collection_id({}, {}, number--);
+        kv::Record record = kv::decode_record(head->record).value();
+        kv::set_spread_id(record, new_id.view());
+        head->record = kv::encode(record);
+        result.effects[old.group].writes.push_back(
+            {kv::garbage_key({}, old.key, id), kv::kPresent});
+        for (const kv::Space space : kv::element_spaces()) {
+            const Bytes from = kv::element_prefix(space, old.key, id);
+            const Bytes to = kv::element_prefix(space, head->key, new_id.view());
+            for (auto it = known_.lower_bound(from);
+                 it != known_.end() && it->first.view().starts_with(from.view()); ++it)
+                elements.push_back(
+                    {kv::element_key(to, it->first.view().substr(from.size())), it->second});
+        }
+    }
+    std::erase_if(writes, is_carried);
+    std::ranges::move(elements, std::back_inserter(writes));
+}
+
+void Remote::distribute(kv::Evaluation evaluation, Result& result) {
+    carry_over(evaluation.writes, result);
+    std::map<std::string, GroupId, std::less<>> homes;  // of collections, by id
+    for (const auto& [id, collection] : collections_)
+        homes[id] = collection.group;
+    for (const kv::Write& write : evaluation.writes)
+        if (is_in(kv::Space::Data, write.key) && !kv::collection_of(write.record.view()).empty())
+            homes[std::string(kv::collection_of(write.record.view()))] = group_of(write.key);
+    for (kv::Write& write : evaluation.writes) {
+        if (is_flush(write)) {
+            for (const GroupId group : flushed_)
+                result.effects[group].writes.push_back(write);
+        } else if (is_in(kv::Space::Data, write.key)) {
+            result.effects[group_of(write.key)].writes.push_back(std::move(write));
+        } else if (const auto home = homes.find(id_in(write.key)); home != homes.end()) {
+            // Without a home, the command has made the collection and deleted it again.
+            result.effects[home->second].writes.push_back(std::move(write));
+        }
+    }
+    for (kv::Notice& notice : evaluation.notices)
+        result.effects[group_of(notice.key)].notices.push_back(std::move(notice));
+    result.reply = std::move(evaluation.reply);
+}
+
+std::optional<Remote::Result> Remote::evaluate(uint64_t random) {
+    try {
+        const CheckTrap trap;
+        Result result;
+        distribute(evaluate_command(random), result);
+        return result;
+    } catch (const Missed&) {
+        return std::nullopt;
+    } catch (kv::Aborted& aborted) {
+        return Result{std::move(aborted.error)};
+    } catch (const std::exception& failed) {
+        const std::string text = std::string(kv::kInconsistent) + failed.what();
+        return Result{{kv::Reply::Kind::Error, 0, Bytes::copy(text), {}}};
+    }
+}
+
+}  // namespace asterias::across

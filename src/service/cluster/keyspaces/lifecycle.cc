@@ -1,0 +1,248 @@
+#include "service/cluster/keyspaces/lifecycle.h"
+
+#include "base/mutant.h"
+#include "core/transaction/step.h"
+#include "service/node/identity/keyspaces.h"
+
+namespace asterias::node {
+namespace {
+
+using catalogue::State;
+using What = catalogue::Order::What;
+using Part = SliceOf::Part;
+
+std::string holds(std::string_view who, uint64_t keys) {
+    return std::string(who) + " holds " + std::to_string(keys) + (keys == 1 ? " key" : " keys");
+}
+
+bool is_still(const catalogue::Catalogue& catalogue, const catalogue::Keyspace& before) {
+    const auto* now = catalogue.find(before.id);
+    return now && now->state == before.state;
+}
+
+// Before that, all is copied behind the fence, with orders that the earlier version knows.
+bool moves_while_serving(const catalogue::Catalogue& now) {
+    return now.level >= kv::Level::Sections;
+}
+
+// All that a client or a transaction may have reached.
+Orders::Sides groups_in_use(const catalogue::Catalogue& now, KeyspaceId owner) {
+    Orders::Sides groups;
+    for (const catalogue::Keyspace* k : now.parts_of(owner))
+        if (k->tenure != catalogue::Tenure::CalledOff) groups.push_back({k->group(), k->slots});
+    return groups;
+}
+
+}  // namespace
+
+// All that are stored. One that is past its deadline counts until its leader has deleted it: only
+// that one's clock decides when, and a clock that is wrong here must not take it for gone.
+port::Task<std::optional<uint64_t>> Lifecycle::count_keys(Orders::Sides groups, std::string name,
+                                                          std::vector<Orders::Done> stopped) {
+    uint64_t keys = 0;
+    for (size_t i = 0; i < groups.size(); ++i) {
+        SliceOf what{groups[i].group, stopped[i].index, name, Part::Keys, {}};
+        do {
+            const auto slice = co_await read_slice(access_, what);
+            if (!slice) co_return std::nullopt;
+            keys += slice->pairs.size();
+            what.from = slice->next;
+        } while (!what.from.empty());
+    }
+    co_return keys;
+}
+
+Filler Lifecycle::filler_of(const Case& c) {
+    return {c.orders, c.move, [this, &c] { return is_still(*access_.catalogue(), c.keyspace); },
+            moved_bytes_};
+}
+
+// ------------------------------------------------------------------------------- creating
+
+port::Task<bool> Lifecycle::found(const Case& c) {
+    if (has_move(c.now, catalogue::kDefault)) co_return false;
+    if (moves_while_serving(c.now)) {
+        Filler filler = filler_of(c);
+        co_return co_await filler.catch_up();
+    }
+    kv::Command hello;
+    hello.op = kv::Op::Exists;
+    hello.keys.push_back(Bytes::literal("-"));
+    const auto led = co_await access_.ask(c.keyspace.group(), std::move(hello));
+    // An earlier copy may have closed it.
+    co_return led &&
+        (led->reply.kind == kv::Reply::Kind::Integer || execute::says_moved(led->reply));
+}
+
+Lifecycle::Next Lifecycle::fence(const Case& c) {
+    const catalogue::Keyspace& k = c.keyspace;
+    const auto fenced = co_await c.orders.give(c.move.sources, What::Fence, k.name);
+    if (!fenced) co_return std::nullopt;
+    const auto keys = k.move ? 0 : co_await count_keys(c.move.sources, k.name, *fenced);
+    if (!keys) co_return std::nullopt;
+    if (*keys == 0) co_return catalogue::advanced(c.now, k.id);
+    co_return catalogue::refused(c.now, k.id,
+                                 holds("default", *keys) + " that would belong to keyspace " +
+                                     k.name + ". Move the keys (asterias keyspace create " +
+                                     k.name + " --move), or delete them first");
+}
+
+port::Task<bool> Lifecycle::copy(const Case& c) {
+    const catalogue::Keyspace& k = c.keyspace;
+    if (!k.settings.restore.empty() &&
+        !co_await c.orders.give(c.move.targets, What::Await, k.settings.restore))
+        co_return false;
+    const auto fenced = co_await c.orders.give(c.move.sources, What::Fence, k.name);
+    if (!fenced) co_return false;
+    if (moves_while_serving(c.now)) {
+        Filler filler = filler_of(c);
+        co_return co_await filler.catch_up() && co_await filler.complete(*fenced);
+    }
+    for (const Part part : {Part::Keys, Part::Results})
+        if (!co_await import(
+                c, {c.move.sources.front().group, fenced->front().index, k.name, part, {}}))
+            co_return false;
+    co_return true;
+}
+
+port::Task<bool> Lifecycle::import(const Case& c, SliceOf what) {
+    do {
+        if (!is_still(*access_.catalogue(), c.keyspace)) co_return false;  // it was called off
+        auto slice = co_await read_slice(access_, what);
+        if (!slice) co_return false;
+        catalogue::Order order{What::Import, 0, c.keyspace.name, {}};
+        for (auto& [key, value] : slice->pairs) {
+            const bool is_key = what.collection.empty() && what.part == Part::Keys;
+            if (const std::string_view id = is_key ? kv::collection_of(value.view()) : "";
+                !id.empty()) {
+                SliceOf elements{what.group, what.index, {},
+                                 Part::Keys, {},         Bytes::copy(key.str().append(id))};
+                if (!co_await import(c, std::move(elements))) co_return false;
+            }
+            order.items.push_back({std::move(key), std::move(value)});
+        }
+        if (!order.items.empty() && !co_await c.orders.give(c.keyspace.group(), std::move(order)))
+            co_return false;
+        what.from = slice->next;
+    } while (!what.from.empty());
+    co_return true;
+}
+
+port::Task<bool> Lifecycle::clear(const Case& c) {
+    const std::string& name = c.keyspace.name;
+    const auto fenced = co_await c.orders.give(c.move.sources, What::Fence, name);
+    if (!fenced) co_return false;
+    for (size_t i = 0; i < fenced->size() && !MUTANT(node_clear_forgotten); ++i) {
+        SliceOf what{c.move.sources[i].group, (*fenced)[i].index, name, Part::Keys, {}};
+        do {
+            auto slice = co_await read_slice(access_, what);
+            if (!slice) co_return false;
+            catalogue::Order order{What::Clear, 0, name, {}};
+            for (auto& [key, value] : slice->pairs)
+                order.items.push_back(
+                    {std::move(key), Bytes::copy(value.view().substr(0, kv::kHeadBytes))});
+            // The first order is sent even without keys, since it ends the tracking.
+            const bool needed = !order.items.empty() || what.from.empty();
+            if (needed && !co_await c.orders.give(what.group, std::move(order))) co_return false;
+            what.from = slice->next;
+        } while (!what.from.empty());
+    }
+    co_return true;
+}
+
+// ------------------------------------------------------------------------------- dropping
+
+Lifecycle::Next Lifecycle::close(const Case& c) {
+    const catalogue::Keyspace& k = c.keyspace;
+    const Orders::Sides groups = groups_in_use(c.now, k.id);
+    auto closed = co_await c.orders.give(groups, What::Close, k.name);
+    if (!closed) co_return std::nullopt;
+    // Other groups may still need a decision that one of these has.
+    ClusterAccess::Questions questions;
+    Orders::Sides holders;
+    std::vector<Orders::Done> stopped;
+    for (size_t i = 0; i < groups.size(); ++i) {
+        if (moves_while_serving(c.now))
+            questions.emplace_back(groups[i].group,
+                                   txn::command_of({.what = txn::Step::What::List}));
+        if (!c.now.of(groups[i].group)->holds()) continue;
+        holders.push_back(groups[i]);
+        stopped.push_back((*closed)[i]);
+    }
+    const auto unfinished = co_await access_.ask_all(std::move(questions));
+    for (const execute::Outcome& one : unfinished)
+        if (one.reply != kv::Reply::bulk({})) co_return std::nullopt;
+    const bool blind = k.force || MUTANT(node_drop_uncounted);
+    const auto keys = blind ? 0 : co_await count_keys(std::move(holders), {}, std::move(stopped));
+    if (!keys || access_.closing()) co_return std::nullopt;
+    if (*keys == 0) co_return catalogue::advanced(c.now, k.id);
+    co_return catalogue::refused(
+        c.now, k.id,
+        holds("keyspace " + k.name, *keys) +
+            ". Delete the keys first, or use --force to delete them with the keyspace");
+}
+
+// ------------------------------------------------------------------------------- steps
+
+Lifecycle::Next Lifecycle::next_of(const Case& c) {
+    const catalogue::Keyspace& k = c.keyspace;
+    bool is_done = false;
+    switch (k.state) {
+        case State::Serving:
+            break;
+        case State::Founding:
+            is_done = co_await found(c);
+            break;
+        case State::Fencing:
+            co_return co_await fence(c);
+        case State::Copying:
+            is_done = co_await copy(c);
+            break;
+        case State::Opening:
+            is_done = (co_await c.orders.give(groups_in_use(c.now, k.id), What::Open, k.name))
+                          .has_value();
+            break;
+        case State::Clearing:
+            // `default` never had keys of a keyspace that the cluster was born with.
+            is_done =
+                is_founding_group(access_.identity().founding, k.group()) || co_await clear(c);
+            break;
+        case State::Closing:
+            co_return co_await close(c);
+        case State::Lifting:
+            if (!co_await c.orders.give(c.move.sources, What::Lift, k.name)) break;
+            co_return catalogue::gone(c.now, k.id);
+    }
+    if (!is_done) co_return std::nullopt;
+    co_return catalogue::advanced(c.now, k.id);
+}
+
+port::Task<bool> Lifecycle::step(ClusterAccess::Recorded recorded, KeyspaceId id) {
+    const catalogue::Catalogue& now = recorded.catalogue;
+    const catalogue::Keyspace k = *now.find(id);
+    const Case c{now, k, {access_, now.generation}, move_into(now, k)};
+    auto next = co_await next_of(c);
+    if (!next) co_return false;
+    const auto* after = next->find(id);
+    const std::string word(after ? word_of(after->state) : "gone");
+    const auto stored = co_await store(std::move(recorded), k, std::move(*next));
+    if (stored && *stored) log_.info("keyspace " + k.name + ": " + word);
+    co_return stored && *stored;
+}
+
+// A copy takes its time: what others order meanwhile must not send it back to its beginning. No
+// keyspace is in that state twice, so one that still is has been there all the while, and what is
+// copied is copied.
+port::Task<Result<bool>> Lifecycle::store(ClusterAccess::Recorded recorded, catalogue::Keyspace k,
+                                          catalogue::Catalogue next) {
+    auto stored = co_await access_.store_record(recorded.version, std::move(next));
+    while (stored && !*stored && k.state == State::Copying && !access_.closing()) {
+        const auto newer = co_await access_.read_record();
+        if (!newer) co_return std::unexpected(newer.error());
+        if (!is_still(newer->catalogue, k)) break;
+        stored = co_await access_.store_record(newer->version, advanced(newer->catalogue, k.id));
+    }
+    co_return stored;
+}
+
+}  // namespace asterias::node

@@ -1,0 +1,145 @@
+#include "service/cluster/keyspaces/resharder.h"
+
+#include "core/transaction/ledger.h"
+#include "service/cluster/keyspaces/filler.h"
+
+namespace asterias::node {
+namespace {
+
+using catalogue::Catalogue;
+using catalogue::Tenure;
+using What = catalogue::Order::What;
+
+// Longer than a command takes, so that a gateway hears from the group itself that it is retired.
+constexpr Duration kRetiredTime = seconds(15);
+
+Orders::Sides with_tenure(const Catalogue& now, KeyspaceId owner, Tenure tenure) {
+    Orders::Sides sides;
+    for (const catalogue::Keyspace* k : now.parts_of(owner))
+        if (k->tenure == tenure) sides.push_back({k->group(), k->slots});
+    return sides;
+}
+
+bool all_have(const Catalogue& now, const Orders::Sides& groups, Tenure tenure) {
+    return std::ranges::all_of(groups, [&](const catalogue::Move::Side& side) {
+        const catalogue::Keyspace* k = now.of(side.group);
+        return k && k->tenure == tenure;
+    });
+}
+
+}  // namespace
+
+Orders::Sides Resharder::expired(const Catalogue& now, const catalogue::Keyspace& owner) {
+    std::erase_if(retired_since_, [&now](const auto& one) { return !now.of(one.first); });
+    const Duration stay = std::max<Duration>(kRetiredTime, milliseconds(owner.settings.history_ms));
+    Orders::Sides sides = with_tenure(now, owner.id, Tenure::Retired);
+    std::erase_if(sides, [&](const catalogue::Move::Side& side) {
+        return side.group == owner.group() ||
+               access_.now() - retired_since_.try_emplace(side.group, access_.now()).first->second <
+                   stay;
+    });
+    return sides;
+}
+
+bool Resharder::is_due(const Catalogue& now, const catalogue::Keyspace& owner) {
+    return has_move(now, owner.id) || has_tenure(now, owner.id, Tenure::Retiring) ||
+           !expired(now, owner).empty() ||
+           (may_begin_move(now, owner) && !next_targets(now, owner).empty());
+}
+
+port::Task<bool> Resharder::store(Orders::Sides groups, Tenure tenure, Change change) {
+    bool is_changed = false;
+    const auto stored = co_await access_.change_catalogue([&](const Catalogue& now) {
+        is_changed = all_have(now, groups, tenure);
+        return is_changed ? change(now) : now;
+    });
+    co_return stored&& is_changed;
+}
+
+port::Task<bool> Resharder::step(CataloguePtr now, KeyspaceId owner) {
+    const Orders orders{access_, now->generation};
+    if (const auto move = move_of(*now, owner, Tenure::Taking); !move.targets.empty())
+        co_return co_await fill(orders, owner, move, Tenure::Taking);
+    if (const auto move = move_of(*now, owner, Tenure::CalledOff); !move.targets.empty()) {
+        if (!co_await orders.give(move.sources, What::Lift, move.tracked_name())) co_return false;
+        co_return co_await store(move.targets, Tenure::CalledOff, [&move](const Catalogue& newest) {
+            return without_partitions(newest, move.targets);
+        });
+    }
+    if (const auto retiring = with_tenure(*now, owner, Tenure::Retiring); !retiring.empty()) {
+        if (co_await orders.give(retiring, What::Release, {}))
+            co_return co_await store(
+                retiring, Tenure::Retiring, [&retiring](const Catalogue& newest) {
+                    Catalogue next = changed(newest);
+                    for (const catalogue::Move::Side& side : retiring)
+                        in(next, catalogue::keyspace_of(side.group)).tenure = Tenure::Retired;
+                    return next;
+                });
+    }
+    if (const auto move = move_of(*now, owner, Tenure::Filling); !move.targets.empty())
+        co_return co_await fill(orders, owner, move, Tenure::Filling);
+    if (co_await remove(expired(*now, *now->find(owner)))) co_return true;
+    co_return co_await begin(owner);
+}
+
+port::Task<bool> Resharder::begin(KeyspaceId owner) {
+    std::string told;
+    const auto stored =
+        co_await access_.change_catalogue([&](const Catalogue& now) -> Result<Catalogue> {
+            told.clear();
+            const catalogue::Keyspace* k = now.find(owner);
+            const auto targets =
+                k && may_begin_move(now, *k) ? next_targets(now, *k) : std::vector<kv::Slots>();
+            if (targets.empty()) return now;
+            told = "keyspace " + k->name + ": slots " + std::to_string(targets.front().first) +
+                   " to " + std::to_string(targets.back().end - 1) + " move into " +
+                   std::to_string(targets.size()) +
+                   (targets.size() == 1 ? " new partition" : " new partitions");
+            return with_move(now, owner, targets, access_.births(now));
+        });
+    if (stored && !told.empty()) log_.info(told);
+    co_return stored && !told.empty();
+}
+
+port::Task<bool> Resharder::fill(Orders orders, KeyspaceId owner, catalogue::Move move,
+                                 Tenure tenure) {
+    const auto is_wanted = [&] { return all_have(*access_.catalogue(), move.targets, tenure); };
+    Filler filler(orders, move, is_wanted, moved_bytes_);
+    if (!co_await filler.catch_up()) co_return false;
+    // From here on the move cannot be called off.
+    if (tenure == Tenure::Filling)
+        co_return co_await store(move.targets, tenure, [owner](const Catalogue& newest) {
+            return catalogue::with_tenure(newest, owner, Tenure::Filling, Tenure::Taking);
+        });
+    const Instant stopped = access_.now();
+    const auto retired = co_await orders.give(move.sources, What::Retire, {});
+    if (!retired || !co_await filler.complete(*retired)) co_return false;
+    if (!co_await orders.give(move.targets, What::Open, {})) co_return false;
+    std::vector<LogIndex> retired_at;
+    for (const Orders::Done& done : *retired)
+        retired_at.emplace_back(done.reply.integer);
+    const bool stored = co_await store(move.targets, tenure, [&](const Catalogue& newest) {
+        return handed_over(newest, move, retired_at);
+    });
+    if (const catalogue::Keyspace* k = access_.catalogue()->find(owner); k && stored)
+        log_.info("keyspace " + k->name + ": the new partitions serve, after a pause of " +
+                  std::to_string((access_.now() - stopped) / milliseconds(1)) + " ms");
+    co_return stored;
+}
+
+// A group that still has the decision of a transaction stays.
+port::Task<bool> Resharder::remove(Orders::Sides retired) {
+    ClusterAccess::Questions questions;
+    for (const catalogue::Move::Side& side : retired)
+        questions.emplace_back(side.group, txn::command_of({.what = txn::Step::What::List}));
+    const auto outcomes = co_await access_.ask_all(std::move(questions));
+    Orders::Sides finished;
+    for (size_t i = 0; i < outcomes.size(); ++i)
+        if (outcomes[i].reply == kv::Reply::bulk({})) finished.push_back(retired[i]);
+    if (finished.empty()) co_return false;
+    co_return co_await store(finished, Tenure::Retired, [&finished](const Catalogue& newest) {
+        return without_partitions(newest, finished);
+    });
+}
+
+}  // namespace asterias::node

@@ -1,0 +1,37 @@
+// service/cluster/keyspaces/resharder.h: takes the next step for the partitions of a keyspace
+// (core/catalogue/partitions.h). Threading: shard 0.
+#pragma once
+
+#include "service/cluster/keyspaces/orders.h"
+
+namespace asterias::node {
+
+class Resharder {
+public:
+    // The references outlive this.
+    Resharder(ClusterAccess& access, Counter& moved_bytes, Log log)
+        : access_(access), moved_bytes_(moved_bytes), log_(log) {}
+
+    // False if the keyspace only has retired partitions that stay for a while.
+    bool is_due(const catalogue::Catalogue& now, const catalogue::Keyspace& owner);
+    // True if it has changed the catalogue.
+    port::Task<bool> step(CataloguePtr now, KeyspaceId owner);
+
+private:
+    using Change = std::function<catalogue::Catalogue(const catalogue::Catalogue&)>;
+
+    port::Task<bool> begin(KeyspaceId owner);
+    port::Task<bool> fill(Orders orders, KeyspaceId owner, catalogue::Move move,
+                          catalogue::Tenure tenure);
+    port::Task<bool> remove(Orders::Sides retired);
+    Orders::Sides expired(const catalogue::Catalogue& now, const catalogue::Keyspace& owner);
+    // Changes the newest catalogue, if these groups still have that tenure.
+    port::Task<bool> store(Orders::Sides groups, catalogue::Tenure tenure, Change change);
+
+    ClusterAccess& access_;
+    Counter& moved_bytes_;
+    Log log_;
+    std::map<GroupId, Instant> retired_since_;  // as far as this node has seen
+};
+
+}  // namespace asterias::node

@@ -1,0 +1,46 @@
+#include "service/router/catalogue.h"
+
+#include <algorithm>
+
+#include "core/catalogue/boundary.h"
+#include "facet/script/call.h"
+
+namespace asterias::router {
+
+std::vector<Partition> Keyspace::holders() const {
+    return partitions.empty() ? std::vector<Partition>{{id, group}} : partitions;
+}
+
+Partition Keyspace::holder_of(std::string_view key) const {
+    if (partitions.empty()) return {id, group};
+    return *std::ranges::upper_bound(partitions, kv::slot_of(key), {},
+                                     [](const Partition& one) { return one.slots.end; });
+}
+
+const Keyspace& Catalogue::named(std::string_view name) const {
+    for (const auto& k : keyspaces)
+        if (k.name == name) return k;
+    return keyspaces.front();
+}
+
+const Keyspace& Catalogue::of(std::string_view key) const {
+    const auto name = catalogue::prefix_of(key);
+    return name ? named(*name) : keyspaces.front();
+}
+
+std::vector<Partition> Catalogue::holders() const {
+    std::vector<Partition> all;
+    for (const Keyspace& k : keyspaces)
+        std::ranges::copy(k.holders(), std::back_inserter(all));
+    std::ranges::sort(all, {}, &Partition::id);
+    return all;
+}
+
+Partition Catalogue::home_of(const kv::Command& keyless) const {
+    const Keyspace& standard = keyspaces.front();
+    if (kv::runs_script(keyless) && !standard.partitions.empty())
+        return standard.partitions.front();
+    return {standard.id, standard.group};
+}
+
+}  // namespace asterias::router

@@ -1,0 +1,244 @@
+#include "service/transaction/attempt.h"
+
+#include "base/mutant.h"
+
+namespace asterias::txn {
+namespace {
+
+using What = Step::What;
+
+constexpr Duration kKeepInterval = milliseconds(200);
+constexpr size_t kShardFetchedBytesMax = 4 * across::kFetchedBytesMax;
+
+bool is_unknown(const kv::Reply& reply) {
+    return is_error(reply, execute::kUnknown) || is_error(reply, execute::kUnknownResult);
+}
+
+Id next_id(Attempts& all) {
+    ++all.last.number;
+    return all.last;
+}
+
+}  // namespace
+
+port::Task<Answers> ask_in_waves(Exchange& exchange, std::vector<Question> questions,
+                                 Instant deadline, size_t wave) {
+    Answers answers;
+    size_t bytes = 0;
+    while (answers.asked < questions.size() && !answers.refusal) {
+        std::vector<Question> next;
+        while (answers.asked < questions.size() && next.size() < wave)
+            next.push_back(std::move(questions[answers.asked++]));
+        auto outcomes = co_await exchange.ask(std::move(next), deadline);
+        for (execute::Outcome& outcome : outcomes) {
+            if (outcome.reply.kind != kv::Reply::Kind::Array && !answers.refusal)
+                answers.refusal = outcome.reply;
+            bytes += outcome.reply.content_bytes();
+            answers.evidence = outcome.evidence;
+            answers.replies.push_back(std::move(outcome.reply));
+        }
+        // The limit on a reply counts less for each item than this does.
+        if (bytes > kv::kReplyBytesMax + kv::kReplyBytesMax / 4 && !answers.refusal)
+            answers.refusal = kv::Reply::error(kv::kReplyTooLong);
+    }
+    co_return answers;
+}
+
+void Attempts::keep_alive() {
+    for (auto& [id, one] : running) {
+        if (exchange.now() < one.next_keep) continue;
+        one.next_keep = exchange.now() + kKeepInterval;
+        for (const GroupId group : one.groups)
+            exchange.tell(group, {.what = What::Keep, .id = id});
+    }
+}
+
+Attempt::Attempt(Attempts& all, const Transaction& transaction, bool in_order)
+    : all_(all),
+      exchange_(all.exchange),
+      transaction_(transaction),
+      in_order_(in_order),
+      is_named_(!transaction.command.request.client.empty()),
+      id_(next_id(all)),
+      anchor_(transaction.plan.parts().back().group) {
+    const auto& parts = transaction.plan.parts();
+    const Bytes* first_key = transaction.command.first_key();
+    if (is_named_ && first_key) anchor_ = transaction.places.of_key(first_key->view());
+    if (MUTANT(transaction_retry_at_other_anchor)) anchor_ = parts[id_.number % parts.size()].group;
+    Attempts::Running& running = all_.running[id_] = {exchange_.now() + kKeepInterval, {}};
+    for (const across::Plan::Part& part : parts)
+        running.groups.push_back(part.group);
+}
+
+Attempt::~Attempt() {
+    all_.running.erase(id_);
+    all_.fetched_bytes -= fetched_bytes_;
+}
+
+port::Task<std::optional<execute::Outcome>> Attempt::run() {
+    const across::Plan& plan = transaction_.plan;
+    const bool prepares_all = is_named_ || plan.is_entangled() || plan.has_fatal_errors() ||
+                              anchor_ != plan.parts().back().group;
+    Answers prepared = co_await prepare(plan.parts().size() - (prepares_all ? 0 : 1));
+    if (prepared.refusal) {
+        const Verdict verdict = give_up(std::move(*prepared.refusal));
+        if (!verdict || !is_named_ || execute::says_moved(verdict->reply)) co_return verdict;
+        // An earlier try of the request may be the reason.
+        co_return co_await commit(verdict->reply, false);
+    }
+    if (!prepares_all) co_return co_await commit_with_last_part(std::move(prepared.replies));
+    if (plan.is_entangled()) co_return co_await evaluate_entangled();
+    kv::Reply reply = plan.merge(std::move(prepared.replies));
+    const bool takes_effect = !plan.is_refusal(reply);
+    co_return co_await commit(std::move(reply), takes_effect);
+}
+
+port::Task<Answers> Attempt::prepare(size_t parts) {
+    const bool waits = in_order_ || parts == 1;
+    const Step step{.what = What::Prepare, .id = id_, .anchor = anchor_, .waits = waits};
+    std::vector<Question> questions;
+    for (const auto& [group, batch] : std::span(transaction_.plan.parts()).first(parts))
+        questions.push_back({group, command_of(step, batch), transaction_.stream});
+    Answers answers = co_await ask_in_waves(exchange_, std::move(questions), transaction_.deadline,
+                                            waits ? 1 : kWave);
+    for (size_t i = 0; i < answers.replies.size(); ++i)
+        if (answers.replies[i].kind == kv::Reply::Kind::Array || is_unknown(answers.replies[i]))
+            asked_.push_back(transaction_.plan.parts()[i].group);
+    co_return answers;
+}
+
+// ------------------------------------------------------------------------------- the decision
+
+std::vector<GroupId> Attempt::others() const {
+    std::vector<GroupId> groups = asked_;
+    std::erase(groups, anchor_);
+    return groups;
+}
+
+void Attempt::release() {
+    for (const GroupId group : std::exchange(asked_, {}))
+        exchange_.tell(group, {.what = What::Resolve, .id = id_});
+}
+
+Attempt::Verdict Attempt::give_up(kv::Reply refusal) {
+    release();
+    if (is_unknown(refusal) || is_error(refusal, kLocked) || is_error(refusal, kAborted))
+        return std::nullopt;
+    return execute::Outcome{std::move(refusal), {}};
+}
+
+Attempt::Verdict Attempt::after_failed_commit(kv::Reply reply) {
+    if (is_unknown(reply) && !MUTANT(transaction_aborted_without_fact))
+        return execute::Outcome{std::move(reply), {}};
+    return give_up(std::move(reply));
+}
+
+port::Task<Attempt::Verdict> Attempt::commit_with_last_part(std::vector<kv::Reply> replies) {
+    const Step step{.what = What::Commit,
+                    .id = id_,
+                    .participants = others(),
+                    .forgotten = all_.resolver.take_forgotten(anchor_)};
+    Question question{anchor_, command_of(step, transaction_.plan.parts().back().batch),
+                      transaction_.stream};
+    execute::Outcome outcome = co_await exchange_.ask(std::move(question), transaction_.deadline);
+    if (outcome.reply.kind != kv::Reply::Kind::Array)
+        co_return after_failed_commit(std::move(outcome.reply));
+    all_.resolver.finish(id_, anchor_, others());
+    replies.push_back(std::move(outcome.reply));
+    co_return execute::Outcome{transaction_.plan.merge(std::move(replies)), outcome.evidence};
+}
+
+// Also without an effect the anchor confirms that the locks were held, and stores the result.
+port::Task<Attempt::Verdict> Attempt::commit(kv::Reply reply, bool takes_effect) {
+    const bool was_prepared = !asked_.empty();
+    Step step{.what = What::Commit, .id = id_, .commits = takes_effect};
+    if (takes_effect) step.participants = others();
+    step.forgotten = all_.resolver.take_forgotten(anchor_);
+    if (const Bytes* key = transaction_.command.first_key(); key && is_named_)
+        step.first_key = {*key};
+    if (is_named_ && (was_prepared || reply.kind != kv::Reply::Kind::Error)) {
+        wire::Writer out;
+        kv::encode(out, reply);
+        step.data = out.take();
+    }
+    Question question{anchor_, command_of(step)};
+    question.command.request = transaction_.command.request;
+    execute::Outcome outcome = co_await exchange_.ask(std::move(question), transaction_.deadline);
+    if (outcome.reply.kind == kv::Reply::Kind::Bulk) {
+        release();
+        wire::Reader stored(outcome.reply.text);
+        co_return execute::Outcome{kv::decode_reply(stored), outcome.evidence};
+    }
+    if (outcome.reply.kind != kv::Reply::Kind::Ok)
+        co_return after_failed_commit(std::move(outcome.reply));
+    asked_ = others();
+    takes_effect ? all_.resolver.finish(id_, anchor_, asked_) : release();
+    co_return execute::Outcome{std::move(reply), outcome.evidence};
+}
+
+// ------------------------------------------------------------------------------- entangled
+
+port::Task<Attempt::Verdict> Attempt::evaluate_entangled() {
+    const auto remote = std::make_shared<across::Remote>(transaction_.command, transaction_.places);
+    const auto result = std::make_shared<std::optional<across::Remote::Result>>();
+    const uint64_t random = all_.shard.entropy().next();
+    while (!*result) {
+        if (auto error = co_await fetch(*remote)) co_return give_up(std::move(*error));
+        co_await all_.engine.visit(all_.shard, all_.engine.snapshot(), [=](port::EngineSnapshot&) {
+            *result = remote->evaluate(random);
+        });
+    }
+    auto& [reply, effects] = **result;
+    const bool takes_effect = !effects.empty();
+    if (auto error = co_await stage(std::move(effects))) co_return give_up(std::move(*error));
+    co_return co_await commit(std::move(reply), takes_effect);
+}
+
+// `remote` outlives the task.
+port::Task<std::optional<kv::Reply>> Attempt::fetch(across::Remote& remote) {
+    while (!remote.wanted().empty()) {
+        std::vector<Question> questions;
+        std::vector<GroupId> groups;
+        for (const auto& [group, wanted] : remote.wanted()) {
+            if (groups.size() == kWave) break;
+            groups.push_back(group);
+            questions.push_back(
+                {group, command_of({.what = What::Fetch, .id = id_, .data = encode(wanted)})});
+        }
+        auto outcomes = co_await exchange_.ask(std::move(questions), transaction_.deadline);
+        for (size_t i = 0; i < groups.size(); ++i) {
+            kv::Reply& reply = outcomes[i].reply;
+            if (reply.kind != kv::Reply::Kind::Bulk) co_return std::move(reply);
+            const auto fetched = decode_fetched(reply.text);
+            if (!fetched) co_return kv::Reply::error(kNoStep);
+            if (!remote.take(groups[i], *fetched))
+                co_return kv::Reply::error(across::kFetchedTooMuch);
+        }
+        all_.fetched_bytes += remote.fetched_bytes() - fetched_bytes_;
+        fetched_bytes_ = remote.fetched_bytes();
+        if (all_.fetched_bytes > kShardFetchedBytesMax)
+            co_return kv::Reply::error(execute::kBusyMemory);
+        if (exchange_.now() >= transaction_.deadline)
+            co_return kv::Reply::error(execute::kContended);
+    }
+    co_return std::nullopt;
+}
+
+port::Task<std::optional<kv::Reply>> Attempt::stage(std::map<GroupId, kv::Evaluation> effects) {
+    std::vector<Question> questions;
+    for (const auto& [group, evaluation] : effects) {
+        const Step step{.what = What::Stage,
+                        .id = id_,
+                        .grows = transaction_.command.grows(),
+                        .data = encode_effects(evaluation)};
+        if (step.data.size() > kv::kEffectsBytesMax)
+            co_return kv::Reply::error(kv::kEffectsTooLong);
+        questions.push_back({group, command_of(step)});
+    }
+    auto outcomes = co_await exchange_.ask(std::move(questions), transaction_.deadline);
+    for (execute::Outcome& outcome : outcomes)
+        if (outcome.reply.kind != kv::Reply::Kind::Ok) co_return std::move(outcome.reply);
+    co_return std::nullopt;
+}
+
+}  // namespace asterias::txn

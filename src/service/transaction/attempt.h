@@ -1,0 +1,90 @@
+// service/transaction/attempt.h: one try of a transaction over groups, by two-phase commit.
+//
+// 1. The anchor of a named request is the group of its first key, where a retry finds its result.
+//    Any other has the last of its groups, which commits its own part without preparing it.
+// 2. Nobody is told "aborted" while a Commit may be on its way. Then the answer is UNKNOWN, and the
+//    leaders of the prepared groups ask the anchor.
+// Threading: one shard.
+#pragma once
+
+#include "facet/across/remote.h"
+#include "port/engine.h"
+#include "service/transaction/resolver.h"
+
+namespace asterias::txn {
+
+struct Transaction {
+    kv::Command command;
+    execute::StreamId stream;
+    Instant deadline;
+    across::Places places;
+    across::Plan plan;
+};
+
+struct Answers {
+    std::vector<kv::Reply> replies{};    // arrays, if there is no refusal
+    std::optional<kv::Reply> refusal{};  // the first reply that is no array
+    execute::Evidence evidence{};
+    size_t asked = 0;
+};
+// Asks `wave` groups at a time, and ends at a refusal or when the replies are too large together.
+// `exchange` outlives the task.
+inline constexpr size_t kWave = 32;
+port::Task<Answers> ask_in_waves(Exchange& exchange, std::vector<Question> questions,
+                                 Instant deadline, size_t wave = kWave);
+
+// What the attempts of a shard share.
+struct Attempts {
+    port::Shard& shard;
+    port::Engine& engine;
+    Exchange& exchange;
+    Resolver& resolver;
+    Id last;
+    struct Running {
+        Instant next_keep;
+        std::vector<GroupId> groups;
+    };
+    std::map<Id, Running> running{};
+    size_t fetched_bytes = 0;
+
+    // Tells the groups of those that take long that their coordinator is alive.
+    void keep_alive();
+};
+
+class Attempt {
+public:
+    // Both outlive this.
+    Attempt(Attempts& all, const Transaction& transaction, bool in_order);
+    Attempt(const Attempt&) = delete;
+    ~Attempt();
+
+    // nullopt: nothing was done, and another attempt may succeed.
+    port::Task<std::optional<execute::Outcome>> run();
+
+private:
+    using Verdict = std::optional<execute::Outcome>;
+
+    port::Task<Answers> prepare(size_t parts);
+    port::Task<Verdict> commit_with_last_part(std::vector<kv::Reply> replies);
+    port::Task<Verdict> commit(kv::Reply reply, bool takes_effect);
+    port::Task<Verdict> evaluate_entangled();
+    // The error, if there is one.
+    port::Task<std::optional<kv::Reply>> fetch(across::Remote& remote);
+    port::Task<std::optional<kv::Reply>> stage(std::map<GroupId, kv::Evaluation> effects);
+    std::vector<GroupId> others() const;
+    // Requires: no Commit of this attempt can take effect.
+    void release();
+    Verdict give_up(kv::Reply refusal);
+    Verdict after_failed_commit(kv::Reply reply);
+
+    Attempts& all_;
+    Exchange& exchange_;
+    const Transaction& transaction_;
+    const bool in_order_, is_named_;
+    const Id id_;
+    GroupId anchor_;
+    std::vector<GroupId> asked_;  // to prepare
+    size_t fetched_bytes_ = 0;
+};
+
+}  // namespace asterias::txn

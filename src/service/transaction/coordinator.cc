@@ -1,0 +1,123 @@
+#include "service/transaction/coordinator.h"
+
+#include "base/mutant.h"
+#include "core/store/calls.h"
+
+namespace asterias::txn {
+namespace {
+
+constexpr int kReadTries = 2;
+
+across::Places places_in(const std::shared_ptr<const router::Catalogue>& routes) {
+    const auto of_keyless = [routes](const kv::Command& command) {
+        if (command.op != kv::Op::Flush) return std::vector{routes->home_of(command).group};
+        std::vector<GroupId> groups;
+        for (const router::Partition& holder : routes->holders())
+            groups.push_back(holder.group);
+        return groups;
+    };
+    return {[routes](std::string_view key) { return routes->holder_of(key).group; }, of_keyless};
+}
+
+bool may_be_read_twice(const Transaction& transaction) {
+    const kv::Command& command = transaction.command;
+    size_t keys = 0;
+    command.for_each_key([&keys](const Bytes&) { ++keys; });
+    const auto has_only_named_keys = [](const kv::Command& one) {
+        const kv::CallRow* row = one.op == kv::Op::Call ? kv::find_call(one.number) : nullptr;
+        return !row || !row->unnamed_keys;
+    };
+    return !command.is_write() && command.request.client.empty() && 2 * keys <= kv::kKeysMax &&
+           !transaction.plan.is_entangled() &&
+           std::ranges::all_of(command.batch, has_only_named_keys);
+}
+
+}  // namespace
+
+Coordinator::Coordinator(port::Shard& shard, router::Router& router, port::Engine& engine,
+                         port::Scope& scope, Id before_first, Resolver::IsGone is_gone,
+                         Registry& registry)
+    : scope_(scope),
+      exchange_(shard, router),
+      resolver_(exchange_, scope, std::move(is_gone), registry),
+      attempts_{shard, engine, exchange_, resolver_, before_first},
+      transactions_(registry.counter("asterias_transaction_commands_total",
+                                     "Commands of clients of this node whose keys lay in several "
+                                     "keyspaces or partitions.")),
+      retries_(registry.counter("asterias_transaction_retries_total",
+                                "Times that such a command was tried again, because its keys were "
+                                "locked or had changed.")) {}
+
+void Coordinator::run(execute::Request request, std::shared_ptr<const router::Catalogue> routes,
+                      execute::Completion done) {
+    transactions_.add();
+    if (!exchange_.is_closed())
+        scope_.spawn("transaction.run",
+                     serve(std::move(request), std::move(routes), std::move(done)));
+}
+
+port::Task<> Coordinator::serve(execute::Request request,
+                                std::shared_ptr<const router::Catalogue> routes,
+                                execute::Completion done) {
+    across::Places places = places_in(routes);
+    auto plan = across::Plan::make(request.command, places);
+    execute::Outcome outcome;
+    if (auto* refusal = std::get_if<kv::Reply>(&plan)) {
+        outcome.reply = std::move(*refusal);
+    } else {
+        const Transaction transaction{std::move(request.command), request.stream,
+                                      exchange_.now() + request.remaining, std::move(places),
+                                      std::move(std::get<across::Plan>(plan))};
+        outcome = co_await decide(transaction);
+    }
+    if (exchange_.is_closed()) co_return;
+    attempts_.shard.post([done = std::move(done), outcome = std::move(outcome)]() mutable {
+        done(std::move(outcome));
+    });
+}
+
+// `transaction` outlives the task.
+port::Task<execute::Outcome> Coordinator::decide(const Transaction& transaction) {
+    for (int i = 0; i < kReadTries && may_be_read_twice(transaction); ++i) {
+        if (auto outcome = co_await read_twice(transaction)) co_return std::move(*outcome);
+        retries_.add();
+    }
+    for (bool in_order = false; exchange_.now() < transaction.deadline && !exchange_.is_closed();
+         in_order = true) {
+        Attempt attempt(attempts_, transaction, in_order);
+        if (auto outcome = co_await attempt.run()) co_return std::move(*outcome);
+        retries_.add();
+    }
+    co_return execute::Outcome{kv::Reply::error(execute::kContended), {}};
+}
+
+// A read waits at a lock, so it sees all of a transaction that was committed before it. If no key
+// has changed between the two rounds, all values were there at one moment.
+port::Task<std::optional<execute::Outcome>> Coordinator::read_twice(
+    const Transaction& transaction) {
+    std::vector<Question> reads, checks;
+    for (const across::Plan::Part& part : transaction.plan.parts()) {
+        kv::Command check{.op = kv::Op::Batch, .batch = across::versions_of(part.batch)};
+        kv::Command read{.op = kv::Op::Batch, .batch = part.batch};
+        read.batch.insert(read.batch.end(), check.batch.begin(), check.batch.end());
+        reads.push_back({part.group, std::move(read), transaction.stream});
+        checks.push_back({part.group, std::move(check), transaction.stream});
+    }
+    Answers first = co_await ask_in_waves(exchange_, std::move(reads), transaction.deadline);
+    if (first.refusal) co_return execute::Outcome{std::move(*first.refusal), {}};
+    Answers second = co_await ask_in_waves(exchange_, std::move(checks), transaction.deadline);
+    if (second.refusal) co_return execute::Outcome{std::move(*second.refusal), {}};
+    for (size_t i = 0; i < first.replies.size(); ++i) {
+        const auto &before = first.replies[i].items, &after = second.replies[i].items;
+        const bool is_same = std::equal(after.rbegin(), after.rend(), before.rbegin());
+        if (!is_same && !MUTANT(transaction_read_not_validated)) co_return std::nullopt;
+    }
+    co_return execute::Outcome{transaction.plan.merge(std::move(first.replies)), first.evidence};
+}
+
+void Coordinator::tick() {
+    resolver_.tick();
+    attempts_.keep_alive();
+}
+
+}  // namespace asterias::txn

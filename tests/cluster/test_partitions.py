@@ -1,0 +1,164 @@
+"""The partitions of a keyspace change while clients use it."""
+import concurrent.futures
+import contextlib
+import random
+import threading
+
+import pytest
+from _cluster import run
+from _resp import Error
+from _tap import poll
+from import_export import send
+
+KEYS = 3000
+# A starved machine must not pass for an error of the move.
+PATIENT = ["--command-timeout", "60s"]
+pytestmark = pytest.mark.cluster(options=PATIENT)
+
+
+def fill(node, prefix=""):
+    send(node.resp, [("SET", f"{prefix}k{i}", i) for i in range(KEYS)])
+    return {f"{prefix}k{i}".encode() for i in range(KEYS)}
+
+
+def scanned(client, between=lambda: None):
+    keys, cursor = set(), b"0"
+    while True:
+        cursor, found = client.call("SCAN", cursor, "COUNT", 200)
+        keys.update(found)
+        between()
+        if cursor == b"0":
+            return keys
+
+
+def partitions(cluster, name="default"):
+    return {k["name"]: k for k in cluster.keyspace("list")["keyspaces"]}[name]["partitions"]
+
+
+class Writer:
+    """Changes its own keys in every way that a move has to follow, and knows what they hold."""
+
+    def __init__(self, node, name, seed):
+        self.node, self.name, self.random = node, name, random.Random(seed)
+        self.count, self.items, self.home = 0, list(range(300)), 0
+        send(node.resp, [("RPUSH", self.list_key(), *self.items)])
+
+    def list_key(self):
+        return f"{self.name}list{self.home}"
+
+    def step(self, client):
+        self.count += 1
+        assert client.call("INCR", f"{self.name}n") == self.count
+        self.items = [*self.items[1:], self.count]
+        client.call("RPUSH", self.list_key(), self.count)
+        client.call("LPOP", self.list_key())
+        if self.random.random() < 0.2:
+            before, self.home = self.list_key(), self.random.randrange(20)
+            client.call("RENAME", before, self.list_key())
+        client.call("MSET", *(word for i in range(4) for word in (f"{self.name}m{i}", self.count)))
+
+    def check(self, client):
+        assert [*map(int, client.call("LRANGE", self.list_key(), 0, -1))] == self.items
+        values = client.call("MGET", *(f"{self.name}m{i}" for i in range(4)))
+        assert [*map(int, values)] == 4 * [self.count]
+
+    def run(self, stop):
+        with self.node.resp_client(120) as client:
+            while True:
+                self.step(client)
+                if stop.is_set():
+                    return self.check(client)
+
+
+@contextlib.contextmanager
+def running(tasks):
+    stop = threading.Event()
+    with concurrent.futures.ThreadPoolExecutor(len(tasks)) as pool:
+        futures = [pool.submit(task, stop) for task in tasks]
+        try:
+            yield
+        finally:
+            stop.set()
+        for future in futures:
+            future.result()
+
+
+def test_clients_notice_no_split_and_no_merge(cluster, seed):
+    keys = fill(cluster.nodes[0])
+    writers = [Writer(node, f"w{node.index}", seed + node.index) for node in cluster.nodes]
+
+    def count(stop):
+        with cluster.nodes[1].resp_client(120) as client:
+            while not stop.is_set():
+                assert set(client.call("KEYS", "k*")) == keys
+                assert scanned(client) >= keys
+
+    with running([count, *(writer.run for writer in writers)]):
+        for wanted in (4, 11, 3, 1):
+            cluster.divide(wanted)
+            assert partitions(cluster) == wanted
+    with cluster.nodes[2].resp_client(120) as client:
+        assert client.call("DBSIZE") == KEYS + 6 * len(writers)
+        assert client.call("MGET", *(f"k{i}" for i in range(KEYS))) == [
+            b"%d" % i for i in range(KEYS)
+        ]
+
+
+def test_a_new_keyspace_takes_its_keys_from_all_partitions_of_default(cluster, seed):
+    keys = fill(cluster.nodes[0], "cart:") | fill(cluster.nodes[0])
+    cluster.divide(3)
+    writer = Writer(cluster.nodes[1], "cart:w", seed)
+    with running([writer.run]):
+        cluster.keyspace("create", "cart", "--move", "--partitions", 2)
+    with cluster.nodes[2].resp_client(120) as client:
+        assert client.call("DBSIZE") == len(keys) + 6
+        address = "{}:{}".format(*writer.node.http)
+        refused = run("keyspace", "drop", "cart", "--node-address", address)
+        assert f"keyspace cart holds {KEYS + 6} keys" in refused.stderr
+        writer.check(client)
+        cluster.keyspace("drop", "cart", "--force")
+        assert client.call("DBSIZE") == KEYS
+    poll(lambda: not any("cart" in name for name in cluster.groups()), 60, "its groups go")
+
+
+def test_a_split_goes_on_after_its_node_is_killed(cluster):
+    keys = fill(cluster.nodes[0])
+    send(cluster.nodes[0].resp, [("SET", f"large{i}", 10_000 * "x") for i in range(1000)])
+    mover = cluster.leader("system")
+    cluster.keyspace("set", "default", "--partitions", 4, "--no-wait")
+    mover.kill()
+    cluster.divide(4)
+    mover.start()
+    cluster.wait_ready()
+    with mover.resp_client(120) as client:
+        assert set(client.call("KEYS", "k*")) == keys
+        assert client.call("DBSIZE") == KEYS + 1000
+
+
+@pytest.mark.cluster(nodes=1, options=PATIENT)
+def test_a_scan_outlives_its_partition_and_a_request_its_group(cluster):
+    node = cluster.nodes[0]
+    keys = fill(node)
+    request = ("ASTERIAS.REQUEST", "me", 1, "INCR", "once")
+    assert send(node.resp, [request]) == [1]
+    layouts = iter([2, 5, 1])
+    with node.resp_client(120) as client:
+        assert scanned(client, lambda: cluster.divide(next(layouts, 1))) == keys | {b"once"}
+        assert send(node.resp, [request]) == [1]
+        digest = client.call("SCRIPT", "LOAD", "return redis.call('incr', 'once')")
+        assert client.call("EVALSHA", digest, 0) == 2
+        cluster.divide(8)
+        tagged = ["EVAL", "return redis.call('mset', KEYS[1], 1, KEYS[2], 2)", 2]
+        assert client.call(*tagged, "{a}1", "{a}2") == "OK"
+        with pytest.raises(Error, match="CROSSKEYSPACE.*hash tag"):
+            client.call(*tagged, "a", "b")
+        client.call("FLUSHALL")
+        assert client.call("DBSIZE") == 0
+
+
+@pytest.mark.cluster(nodes=1)
+@pytest.mark.parametrize("text", ["0", "1025", "many", "-1"])
+def test_a_wrong_number_is_told_with_the_right_ones(cluster, text):
+    address = "{}:{}".format(*cluster.nodes[0].http)
+    done = run("keyspace", "set", "default", f"--partitions={text}", "--node-address", address)
+    assert done.returncode != 0 and "auto, or a number from 1 to 1024" in done.stderr

@@ -1,0 +1,123 @@
+"""Commands and transactions whose keys lie in several keyspaces and partitions."""
+import concurrent.futures
+import contextlib
+import random
+
+import pytest
+from _resp import Error
+from _tap import poll
+from import_export import send
+
+ACCOUNTS = [f"{prefix}account{i}" for prefix in ("", "bank:") for i in range(5)]
+MANY = range(3000)
+PATIENT = ["--command-timeout", "60s"]
+CROSSED = "asterias_transaction_commands_total"
+
+
+@pytest.fixture(name="divided")
+def fixture_divided(start_cluster):
+    def start(nodes):
+        cluster = start_cluster(nodes=nodes, keyspaces=["bank"], options=PATIENT)
+        cluster.divide(4)
+        return cluster
+
+    return start
+
+
+def transfer(client, chance):
+    """By WATCH and SET, so that a lost update or a stale read changes the total."""
+    payer, payee = chance.sample(ACCOUNTS, 2)
+    client.call("WATCH", payer, payee)
+    has, gets = map(int, client.call("MGET", payer, payee))
+    for words in (["MULTI"], ["SET", payer, has - 1], ["SET", payee, gets + 1]):
+        client.call(*words)
+    return client.call("EXEC") is not None
+
+
+def total(client):
+    return sum(map(int, client.call("MGET", *ACCOUNTS)))
+
+
+def test_all_clients_of_hot_keys_make_progress_and_nobody_sees_half(divided, seed):
+    cluster = divided(3)
+    send(cluster.nodes[0].resp, [("MSET", *(word for key in ACCOUNTS for word in (key, 100)))])
+
+    def work(number):
+        chance = random.Random(seed + number)
+        with cluster.nodes[number % 3].resp_client(120) as client:
+            for _ in range(8):
+                while number % 2 and not transfer(client, chance):
+                    pass
+                payer, payee = chance.sample(ACCOUNTS, 2)
+                for words in (["MULTI"], ["DECRBY", payer, 7], ["INCRBY", payee, 7], ["EXEC"]):
+                    client.call(*words)
+                assert total(client) == 1000
+
+    with concurrent.futures.ThreadPoolExecutor(12) as pool:
+        list(pool.map(work, range(12)))
+
+
+def test_the_keys_of_a_dead_coordinator_are_freed_and_whole(divided, seed):
+    cluster = divided(3)
+    victim, other = cluster.nodes[:2]
+    send(other.resp, [("MSET", *(word for key in ACCOUNTS for word in (key, 100)))])
+
+    def work(number):
+        chance = random.Random(seed + number)
+        with contextlib.suppress(OSError), victim.resp_client(120) as client:
+            while True:
+                transfer(client, chance)
+
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        futures = [pool.submit(work, number) for number in range(8)]
+        try:
+            poll(lambda: victim.metric(CROSSED) > 200, 120, "transfers")
+        finally:
+            victim.kill()
+        for future in futures:
+            future.result()
+    with other.resp_client(120) as client:
+        assert total(client) == 1000
+        assert client.call("DEL", *ACCOUNTS) == len(ACCOUNTS)
+
+
+def test_large_collections_meet_over_groups(divided):
+    node = divided(1).nodes[0]
+    with node.resp_client(120) as client:
+        client.call("RPUSH", "list", *MANY)
+        client.call("RENAME", "list", "bank:list")
+        assert client.call("LMOVE", "bank:list", "list", "RIGHT", "LEFT") == b"2999"
+        assert client.call("LRANGE", "bank:list", 0, -1) == [b"%d" % i for i in MANY[:-1]]
+        client.call("SADD", "set", *MANY)
+        client.call("ZADD", "bank:scores", *(word for i in MANY for word in (i, 2 * i)))
+        assert client.call("ZINTERSTORE", "both", 2, "set", "bank:scores") == len(MANY) // 2
+        assert client.call("ZRANGE", "both", -1, -1, "WITHSCORES") == [b"2998", b"1500"]
+        client.call("SET", "text", 100_000 * "ab", "EX", 1000)
+        assert client.call("COPY", "text", "bank:text", "DB", 1) == 1
+        client.call("SELECT", 1)
+        assert client.call("GET", "bank:text") == 100_000 * b"ab"
+        assert client.call("TTL", "bank:text") > 0
+
+
+def test_a_named_transaction_runs_once_also_after_its_keys_have_moved(divided):
+    cluster = divided(1)
+    node = cluster.nodes[0]
+    request = ("ASTERIAS.REQUEST", "me", 1, "DEL", "a", "b", "c", "bank:d")
+    fill = ("MSET", "a", 1, "b", 1, "c", 1, "bank:d", 1)
+    assert send(node.resp, [fill, request, fill, request]) == ["OK", 4, "OK", 4]
+    cluster.divide(1)
+    assert send(node.resp, [request, ("EXISTS", "a", "b", "c", "bank:d")]) == [4, 4]
+
+
+def test_a_refusal_of_one_group_leaves_nothing_in_the_others(divided):
+    cluster = divided(1)
+    cluster.keyspace("set", "bank", "--bytes-max", "1KiB")
+    with cluster.nodes[0].resp_client(120) as client:
+        with pytest.raises(Error, match="^OOM"):
+            client.call("MSET", "a", 1, "bank:a", 2000 * "x", "b", 1)
+        assert client.call("MSETNX", "a", 1, "bank:a", 1) == 1
+        assert client.call("MSETNX", "b", 2, "bank:a", 2) == 0
+        assert client.call("MGET", "a", "b", "bank:a") == [b"1", None, b"1"]
+        for words in (["MULTI"], ["FLUSHALL"], ["SET", "bank:b", 1], ["EXEC"]):
+            client.call(*words)
+        assert client.call("KEYS", "*") == [b"bank:b"]
