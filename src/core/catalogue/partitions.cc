@@ -224,6 +224,15 @@ Catalogue handed_over(const Catalogue& catalogue, const Move& move,
 
 Catalogue without_partitions(const Catalogue& catalogue, const std::vector<Move::Side>& gone) {
     Catalogue next = changed(catalogue);
+    // A reader of the feed must not pass from an older group over the events of one that is gone.
+    for (const Move::Side& side : gone) {
+        const Keyspace* going = catalogue.of(side.group);
+        if (!going || going->tenure != Tenure::Retired) continue;
+        for (Keyspace& k : next.keyspaces)
+            if (k.owner_or_self() == going->owner && k.id < going->id &&
+                k.slots.meets(going->slots))
+                k.retired_at = {};
+    }
     std::erase_if(next.keyspaces, [&gone](const Keyspace& k) {
         return k.owner && std::ranges::count(gone, k.group(), &Move::Side::group);
     });

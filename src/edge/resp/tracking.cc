@@ -11,9 +11,10 @@ constexpr size_t kTrackedKeyBytes = 128, kTrackedItemBytes = 48;  // beside the 
 void TrackingTable::add(uint64_t client, Cache& cache) {
     caches_[client] = &cache;
     show_counts();
-    if (!subscription_)
-        subscription_.emplace(*gateway_.about.feed, feed::Selection(),
-                              static_cast<feed::Listener&>(*this));
+    if (subscription_) return;
+    subscription_.emplace(*gateway_.about.feed, feed::Selection(),
+                          static_cast<feed::Listener&>(*this));
+    was_open_ = is_open();
 }
 
 void TrackingTable::remove(uint64_t client, const std::vector<Bytes>& prefixes) {
@@ -101,9 +102,14 @@ void TrackingTable::broadcast() {
             cache->second->invalidate({keys.begin(), keys.end()});
 }
 
-void TrackingTable::on_open(KeyspaceId) {
+void TrackingTable::on_regrouped() {
+    if (!was_open_ || !is_open()) begin_anew();
+}
+
+void TrackingTable::begin_anew() {
     invalidate_all();
-    if (!is_open()) return;
+    was_open_ = is_open();
+    if (!was_open_) return;
     for (const auto& [client, cache] : caches_)
         cache->on_open();
 }

@@ -1,8 +1,8 @@
 // edge/resp/tracking.h: which connections of a door cache which keys (CLIENT TRACKING).
 // 1. While any connection tracks, the door subscribes to the names of all keys that change.
 // 2. A key is remembered before its read leaves, so a later write finds it.
-// 3. When the subscription to a keyspace is lost, and again when it is back, all caches are told
-//    to drop everything.
+// 3. When the subscription to a keyspace or partition is lost, and whenever one opens, all caches
+//    are told to drop everything.
 #pragma once
 
 #include <map>
@@ -47,10 +47,13 @@ private:
         size_t clients = 0, keys = 0, items = 0, prefixes = 0;
     };
 
-    void on_event(KeyspaceId keyspace, const feed::Event& event) override;
-    void on_open(KeyspaceId keyspace) override;
-    void on_lost(KeyspaceId) override { invalidate_all(); }
-    void on_moved() override { invalidate_all(); }
+    void on_event(KeyspaceId part, const feed::Event& event) override;
+    void on_open(KeyspaceId) override { begin_anew(); }
+    void on_lost(KeyspaceId) override { begin_anew(); }
+    void on_moved() override { begin_anew(); }
+    void on_regrouped() override;
+    // Changes may have been missed.
+    void begin_anew();
 
     bool is_own(uint64_t client, const feed::Event& event) const;
     void invalidate(Keys::iterator key, const feed::Event* event);
@@ -71,6 +74,7 @@ private:
     // What has changed in this turn, by connection and prefix.
     std::map<std::pair<uint64_t, Bytes>, std::set<Bytes>> changed_;
     std::optional<feed::Subscription> subscription_;
+    bool was_open_ = false;  // when the subscription last changed
     edge::Timer timer_;
 };
 

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "core/catalogue/catalogue.h"
-
 namespace asterias::feed {
 namespace {
 
@@ -19,46 +17,57 @@ void fill(std::set<Filter>& from, std::vector<Filter>& to, size_t& bytes) {
     }
 }
 
+bool has(const std::vector<Part>& parts, KeyspaceId id) {
+    return std::ranges::binary_search(parts, id, {}, &Part::id);
+}
+
+std::set<KeyspaceId> owners_of(const std::vector<Part>& parts) {
+    std::set<KeyspaceId> owners;
+    for (const Part& part : parts)
+        owners.insert(part.owner);
+    return owners;
+}
+
 }  // namespace
 
 // ------------------------------------------------------------------------------- Subscription
 
-Subscription::Subscription(Channel& channel, Selection selection, Listener& listener)
+Subscription::Subscription(Channel& channel, Selection selection, Listener& listener, Reach reach)
     : channel_(channel),
       listener_(listener),
       selection_{{selection.filter.kind, selection.filter.text.compact()},
                  std::move(selection.keyspace)},
-      id_(++channel.last_id_) {
+      id_(++channel.last_id_),
+      reach_(reach) {
     channel_.subscriptions_[id_] = this;
     channel_.subscribed_.add(1);
-    channel_.attach(*this);
+    channel_.set_parts(*this, channel_.parts_of(*this));
 }
 
 Subscription::~Subscription() {
-    channel_.detach(*this);
+    channel_.set_parts(*this, {});
     channel_.subscribed_.add(-1);
     channel_.subscriptions_.erase(id_);
 }
 
-bool Subscription::is_open(KeyspaceId keyspace) const {
-    return channel_.streams_.at(keyspace).interests.find(selection_.filter)->open;
+bool Subscription::is_open(KeyspaceId part) const {
+    return channel_.streams_.at(part).interests.find(selection_.filter)->open;
 }
 
 bool Subscription::is_open() const {
-    return std::ranges::all_of(keyspaces_, [this](KeyspaceId one) { return is_open(one); });
+    return std::ranges::all_of(
+        parts_, [this](const Part& part) { return part.is_coming || is_open(part.id); });
 }
 
-Position Subscription::reached(KeyspaceId keyspace) const {
-    return channel_.streams_.at(keyspace).next;
+Position Subscription::reached(KeyspaceId part) const { return channel_.streams_.at(part).next; }
+
+bool Subscription::has_history(KeyspaceId part) const {
+    return channel_.streams_.at(part).has_history;
 }
 
-bool Subscription::has_history(KeyspaceId keyspace) const {
-    return channel_.streams_.at(keyspace).has_history;
-}
-
-void Subscription::replay(KeyspaceId keyspace, Position from, Position until, Done done) {
-    channel_.streams_.at(keyspace).link.replays.push_back({id_, from, until, std::move(done)});
-    channel_.changed_.insert(keyspace);
+void Subscription::replay(KeyspaceId part, Position from, Position until, Done done) {
+    channel_.streams_.at(part).link.replays.push_back({id_, from, until, std::move(done)});
+    channel_.changed_.insert(part);
 }
 
 // ------------------------------------------------------------------------------- interests
@@ -75,57 +84,46 @@ Channel::Channel(port::Shard& shard, Outlet& outlet, Registry& registry)
                              "Times that this node lost the changes of a keyspace, and had to "
                              "subscribe to them again.")) {}
 
-std::vector<KeyspaceId> Channel::keyspaces_of(const Selection& selection) const {
-    const std::string_view text = selection.filter.text.view();
-    const bool is_one = selection.filter.kind == Filter::Kind::Key || text.contains(':');
-    std::vector<KeyspaceId> found;
-    for (const router::Keyspace& one : catalogue_.keyspaces) {
-        const bool may_hold = is_one ? one.id == catalogue_.of(text).id
-                                     : one.id == catalogue::kDefault || one.name.starts_with(text);
-        if (selection.keyspace.empty() ? may_hold : one.name == selection.keyspace)
-            found.push_back(one.id);
-    }
-    std::ranges::sort(found);
-    return found;
+std::vector<Part> Channel::parts_of(const Subscription& subscription) const {
+    std::vector<Part> parts = layout_.parts_of(subscription.selection_);
+    if (subscription.reach_ == Subscription::Reach::Live)
+        std::erase_if(parts, [&](const Part& part) {
+            return part.retired_at &&
+                   !(draining_.contains(part.id) && has(subscription.parts_, part.id));
+        });
+    return parts;
 }
 
-GroupId Channel::group_of(KeyspaceId keyspace) const {
-    const auto found = std::ranges::find(catalogue_.keyspaces, keyspace, &router::Keyspace::id);
-    return found == catalogue_.keyspaces.end() ? GroupId() : found->group;
-}
-
-std::string Channel::name_of(KeyspaceId keyspace) const {
-    const auto found = std::ranges::find(catalogue_.keyspaces, keyspace, &router::Keyspace::id);
-    return found == catalogue_.keyspaces.end() ? "" : found->name;
-}
-
-void Channel::attach(Subscription& subscription) {
+void Channel::attach(const Subscription& subscription, KeyspaceId part) {
     const Filter& filter = subscription.selection_.filter;
-    subscription.keyspaces_ = keyspaces_of(subscription.selection_);
-    for (const KeyspaceId keyspace : subscription.keyspaces_) {
-        const auto [at, is_new] = streams_.try_emplace(keyspace);
-        Stream& stream = at->second;
-        if (is_new) stream.group = group_of(keyspace);
-        auto& subscriptions = stream.interests[filter].subscriptions;
-        subscriptions.insert(subscription.id_);
-        if (subscriptions.size() > 1) continue;
-        stream.link.added.insert(filter);
-        changed_.insert(keyspace);
-    }
+    const auto [at, is_new] = streams_.try_emplace(part);
+    Stream& stream = at->second;
+    if (is_new) stream.group = layout_.group_of(part);
+    auto& subscriptions = stream.interests[filter].subscriptions;
+    subscriptions.insert(subscription.id_);
+    if (subscriptions.size() > 1) return;
+    stream.link.added.insert(filter);
+    changed_.insert(part);
 }
 
-void Channel::detach(const Subscription& subscription) {
+void Channel::detach(const Subscription& subscription, KeyspaceId part) {
     const Filter& filter = subscription.selection_.filter;
-    for (const KeyspaceId keyspace : subscription.keyspaces_) {
-        Stream& stream = streams_.at(keyspace);
-        Interest& interest = *stream.interests.find(filter);
-        interest.subscriptions.erase(subscription.id_);
-        if (!interest.subscriptions.empty()) continue;
-        if (interest.serial) stream.link.removed.insert(filter);
-        stream.link.added.erase(filter);
-        stream.interests.erase(filter);
-        changed_.insert(keyspace);
-    }
+    Stream& stream = streams_.at(part);
+    Interest& interest = *stream.interests.find(filter);
+    interest.subscriptions.erase(subscription.id_);
+    if (!interest.subscriptions.empty()) return;
+    if (interest.serial) stream.link.removed.insert(filter);
+    stream.link.added.erase(filter);
+    stream.interests.erase(filter);
+    changed_.insert(part);
+}
+
+void Channel::set_parts(Subscription& subscription, std::vector<Part> parts) {
+    for (const Part& part : subscription.parts_)
+        if (!has(parts, part.id)) detach(subscription, part.id);
+    for (const Part& part : parts)
+        if (!has(subscription.parts_, part.id)) attach(subscription, part.id);
+    subscription.parts_ = std::move(parts);
 }
 
 template <typename What>
@@ -135,34 +133,66 @@ void Channel::tell(const std::vector<uint64_t>& subscriptions, What what) {
             what(found->second->listener_);
 }
 
-void Channel::set_catalogue(router::Catalogue catalogue, std::vector<NodeId> nodes, bool released) {
-    nodes_ = std::move(nodes);
-    released_ = released;
-    if (std::exchange(catalogue_, std::move(catalogue)).keyspaces == catalogue_.keyspaces) return;
-    std::vector<uint64_t> moved;
-    for (const auto& [id, subscription] : subscriptions_)
-        if (keyspaces_of(subscription->selection_) != subscription->keyspaces_) moved.push_back(id);
-    std::ranges::sort(moved);
-    for (const uint64_t id : moved) {
+void Channel::regroup(std::vector<uint64_t> subscriptions) {
+    std::ranges::sort(subscriptions);
+    for (const uint64_t id : subscriptions) {
         const auto found = subscriptions_.find(id);
         if (found == subscriptions_.end()) continue;
-        detach(*found->second);
-        attach(*found->second);
-        found->second->listener_.on_moved();
+        Subscription& subscription = *found->second;
+        const std::set<KeyspaceId> before = owners_of(subscription.parts_);
+        set_parts(subscription, parts_of(subscription));
+        if (owners_of(subscription.parts_) == before)
+            subscription.listener_.on_regrouped();
+        else
+            subscription.listener_.on_moved();
     }
-    for (auto& [keyspace, stream] : streams_)
-        if (std::exchange(stream.group, group_of(keyspace)) != stream.group)
-            lose(keyspace, stream, {});
+}
+
+void Channel::set_layout(Layout layout, std::vector<NodeId> nodes, bool released) {
+    nodes_ = std::move(nodes);
+    released_ = released;
+    const Layout before = std::exchange(layout_, std::move(layout));
+    if (before.has_same_parts(layout_)) return;
+    for (auto& [part, stream] : streams_) {
+        const Part *was = before.find(part), *now = layout_.find(part);
+        if (!was || !now || *was == *now) continue;
+        if (now->retired_at) draining_.insert(part);
+        // The answer to a probe tells how far the group is.
+        stream.link.sent_at -= kProbeInterval;
+        changed_.insert(part);
+    }
+    std::vector<uint64_t> concerned;
+    for (const auto& [id, subscription] : subscriptions_)
+        if (parts_of(*subscription) != subscription->parts_) concerned.push_back(id);
+    regroup(std::move(concerned));
+    for (auto& [part, stream] : streams_)
+        if (std::exchange(stream.group, layout_.group_of(part)) != stream.group)
+            lose(part, stream, {});
+}
+
+void Channel::end_drains() {
+    std::vector<uint64_t> concerned;
+    std::erase_if(draining_, [&](KeyspaceId id) {
+        const auto found = streams_.find(id);
+        const Part* part = layout_.find(id);
+        if (found == streams_.end() || !part) return true;
+        Stream& stream = found->second;
+        if (stream.link.id && !part->ends_before(stream.next)) return false;
+        for (const auto& [filter, interest] : stream.interests)
+            std::ranges::copy(interest.subscriptions, std::back_inserter(concerned));
+        return true;
+    });
+    regroup(std::move(concerned));
 }
 
 // ------------------------------------------------------------------------------- sending
 
 void Channel::flush() {
-    for (const KeyspaceId keyspace : std::exchange(changed_, {})) {
-        const auto found = streams_.find(keyspace);
+    for (const KeyspaceId part : std::exchange(changed_, {})) {
+        const auto found = streams_.find(part);
         if (found == streams_.end()) continue;
         Stream& stream = found->second;
-        if (!send_changes(stream) || !send_replays(stream)) lose(keyspace, stream, {});
+        if (!send_changes(stream) || !send_replays(stream)) lose(part, stream, {});
         if (stream.interests.empty()) streams_.erase(found);
     }
 }
@@ -212,41 +242,42 @@ bool Channel::send_replays(Stream& stream) {
 
 void Channel::tick() {
     const Instant now = shard_.clock().now();
-    for (auto& [keyspace, stream] : streams_) {
-        changed_.insert(keyspace);
+    for (auto& [part, stream] : streams_) {
+        changed_.insert(part);
         const Link& link = stream.link;
         if (!link.id) continue;
         const NodeId leader = outlet_.leader_of(stream.group);
         if (leader && std::exchange(stream.believed, leader) != leader && leader != link.target)
-            lose(keyspace, stream, leader);
+            lose(part, stream, leader);
         else if (link.sent > link.confirmed && now - link.heard > kSilenceMax)
-            lose(keyspace, stream, {});
+            lose(part, stream, {});
     }
+    end_drains();
 }
 
 // ------------------------------------------------------------------------------- receiving
 
 void Channel::receive(Message message) {
-    const KeyspaceId keyspace = catalogue::keyspace_of(message.group);
-    const auto found = streams_.find(keyspace);
+    const KeyspaceId part = catalogue::keyspace_of(message.group);
+    const auto found = streams_.find(part);
     if (found == streams_.end() || !message.stream || found->second.link.id != message.stream)
         return;
     Stream& stream = found->second;
     if (const auto* update = std::get_if<Update>(&message.body)) {
         const bool is_next = update->serial == ++stream.link.received;
-        return is_next ? take(keyspace, stream, *update) : lose(keyspace, stream, {});
+        return is_next ? take(part, stream, *update) : lose(part, stream, {});
     }
     if (const auto* lost = std::get_if<Lost>(&message.body))
-        return lose(keyspace, stream, lost->leader);
+        return lose(part, stream, lost->leader);
     auto& replayed = std::get<Replayed>(message.body);
     const auto asked = stream.link.replaying.extract(replayed.ticket);
     if (!asked) return;
-    changed_.insert(keyspace);
+    changed_.insert(part);
     if (subscriptions_.contains(asked.mapped().subscription))
         asked.mapped().done(std::move(replayed));
 }
 
-void Channel::take(KeyspaceId keyspace, Stream& stream, const Update& update) {
+void Channel::take(KeyspaceId part, Stream& stream, const Update& update) {
     Link& link = stream.link;
     link.heard = shard_.clock().now();
     link.confirmed = update.confirmed;
@@ -264,7 +295,7 @@ void Channel::take(KeyspaceId keyspace, Stream& stream, const Update& update) {
         if (wanting.empty()) continue;
         const Event event = sent.compact();
         stream.next = event.at.next();  // for subscriptions that a listener creates
-        tell(wanting, [&](Listener& one) { one.on_event(keyspace, event); });
+        tell(wanting, [&](Listener& one) { one.on_event(part, event); });
     }
     stream.next = update.next;
     wanting.clear();
@@ -275,15 +306,16 @@ void Channel::take(KeyspaceId keyspace, Stream& stream, const Update& update) {
         interest->open = true;
         add(*interest);
     }
-    tell(wanting, [keyspace](Listener& one) { one.on_open(keyspace); });
+    tell(wanting, [part](Listener& one) { one.on_open(part); });
+    if (draining_.contains(part)) end_drains();
 }
 
 void Channel::on_peer_down(NodeId node) {
-    for (auto& [keyspace, stream] : streams_)
-        if (stream.link.id && stream.link.target == node) lose(keyspace, stream, {});
+    for (auto& [part, stream] : streams_)
+        if (stream.link.id && stream.link.target == node) lose(part, stream, {});
 }
 
-void Channel::lose(KeyspaceId keyspace, Stream& stream, NodeId hint) {
+void Channel::lose(KeyspaceId part, Stream& stream, NodeId hint) {
     std::vector<uint64_t> open;
     stream.link = {};
     for (auto& [filter, interest] : stream.interests) {
@@ -295,7 +327,7 @@ void Channel::lose(KeyspaceId keyspace, Stream& stream, NodeId hint) {
     stream.hint = hint;
     stream.retry_at = shard_.clock().now() + kRetryInterval;
     lost_.add(!open.empty());
-    tell(open, [keyspace](Listener& one) { one.on_lost(keyspace); });
+    tell(open, [part](Listener& one) { one.on_lost(part); });
 }
 
 }  // namespace asterias::feed

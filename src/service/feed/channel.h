@@ -1,10 +1,12 @@
 // service/feed/channel.h: the subscription channel of one shard. It keeps a stream to the leader of
-// each keyspace that has subscriptions, and sends each filter once, however many want it.
-// 1. Between on_open() and on_lost() a listener receives every event of that keyspace that matches,
+// each part (layout.h) that has subscriptions, and sends each filter once, however many want it.
+// 1. Between on_open() and on_lost() a listener receives every event of that part that matches,
 //    once and in order. These include the events of all writes that are evaluated after on_open().
 // 2. Outside that time it receives none. The channel opens the stream again by itself.
 // 3. A stream is lost when its leader says so, when a message is missing, when the router knows
 //    another leader, and when the leader owes an answer for kSilenceMax.
+// 4. A subscription has a new partition while that is still being filled, and keeps a retired one
+//    until its stream has ended or is lost. Events of different parts come in any order.
 // Threading: one shard. A listener may create and destroy subscriptions in its callbacks.
 #pragma once
 
@@ -17,23 +19,19 @@
 #include "base/metrics.h"
 #include "core/feed/messages.h"
 #include "port/shard.h"
-#include "service/router/catalogue.h"
+#include "service/feed/layout.h"
 
 namespace asterias::feed {
 
-struct Selection {
-    Filter filter{};
-    std::string keyspace{};  // empty: all keyspaces that may hold a key of the filter
-    auto operator<=>(const Selection&) const = default;
-};
-
 class Listener {
 public:
-    virtual void on_event(KeyspaceId keyspace, const Event& event) = 0;
-    virtual void on_open(KeyspaceId /*keyspace*/) {}
-    virtual void on_lost(KeyspaceId /*keyspace*/) {}
+    virtual void on_event(KeyspaceId part, const Event& event) = 0;
+    virtual void on_open(KeyspaceId /*part*/) {}
+    virtual void on_lost(KeyspaceId /*part*/) {}
     // Other keyspaces hold the keys now. Some may be open already, without a call of on_open().
     virtual void on_moved() {}
+    // The keyspaces are the same, but their parts have changed, or a retired one has ended.
+    virtual void on_regrouped() {}
 
 protected:
     ~Listener() = default;
@@ -55,22 +53,26 @@ class Channel;
 // open from the start, without a call of on_open().
 class Subscription {
 public:
-    Subscription(Channel& channel, Selection selection, Listener& listener);
+    // With `Past` it has all retired parts that the catalogue keeps, for replays.
+    enum class Reach : uint8_t { Live, Past };
+    Subscription(Channel& channel, Selection selection, Listener& listener,
+                 Reach reach = Reach::Live);
     Subscription(const Subscription&) = delete;
     ~Subscription();
 
     const Selection& selection() const { return selection_; }
     // Ascending. Empty if the selection names a keyspace that does not exist.
-    const std::vector<KeyspaceId>& keyspaces() const { return keyspaces_; }
-    bool is_open(KeyspaceId keyspace) const;
+    const std::vector<Part>& parts() const { return parts_; }
+    bool is_open(KeyspaceId part) const;
+    // All parts are open, except for those that are coming.
     bool is_open() const;
-    // The following require that the keyspace is open, or a call from on_lost().
+    // The following require that the part is open, or a call from on_lost().
     // The listener has received all events before this position.
-    Position reached(KeyspaceId keyspace) const;
-    bool has_history(KeyspaceId keyspace) const;
+    Position reached(KeyspaceId part) const;
+    bool has_history(KeyspaceId part) const;
     // `done` is called later, unless on_lost() comes first or this subscription ends.
     using Done = std::function<void(Replayed)>;
-    void replay(KeyspaceId keyspace, Position from, Position until, Done done);
+    void replay(KeyspaceId part, Position from, Position until, Done done);
 
 private:
     friend class Channel;
@@ -78,7 +80,8 @@ private:
     Listener& listener_;
     const Selection selection_;
     const uint64_t id_;
-    std::vector<KeyspaceId> keyspaces_;
+    const Reach reach_;
+    std::vector<Part> parts_;
 };
 
 class Channel {
@@ -88,9 +91,9 @@ public:
     Channel(port::Shard& shard, Outlet& outlet, Registry& registry);
 
     // `released`: all nodes understand the channel. Until then no stream opens.
-    void set_catalogue(router::Catalogue catalogue, std::vector<NodeId> nodes, bool released);
+    void set_layout(Layout layout, std::vector<NodeId> nodes, bool released);
     bool is_released() const { return released_; }
-    std::string name_of(KeyspaceId keyspace) const;
+    const Layout& layout() const { return layout_; }
 
     // Requires: the message is for a gateway.
     void receive(Message message);
@@ -133,26 +136,30 @@ private:
         Instant retry_at;
     };
 
-    std::vector<KeyspaceId> keyspaces_of(const Selection& selection) const;
-    GroupId group_of(KeyspaceId keyspace) const;
-    void attach(Subscription& subscription);
-    void detach(const Subscription& subscription);
+    std::vector<Part> parts_of(const Subscription& subscription) const;
+    void attach(const Subscription& subscription, KeyspaceId part);
+    void detach(const Subscription& subscription, KeyspaceId part);
+    void set_parts(Subscription& subscription, std::vector<Part> parts);
+    // Gives these subscriptions their present parts, and tells their listeners.
+    void regroup(std::vector<uint64_t> subscriptions);
+    void end_drains();
     // Calls `what` with the listeners of those subscriptions that still exist.
     template <typename What>
     void tell(const std::vector<uint64_t>& subscriptions, What what);
     bool send_changes(Stream& stream);
     bool send_replays(Stream& stream);
-    void take(KeyspaceId keyspace, Stream& stream, const Update& update);
-    void lose(KeyspaceId keyspace, Stream& stream, NodeId hint);
+    void take(KeyspaceId part, Stream& stream, const Update& update);
+    void lose(KeyspaceId part, Stream& stream, NodeId hint);
 
     port::Shard& shard_;
     Outlet& outlet_;
-    router::Catalogue catalogue_;
+    Layout layout_;
     std::vector<NodeId> nodes_;
     bool released_ = false;
     std::unordered_map<uint64_t, Subscription*> subscriptions_;
     std::map<KeyspaceId, Stream> streams_;  // only flush() removes one
     std::set<KeyspaceId> changed_;
+    std::set<KeyspaceId> draining_;  // retired parts whose last events may still come
     uint64_t last_id_ = 0, last_ticket_ = 0, guesses_ = 0;
     Gauge& subscribed_;
     Counter &events_, &lost_;

@@ -1,5 +1,5 @@
-// service/feed/cursor.h: where a reader of the feed goes on, in each keyspace. Users treat its text
-// as opaque. A checksum refuses a text that was cut or that another cluster made.
+// service/feed/cursor.h: where a reader of the feed goes on, in each part. Users treat its text as
+// opaque. A checksum refuses a text that was cut or that another cluster made.
 #pragma once
 
 #include <string>

@@ -8,16 +8,15 @@ namespace asterias::feed {
 
 Reader::Reader(Tails& tails, const Selection& selection, uint16_t database,
                const std::optional<Cursor>& from)
-    : tails_(tails),
-      tail_(tails.open(selection)),
-      database_(database),
-      places_(tail_->parts().size()) {
-    if (!from) return;
-    if (!std::ranges::equal(*from, tail_->parts(), {}, &Cursor::value_type::first,
-                            &Tail::Part::keyspace))
-        gap_ = Gap::Moved;
-    for (size_t i = 0; i < places_.size() && !gap_; ++i)
-        places_[i].at = (*from)[i].second;
+    : tails_(tails), tail_(tails.open(selection)), database_(database) {
+    if (from) {
+        for (const auto& [id, position] : *from)
+            places_.push_back({id, position});
+    } else {
+        for (const auto& [id, strand] : tail_->strands())
+            if (!strand.part.is_coming && !strand.part.retired_at) places_.push_back({id});
+    }
+    follow_parts();
 }
 
 Reader::~Reader() {
@@ -25,79 +24,153 @@ Reader::~Reader() {
     tails_.close(*tail_);
 }
 
+bool Reader::follow_parts() {
+    if (followed_ == tail_->regroupings()) return true;
+    bool is_ahead = false;  // the cursor is from a node that has a newer catalogue
+    for (const Place& place : places_) {
+        const auto found = tail_->strands().find(place.id);
+        if (found != tail_->strands().end())
+            is_ahead |= found->second.part.is_coming;
+        else if (tails_.layout().is_future(place.id))
+            is_ahead = true;
+        else
+            gap_ = Gap::Moved;
+    }
+    if (!gap_ && !is_ahead && !add_successors()) gap_ = Gap::Moved;
+    if (gap_ || is_ahead) return false;
+    followed_ = tail_->regroupings();
+    hold_successors();
+    return true;
+}
+
+// A keyspace has one move at a time, so its parts begin to serve in the order of their numbers. A
+// retired part below the highest one in the cursor has therefore been read.
+bool Reader::add_successors() {
+    std::map<KeyspaceId, KeyspaceId> highest;  // by owner
+    for (const Place& place : places_)
+        highest[strand_of(place).part.owner] = place.id;
+    std::vector<Part> retired;
+    std::vector<Place> added;
+    for (const auto& [id, strand] : tail_->strands()) {
+        const Part& part = strand.part;
+        if (part.is_coming) continue;
+        if (!std::ranges::binary_search(places_, id, {}, &Place::id)) {
+            const bool is_new = id > highest[part.owner];
+            if (!is_new && part.retired_at) continue;
+            const auto precedes = [&part](const Part& other) { return other.precedes(part); };
+            if (!is_new || std::ranges::none_of(retired, precedes)) return false;
+            added.push_back({id, Position()});
+        }
+        if (part.retired_at) retired.push_back(part);
+    }
+    std::ranges::move(added, std::back_inserter(places_));
+    std::ranges::sort(places_, {}, &Place::id);
+    return true;
+}
+
+void Reader::hold_successors() {
+    std::vector<Part> retired;
+    for (Place& place : places_) {
+        const Part& part = strand_of(place).part;
+        place.is_held = std::ranges::any_of(retired, [&](auto& one) { return one.precedes(part); });
+        if (part.retired_at) retired.push_back(part);
+    }
+}
+
+// A part that is held stays, even without events: its successors wait for it, and so for those
+// that precede it.
+bool Reader::drop_ended() {
+    const auto has_ended = [this](const Place& place) {
+        return !place.is_held && place.at && strand_of(place).part.ends_before(*place.at);
+    };
+    if (std::erase_if(places_, has_ended) == 0) return false;
+    turn_ = 0;
+    hold_successors();
+    return true;
+}
+
 bool Reader::has_next() {
     is_live_ = false;
     if (tail_->has_moved() && !gap_) gap_ = Gap::Moved;
     if (gap_ || places_.empty()) return false;
-    for (size_t i = 0; i < places_.size(); ++i)
-        if (const Tail::Part& part = tail_->parts()[i]; !places_[i].at && part.is_open)
-            places_[i].at = tail_->subscription().reached(part.keyspace);
-    if (std::ranges::all_of(places_, [](const Place& place) { return place.at.has_value(); })) {
-        // The events of one command stay together, and then the next keyspace has its turn.
-        if (const Event* same = first_of(turn_); same && same->revision() == last_) return true;
-        for (size_t left = places_.size(); left > 0 && !gap_; --left) {
-            turn_ = (turn_ + 1) % places_.size();
-            if (first_of(turn_)) return true;
+    if (follow_parts()) {
+        for (Place& place : places_)
+            if (!place.at && strand_of(place).is_open)
+                place.at = tail_->subscription().reached(place.id);
+        if (std::ranges::all_of(places_, [](const Place& place) { return place.at.has_value(); })) {
+            for (bool looks = true; looks; looks = !gap_ && drop_ended())
+                if (find_turn()) return true;
+            is_live_ = !gap_ && std::ranges::all_of(places_, &Place::is_live);
         }
-        is_live_ = !gap_ && std::ranges::all_of(places_, &Place::is_live);
     }
     tail_->wake(on_news);
     return false;
 }
 
-std::pair<KeyspaceId, Event> Reader::next() {
-    Event event = *first_of(turn_);
-    places_[turn_].at = event.at.next();
-    last_ = event.revision();
-    return {tail_->parts()[turn_].keyspace, std::move(event)};
+// The events of one command stay together, and then the next part has its turn.
+bool Reader::find_turn() {
+    if (const Event* same = first_of(places_[turn_]); same && same->revision() == last_)
+        return true;
+    for (size_t left = places_.size(); left > 0 && !gap_; --left) {
+        turn_ = (turn_ + 1) % places_.size();
+        if (first_of(places_[turn_])) return true;
+    }
+    return false;
 }
 
-const Event* Reader::first_of(size_t part) {
-    Place& place = places_[part];
+std::pair<Part, Event> Reader::next() {
+    Place& place = places_[turn_];
+    Event event = *first_of(place);
+    place.at = event.at.next();
+    last_ = event.revision();
+    return {strand_of(place).part, std::move(event)};
+}
+
+const Event* Reader::first_of(Place& place) {
     place.is_live = false;
+    if (place.is_held) return nullptr;
     for (Events& events = place.replayed; !events.empty(); events.pop_back())
         if (events.back().at >= *place.at && counts(events.back()))
             return gap_ ? nullptr : &events.back();
     place.replayed.shrink_to_fit();
     place.at = std::max(*place.at, place.replayed_until);
     if (place.refused) gap_ = place.refused;
-    const Tail::Part& tail = tail_->parts()[part];
-    if (gap_ || !tail.is_open) return nullptr;
+    const Tail::Strand& tail = strand_of(place);
+    if (gap_ || !tail.is_open || tail.part.ends_before(*place.at)) return nullptr;
     if (place.at >= tail.quiet_from) place.at = std::max(*place.at, tail.quiet_until);
-    if (place.at >= tail.from || MUTANT(feed_ignores_gap)) return first_in_tail(part);
-    if (std::exchange(place.asked, tail.losses) != tail.losses) ask(part);
+    if (place.at >= tail.from || MUTANT(feed_ignores_gap)) return first_in_tail(place);
+    if (std::exchange(place.asked, tail.losses) != tail.losses) ask(place);
     return nullptr;
 }
 
-const Event* Reader::first_in_tail(size_t part) {
-    Place& place = places_[part];
-    const Tail::Part& tail = tail_->parts()[part];
+const Event* Reader::first_in_tail(Place& place) {
+    const Tail::Strand& tail = strand_of(place);
     const auto position = [](const auto& held) { return held.second.at; };
     for (auto it = std::ranges::lower_bound(tail.events, *place.at, {}, position);
          it != tail.events.end(); ++it) {
         place.at = it->second.at;
         if (counts(it->second)) return gap_ ? nullptr : &it->second;
     }
-    place.at = std::max(*place.at, tail_->subscription().reached(tail.keyspace));
+    place.at = std::max(*place.at, tail_->subscription().reached(place.id));
     place.is_live = true;
     return nullptr;
 }
 
-void Reader::ask(size_t part) {
-    const auto take = [alive = std::weak_ptr(self_), part](Replayed replayed) {
+void Reader::ask(const Place& place) {
+    const auto take = [alive = std::weak_ptr(self_), id = place.id](Replayed replayed) {
         const auto self = alive.lock();
         if (!self) return;
-        Place& place = (*self)->places_[part];
-        place.asked.reset();
-        if (replayed.status == Replayed::Status::Compacted) place.refused = Gap::Compacted;
-        if (replayed.status == Replayed::Status::NoHistory) place.refused = Gap::NoHistory;
+        const auto asker = std::ranges::find((*self)->places_, id, &Place::id);
+        if (asker == (*self)->places_.end()) return;
+        asker->asked.reset();
+        if (replayed.status == Replayed::Status::Compacted) asker->refused = Gap::Compacted;
+        if (replayed.status == Replayed::Status::NoHistory) asker->refused = Gap::NoHistory;
         for (auto it = replayed.events.rbegin(); it != replayed.events.rend(); ++it)
-            place.replayed.push_back(std::move(*it));
-        place.replayed_until = replayed.next;
+            asker->replayed.push_back(std::move(*it));
+        asker->replayed_until = replayed.next;
         if ((*self)->on_news) (*self)->on_news();
     };
-    const Tail::Part& tail = tail_->parts()[part];
-    tail_->subscription().replay(tail.keyspace, *places_[part].at, tail.from, take);
+    tail_->subscription().replay(place.id, *place.at, strand_of(place).from, take);
 }
 
 bool Reader::counts(const Event& event) {
@@ -114,15 +187,19 @@ bool Reader::counts(const Event& event) {
 
 Cursor Reader::cursor() const {
     Cursor cursor;
-    for (size_t i = 0; i < places_.size(); ++i)
-        cursor.emplace_back(tail_->parts()[i].keyspace, places_[i].at.value_or(Position()));
+    for (const Place& place : places_)
+        cursor.emplace_back(place.id, place.at.value_or(Position()));
     return cursor;
 }
 
+// A new partition whose leader has not answered yet has the settings of the others.
 bool Reader::has_history() const {
-    const Subscription& subscription = tail_->subscription();
-    return std::ranges::all_of(subscription.keyspaces(),
-                               [&](KeyspaceId one) { return subscription.has_history(one); });
+    return !tail_->has_moved() && std::ranges::all_of(tail_->strands(), [this](const auto& one) {
+        const auto& [id, strand] = one;
+        const bool is_read = std::ranges::binary_search(places_, id, {}, &Place::id);
+        const bool is_unheard = id != strand.part.owner && !strand.is_open && !strand.losses;
+        return !is_read || is_unheard || tail_->subscription().has_history(id);
+    });
 }
 
 }  // namespace asterias::feed

@@ -1,6 +1,10 @@
 // service/feed/reader.h: the feed of some keys of one database. A reader returns every change from
-// its cursor on, once and in the order of each keyspace, or it ends with a Gap. It takes the latest
+// its cursor on, once and in the order of each part, or it ends with a Gap. It takes the latest
 // events from the tail of its selection, and asks the history for those before it.
+//
+// A part enters the cursor when it serves, and is read from its beginning, but only after the
+// retired parts that had its slots. Those leave the cursor when they are read to their end. So the
+// changes of a key keep their order over a split or merge.
 // Threading: one shard.
 #pragma once
 
@@ -13,7 +17,7 @@ namespace asterias::feed {
 enum class Gap : uint8_t {
     Compacted,  // the history does not reach back so far
     NoHistory,
-    Moved,     // a keyspace was created or dropped, or the cursor is that of other keys
+    Moved,     // the cursor is that of other keys, keyspaces or partitions
     Overflow,  // one command changed too many keys
 };
 
@@ -29,11 +33,11 @@ public:
     // the reader.
     std::function<void()> on_news;
 
-    bool has_keyspaces() const { return !places_.empty(); }
+    bool has_keyspaces() const { return !tail_->strands().empty(); }
     // Looks for the next event, and asks the history if it has to.
     bool has_next();
     // Requires: has_next() has just returned true. The event is a Put, a Delete or a Flush.
-    std::pair<KeyspaceId, Event> next();
+    std::pair<Part, Event> next();
 
     // These hold as of the last has_next().
     // It has no event, and has returned all that the leaders have sent.
@@ -46,25 +50,40 @@ public:
 
 private:
     struct Place {
+        KeyspaceId id;
         std::optional<Position> at{};  // of the first event that was not returned
         Events replayed{};             // the last one first
         Position replayed_until{};
         std::optional<Gap> refused{};
-        std::optional<uint64_t> asked{};  // Tail::Part::losses when a replay was asked for
+        std::optional<uint64_t> asked{};  // Tail::Strand::losses when a replay was asked for
         bool is_live = false;
+        bool is_held = false;  // a part that precedes it is not read to its end
     };
 
-    const Event* first_of(size_t part);
-    const Event* first_in_tail(size_t part);
-    void ask(size_t part);
+    const Tail::Strand& strand_of(const Place& place) const {
+        return tail_->strands().at(place.id);
+    }
+    // Brings the places in line with the parts of the tail. False if it cannot, or not yet.
+    bool follow_parts();
+    // False if the places do not lead to all parts that serve.
+    bool add_successors();
+    // True if there were any.
+    bool drop_ended();
+    void hold_successors();
+    // Makes it the turn of a place that has an event, if there is one.
+    bool find_turn();
+    const Event* first_of(Place& place);
+    const Event* first_in_tail(Place& place);
+    void ask(const Place& place);
     // False if the event is passed over. Sets gap_ if the reader ends at it.
     bool counts(const Event& event);
 
     Tails& tails_;
     const std::shared_ptr<Tail> tail_;
     const uint16_t database_;
-    std::vector<Place> places_;  // as the parts of the tail
-    size_t turn_ = 0;            // the part that is looked at first
+    std::vector<Place> places_;  // ascending
+    uint64_t followed_ = 0;      // Tail::regroupings
+    size_t turn_ = 0;            // the place that is looked at first
     kv::Revision last_;          // of the last event that was returned
     bool is_live_ = false;
     std::optional<Gap> gap_;

@@ -3,14 +3,21 @@
 
 #include <gtest/gtest.h>
 
+#include "core/catalogue/partitions.h"
 #include "runtime/sim/test_support.h"
 
 namespace asterias::feed {
 namespace {
 
 constexpr KeyspaceId kDefault{1}, kCart{2};
-const router::Catalogue kOne{1, {{kDefault, "default", GroupId(2)}}};
-const router::Catalogue kTwo{2, {{kDefault, "default", GroupId(2)}, {kCart, "cart", GroupId(3)}}};
+const catalogue::Catalogue kWhole{.next = kCart, .keyspaces = {{kDefault, "default"}}};
+
+Layout layout_of(const catalogue::Catalogue& known) {
+    router::Catalogue routes;
+    for (const catalogue::Keyspace& k : known.keyspaces)
+        if (!k.owner) routes.keyspaces.push_back({k.id, k.name, k.group()});
+    return {routes, known};
+}
 
 Position at(uint64_t entry) { return {LogIndex(entry), 0}; }
 Selection prefix(std::string_view text) { return {{Filter::Kind::Prefix, Bytes::literal(text)}}; }
@@ -32,8 +39,11 @@ using Entries = std::vector<uint64_t>;
 
 class Feed : public testing::Test, private Outlet {
 protected:
-    Feed() { channel.set_catalogue(kOne, {NodeId(1), NodeId(2)}, true); }
+    Feed() { follow(kWhole); }
 
+    void follow(const catalogue::Catalogue& known) {
+        channel.set_layout(layout_of(known), {NodeId(1), NodeId(2)}, true);
+    }
     template <typename Body>
     Body last_sent() {
         channel.flush();
@@ -186,7 +196,7 @@ TEST_F(Feed, ANewKeyspaceEndsOnlyTheFeedsOfItsKeys) {
             update(10);
             update(11, {{.at = at(10), .change = Change::Moved, .key = Bytes::literal("cart:")}});
         } else {
-            channel.set_catalogue(kTwo, {NodeId(1)}, true);
+            follow({.next = KeyspaceId(3), .keyspaces = {{kDefault, "default"}, {kCart, "cart"}}});
         }
         for (Reader* reader : {&all, &part, &cart}) {
             EXPECT_FALSE(reader->has_next());
@@ -198,13 +208,141 @@ TEST_F(Feed, ANewKeyspaceEndsOnlyTheFeedsOfItsKeys) {
 }
 
 TEST_F(Feed, NothingIsSentBeforeTheUpgradeIsFinalized) {
-    channel.set_catalogue(kOne, {NodeId(1)}, false);
+    channel.set_layout(layout_of(kWhole), {NodeId(1)}, false);
     const Reader reader(tails, prefix(""), 0, std::nullopt);
     pass(seconds(1));
     EXPECT_TRUE(sent.empty());
-    channel.set_catalogue(kOne, {NodeId(1)}, true);
+    channel.set_layout(layout_of(kWhole), {NodeId(1)}, true);
     pass({});
     EXPECT_EQ(sent.size(), 1U);
+}
+
+// `default` splits into the parts 2 and 3 at its entry 20, and those merge into 4 at their entry 9.
+class Partitions : public Feed {
+protected:
+    static catalogue::Catalogue filling(catalogue::Catalogue known, uint32_t partitions) {
+        for (const kv::Slots slots : catalogue::even_slots(partitions)) {
+            known.keyspaces.push_back({.id = known.next,
+                                       .owner = kDefault,
+                                       .slots = slots,
+                                       .tenure = catalogue::Tenure::Filling});
+            known.next = KeyspaceId(known.next.value + 1);
+        }
+        return known;
+    }
+    static catalogue::Catalogue served(const catalogue::Catalogue& known, uint64_t retired_at) {
+        using enum catalogue::Tenure;
+        const auto move = move_of(known, kDefault, Filling);
+        const std::vector<LogIndex> ends(move.sources.size(), LogIndex(retired_at));
+        return with_tenure(handed_over(known, move, ends), kDefault, Retiring, Retired);
+    }
+
+    // The last message of that kind to the leader of the part.
+    template <typename Body>
+    Message sent_to(uint64_t part) {
+        channel.flush();
+        Message last;
+        for (const Message& message : sent)
+            if (message.group == GroupId(part + 1) && std::holds_alternative<Body>(message.body))
+                last = message;
+        return last;
+    }
+    void update_from(uint64_t part, uint64_t next, Events events = {}) {
+        const Message asked = sent_to<Subscribe>(part);
+        const uint64_t confirmed = std::get<Subscribe>(asked.body).serial;
+        channel.receive(
+            {asked.group, asked.stream,
+             Update{++serials[asked.stream], confirmed, at(next), true, std::move(events)}});
+    }
+    void replay_from(uint64_t part, Events events) {
+        const Message asked = sent_to<Replay>(part);
+        const auto& replay = std::get<Replay>(asked.body);
+        channel.receive(
+            {asked.group, asked.stream,
+             Replayed{replay.ticket, Replayed::Status::Done, replay.until, std::move(events)}});
+    }
+
+    const catalogue::Catalogue splitting = filling(kWhole, 2), split = served(splitting, 20);
+    const catalogue::Catalogue merged = served(filling(split, 1), 9);
+    std::map<uint64_t, uint64_t> serials;  // by stream
+};
+
+TEST_F(Partitions, ANewPartitionIsReadBehindTheLastEventOfItsSource) {
+    Reader reader(tails, prefix(""), 0, Cursor{{kDefault, at(10)}});
+    follow(splitting);
+    update_from(1, 10);
+    update_from(2, 3);
+    update_from(3, 3);
+    update_from(2, 6, {put(5)});
+    EXPECT_TRUE(!reader.has_next() && reader.is_live());
+    EXPECT_EQ(reader.cursor(), (Cursor{{kDefault, at(10)}}));
+    follow(split);
+    update_from(1, 20, {put(19)});
+    EXPECT_EQ(entries(reader), Entries{19});
+    EXPECT_FALSE(reader.is_live());
+    bool was_told = false;
+    reader.on_news = [&was_told] { was_told = true; };
+    update_from(1, 21);
+    EXPECT_TRUE(was_told);
+    EXPECT_FALSE(reader.has_next());
+    replay_from(2, {});
+    replay_from(3, {});
+    EXPECT_EQ(entries(reader), Entries{5});
+    EXPECT_EQ(reader.cursor(), (Cursor{{KeyspaceId(2), at(6)}, {KeyspaceId(3), at(3)}}));
+    EXPECT_EQ(channel.layout().name_of(KeyspaceId(2)), "default");
+}
+
+TEST_F(Partitions, AnOldCursorPassesThroughEachMoveUntilOneOfItsGroupsIsGone) {
+    follow(merged);
+    const Cursor old{{kDefault, at(20)}};
+    Reader reader(tails, prefix(""), 0, old);
+    for (uint64_t part = 1; part <= 4; ++part)
+        update_from(part, 30);
+    for (const auto& [part, entry] : {std::pair(1U, 20U), {3U, 9U}, {2U, 7U}, {4U, 4U}}) {
+        EXPECT_FALSE(reader.has_next());
+        replay_from(part, {put(entry)});
+        EXPECT_EQ(entries(reader), Entries{entry});
+    }
+    EXPECT_EQ(reader.cursor(), (Cursor{{KeyspaceId(4), at(30)}}));
+    follow(without_partitions(merged, {{GroupId(3)}, {GroupId(4)}}));
+    EXPECT_TRUE(!reader.has_next() && reader.is_live());
+    EXPECT_EQ(Reader(tails, prefix(""), 0, old).gap(), Gap::Moved);
+    EXPECT_EQ(Reader(tails, prefix(""), 0, Cursor{{KeyspaceId(2), at(1)}}).gap(), Gap::Moved);
+}
+
+TEST_F(Partitions, ACursorFromANewerCatalogueWaitsForIt) {
+    Reader reader(tails, prefix(""), 0, Cursor{{KeyspaceId(2), at(5)}, {KeyspaceId(3), at(5)}});
+    update_from(1, 21, {put(20)});
+    EXPECT_FALSE(reader.has_next() || reader.is_live() || reader.gap());
+    follow(splitting);
+    update_from(2, 5);
+    update_from(3, 5);
+    update_from(3, 7, {put(6)});
+    EXPECT_FALSE(reader.has_next() || reader.is_live() || reader.gap());
+    follow(split);
+    EXPECT_EQ(entries(reader), Entries{6});
+    for (const uint64_t only : {2U, 3U})
+        EXPECT_EQ(Reader(tails, prefix(""), 0, Cursor{{KeyspaceId(only), at(5)}}).gap(),
+                  Gap::Moved);
+}
+
+TEST_F(Partitions, ALiveSubscriptionKeepsASourceUntilItsLastEvent) {
+    struct Counting final : Listener {
+        void on_event(KeyspaceId, const Event&) override { ++events; }
+        int events = 0;
+    } listener;
+    const Subscription key(channel, {{Filter::Kind::Key, Bytes::literal("k")}}, listener);
+    update_from(1, 10);
+    follow(splitting);
+    EXPECT_TRUE(key.is_open());
+    ASSERT_EQ(key.parts().size(), 2U);
+    follow(split);
+    EXPECT_FALSE(key.is_open());
+    update_from(key.parts().back().id.value, 3);
+    update_from(1, 21, {put(20)});
+    EXPECT_EQ(listener.events, 1);
+    EXPECT_TRUE(key.is_open());
+    EXPECT_EQ(key.parts().size(), 1U);
 }
 
 TEST(Cursor, ACutOrForeignTextIsRefused) {

@@ -7,28 +7,22 @@ namespace {
 
 // Without its events.
 size_t fixed_bytes_of(Tail& tail) {
-    return 1024 * (1 + tail.parts().size()) + tail.subscription().selection().filter.text.size();
+    return 1024 * (1 + tail.strands().size()) + tail.subscription().selection().filter.text.size();
 }
 
 }  // namespace
 
 Tail::Tail(Tails& all, Selection selection)
-    : all_(all), subscription_(all.channel_, std::move(selection), *this) {
-    for (const KeyspaceId keyspace : subscription_.keyspaces()) {
-        parts_.push_back({keyspace});
-        if (subscription_.is_open(keyspace)) on_open(keyspace);
-    }
+    : all_(all),
+      subscription_(all.channel_, std::move(selection), *this, Subscription::Reach::Past) {
+    on_regrouped();
 }
 
 Tail::~Tail() { all_.bytes_ -= bytes_; }
 
-Tail::Part& Tail::part_of(KeyspaceId keyspace) {
-    return *std::ranges::lower_bound(parts_, keyspace, {}, &Part::keyspace);
-}
-
-void Tail::on_event(KeyspaceId keyspace, const Event& event) {
+void Tail::on_event(KeyspaceId part, const Event& event) {
     if (has_moved_ || event.change == Change::Step) return;
-    part_of(keyspace).events.emplace_back(all_.clock_.now(), event);
+    strands_.at(part).events.emplace_back(all_.clock_.now(), event);
     bytes_ += event.bytes();
     all_.bytes_ += event.bytes();
     if (bytes_ > kTailBytesMax) trim(kTailBytesMax);
@@ -36,23 +30,23 @@ void Tail::on_event(KeyspaceId keyspace, const Event& event) {
     tell();
 }
 
-void Tail::on_open(KeyspaceId keyspace) {
+void Tail::on_open(KeyspaceId part) {
     if (has_moved_) return;
-    Part& part = part_of(keyspace);
-    part.is_open = true;
-    part.from = subscription_.reached(keyspace);
+    Strand& strand = strands_.at(part);
+    strand.is_open = true;
+    strand.from = subscription_.reached(part);
     tell();
 }
 
-void Tail::on_lost(KeyspaceId keyspace) {
+void Tail::on_lost(KeyspaceId part) {
     if (has_moved_) return;
-    Part& part = part_of(keyspace);
-    while (!part.events.empty())
-        drop_first(part);
-    part.quiet_from = part.from;
-    part.quiet_until = subscription_.reached(keyspace);
-    part.is_open = false;
-    ++part.losses;
+    Strand& strand = strands_.at(part);
+    while (!strand.events.empty())
+        drop_first(strand);
+    strand.quiet_from = strand.from;
+    strand.quiet_until = subscription_.reached(part);
+    strand.is_open = false;
+    ++strand.losses;
 }
 
 void Tail::on_moved() {
@@ -61,22 +55,38 @@ void Tail::on_moved() {
     tell();
 }
 
-void Tail::drop_first(Part& part) {
-    const Event& first = part.events.front().second;
-    part.from = first.at.next();
+void Tail::on_regrouped() {
+    if (has_moved_) return;
+    ++regroupings_;
+    auto before = std::exchange(strands_, {});
+    for (const Part& part : subscription_.parts()) {
+        strands_.insert(before.extract(part.id));
+        Strand& strand = strands_[part.id];
+        strand.part = part;
+        if (!strand.is_open && subscription_.is_open(part.id)) on_open(part.id);
+    }
+    for (auto& [id, gone] : before)
+        while (!gone.events.empty())
+            drop_first(gone);
+    tell();
+}
+
+void Tail::drop_first(Strand& strand) {
+    const Event& first = strand.events.front().second;
+    strand.from = first.at.next();
     bytes_ -= first.bytes();
     all_.bytes_ -= first.bytes();
-    part.events.pop_front();
+    strand.events.pop_front();
 }
 
 void Tail::trim(size_t bytes_max, Instant since) {
-    const auto first_of = [](const Part& part) {
-        return part.events.empty() ? Instant::max() : part.events.front().first;
+    const auto first_of = [](const auto& one) {
+        return one.second.events.empty() ? Instant::max() : one.second.events.front().first;
     };
     while (bytes_ > 0) {
-        Part& oldest = *std::ranges::min_element(parts_, {}, first_of);
+        auto& oldest = *std::ranges::min_element(strands_, {}, first_of);
         if (bytes_ <= bytes_max && first_of(oldest) >= since) return;
-        drop_first(oldest);
+        drop_first(oldest.second);
     }
 }
 
@@ -102,7 +112,8 @@ void Tails::close(Tail& tail) {
     if (--tail.readers_ > 0 || known == tails_.end() || known->second.get() != &tail) return;
     tail.unused_since_ = clock_.now();
     tail.unused_at_ = unused_.insert(unused_.end(), &tail);
-    unused_bytes_ += fixed_bytes_of(tail);
+    tail.unused_bytes_ = fixed_bytes_of(tail);
+    unused_bytes_ += tail.unused_bytes_;
     while (unused_bytes_ > kUnusedTailsBytesMax) {
         const auto oldest = tails_.find(unused_.front()->subscription().selection());
         remove_unused(*oldest->second);
@@ -112,7 +123,7 @@ void Tails::close(Tail& tail) {
 
 void Tails::remove_unused(Tail& tail) {
     unused_.erase(tail.unused_at_);
-    unused_bytes_ -= fixed_bytes_of(tail);
+    unused_bytes_ -= tail.unused_bytes_;
 }
 
 void Tails::expire() {

@@ -20,9 +20,9 @@ class Tails;
 
 class Tail final : private Listener {
 public:
-    // The events of one keyspace.
-    struct Part {
-        KeyspaceId keyspace;
+    // The events of one part.
+    struct Strand {
+        Part part;
         bool is_open = false;
         Position from{};  // while it is open, `events` are all from here on
         std::deque<std::pair<Instant, Event>> events{};
@@ -35,7 +35,9 @@ public:
     ~Tail();
 
     Subscription& subscription() { return subscription_; }
-    const std::vector<Part>& parts() const { return parts_; }
+    const std::map<KeyspaceId, Strand>& strands() const { return strands_; }
+    // Rises whenever the parts change.
+    uint64_t regroupings() const { return regroupings_; }
     // Other keyspaces hold its keys now, so it receives nothing more.
     bool has_moved() const { return has_moved_; }
     // Calls `news` once, at the next change of this tail. It must not call the tail.
@@ -44,26 +46,28 @@ public:
 
 private:
     friend class Tails;
-    void on_event(KeyspaceId keyspace, const Event& event) override;
-    void on_open(KeyspaceId keyspace) override;
-    void on_lost(KeyspaceId keyspace) override;
+    void on_event(KeyspaceId part, const Event& event) override;
+    void on_open(KeyspaceId part) override;
+    void on_lost(KeyspaceId part) override;
     void on_moved() override;
+    void on_regrouped() override;
 
-    Part& part_of(KeyspaceId keyspace);
-    void drop_first(Part& part);
+    void drop_first(Strand& strand);
     // Drops the oldest events, until it has at most so many bytes and none from before `since`.
     void trim(size_t bytes_max, Instant since = {});
     void tell();
 
     Tails& all_;
     Subscription subscription_;
-    std::vector<Part> parts_;
+    std::map<KeyspaceId, Strand> strands_;
+    uint64_t regroupings_ = 0;
     size_t bytes_ = 0;
     bool has_moved_ = false;
     std::map<const std::function<void()>*, uint64_t> waking_;  // with the order of wake()
     uint64_t wakes_ = 0;
     size_t readers_ = 0;
     Instant unused_since_;
+    size_t unused_bytes_ = 0;
     std::list<Tail*>::iterator unused_at_;
 };
 
@@ -76,6 +80,7 @@ public:
     void close(Tail& tail);
     // Drops what is older than kTailTime. Call it about once a second, until empty().
     void expire();
+    const Layout& layout() const { return channel_.layout(); }
     bool empty() const { return tails_.empty(); }
     size_t bytes() const { return bytes_; }
 

@@ -4,36 +4,12 @@ import signal
 import socket
 import subprocess
 import threading
-import urllib.parse
 
 import pytest
 from _cluster import ASTERIAS, run
-from _http import Http
+from _feed import keep_history, page, read
 from _resp import Error, encode
 from _tap import poll
-
-
-def page(node, **query):
-    return Http(node).ask("GET", "/v1/feed?" + urllib.parse.urlencode(query))
-
-
-def keep_history(cluster, *options, keyspace="default"):
-    node = cluster.nodes[0]
-    done = run("keyspace", "set", keyspace, *options, "--node", "%s:%d" % node.http)
-    assert done.returncode == 0, done.stderr
-    poll(lambda: page(node, keyspace=keyspace)["history"], 20, "the history is on")
-
-
-def read(node, cursor, count, **query):
-    """So many events, and the cursor behind them."""
-    events = []
-    while len(events) < count:
-        answer = page(node, cursor=cursor, wait=20, limit=count - len(events), **query)
-        if answer.status != 503:
-            assert answer.ok()["events"], f"only {len(events)} of {count} events came"
-            events += answer["events"]
-            cursor = answer["cursor"]
-    return events, cursor
 
 
 def brief(events):

@@ -76,7 +76,7 @@ std::string Readers::cursor_of(const feed::Reader& reader) const {
 }
 
 kv::Reply Readers::take_event(feed::Reader& reader) const {
-    auto [keyspace, event] = reader.next();
+    auto [part, event] = reader.next();
     kv::Reply map = kv::Reply::list(kv::Reply::Kind::Map);
     const auto add = [&map](std::string_view name, kv::Reply value) {
         map.items.push_back(kv::Reply::bulk(Bytes::literal(name)));
@@ -89,7 +89,10 @@ kv::Reply Readers::take_event(feed::Reader& reader) const {
         add("type", kv::Reply::bulk(Bytes::literal(kv::name_of(event.type))));
     if (event.value) add("value", kv::Reply::bulk(std::move(*event.value)));
     if (event.expiry_ms) add("expires_at_ms", kv::Reply::number(event.expiry_ms));
-    add("keyspace", bulk_of(gateway_.about.feed->name_of(keyspace)));
+    // Each partition reports its own flush, and another one may have reported later writes by then.
+    if (!event.names_key() && !part.slots.is_all())
+        add("slots", list_of({count_of(part.slots.first), count_of(part.slots.end - 1)}));
+    add("keyspace", bulk_of(gateway_.about.feed->layout().name_of(part.id)));
     add("revision", bulk_of(std::to_string(event.revision().value)));
     add("cursor", bulk_of(cursor_of(reader)));
     return map;
@@ -106,9 +109,9 @@ std::string_view Readers::error_of(feed::Gap gap) {
                    "history. Begin without a cursor, and read the keys again. To keep one, run "
                    "asterias keyspace set NAME --history 10min";
         case feed::Gap::Moved:
-            return "COMPACTED this cursor is for other keyspaces: one was created or dropped, or "
-                   "the cursor belongs to another feed. Begin without a cursor, and read the keys "
-                   "again";
+            return "COMPACTED this cursor is for other keyspaces: one was created or dropped, its "
+                   "partitions changed longer ago than its history lasts, or the cursor belongs to "
+                   "another feed. Begin without a cursor, and read the keys again";
         case feed::Gap::Overflow:
             break;
     }

@@ -104,37 +104,44 @@ private:
     }
 
     // The readers of a group receive an error when their stream goes.
-    void on_event(KeyspaceId, const feed::Event& event) override {
+    void on_event(KeyspaceId part, const feed::Event& event) override {
         if (event.change == feed::Change::Step ||
             (event.database != awaited_.database && event.database != feed::kAllDatabases))
             return;
         const bool fills = event.change == feed::Change::Put && event.type == awaited_.type;
-        const uint64_t revision = event.revision().value;
-        if (!fills && !awaited_.group && event.change < feed::Change::Overflow)
-            drained_at_ = revision;
-        else if (!fills || !all_.order_ || awaited_.is_for_all() ||
-                 all_.order_->note_change(awaited_, revision))
+        const WaitingOrder::Moment moment{part, event.revision()};
+        // The last events of a retired partition may come behind the first ones of its successor.
+        newest_part_ = std::max(newest_part_, part);
+        if (!fills && !awaited_.group && event.change < feed::Change::Overflow) {
+            if (part == newest_part_) drained_at_ = moment;
+        } else if (!fills || !all_.order_ || awaited_.is_for_all() ||
+                   all_.order_->note_change(awaited_, moment)) {
             call_first();
-        else
+        } else {
             drained_at_.reset();
+        }
     }
-    void on_open(KeyspaceId) override {
-        all_.blind_.erase(awaited_);
-        call_first();
+    void on_open(KeyspaceId) override { on_regrouped(); }
+    void on_lost(KeyspaceId) override { on_regrouped(); }
+    void on_moved() override {
+        newest_part_ = {};
+        on_regrouped();
     }
-    void on_lost(KeyspaceId) override {
+    void on_regrouped() override {
+        if (subscription_ && subscription_->is_open()) {
+            all_.blind_.erase(awaited_);
+            return call_first();
+        }
         drained_at_.reset();
         all_.blind_.insert(awaited_);
         all_.look_later();
-    }
-    void on_moved() override {
-        subscription_ && subscription_->is_open() ? on_open({}) : on_lost({});
     }
 
     Waiters& all_;
     const Awaited awaited_;
     bool watched_ = false, looking_ = false, is_counting_ = false;
-    std::optional<uint64_t> drained_at_;  // the revision of the last event, if it has left nothing
+    std::optional<WaitingOrder::Moment> drained_at_;  // of the last event, if it has left nothing
+    KeyspaceId newest_part_;                          // that has sent an event
     std::optional<feed::Subscription> subscription_;
     Anchor<Queue> anchor_{*this};
 };

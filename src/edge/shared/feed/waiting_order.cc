@@ -34,18 +34,18 @@ std::vector<WaitingOrder::Place> WaitingOrder::front(const Awaited& key, uint64_
     return first;
 }
 
-bool WaitingOrder::note_change(const Awaited& key, uint64_t revision) {
+bool WaitingOrder::note_change(const Awaited& key, Moment moment) {
     const std::lock_guard lock(mutex_);
     const auto found = queues_.find(key);
-    if (found == queues_.end() || found->second.changed == revision) return false;
-    found->second.changed = std::max(found->second.changed, revision);
+    if (found == queues_.end() || found->second.changed == moment) return false;
+    found->second.changed = std::max(found->second.changed, moment);
     return true;
 }
 
-uint64_t WaitingOrder::last_change(const Awaited& key) const {
+WaitingOrder::Moment WaitingOrder::last_change(const Awaited& key) const {
     const std::lock_guard lock(mutex_);
     const auto found = queues_.find(key);
-    return found == queues_.end() ? 0 : found->second.changed;
+    return found == queues_.end() ? Moment() : found->second.changed;
 }
 
 }  // namespace asterias::edge

@@ -28,6 +28,8 @@ struct Awaited {
 
 class WaitingOrder {
 public:
+    // The partition of a change, and its revision there. A key moves to ever higher partitions.
+    using Moment = std::pair<KeyspaceId, kv::Revision>;
     struct Place {
         uint64_t ticket = 0;
         ShardId shard;
@@ -42,14 +44,14 @@ public:
 
     // Each shard with waiters receives each change of their key. Returns false if another shard has
     // just noted this one, or if no command waits.
-    bool note_change(const Awaited& key, uint64_t revision);
-    // The highest revision that was noted, or 0.
-    uint64_t last_change(const Awaited& key) const;
+    bool note_change(const Awaited& key, Moment moment);
+    // The latest moment that was noted, or zeros.
+    Moment last_change(const Awaited& key) const;
 
 private:
     struct Queue {
         std::map<uint64_t, Place> places;  // by ticket
-        uint64_t changed = 0;
+        Moment changed;
     };
 
     mutable std::mutex mutex_;

@@ -19,7 +19,8 @@ void FeedTraffic::follow_catalogue() {
     std::vector<NodeId> nodes{context_.identity.node};
     for (const catalogue::Member& member : known.nodes)
         if (member.node != nodes.front()) nodes.push_back(member.node);
-    channel_.set_catalogue(routes_of(known), std::move(nodes), known.level >= kv::Level::Feed);
+    channel_.set_layout({routes_of(known), known}, std::move(nodes),
+                        known.level >= kv::Level::Feed);
 }
 
 Bytes FeedTraffic::frame_of(const feed::Message& message) const {

@@ -137,7 +137,8 @@ std::optional<feed::Replayed> Publisher::without_reading(const feed::Replay& rep
     using Status = feed::Replayed::Status;
     const AppliedHistory& history = applier_.history();
     const bool is_applied = feed::Position::behind(applier_.applied().index) >= replay.until;
-    if (is_applied && replay.from.entry > history.last_change())
+    const bool is_empty = replay.from >= replay.until;
+    if (is_empty || (is_applied && replay.from.entry > history.last_change()))
         return feed::Replayed{replay.ticket, Status::Done, replay.until};
     if (!is_applied || history.state().has(replay.from)) return std::nullopt;
     return feed::Replayed{replay.ticket,
@@ -149,6 +150,9 @@ void Publisher::start_replays() {
     for (Asked& asked : std::exchange(replays_, {})) {
         const auto stream = streams_.find(asked.gateway);
         if (stream == streams_.end() || stream->second.id != asked.stream) continue;
+        // A group has no events until it is filled.
+        asked.replay.from =
+            std::max(asked.replay.from, feed::Position::behind(applier_.boundary().filled_at));
         if (auto known = without_reading(asked.replay)) {
             answer(asked, std::move(*known));
         } else if (reading_ < kReadingMax && applier_.history().state().has(asked.replay.from) &&
