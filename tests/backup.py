@@ -7,6 +7,7 @@
 import concurrent.futures
 import contextlib
 import itertools
+import json
 import os
 import pathlib
 import random
@@ -305,13 +306,22 @@ def moving_copy(source):
     with backup_midway(source, "moved") as backup:
         leader = source.leader("cart").status()["node"]
         done("replica", "remove", "--keyspace", "cart", "--node", leader, "--force", *http(source))
+        backup.send_signal(signal.SIGCONT)
+        made, errors = backup.finish()
+    expect("cart is read again" in errors, errors)
+    equal(made["keys"], len(content_of(source)), "keys")
+    with backup_midway(source, "dropped") as backup:
         done("keyspace", "drop", "SADD", "--force", *http(source))
         backup.send_signal(signal.SIGCONT)
-        made, errors = backup.finish(code=DAMAGED)
-    expect("cart is read again" in errors, errors)
+        out, errors = backup.communicate(timeout=120)
+    if "is read again" in errors:  # a leader has changed, and the new moment is after the drop
+        equal(backup.returncode, 0, f"exit code ({errors})")
+        return
+    equal(backup.returncode, DAMAGED, f"exit code ({errors})")
+    made = json.loads(out)
     equal(made["left_out"], ["SADD"])
-    refused(REFUSED, "lacks keyspace SADD", "restore", "moved", *resp(source))
-    same(restored("moved", "--id", made["id"]), content_of(source))
+    refused(REFUSED, "lacks keyspace SADD", "restore", "dropped", *resp(source))
+    same(restored("dropped", "--id", made["id"]), content_of(source))
 
 
 def another_name(source):

@@ -12,6 +12,12 @@ using What = RestoreStep::What;
 
 std::unexpected<Error> malformed() { return fail(Errc::Corrupt, "this is no step of a restore"); }
 
+std::unexpected<Error> partitions_change() {
+    return fail(Errc::Conflict,
+                "the partitions of this keyspace are changing. Wait until that is done "
+                "(asterias keyspace list)");
+}
+
 Result<RestoreStep> decode_step(const Bytes& bytes) {
     wire::Reader in(bytes);
     RestoreStep step{static_cast<What>(in.u8()), in.bytes().str(), in.varint(), in.bytes()};
@@ -35,11 +41,11 @@ struct Restorer {
                         "the earlier version cannot read a restore. Run asterias "
                         "upgrade finalize first, or restore into a new cluster");
         Restoring& state = boundary.restoring;
-        if (step.what == What::Begin &&
-            (boundary.retired_at || std::ranges::count(boundary.tracked, kAllKeys)))
-            return fail(Errc::Conflict,
-                        "the partitions of this keyspace are changing. Wait until that is done "
-                        "(asterias keyspace list)");
+        // The group of `default` keeps the scripts when it has retired.
+        const bool is_moving = boundary.retired_at
+                                   ? place.keyspace != kDefault
+                                   : std::ranges::count(boundary.tracked, kAllKeys) > 0;
+        if (step.what == What::Begin && is_moving) return partitions_change();
         if (step.what == What::Begin && !state) state.label = step.label;
         if (step.label != state.label) return {};
         if (step.what == What::Cancel) cancel();
@@ -53,6 +59,7 @@ struct Restorer {
 
     // They tell of writes that the restore takes back.
     Result<> forget_results() {
+        if (boundary.retired_at) return {};
         if (!boundary.tracked.empty())
             return fail(Errc::Conflict,
                         "keyspace " + boundary.tracked.front() +
@@ -77,6 +84,7 @@ struct Restorer {
         for (const kv::Item& item : items) {
             if (!kv::is_loadable(item))
                 return fail(Errc::Corrupt, "an item is forged or damaged; restore another backup");
+            if (boundary.retired_at && item.space != kv::Space::Scripts) return partitions_change();
             if (item.space == kv::Space::Data) {
                 TRY(load_key(item));
             } else if (item.space == kv::Space::Requests) {

@@ -7,6 +7,8 @@ namespace asterias::txn {
 namespace {
 
 constexpr int kReadTries = 2;
+// Between the later tries, which a backup may turn away for a moment.
+constexpr Duration kRetryPauseStep = milliseconds(2), kRetryPauseMax = milliseconds(20);
 
 across::Places places_in(const std::shared_ptr<const router::Catalogue>& routes) {
     const auto of_keyless = [routes](const kv::Command& command) {
@@ -82,11 +84,13 @@ port::Task<execute::Outcome> Coordinator::decide(const Transaction& transaction)
         if (auto outcome = co_await read_twice(transaction)) co_return std::move(*outcome);
         retries_.add();
     }
-    for (bool in_order = false; exchange_.now() < transaction.deadline && !exchange_.is_closed();
-         in_order = true) {
-        Attempt attempt(attempts_, transaction, in_order);
+    for (int tries = 0; exchange_.now() < transaction.deadline && !exchange_.is_closed(); ++tries) {
+        Attempt attempt(attempts_, transaction, tries > 0);
         if (auto outcome = co_await attempt.run()) co_return std::move(*outcome);
         retries_.add();
+        if (tries > 0 && !exchange_.is_closed())
+            co_await port::sleep(attempts_.shard,
+                                 std::min(tries * kRetryPauseStep, kRetryPauseMax));
     }
     co_return execute::Outcome{kv::Reply::error(execute::kContended), {}};
 }

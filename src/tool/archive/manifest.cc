@@ -7,8 +7,8 @@
 
 namespace asterias::archive {
 namespace {
-// The second is written only if a keyspace has a history, so that earlier versions read the rest.
-constexpr uint8_t kFormat = 1, kHistoryFormat = 2;
+// The lowest one that can hold the manifest is written, so that earlier versions read it.
+constexpr uint8_t kFormat = 1, kHistoryFormat = 2, kPartitionsFormat = 3;
 
 template <typename T>
 uint64_t sum(const std::vector<T>& all, uint64_t T::* field) {
@@ -21,10 +21,11 @@ uint64_t sum(const std::vector<T>& all, uint64_t T::* field) {
 Keyspace read_keyspace(wire::Reader& in, uint8_t format) {
     Keyspace keyspace{in.bytes().str(), in.varint(), in.varint(), in.u8() != 0,
                       in.varint(),      in.varint(), in.varint(), in.varint()};
-    if (format == kHistoryFormat) {
+    if (format >= kHistoryFormat) {
         keyspace.history_ms = in.varint();
         keyspace.history_bytes = in.varint();
     }
+    if (format >= kPartitionsFormat) keyspace.partitions = in.varint();
     for (uint64_t n = in.varint(); n > 0 && in.ok(); --n) {
         Chunk& chunk = keyspace.chunks.emplace_back();
         std::ranges::copy(in.raw(chunk.digest.size()).span(), chunk.digest.begin());
@@ -32,6 +33,12 @@ Keyspace read_keyspace(wire::Reader& in, uint8_t format) {
         chunk.items = in.varint();
     }
     return keyspace;
+}
+
+uint8_t format_of(const Manifest& manifest) {
+    const auto is_divided = [](const Keyspace& k) { return k.partitions != 1; };
+    if (std::ranges::any_of(manifest.keyspaces, is_divided)) return kPartitionsFormat;
+    return sum(manifest.keyspaces, &Keyspace::history_ms) > 0 ? kHistoryFormat : kFormat;
 }
 }  // namespace
 
@@ -50,8 +57,8 @@ uint64_t Manifest::bytes() const { return sum(keyspaces, &Keyspace::bytes); }
 
 Bytes encode(const Manifest& manifest) {
     wire::Writer out;
-    const bool has_history = sum(manifest.keyspaces, &Keyspace::history_ms) > 0;
-    out.u8(has_history ? kHistoryFormat : kFormat);
+    const uint8_t format = format_of(manifest);
+    out.u8(format);
     out.bytes(manifest.id).bytes(manifest.cluster).bytes(manifest.version);
     out.varint(manifest.began_ms).varint(manifest.settings.size());
     for (const auto& [name, value] : manifest.settings)
@@ -60,7 +67,8 @@ Bytes encode(const Manifest& manifest) {
     for (const Keyspace& k : manifest.keyspaces) {
         out.bytes(k.name).varint(k.copies).varint(k.bytes_max).u8(k.evict).varint(k.index);
         out.varint(k.databases).varint(k.keys).varint(k.bytes);
-        if (has_history) out.varint(k.history_ms).varint(k.history_bytes);
+        if (format >= kHistoryFormat) out.varint(k.history_ms).varint(k.history_bytes);
+        if (format >= kPartitionsFormat) out.varint(k.partitions);
         out.varint(k.chunks.size());
         for (const Chunk& chunk : k.chunks) {
             for (const uint8_t byte : chunk.digest)
@@ -76,7 +84,7 @@ Bytes encode(const Manifest& manifest) {
 Result<Manifest> decode_manifest(const Bytes& bytes) {
     wire::Reader in(bytes);
     const uint8_t format = in.u8();
-    if (in.ok() && format != kFormat && format != kHistoryFormat)
+    if (in.ok() && (format < kFormat || format > kPartitionsFormat))
         return fail(Errc::Unsupported, "it has format " + std::to_string(format) +
                                            "; use a newer version of asterias");
     Manifest manifest{in.bytes().str(), in.bytes().str(), in.bytes().str(), in.varint()};

@@ -28,11 +28,12 @@ struct Keyspace {
     uint64_t copies = 0;  // that an operator chose, or 0
     uint64_t bytes_max = 0;
     bool evict = false;
-    uint64_t index = 0;      // of the last log entry that it includes
+    uint64_t index = 0;      // of the last log entry that it includes; 0 of several groups
     uint64_t databases = 0;  // one more than the highest database that has a key
     uint64_t keys = 0, bytes = 0;
     uint64_t history_ms = 0, history_bytes = 0;  // the setting; the events are not saved
     std::vector<Chunk> chunks{};
+    uint64_t partitions = 1;  // 0: auto
     bool operator==(const Keyspace&) const = default;
 
     uint64_t items() const;

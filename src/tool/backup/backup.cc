@@ -1,7 +1,9 @@
-// asterias backup: freezes all keyspaces, and then reads one after the other.
+// asterias backup: freezes all groups at one moment, and then reads one keyspace after the other.
 #include <condition_variable>
 #include <cstdio>
+#include <deque>
 #include <mutex>
+#include <random>
 #include <thread>
 
 #include <fmt/format.h>
@@ -9,8 +11,9 @@
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
+#include "core/store/request_result.h"
 #include "tool/archive/chunker.h"
-#include "tool/backup/backup_cluster.h"
+#include "tool/backup/backup_cut.h"
 #include "tool/backup/backup_directory.h"
 #include "tool/transfer/transfer_report.h"
 
@@ -21,6 +24,8 @@ constexpr int kAttemptsMax = 10;  // backup-attempts-max
 constexpr Duration kBetweenRenewals = seconds(3);
 // A leader that is slow to read gets so many times as long for its clients.
 constexpr int kRestFactor = 2;
+// Each try that fails doubles it, up to kv::kHoldMillisMax.
+constexpr Duration kFirstHold = milliseconds(500);
 
 // Renews the leases of views from a thread of its own, however long a disk or an upload takes.
 class Leases {
@@ -29,11 +34,11 @@ public:
 
     void keep(const FrozenView& view) {
         const std::scoped_lock lock(mutex_);
-        renewals_[view.keyspace.id] = view.command(kv::ViewStep::Keep);
+        renewals_[view.group.id] = view.command(kv::ViewStep::Keep);
     }
-    void drop(const LiveKeyspace& keyspace) {
+    void drop(const FrozenView& view) {
         const std::scoped_lock lock(mutex_);
-        renewals_.erase(keyspace.id);
+        renewals_.erase(view.group.id);
     }
 
 private:
@@ -44,7 +49,7 @@ private:
             !timer.wait_for(lock, stop, kBetweenRenewals, [&] { return stop.stop_requested(); })) {
             std::vector<Link::Command> commands;
             commands.reserve(renewals_.size());
-            for (const auto& [keyspace, command] : renewals_)
+            for (const auto& [group, command] : renewals_)
                 commands.push_back(command);
             lock.unlock();
             std::ignore = link_.ask_all(std::move(commands));  // the reader notices a lost view
@@ -58,6 +63,23 @@ private:
     std::jthread thread_{[this](const std::stop_token& stop) { renew(stop); }};
 };
 
+struct FrozenKeyspace {
+    LiveKeyspace live;
+    std::vector<FrozenView> views{};  // one for each of its groups
+};
+
+// The items of one view that are not saved yet.
+struct Unsaved {
+    const FrozenView* view;
+    std::deque<kv::Item> items{};
+    std::optional<std::string> cursor = "";  // none at the end
+};
+
+uint64_t sequence_of(const kv::Item& result) {
+    const auto decoded = kv::decode_request_result(result.value);
+    return decoded ? decoded->sequence : 0;
+}
+
 class Backup {
 public:
     Backup(const BackupOptions& options, const Caller& caller, BackupCluster& cluster,
@@ -68,10 +90,17 @@ public:
         manifest_ = {"", cluster_.id(), version(), static_cast<uint64_t>(cluster_.link().now_ms())};
         manifest_.id = backup_id(manifest_.began_ms);
         manifest_.settings = TRY(cluster_.settings());
-        TRY(freeze_all());
-        for (size_t i = 0; i < views_.size(); ++i) {
-            const auto saved = save(i);
-            if (!saved) TRY(leave_out(views_[i].keyspace, saved.error()));
+        for (int attempt = 1;; ++attempt) {
+            TRY(freeze_all());
+            const auto lost = TRY(save_all());
+            if (!lost) break;
+            if (attempt == kAttemptsMax)
+                return fail(Errc::Limit, "keyspace " + *lost +
+                                             ": its leader keeps changing (backup-attempts-max); "
+                                             "see asterias why");
+            caller_.tell("keyspace " + *lost +
+                         " is read again, with all others, because its leader or its partitions "
+                         "have changed, or it was out of reach");
         }
         TRY(directory_.check_complete(manifest_));
         progress_.reset();
@@ -87,111 +116,208 @@ private:
         if (!own || name == "default")
             return fail(why.code, "keyspace " + name + ": " + why.context);
         caller_.tell("keyspace " + name + " is left out: " + why.context);
-        leases_.drop(keyspace);
         manifest_.left_out.push_back(name);
         return {};
     }
 
-    // Errors: AlreadyExists if the keyspace is half restored.
-    Result<FrozenView> freeze(const LiveKeyspace& keyspace) {
-        FrozenView view = TRY(cluster_.freeze(keyspace));
-        leases_.keep(view);
-        if (view.restoring.empty()) return view;
-        TRY(cluster_.close(view));
+    void close(std::span<const FrozenView> views) {
+        std::vector<Link::Command> commands;
+        for (const FrozenView& view : views) {
+            leases_.drop(view);
+            commands.push_back(view.command(kv::ViewStep::Close));
+        }
+        if (!commands.empty()) std::ignore = closer_.ask_all(std::move(commands));  // or they end
+    }
+
+    void close_all() {
+        for (const FrozenKeyspace& keyspace : std::exchange(frozen_, {}))
+            close(keyspace.views);
+    }
+
+    // Errors: AlreadyExists if the keyspace is half restored; Cancelled if its partitions change.
+    static Result<> check(const FrozenView& view) {
+        if (view.has_moved) return fail(Errc::Cancelled, "the partitions are changing");
+        if (view.restoring.empty()) return {};
         return fail(Errc::AlreadyExists, "the restore of " + view.restoring + " is not finished");
     }
 
-    // Keys move only between `default` and a keyspace that is created. So each key is in exactly
-    // one view if `default` is frozen while no keyspace is on its way. Returns the keyspaces.
-    Result<std::vector<LiveKeyspace>> freeze_default() {
+    // Each group at a moment of its own.
+    Result<> freeze(FrozenKeyspace& keyspace) {
+        for (const LiveGroup& group : keyspace.live.groups) {
+            auto view = cluster_.freeze(group);
+            if (!view && view.error().code == Errc::NotFound && group.id != keyspace.live.id)
+                return fail(Errc::Cancelled, "the partitions are changing");
+            if (!view) return std::unexpected(view.error());
+            leases_.keep(keyspace.views.emplace_back(std::move(*view)));
+            TRY(check(keyspace.views.back()));
+        }
+        return {};
+    }
+
+    // Replaces the views by those of one moment. All groups have just answered, so writers do not
+    // wait for one that is down. Errors: Cancelled.
+    Result<> cut() {
+        std::vector<FrozenView> views;
+        for (const FrozenKeyspace& keyspace : frozen_)
+            views.insert(views.end(), keyspace.views.begin(), keyspace.views.end());
+        if (views.size() == 1 || !frozen_.front().live.knows_cuts) return {};
+        close(views);
+        if (auto opened = open_at_one_moment(cluster_.link(), views, hold_); !opened) {
+            hold_ = std::min<Duration>(2 * hold_, milliseconds(kv::kHoldMillisMax));
+            // Two backups that have met must not meet again.
+            std::this_thread::sleep_for(milliseconds(std::random_device()() % 100));
+            return opened;
+        }
+        auto next = views.begin();
+        for (FrozenKeyspace& keyspace : frozen_)
+            for (FrozenView& view : keyspace.views)
+                leases_.keep(view = *next++);
+        for (const FrozenView& view : views)
+            if (const auto fits = check(view); !fits)
+                return fail(Errc::Cancelled, fits.error().context);
+        return {};
+    }
+
+    // Each key is in exactly one view if no keyspace is on its way, the catalogue stays the same,
+    // and no group has handed its slots over. Errors: Cancelled if another try may succeed.
+    Result<> try_to_freeze_all() {
+        const auto all = TRY(cluster_.keyspaces());
+        if (const auto busy = std::ranges::find(all, false, &LiveKeyspace::serves);
+            busy != all.end())
+            return fail(Errc::Cancelled,
+                        "keyspace " + busy->settings.name + " is being created or dropped");
+        for (const LiveKeyspace& live : all) {
+            if (std::ranges::count(manifest_.left_out, live.settings.name)) continue;
+            auto frozen = freeze(frozen_.emplace_back(live));
+            if (frozen) continue;
+            if (frozen.error().code == Errc::Cancelled) return frozen;
+            close(frozen_.back().views);
+            frozen_.pop_back();
+            TRY(leave_out(live, frozen.error()));
+        }
+        TRY(cut());
+        if (TRY(cluster_.keyspaces()).front().generation == all.front().generation) return {};
+        return fail(Errc::Cancelled, "the keyspaces are changing");
+    }
+
+    Result<> freeze_all() {
+        manifest_.left_out.clear();
         std::string told;
-        for (const Patience patience(options_);;) {
-            auto all = TRY(cluster_.keyspaces());
-            const auto busy = std::ranges::find(all, false, &LiveKeyspace::settled);
-            std::string why = "the keyspaces are changing";
-            if (busy == all.end()) {
-                FrozenView view = TRY(freeze(all.front()));
-                if (TRY(cluster_.keyspaces()).front().generation == all.front().generation) {
-                    views_ = {std::move(view)};
-                    return all;
-                }
-                TRY(cluster_.close(view));
-            } else {
-                why = "keyspace " + busy->settings.name + " is being created or dropped";
-                if (std::exchange(told, why) != why) caller_.tell("waiting, because " + why);
-            }
-            if (!patience.pause())
+        const Patience patience(options_);
+        for (int attempt = 1;; ++attempt) {
+            close_all();
+            auto frozen = try_to_freeze_all();
+            if (frozen) break;
+            if (frozen.error().code != Errc::Cancelled) return frozen;
+            const std::string& why = frozen.error().context;
+            if (attempt > 1 && std::exchange(told, why) != why)
+                caller_.tell("waiting, because " + why);
+            // A keyspace that is down has used up the time, but must not cost the others a try.
+            if (!patience.pause() && attempt >= kAttemptsMax)
                 return fail(
                     Errc::Timeout,
                     why + " (asterias keyspace list). Try again later, or with a longer --timeout");
         }
-    }
-
-    Result<> freeze_all() {
-        for (const FrozenView& view : views_) {
-            leases_.drop(view.keyspace);
-            std::ignore = cluster_.close(view);  // or its lease ends
-        }
-        manifest_.left_out.clear();
-        const auto all = TRY(freeze_default());
-        for (const LiveKeyspace& keyspace : std::span(all).subspan(1)) {
-            if (auto view = freeze(keyspace))
-                views_.push_back(std::move(*view));
-            else
-                TRY(leave_out(keyspace, view.error()));
-        }
         uint64_t keys = 0;
-        for (const FrozenView& view : views_)
-            keys += view.keys;
+        for (const FrozenKeyspace& keyspace : frozen_)
+            for (const FrozenView& view : keyspace.views)
+                keys += view.keys;
         progress_.emplace("backing up", keys);
         return {};
     }
 
-    Result<> save(size_t i) {
-        for (int attempt = 1;; ++attempt) {
-            auto saved = read(views_[i]);
-            if (saved || saved.error().code != Errc::Cancelled) return saved;
-            if (attempt == kAttemptsMax)
-                return fail(Errc::Limit,
-                            "its leader keeps changing (backup-attempts-max); see asterias why");
-            caller_.tell("keyspace " + views_[i].keyspace.settings.name +
-                         " is read again, because its leader has changed or was out of reach");
-            if (i == 0)
-                TRY(freeze_all());
-            else
-                views_[i] = TRY(freeze(views_[i].keyspace));
+    // Returns the name of a keyspace that has lost a view. A new view would be of another moment.
+    Result<std::optional<std::string>> save_all() {
+        manifest_.keyspaces.clear();
+        for (FrozenKeyspace& keyspace : frozen_) {
+            const auto saved = save(keyspace);
+            close(std::exchange(keyspace.views, {}));
+            if (saved) continue;
+            const Errc code = saved.error().code;
+            const bool is_divided = keyspace.live.groups.back().id != keyspace.live.id;
+            if (code == Errc::Cancelled || (code == Errc::NotFound && is_divided))
+                return keyspace.live.settings.name;
+            TRY(leave_out(keyspace.live, saved.error()));
         }
+        return std::nullopt;
     }
 
-    Result<> read(const FrozenView& view) {
-        archive::Keyspace saved = view.keyspace.settings;
-        saved.index = view.index;
-        archive::Chunker chunker;
-        const auto cut = [&]() -> Result<> {
-            if (const uint64_t items = chunker.items())
-                saved.chunks.push_back(TRY(directory_.add(chunker.take(), items)));
+    // The groups give one sequence of items, as a single group would.
+    Result<> save(const FrozenKeyspace& keyspace) {
+        saved_ = keyspace.live.settings;
+        saved_.index = keyspace.views.size() == 1 ? keyspace.views.front().index : 0;
+        keys_before_ = manifest_.keys();
+        chunker_ = {};
+        std::vector<Unsaved> groups;
+        groups.reserve(keyspace.views.size());
+        for (const FrozenView& view : keyspace.views) {
+            Unsaved& group = groups.emplace_back(&view);
+            while (TRY(has_item(group)) && group.items.front().space != kv::Space::Requests &&
+                   group.items.front().space != kv::Space::Scripts)
+                TRY(add(take(group)));
+        }
+        TRY(save_results(groups));
+        for (Unsaved& group : groups)
+            while (TRY(has_item(group)))
+                TRY(add(take(group)));
+        TRY(end_chunk());
+        manifest_.keyspaces.push_back(std::move(saved_));
+        return {};
+    }
+
+    // Of each client, the result with the highest sequence number in any group.
+    Result<> save_results(std::vector<Unsaved>& groups) {
+        std::multimap<Bytes, Unsaved*> by_client;
+        const auto enter = [&](Unsaved& group) -> Result<> {
+            if (TRY(has_item(group)) && group.items.front().space == kv::Space::Requests)
+                by_client.emplace(group.items.front().key, &group);
             return {};
         };
-        const uint64_t before = manifest_.keys();
-        std::string cursor;
-        do {
-            const auto slice = TRY(cluster_.read(view, cursor));
-            for (const kv::Item& item : slice.items) {
-                if (item.space == kv::Space::Data) {
-                    ++saved.keys;
-                    saved.databases = item.database() + 1u;
-                }
-                if (chunker.add(item)) TRY(cut());
-            }
-            saved.bytes += slice.bytes;
-            progress_->show(before + saved.keys, before + saved.keys);
+        for (Unsaved& group : groups)
+            TRY(enter(group));
+        std::optional<kv::Item> newest;
+        while (!by_client.empty()) {
+            Unsaved& group = *by_client.extract(by_client.begin()).mapped();
+            kv::Item item = take(group);
+            if (!newest || sequence_of(item) > sequence_of(*newest)) newest = std::move(item);
+            TRY(enter(group));
+            if (!by_client.empty() && by_client.begin()->first == newest->key) continue;
+            TRY(add(*newest));
+            newest.reset();
+        }
+        return {};
+    }
+
+    // Reads the next slice if it is needed.
+    Result<bool> has_item(Unsaved& group) {
+        while (group.items.empty() && group.cursor) {
+            auto slice = TRY(cluster_.read(*group.view, *group.cursor));
+            std::ranges::move(slice.items, std::back_inserter(group.items));
+            group.cursor = slice.next.empty() ? std::nullopt : std::optional(slice.next);
+            saved_.bytes += slice.bytes;
+            progress_->show(keys_before_ + saved_.keys, keys_before_ + saved_.keys);
             pace_.rest(slice.bytes, slice.took * kRestFactor);
-            cursor = slice.next;
-        } while (!cursor.empty());
-        TRY(cut());
-        manifest_.keyspaces.push_back(std::move(saved));
-        leases_.drop(view.keyspace);
-        std::ignore = cluster_.close(view);
+        }
+        return !group.items.empty();
+    }
+
+    static kv::Item take(Unsaved& group) {
+        kv::Item item = std::move(group.items.front());
+        group.items.pop_front();
+        return item;
+    }
+
+    Result<> add(const kv::Item& item) {
+        if (item.space == kv::Space::Data) {
+            ++saved_.keys;
+            saved_.databases = std::max<uint64_t>(saved_.databases, item.database() + 1u);
+        }
+        return chunker_.add(item) ? end_chunk() : Result<>();
+    }
+
+    Result<> end_chunk() {
+        if (const uint64_t items = chunker_.items())
+            saved_.chunks.push_back(TRY(directory_.add(chunker_.take(), items)));
         return {};
     }
 
@@ -201,7 +327,12 @@ private:
     BackupDirectory& directory_;
     Leases leases_{cluster_.link().impatient_twin()};
     Pace pace_{options_.rate};
-    std::vector<FrozenView> views_;  // the first one is of `default`
+    Link closer_{cluster_.link().impatient_twin()};
+    Duration hold_ = kFirstHold;
+    std::vector<FrozenKeyspace> frozen_;  // the first one is `default`
+    archive::Keyspace saved_;             // the one that is being read
+    archive::Chunker chunker_;
+    uint64_t keys_before_ = 0;
     std::optional<Progress> progress_;
     archive::Manifest manifest_;
 };

@@ -9,6 +9,19 @@ using Clock = std::chrono::steady_clock;
 constexpr int kHttpAttempts = 5;  // while the Redis port of the same node answers
 
 uint64_t number_of(const std::string& text) { return std::strtoull(text.c_str(), nullptr, 10); }
+
+std::vector<LiveGroup> groups_of(const LiveKeyspace& keyspace, const json::Value& listed) {
+    std::vector<LiveGroup> groups;
+    for (const json::Value& holder : listed.array("holders")) {
+        const kv::Slots slots{static_cast<uint32_t>(holder.number("first_slot")),
+                              static_cast<uint32_t>(holder.number("last_slot") + 1)};
+        groups.push_back({holder.string("id"), keyspace.generation, slots});
+    }
+    if (groups.empty()) return {{keyspace.id, keyspace.generation}};
+    if (keyspace.settings.name == "default" && groups.front().id != keyspace.id)
+        groups.insert(groups.begin(), {keyspace.id, keyspace.generation, {0, 0}});
+    return groups;
+}
 }  // namespace
 
 void Pace::rest(uint64_t bytes, Duration least) {
@@ -24,13 +37,19 @@ bool Patience::pause() const {
     return true;
 }
 
-Link::Command FrozenView::command(kv::ViewStep step, const std::string& cursor) const {
-    return {"ASTERIAS.BACKUP",
-            keyspace.id,
-            keyspace.generation,
-            std::to_string(static_cast<int>(step)),
-            number,
-            cursor};
+FrozenView FrozenView::of(const LiveGroup& group) {
+    std::random_device random;
+    return {group, std::to_string(uint64_t{random()} << 30 ^ random())};
+}
+
+// Earlier versions have no partitions, and answer with three items.
+Result<> FrozenView::note_opened(const resp::Value& reply) {
+    if (reply.items.size() < 3) return refusal(reply);
+    index = reply.items[0].integer;
+    keys = reply.items[1].integer;
+    restoring = reply.items[2].text.str();
+    has_moved = group.slots.size() > 0 && reply.items.size() > 3 && reply.items[3].integer != 0;
+    return {};
 }
 
 Result<port::Address> BackupCluster::named_http_port() {
@@ -100,6 +119,12 @@ Result<std::vector<LiveKeyspace>> BackupCluster::keyspaces() {
                        page.string("generation"),
                        one.string("state"),
                        one.boolean("settled")});
+        LiveKeyspace& keyspace = all.back();
+        keyspace.knows_cuts = !one.array("holders").empty();
+        keyspace.groups = groups_of(keyspace, one);
+        if (keyspace.knows_cuts)
+            keyspace.settings.partitions =
+                one.boolean("partitions_auto") ? 0 : one.number("partitions");
     }
     if (all.empty()) return fail(Errc::Io, "the node lists no keyspaces");
     return all;
@@ -130,13 +155,10 @@ Result<resp::Value> BackupCluster::demand(Link::Command command, size_t items) {
     return reply;
 }
 
-Result<FrozenView> BackupCluster::freeze(const LiveKeyspace& keyspace) {
-    std::random_device random;
-    FrozenView view{keyspace, std::to_string(uint64_t{random()} << 30 ^ random())};
+Result<FrozenView> BackupCluster::freeze(const LiveGroup& group) {
+    FrozenView view = FrozenView::of(group);
     const auto reply = TRY(demand(view.command(kv::ViewStep::Open), 3));
-    view.index = reply.items[0].integer;
-    view.keys = reply.items[1].integer;
-    view.restoring = reply.items[2].text.str();
+    TRY(view.note_opened(reply));
     return view;
 }
 
@@ -161,9 +183,9 @@ Result<> BackupCluster::close(const FrozenView& view) {
     return {};
 }
 
-Result<bool> BackupCluster::has_keys(const LiveKeyspace& keyspace) {
+Result<bool> BackupCluster::has_keys(const LiveGroup& group) {
     for (const Patience patience(options_);;) {
-        const FrozenView view = TRY(freeze(keyspace));
+        const FrozenView view = TRY(freeze(group));
         const auto slice = read(view, "");
         TRY(close(view));
         if (slice) return !slice->items.empty() && slice->items.front().space == kv::Space::Data;
@@ -172,10 +194,10 @@ Result<bool> BackupCluster::has_keys(const LiveKeyspace& keyspace) {
     }
 }
 
-Result<catalogue::Restoring> BackupCluster::step(const LiveKeyspace& keyspace,
+Result<catalogue::Restoring> BackupCluster::step(const LiveGroup& group,
                                                  const catalogue::RestoreStep& step) {
     const auto reply =
-        TRY(demand({"ASTERIAS.RESTORE", keyspace.id, keyspace.generation, encode(step).str()}, 3));
+        TRY(demand({"ASTERIAS.RESTORE", group.id, group.generation, encode(step).str()}, 3));
     return catalogue::Restoring{reply.items[0].text.str(),
                                 static_cast<uint64_t>(reply.items[1].integer), "",
                                 reply.items[2].integer != 0};

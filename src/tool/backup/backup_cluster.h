@@ -6,7 +6,8 @@
 #include <map>
 
 #include "core/catalogue/restore.h"
-#include "core/store/items.h"
+#include "core/store/cut.h"
+#include "core/store/slot.h"
 #include "tool/archive/manifest.h"
 #include "tool/backup/backup.h"
 #include "tool/transfer/transfer_link.h"
@@ -14,20 +15,43 @@
 
 namespace asterias::app {
 
+// The group of a keyspace or of a partition.
+struct LiveGroup {
+    std::string id, generation;
+    kv::Slots slots{};  // none: it is that of a divided `default`, which keeps the scripts
+};
+
 struct LiveKeyspace {
     archive::Keyspace settings;  // with its name, and without content
     std::string id, generation, state;
     bool settled = false;
+    bool knows_cuts = false;          // the cluster does (core/store/cut.h)
+    std::vector<LiveGroup> groups{};  // ascending by slot
+
+    // Also while its partitions change.
+    bool serves() const { return settled || state.starts_with("serving, "); }
 };
 
-// A frozen view at the leader of a keyspace.
+// A frozen view at the leader of a group.
 struct FrozenView {
-    LiveKeyspace keyspace;
+    LiveGroup group;
     std::string number;
     uint64_t index = 0, keys = 0;  // the keys are estimated
-    std::string restoring;         // the label of an unfinished restore
+    std::string restoring{};       // the label of an unfinished restore
+    bool has_moved = false;        // other groups serve the slots of this one
 
-    Link::Command command(kv::ViewStep step, const std::string& cursor = "") const;
+    // With a new number, and not yet open.
+    static FrozenView of(const LiveGroup& group);
+    Result<> note_opened(const resp::Value& reply);
+    template <typename Step>
+    Link::Command command(Step step, const std::string& value = "") const {
+        return {"ASTERIAS.BACKUP",
+                group.id,
+                group.generation,
+                std::to_string(static_cast<int>(step)),
+                number,
+                value};
+    }
 };
 
 class BackupCluster {
@@ -50,13 +74,12 @@ public:
         uint64_t bytes = 0;
         Duration took{};  // the leader
     };
-    // Errors of the following: NotFound if the keyspace was dropped; Cancelled if the view is lost.
-    Result<FrozenView> freeze(const LiveKeyspace& keyspace);
+    // Errors of the following: NotFound if the group is gone; Cancelled if the view is lost.
+    Result<FrozenView> freeze(const LiveGroup& group);
     Result<Slice> read(const FrozenView& view, const std::string& cursor);
     Result<> close(const FrozenView& view);
-    Result<bool> has_keys(const LiveKeyspace& keyspace);
-    Result<catalogue::Restoring> step(const LiveKeyspace& keyspace,
-                                      const catalogue::RestoreStep& step);
+    Result<bool> has_keys(const LiveGroup& group);
+    Result<catalogue::Restoring> step(const LiveGroup& group, const catalogue::RestoreStep& step);
 
 private:
     // Requires: --http was given.

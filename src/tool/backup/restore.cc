@@ -1,7 +1,8 @@
-// asterias restore. All its state is in the groups (core/catalogue/restore.h). The first keyspace,
-// which of a whole backup is `default`, is closed first and opened last. It is sealed before any
-// keyspace opens: so a later run can tell a finished keyspace from one that clients have filled.
+// asterias restore. All its state is in the groups (core/catalogue/restore.h). The first group,
+// that of `default` in a whole backup, is closed first and opened last. It is sealed before any
+// other opens: so a later run can tell a finished keyspace from one that clients have filled.
 #include <cstdio>
+#include <ranges>
 #include <set>
 
 #include <fmt/format.h>
@@ -11,6 +12,7 @@
 #include "client/console/version.h"
 #include "core/catalogue/catalogue.h"
 #include "core/catalogue/nodes.h"
+#include "core/store/request_result.h"
 #include "tool/backup/backup_cluster.h"
 #include "tool/backup/backup_directory.h"
 #include "tool/transfer/transfer_report.h"
@@ -22,12 +24,43 @@ namespace {
 using What = catalogue::RestoreStep::What;
 constexpr uint64_t kLoadBytes = 256 * 1024, kLoadItems = catalogue::kLoadItemsMax / 4;
 
+std::optional<uint32_t> slot_of_item(const kv::Item& item) {
+    if (item.space == kv::Space::Data) return kv::slot_of(item.user_key());
+    if (item.space != kv::Space::Requests) return std::nullopt;
+    const auto result = kv::decode_request_result(item.value);
+    return result ? result->slot : std::nullopt;
+}
+
+// A group that is filled. Its position counts the items that belong to it.
+struct Target {
+    LiveGroup group;
+    catalogue::Restoring state{};
+    uint64_t passed = 0;  // of those items, in the chunks before the present one
+
+    // Requires: the item is no element. A result that names no slot goes to all partitions.
+    bool takes(kv::Space space, std::optional<uint32_t> slot) const {
+        if (space == kv::Space::Scripts) return group.slots.size() == 0 || group.slots.is_all();
+        return slot && !group.slots.is_all() ? group.slots.has(*slot) : group.slots.size() > 0;
+    }
+};
+
 // One keyspace of the backup, and where it goes.
 struct Part {
     const archive::Keyspace* saved;
     std::string name, label;
     std::optional<LiveKeyspace> live{};
-    catalogue::Restoring state{};
+    std::vector<Target> targets{};  // the groups of `live`
+
+    void aim_at(const LiveKeyspace& keyspace) {
+        live = keyspace;
+        targets.clear();
+        for (const LiveGroup& group : keyspace.groups)
+            targets.push_back({group});
+    }
+    bool is_begun() const {
+        return std::ranges::any_of(targets,
+                                   [&](const Target& t) { return t.state.label == label; });
+    }
 
     // 0 lets the cluster choose, so that the copies of a small one grow with it.
     uint64_t copies(uint64_t nodes) const {
@@ -75,12 +108,12 @@ std::unexpected<Error> not_empty(const Part& part) {
             part.saved->name + " --as NEW_NAME");
 }
 
-std::unexpected<Error> taken(const Part& part) {
-    if (!part.state)
+std::unexpected<Error> taken(const Part& part, const Target& target) {
+    if (!target.state)
         return fail(
             Errc::Conflict,
             "another command has finished or cancelled the restore of keyspace " + part.name);
-    const std::string& label = part.state.label;
+    const std::string& label = target.state.label;
     const size_t slash = label.find('/');
     return fail(Errc::Conflict,
                 "keyspace " + part.name +
@@ -114,12 +147,14 @@ public:
                     fmt::format("the backup needs nodes that run with --databases {} or more",
                                 part.saved->databases));
             const auto live = others.extract(part.name);
-            if (!live || !live.mapped().settled) continue;
-            part.live = live.mapped();
-            TRY(step(part, What::Look));
-            if (part.state && part.state.label != part.label) return taken(part);
-            if (!part.state && !parts_.front().state.sealed && TRY(cluster_.has_keys(*part.live)))
-                return not_empty(part);
+            if (!live || !live.mapped().serves()) continue;
+            part.aim_at(live.mapped());
+            for (Target& target : part.targets) {
+                TRY(step(part, target, What::Look));
+                if (target.state && target.state.label != part.label) return taken(part, target);
+                if (!target.state && !is_sealed() && TRY(cluster_.has_keys(target.group)))
+                    return not_empty(part);
+            }
         }
         if (parts_.front().name != "default" || others.empty()) return {};
         for (std::span left = parts_.front().saved->chunks; !left.empty(); left = left.subspan(1)) {
@@ -141,7 +176,7 @@ public:
     }
 
     Result<> run(const archive::Manifest& manifest) {
-        if (!parts_.front().state.sealed) {
+        if (!is_sealed()) {
             uint64_t items = 0;
             for (Part& part : parts_) {
                 TRY(begin(part));
@@ -152,27 +187,36 @@ public:
                 TRY(load(parts_[i], progress));
             TRY(apply_settings(manifest));
         }
-        for (size_t i = parts_.size(); i-- > 0;) {
-            if (!parts_[i].state) continue;
-            // Finish cannot tell its own repetition from a cancelled restore, but Seal can.
-            for (Part* part : {&parts_.front(), &parts_[i]}) {
-                TRY(step(*part, What::Seal));
-                if (part->state.label != part->label || !part->state.sealed) return taken(*part);
+        for (Part& part : std::views::reverse(parts_))
+            for (Target& target : std::views::reverse(part.targets)) {
+                if (!target.state) continue;
+                TRY(seal(parts_.front(), parts_.front().targets.front()));
+                TRY(seal(part, target));
+                TRY(step(part, target, What::Finish));
             }
-            TRY(step(parts_[i], What::Finish));
-        }
         return {};
     }
 
-    bool is_unfinished() const { return parts_.front().state.label == parts_.front().label; }
+    bool is_unfinished() const { return parts_.front().is_begun(); }
     const std::vector<std::string>& notes() const { return notes_; }
 
 private:
     void note(const std::string& text) { caller_.tell(notes_.emplace_back(text)); }
 
-    Result<> step(Part& part, What what, Bytes items = {}) {
-        part.state = TRY(
-            cluster_.step(*part.live, {what, part.label, part.state.position, std::move(items)}));
+    bool is_sealed() const {
+        return parts_.front().live && parts_.front().targets.front().state.sealed;
+    }
+
+    Result<> step(const Part& part, Target& target, What what, Bytes items = {}) {
+        target.state = TRY(cluster_.step(
+            target.group, {what, part.label, target.state.position, std::move(items)}));
+        return {};
+    }
+
+    // Finish cannot tell its own repetition from a cancelled restore, but Seal can.
+    Result<> seal(const Part& part, Target& target) {
+        TRY(step(part, target, What::Seal));
+        if (target.state.label != part.label || !target.state.sealed) return taken(part, target);
         return {};
     }
 
@@ -182,6 +226,10 @@ private:
             TRY(cluster_.order("/v1/keyspace?op=create&name=" + percent_encoded(part.name) +
                                "&restore=" + percent_encoded(part.label) +
                                (copies ? "&copies=" + std::to_string(copies) : "")));
+        return await_settled(part, refusal);
+    }
+
+    Result<> await_settled(Part& part, const std::string& refusal = "") {
         for (const Patience patience(options_);;) {
             const auto all = TRY(cluster_.keyspaces());
             const auto live =
@@ -192,7 +240,7 @@ private:
                                 (refusal.empty() ? "see asterias keyspace describe " + part.name
                                                  : refusal) +
                                 ". Or choose another name with --keyspace and --as");
-            part.live = *live;
+            part.aim_at(*live);
             if (live->settled) return {};
             if (!patience.pause())
                 return fail(Errc::Timeout, "keyspace " + part.name + " is still " + live->state);
@@ -204,30 +252,70 @@ private:
             const uint64_t nodes = TRY(cluster_.nodes());
             TRY(create(part, part.copies(nodes)));
         }
-        TRY(step(part, What::Begin));
-        if (part.state.label != part.label) return taken(part);
-        if (part.state.position > 0 || !TRY(cluster_.has_keys(*part.live))) return {};
-        // A client was faster. If it was another run of this restore, Finish does nothing.
-        TRY(step(part, What::Finish));
-        return part.state ? Result<>() : not_empty(part);
+        // A change of the partitions waits for a restore that has begun.
+        if (!part.live->settled && !part.is_begun()) TRY(await_settled(part));
+        for (Target& target : part.targets) {
+            TRY(step(part, target, What::Begin));
+            if (target.state.label != part.label) return taken(part, target);
+            if (target.state.position > 0 || !TRY(cluster_.has_keys(target.group))) continue;
+            // A client was faster. If it was another run of this restore, Finish does nothing.
+            TRY(step(part, target, What::Finish));
+            if (!target.state) return reopen(part);
+        }
+        return {};
+    }
+
+    // The other partitions of a keyspace that turned out to hold keys.
+    Result<> reopen(Part& part) {
+        for (Target& target : part.targets)
+            if (target.state && target.state.position == 0) TRY(step(part, target, What::Finish));
+        return not_empty(part);
     }
 
     Result<> load(Part& part, Progress& progress) {
-        uint64_t first = 0;  // the position at which the chunk begins
+        Target& first = part.targets.front();
+        std::vector<size_t> takers;  // of the last item; elements follow their key
+        if (part.targets.size() == 1) takers = {0};
         for (std::span left = part.saved->chunks; !left.empty(); left = left.subspan(1)) {
-            const uint64_t end = first + left.front().items;
-            std::vector<kv::Item> items;
-            if (part.state.position < end) items = TRY(directory_.read(left));
-            while (part.state.position < end)
-                TRY(load_some(part, std::span(items).subspan(part.state.position - first)));
-            items_done_ += end - std::exchange(first, end);
-            keys_done_ += std::ranges::count(items, kv::Space::Data, &kv::Item::space);
+            const uint64_t count = left.front().items;
+            if (part.targets.size() == 1 && first.passed + count <= first.state.position) {
+                first.passed += count;
+            } else {
+                const auto items = TRY(directory_.read(left));
+                TRY(load_chunk(part, items, takers));
+                keys_done_ += std::ranges::count(items, kv::Space::Data, &kv::Item::space);
+            }
+            items_done_ += count;
             progress.show(items_done_, keys_done_);
         }
         return {};
     }
 
-    Result<> load_some(Part& part, std::span<const kv::Item> items) {
+    Result<> load_chunk(Part& part, const std::vector<kv::Item>& items,
+                        std::vector<size_t>& takers) {
+        std::map<size_t, std::vector<kv::Item>> shares;
+        for (const kv::Item& saved : items) {
+            const kv::Item item = part.renamed(saved);
+            if (!std::ranges::count(kv::element_spaces(), item.space)) {
+                const auto slot = slot_of_item(item);
+                takers.clear();
+                for (size_t i = 0; i < part.targets.size(); ++i)
+                    if (part.targets[i].takes(item.space, slot)) takers.push_back(i);
+            }
+            for (const size_t i : takers)
+                shares[i].push_back(item);
+        }
+        for (const auto& [i, share] : shares) {
+            Target& target = part.targets[i];
+            while (target.state.position < target.passed + share.size())
+                TRY(load_some(part, target,
+                              std::span(share).subspan(target.state.position - target.passed)));
+            target.passed += share.size();
+        }
+        return {};
+    }
+
+    Result<> load_some(const Part& part, Target& target, std::span<const kv::Item> items) {
         const Link::Cluster& limits = cluster_.link().cluster();
         const uint64_t largest = std::max(limits.value_bytes_max, limits.key_bytes_max);
         wire::Writer batch;
@@ -238,11 +326,12 @@ private:
                 return fail(Errc::Conflict,
                             "the backup has a value of " + size_text(bytes) +
                                 "; start the nodes with a larger --value-bytes-max");
-            kv::encode(batch, part.renamed(item));
+            kv::encode(batch, item);
         }
-        const uint64_t before = part.state.position, bytes = batch.size();
-        TRY(step(part, What::Load, batch.take()));
-        if (part.state.label != part.label || part.state.position <= before) return taken(part);
+        const uint64_t before = target.state.position, bytes = batch.size();
+        TRY(step(part, target, What::Load, batch.take()));
+        if (target.state.label != part.label || target.state.position <= before)
+            return taken(part, target);
         pace_.rest(bytes);
         return {};
     }
@@ -274,6 +363,11 @@ private:
             if (copies && copies != now.copies)
                 TRY(set("the number of copies of " + part.name,
                         fmt::format("{}&copies={}", path, copies)));
+            // The keys move when the restore is finished.
+            if (saved.partitions != 1 && now.partitions == 1)
+                TRY(set("the number of partitions of " + part.name,
+                        path + "&partitions=" +
+                            (saved.partitions ? std::to_string(saved.partitions) : "auto")));
         }
         if (!options_.keyspace.empty()) return {};
         for (const auto& [name, value] : manifest.settings)
@@ -318,11 +412,13 @@ Result<int> cancel(const BackupOptions& options, const Caller& caller) {
     std::vector<std::string> names;
     const auto all = TRY(cluster.keyspaces());
     for (const LiveKeyspace& live : all) {
-        if (!live.settled || (!only.empty() && live.settings.name != only)) continue;
-        const auto state = TRY(cluster.step(live, {What::Look, ""}));
-        if (!state) continue;
-        TRY(cluster.step(live, {What::Cancel, state.label}));
-        names.push_back(live.settings.name);
+        if (!live.serves() || (!only.empty() && live.settings.name != only)) continue;
+        for (const LiveGroup& group : live.groups) {
+            const auto state = TRY(cluster.step(group, {What::Look, ""}));
+            if (!state) continue;
+            TRY(cluster.step(group, {What::Cancel, state.label}));
+            if (!std::ranges::count(names, live.settings.name)) names.push_back(live.settings.name);
+        }
     }
     std::string text = fmt::format("Cancelled the restore of {}.", fmt::join(names, ", "));
     if (names.empty()) text = "There is no unfinished restore.";

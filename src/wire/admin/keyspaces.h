@@ -6,6 +6,11 @@
 namespace asterias::admin {
 
 struct KeyspaceList {
+    // A keyspace or partition whose group serves the slots from first_slot to last_slot.
+    struct Holder {
+        uint64_t id = 0, first_slot = 0, last_slot = 0;
+        JSON_FIELDS(id, first_slot, last_slot)
+    };
     struct Keyspace {
         std::string name;
         uint64_t id = 0, group = 0;
@@ -18,11 +23,12 @@ struct KeyspaceList {
         uint64_t history_ms = 0, history_bytes = 0;
         uint64_t partitions = 1;
         bool partitions_auto = false;
+        std::vector<Holder> holders{};  // ascending by slot; none before `upgrade finalize`
         // Only if one keyspace was asked for: the report of its leader, or why there is none.
         std::optional<std::expected<GroupMembers, std::string>> now{};
         JSON_FIELDS(name, id, group, state, settled, copies, founded_on, bytes_max, evict,
                     copies_chosen, pinned, history_ms, history_bytes, partitions, partitions_auto,
-                    now)
+                    holders, now)
     };
     // A recent change that was accepted, and refused later.
     struct Refusal {

@@ -1,6 +1,6 @@
 #include "edge/shared/commands/backup.h"
 
-#include "core/store/items.h"
+#include "core/store/cut.h"
 #include "proto/resp/arguments.h"
 #include "proto/resp/errors.h"
 
@@ -21,7 +21,7 @@ std::variant<SpanAsked, Refused> translate_backup(const resp::CommandSpec& spec,
     command.generation = number(2, 0, INT64_MAX);
     size_t at = 3;
     if (command.op == kv::Op::Backup) {
-        command.number = number(at++, 0, static_cast<int64_t>(kv::ViewStep::Close));
+        command.number = number(at++, 0, static_cast<int64_t>(kv::CutStep::Release));
         command.number2 = number(at++, 0, INT64_MAX);
     }
     if (!valid) return Refused{std::string(resp::kSyntaxError)};

@@ -26,6 +26,14 @@ std::string state_of(const Catalogue& known, const catalogue::Keyspace& k) {
            std::to_string(k.partitions) + " partitions";
 }
 
+std::vector<admin::KeyspaceList::Holder> listed_holders(const Catalogue& known, KeyspaceId owner) {
+    std::vector<admin::KeyspaceList::Holder> holders;
+    if (known.level < kv::Level::Sections) return holders;
+    for (const catalogue::Keyspace* k : known.holders_of(owner))
+        holders.push_back({k->id.value, k->slots.first, k->slots.end - 1});
+    return holders;
+}
+
 admin::KeyspaceList keyspace_list(const Catalogue& known, const std::string& name) {
     admin::KeyspaceList list;
     list.generation = known.generation;
@@ -49,7 +57,8 @@ admin::KeyspaceList keyspace_list(const Catalogue& known, const std::string& nam
                                   .history_ms = k.settings.history_ms,
                                   .history_bytes = k.settings.history_bytes,
                                   .partitions = k.holds() ? 1 : known.holders_of(k.id).size(),
-                                  .partitions_auto = k.partitions == 0});
+                                  .partitions_auto = k.partitions == 0,
+                                  .holders = listed_holders(known, k.id)});
     }
     for (const auto& refusal : known.refusals)
         if (name.empty() || refusal.name == name)

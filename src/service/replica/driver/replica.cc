@@ -46,7 +46,7 @@ LogIndex Replica::in_engine() const { return applier_->in_engine(); }
 NodeId Replica::leader() const { return group_->stopped() ? NodeId() : group_->core->leader(); }
 bool Replica::is_faulty() const { return group_->stopped() || !group_->damage().empty(); }
 
-void Replica::submit(Incoming request) { evaluator_->queue().submit(std::move(request)); }
+void Replica::submit(Incoming request) { evaluator_->submit(std::move(request)); }
 
 void Replica::receive_feed(NodeId node, const Origin& from, feed::Message message) {
     publisher_->receive(node, from, std::move(message));

@@ -18,7 +18,8 @@ constexpr std::string_view kViewInUse = "TRYAGAIN nothing was done: this view is
 // collections are left out.
 class Slice {
 public:
-    explicit Slice(KeyspaceId keyspace) : keyspace_(keyspace) {}
+    Slice(KeyspaceId keyspace, bool only_scripts)
+        : keyspace_(keyspace), next_key_(only_scripts ? kv::script_key(keyspace, "") : Bytes()) {}
 
     // Returns the next cursor, which is empty at the end.
     Result<Bytes> read(port::EngineSnapshot& view, const Bytes& cursor) {
@@ -109,6 +110,8 @@ BackupViews::BackupViews(Group& group, const Applier& applier)
 
 void BackupViews::serve(const Incoming& request) {
     const kv::Command& command = request.command;
+    if (command.number >= static_cast<int64_t>(kv::CutStep::Hold))
+        return answer(request.origin, take_cut_step(command));
     const auto step = static_cast<kv::ViewStep>(command.number);
     if (step == kv::ViewStep::Open) return answer(request.origin, open(command.number2));
     if (step == kv::ViewStep::Close) {
@@ -125,23 +128,38 @@ void BackupViews::serve(const Incoming& request) {
     group_.scope.spawn("replica.backup", read(request.origin, found->second, command.values[0]));
 }
 
+// The evaluator has changed the hold, at the place of the command in its queue or earlier.
+kv::Reply BackupViews::take_cut_step(const kv::Command& command) {
+    const int64_t view = command.number2;
+    if (kv::is_backup_step(command, kv::CutStep::Freeze))
+        return hold_.is_of(view) && hold_.stops_writes() ? open(view)
+                                                         : kv::Reply::error(kv::kNoView);
+    const bool is_kept =
+        kv::is_backup_step(command, kv::CutStep::Hold) ? hold_.is_of(view) : hold_.has_lasted(view);
+    return is_kept ? kv::Reply::ok() : kv::Reply::error(kv::kNoView);
+}
+
 // A late copy of the command must not replace a view that is being read.
 kv::Reply BackupViews::open(int64_t number) {
     if (const auto found = views_.find(number); found != views_.end()) return found->second->opened;
     if (views_.size() >= kViewsMax) return kv::Reply::error(kTooManyViews);
+    const catalogue::Boundary& boundary = applier_.boundary();
+    const bool is_retired = static_cast<bool>(boundary.retired_at);
     uint64_t keys = 0;
     for (const uint16_t database : applier_.key_counter().databases())
         if (const auto counted = applier_.key_counter().count(database, {})) keys += counted->keys;
     kv::Reply reply = kv::Reply::list();
     reply.items = {kv::Reply::number(static_cast<int64_t>(applier_.applied().index.value)),
-                   kv::Reply::number(static_cast<int64_t>(keys)),
-                   kv::Reply::bulk(Bytes::copy(applier_.boundary().restoring.label))};
-    views_[number] = std::make_shared<View>(group_.parts.engine.snapshot(), reply, group_.now());
+                   kv::Reply::number(is_retired ? 0 : static_cast<int64_t>(keys)),
+                   kv::Reply::bulk(Bytes::copy(boundary.restoring.label)),
+                   kv::Reply::number(is_retired || boundary.filling)};
+    views_[number] =
+        std::make_shared<View>(group_.parts.engine.snapshot(), reply, group_.now(), is_retired);
     return reply;
 }
 
 port::Task<> BackupViews::read(Origin origin, std::shared_ptr<View> view, Bytes cursor) {
-    const auto slice = std::make_shared<Slice>(group_.keyspace);
+    const auto slice = std::make_shared<Slice>(group_.keyspace, view->is_retired);
     const auto next = std::make_shared<Result<Bytes>>();
     const Instant began = group_.now();
     co_await group_.parts.engine.visit(
@@ -176,6 +194,7 @@ void BackupViews::expire() {
 
 void BackupViews::clear() {
     views_.clear();
+    hold_.lose();
     held_.set(0);
 }
 

@@ -5,7 +5,7 @@
 
 #include "base/mutant.h"
 #include "core/catalogue/restore.h"
-#include "core/store/items.h"
+#include "core/store/cut.h"
 #include "facet/all/evaluate.h"
 #include "facet/script/call.h"
 #include "service/execute/execute.h"
@@ -148,6 +148,15 @@ bool Evaluator::is_spared(const Bytes& data_key) const {
            (locks_.ledger().has_locks() && locks_.ledger().locks(Bytes::literal(user_key)));
 }
 
+// The end of a hold does not wait in the queue, whose head may be a write that waits for it.
+void Evaluator::submit(Incoming&& request) {
+    const kv::Command& command = request.command;
+    if (kv::is_backup_step(command, kv::CutStep::Release) ||
+        kv::is_backup_step(command, kv::ViewStep::Close))
+        spans_.backup_views().hold().end(command.number2);
+    queue_.submit(std::move(request));
+}
+
 void Evaluator::answer(const raft::Output& output) {
     const auto held = [this] { return answers_.reply_bytes() + answers_.proposed_bytes(); };
     const size_t before = held();
@@ -285,8 +294,14 @@ Evaluator::Step Evaluator::take_head(Round& round) {
     Incoming& head = queue_.front();
     if (!queue_.answer_can_leave(head)) return Step::Waits;
     if (space_.holds_back() && catalogue::needs_space(head.command)) return Step::Waits;
+    BackupHold& hold = spans_.backup_views().hold();
+    if (hold.stops_writes() && head.sequence) return Step::Waits;
     if (!queue_.admit(head, round)) return Step::Done;
     if (queue_.is_blocked()) return Step::Waits;
+    if (kv::is_backup_step(head.command, kv::CutStep::Hold)) hold.begin(head.command);
+    // If it waited, it would keep its locks in other groups, and the hold waits for those.
+    if (hold.stops_transactions() && Locks::is_first_step(head.command))
+        return answer_locked(head, round);
     if (queue_.has_lanes() && Locks::is_impatient(head.command) && queue_.depends_on_lane())
         return wait_for_locks(head, Need::Lock, round);
     if (queue_.moves_to_lane()) return Step::InLane;
@@ -299,10 +314,14 @@ Evaluator::Step Evaluator::take_head(Round& round) {
     return step;
 }
 
-Evaluator::Step Evaluator::wait_for_locks(Incoming& request, Need need, Round& round) {
+Evaluator::Step Evaluator::answer_locked(Incoming& request, Round& round) {
     request.work = nullptr;
-    if (Locks::is_impatient(request.command))
-        return settle(request, {kv::Reply::error(txn::kLocked), {}}, {}, round);
+    return settle(request, {kv::Reply::error(txn::kLocked), {}}, {}, round);
+}
+
+Evaluator::Step Evaluator::wait_for_locks(Incoming& request, Need need, Round& round) {
+    if (Locks::is_impatient(request.command)) return answer_locked(request, round);
+    request.work = nullptr;
     queue_.hold(false, need);
     return Step::InLane;
 }
@@ -406,14 +425,21 @@ bool Evaluator::has_room(size_t bytes, const Round& round) const {
 
 // At its place in the queue: what comes behind it does not wait for it.
 void Evaluator::hold_span(const Incoming& request, Round& round) {
-    if (request.command.op == kv::Op::Backup &&
-        static_cast<kv::ViewStep>(request.command.number) != kv::ViewStep::Open) {
+    const kv::Command& command = request.command;
+    const bool freezes = kv::is_backup_step(command, kv::CutStep::Freeze);
+    if (command.op == kv::Op::Backup && !freezes &&
+        !kv::is_backup_step(command, kv::ViewStep::Open) &&
+        !kv::is_backup_step(command, kv::CutStep::Release)) {
         spans_.backup_views().serve(request);  // what is frozen needs no heartbeat round
         return;
     }
     const bool free = MUTANT(replica_span_before_own_writes);
-    const LogIndex stands_on =
+    LogIndex stands_on =
         free ? LogIndex() : std::max(queue_.gateway(request).stands_on, locks_.released_in());
+    if (freezes && !locks_.ledger().has_locks()) {
+        spans_.backup_views().hold().freeze(command.number2);
+        stands_on = round.effects.writes.empty() ? round.index.prev() : round.index;
+    }
     const auto& clock = group_.parts.shard.clock();
     round.spans.push_back({request, stands_on, clock.now(), clock.wall().millis()});
 }

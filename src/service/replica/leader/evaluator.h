@@ -22,6 +22,7 @@ public:
     const Scripting& scripting() const { return scripting_; }
     const Quota& quota() const { return quota_; }
 
+    void submit(Incoming&& request);
     void evaluate_queue();
     bool has_work() { return !queue_.empty() || !removals_.empty() || quota_.has_news(); }
     // Sends the answers that this output of the core allows. Its entries were applied before.
@@ -55,6 +56,7 @@ private:
     Step take_head(Round& round);
     Step evaluate_one(Incoming& request, Round& round);
     Step wait_for_locks(Incoming& request, Need need, Round& round);
+    Step answer_locked(Incoming& request, Round& round);
     void hold_span(const Incoming& request, Round& round);
     LogIndex stands_on(const Gateway& gateway, bool moved) const;
     kv::Context context_of(const Incoming& request, const Round& round) const;

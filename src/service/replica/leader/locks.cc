@@ -1,7 +1,7 @@
 #include "service/replica/leader/locks.h"
 
 #include "base/mutant.h"
-#include "core/store/items.h"
+#include "core/store/cut.h"
 #include "core/transaction/participant.h"
 #include "facet/all/evaluate.h"
 #include "service/execute/execute.h"
@@ -12,21 +12,17 @@ namespace {
 constexpr Duration kLookInterval = milliseconds(100), kDoubtInterval = milliseconds(200);
 constexpr size_t kListedMax = 1000;  // transaction-list-max
 
-bool is_first_step(const kv::Command& command) {
-    return command.op == kv::Op::Batch && command.is_step();
-}
-
 // A command alone finds out while it runs whether it meets a lock (PagedView::mind).
 bool touches_any_key(const kv::Command& command) {
     return command.flushes() || catalogue::withdraws_keys(command) ||
-           (is_first_step(command) && kv::reads_unnamed_keys(command));
+           (Locks::is_first_step(command) && kv::reads_unnamed_keys(command));
 }
 
-// A backup view is frozen when it is opened.
+// A backup view is frozen when it is opened. A hold waits for the same.
 bool reads_all_keys(const kv::Command& command) {
-    return command.op == kv::Op::Backup
-               ? static_cast<kv::ViewStep>(command.number) == kv::ViewStep::Open
-               : kv::traits(command.op).span;
+    return command.op == kv::Op::Backup ? kv::is_backup_step(command, kv::ViewStep::Open) ||
+                                              kv::is_backup_step(command, kv::CutStep::Hold)
+                                        : kv::traits(command.op).span;
 }
 
 }  // namespace

@@ -28,6 +28,10 @@ public:
     // What the command has to wait for, or Need::Nothing. `is_drained`: a lane has Need::NoLocks.
     Need need_of(Incoming& request, bool is_drained) const;
     bool may_go_on(Need need, const Incoming& request, bool is_drained) const;
+    // A step that may take locks.
+    static bool is_first_step(const kv::Command& command) {
+        return command.op == kv::Op::Batch && command.is_step();
+    }
     // A step that is answered with txn::kLocked instead.
     static bool is_impatient(const kv::Command& command);
 
