@@ -38,7 +38,7 @@ inline constexpr std::string_view kDirectoryWords[] = {"twin", "lost", "old", "c
 inline constexpr std::string_view kMemberWords[] = {
     "add", "remove", "replace", "transfer", "again", "undo", "leader", "witness", "any"};
 
-inline constexpr std::string_view kKeyspaceWords[] = {"create", "drop", "force", "any"};
+inline constexpr std::string_view kKeyspaceWords[] = {"create", "drop", "force", "divide", "any"};
 
 inline constexpr Duration kLongest = std::chrono::hours(24);
 inline constexpr Duration kShortest = milliseconds(1);

@@ -9,6 +9,18 @@ void Cluster::change_keyspaces(const FaultEvent& event) {
     const uint32_t at = event.victims.front();
     Process* p = process(at);
     if (!all_were_ready_ || !world_.up(machines_[at]->index) || !p || !p->ready()) return;
+    if (event.what == "divide") {
+        constexpr uint32_t kPartitions[] = {1, 2, 3, 4, 6, 16};
+        const size_t which = prng_.below(keyspaces_.size() + 1);
+        const std::string divided = which < keyspaces_.size() ? keyspaces_[which] : "default";
+        const uint32_t partitions = kPartitions[prng_.below(std::size(kPartitions))];
+        const std::string order = "divide " + divided + " into " + std::to_string(partitions);
+        say("operator on " + machines_[at]->name + ": " + order);
+        return p->divide_keyspace(divided, partitions, [this, order](std::string fate) {
+            say("operator: " + order + ": " + fate);
+            if (json::parse_or_null(fate).boolean("done")) world_.faults().hit("keyspaces.divided");
+        });
+    }
     const bool create = event.what == "create", force = event.what == "force";
     const std::string name = keyspaces_[prng_.below(keyspaces_.size())];
     // 0: as many as is usual. Fewer would not outlast a node that is killed for good.

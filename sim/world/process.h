@@ -155,6 +155,8 @@ public:
     // its keys.
     virtual void change_keyspace(bool /*create*/, bool /*force*/, std::string /*name*/,
                                  uint32_t /*copies*/, std::function<void(std::string)>) {}
+    virtual void divide_keyspace(std::string /*name*/, uint32_t /*partitions*/,
+                                 std::function<void(std::string)>) {}
     // Turns on the history of each keyspace that has none.
     virtual void keep_histories() {}
     virtual void change_node(const NodeWish&, std::function<void(std::string)>) {}

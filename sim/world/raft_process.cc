@@ -262,11 +262,6 @@ ContentView RaftProcess::content_of(port::EngineSnapshot& snapshot, GroupId grou
     ContentView view{group, {}};
     const auto catalogue = node_->member(ShardId(0)).known_catalogue();
     const KeyspaceId keyspace = catalogue::keyspace_of(group);
-    const auto owner = [&](const Bytes& key) {
-        const auto name = catalogue::prefix_of(key.view().substr(kv::kDataPrefixBytes));
-        const auto* named = name ? catalogue->find(*name) : nullptr;
-        return named ? named->id : catalogue::kDefault;
-    };
     std::set<std::string> named, there;
     for (const Bytes& prefix : prefixes_of(group)) {
         const bool data = prefix == kv::data_prefix(keyspace) && group != kSystemGroup;
@@ -279,7 +274,8 @@ ContentView RaftProcess::content_of(port::EngineSnapshot& snapshot, GroupId grou
             if (is_left_piece(kv.key.view(), named)) continue;
             ++view.keys;
             note_collection(kv.key.view(), kv.value.view(), named, there);
-            if (data && owner(kv.key) != keyspace)
+            if (data &&
+                !catalogue->belongs_to(keyspace, kv.key.view().substr(kv::kDataPrefixBytes)))
                 view.misplaced = kv.key.view().substr(kv::kDataPrefixBytes);
             view.digest = view.digest * 0x9E37'79B9'7F4A'7C15ull + crc32c(kv.key.view());
             view.digest = view.digest * 0x9E37'79B9'7F4A'7C15ull + crc32c(kv.value.view());
@@ -376,11 +372,22 @@ void RaftProcess::change_keyspace(bool create, bool force, std::string name, uin
     });
 }
 
+void RaftProcess::divide_keyspace(std::string name, uint32_t partitions,
+                                  std::function<void(std::string)> done) {
+    node::KeyspaceChange order;
+    order.what = node::KeyspaceChange::What::Set;
+    order.name = std::move(name);
+    order.partitions = partitions;
+    birth_.shards[0]->post([this, order = std::move(order), done = std::move(done)]() mutable {
+        scope_->spawn("sim.divide", keyspace_task(std::move(order), std::move(done)));
+    });
+}
+
 // For as long as possible, because wall clocks may jump.
 void RaftProcess::keep_histories() {
     birth_.shards[0]->post([this] {
         for (const auto& keyspace : node_->member(ShardId(0)).known_catalogue()->keyspaces) {
-            if (keyspace.settings.history_ms) continue;
+            if (keyspace.owner || keyspace.settings.history_ms) continue;
             node::KeyspaceChange order;
             order.what = node::KeyspaceChange::What::Set;
             order.name = keyspace.name;

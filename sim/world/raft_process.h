@@ -27,6 +27,8 @@ public:
     void operate(const Operation& operation, std::function<void(std::string)> done) override;
     void change_keyspace(bool create, bool force, std::string name, uint32_t copies,
                          std::function<void(std::string)> done) override;
+    void divide_keyspace(std::string name, uint32_t partitions,
+                         std::function<void(std::string)> done) override;
     void keep_histories() override;
     void change_node(const NodeWish& wish, std::function<void(std::string)> done) override;
     void compare_copies(std::function<void(std::string)> differ) override;

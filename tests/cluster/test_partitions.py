@@ -161,4 +161,4 @@ def test_a_scan_outlives_its_partition_and_a_request_its_group(cluster):
 def test_a_wrong_number_is_told_with_the_right_ones(cluster, text):
     address = "{}:{}".format(*cluster.nodes[0].http)
     done = run("keyspace", "set", "default", f"--partitions={text}", "--node-address", address)
-    assert done.returncode != 0 and "auto, or a number from 1 to 1024" in done.stderr
+    assert done.returncode != 0 and "a number from 1 to 1024" in done.stderr

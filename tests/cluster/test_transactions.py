@@ -4,7 +4,8 @@ import contextlib
 import random
 
 import pytest
-from _resp import Error
+from _cluster import run
+from _resp import Error, encode
 from _tap import poll
 from import_export import send
 
@@ -121,3 +122,24 @@ def test_a_refusal_of_one_group_leaves_nothing_in_the_others(divided):
         for words in (["MULTI"], ["FLUSHALL"], ["SET", "bank:b", 1], ["EXEC"]):
             client.call(*words)
         assert client.call("KEYS", "*") == [b"bank:b"]
+
+
+def test_a_transaction_is_in_doubt_while_its_anchor_is_away(start_cluster):
+    cluster = start_cluster(options=["--balance", "off", *PATIENT])
+    node, anchor = (next(n for n in cluster.nodes if n.status()["node"] == i) for i in (1, 3))
+    for name, number in (("near", 1), ("far", 3)):
+        cluster.keyspace("create", name, "--on", number)
+
+    def listed():
+        return run("transaction", "list", "--node-address", "{}:{}".format(*node.http)).stdout
+
+    with node.resp_client(120) as client, node.resp_client(120) as other:
+        assert client.call("MSET", "near:a", 1, "far:a", 1) == "OK"
+        anchor.kill()
+        client.send(encode("MSET", "near:a", 2, "far:a", 2))
+        poll(lambda: "locks 'near:a', waits for far" in listed(), 60, "a transaction in doubt")
+        assert other.call("INCR", "near:b") == 1
+        anchor.start()
+        assert client.reply() == "OK"
+        assert other.call("MGET", "near:a", "far:a") == [b"2", b"2"]
+    poll(lambda: listed() == "No leader has a transaction in doubt.\n", 60, "an empty list")

@@ -100,6 +100,7 @@ struct AdminCommand {
     Rights rights = Rights::Operator;
     // If not empty, this page of edge/http/pages.h takes the place of /v1/NAME.
     std::string page{};
+    std::string route{};  // if /v1/NAME is taken
     bool http_only = false;
     bool makes_profile = false;       // so a profile that is named need not exist
     Duration patience = seconds(20);  // of the command line, for one request
@@ -107,7 +108,9 @@ struct AdminCommand {
     std::vector<Parameter> parameters{};
     std::vector<Operation> operations;
 
-    std::string path() const { return page.empty() ? "/v1/" + name : page; }
+    std::string path() const {
+        return !page.empty() ? page : route.empty() ? "/v1/" + name : route;
+    }
     std::string admin_path() const { return "/v1/admin/" + name; }
     // The shared parameters, and then those of the operation.
     std::vector<Parameter> parameters_of(const Operation& operation) const;

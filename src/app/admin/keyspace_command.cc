@@ -4,7 +4,6 @@
 
 #include "app/admin/invocation.h"
 #include "app/config/settings.h"
-#include "client/console/text.h"
 #include "core/catalogue/partitions.h"
 #include "core/catalogue/restore.h"
 #include "core/feed/history.h"
@@ -64,11 +63,10 @@ Result<void> add_history(const Arguments& arguments, node::KeyspaceChange& chang
 }
 
 Result<uint32_t> partitions_in(const std::string& text) {
-    if (resp::equals_ignoring_case("auto", text)) return 0;
     const auto number = whole_number(text);
     if (number && *number >= 1 && *number <= catalogue::kPartitionsMax)
         return static_cast<uint32_t>(*number);
-    return invalid("partitions: takes auto, or a number from 1 to " +
+    return invalid("partitions: takes a number from 1 to " +
                    std::to_string(catalogue::kPartitionsMax) + " (partitions-max), not '" + text +
                    "'");
 }
@@ -130,9 +128,8 @@ void print_keyspace(const KeyspaceList::Keyspace& k) {
     std::printf("%s: %s, %s %s wanted, founded on node%s %s\n", k.name.c_str(), k.state.c_str(),
                 std::to_string(k.copies).c_str(), k.copies == 1 ? "copy" : "copies",
                 k.founded_on.size() > 1 ? "s" : "", founders.c_str());
-    if (k.partitions > 1 || k.partitions_auto)
-        std::printf("  It has %s%s.\n", count_text(k.partitions, "partition").c_str(),
-                    k.partitions_auto ? ", which split when they are large or busy" : "");
+    if (k.partitions > 1)
+        std::printf("  It has %s partitions.\n", std::to_string(k.partitions).c_str());
     if (k.bytes_max)
         std::printf(
             "  At most %s. Beyond that, %s.\n", config::text_of_bytes(k.bytes_max).c_str(),
@@ -255,7 +252,8 @@ AdminCommand keyspace_command() {
     using Type = Parameter::Type;
     const Parameter partitions{
         .name = "partitions",
-        .help = "Number of groups that share its keys, or auto to split them by size and load"};
+        .help =
+            "Number of groups that share its keys, each with its own leader; it serves while that changes"};
     std::vector<Parameter> create{
         partitions,
         {.name = "copies",

@@ -14,6 +14,7 @@ namespace asterias::app {
     ROW(replica)            \
     ROW(verify)             \
     ROW(keyspace)           \
+    ROW(transaction)        \
     ROW(recover)            \
     ROW(secure)             \
     ROW(upgrade)

@@ -336,6 +336,10 @@ Decided evaluate(const Boundary& now, const kv::Command& command, Place place,
             break;
         case Order::What::Open:
             next.closed = false;
+            if (order->name == kAllKeys) {  // by a recovery
+                next.retired_at = {};
+                end_tracking(order->name, next, place, writes);
+            }
             if (std::exchange(next.filling, {}))
                 next.filled_at = LogIndex(context.revision.value >> kv::kRevisionBits);
             break;

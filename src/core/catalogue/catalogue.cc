@@ -107,7 +107,7 @@ bool Catalogue::has_removed(GroupId group) const { return keyspace_of(group) < n
 std::vector<KeyspaceId> Catalogue::unsettled() const {
     std::set<KeyspaceId> owners;
     for (const Keyspace& k : keyspaces)
-        if (k.state != State::Serving || k.tenure == Tenure::Retiring ||
+        if (k.state != State::Serving || k.tenure == Tenure::Retiring || is_to_be_reopened(k) ||
             (k.owner ? !k.holds() : !next_targets(*this, k).empty()))
             owners.insert(k.owner_or_self());
     return {owners.begin(), owners.end()};

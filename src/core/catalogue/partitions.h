@@ -37,6 +37,9 @@ void call_off(Catalogue& catalogue, KeyspaceId owner);
 std::vector<kv::Slots> even_slots(uint32_t partitions);
 // The targets of the next move towards the wanted number, or none.
 std::vector<kv::Slots> next_targets(const Catalogue& catalogue, const Keyspace& owner);
+// A recovery has found that a holder is still closed or retired, or tracks a move that the
+// catalogue does not know. It marks the holder with a `retired_at`, until it is open again.
+inline bool is_to_be_reopened(const Keyspace& k) { return k.holds() && k.retired_at; }
 bool has_move(const Catalogue& catalogue, KeyspaceId owner);
 // It has the wanted partitions, although retired ones may be left.
 bool is_divided_as_wanted(const Catalogue& catalogue, const Keyspace& owner);

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "base/check.h"
+#include "core/catalogue/changes.h"
 #include "core/catalogue/results.h"
 #include "core/store/calls.h"
 #include "core/store/items.h"
@@ -101,7 +102,7 @@ TEST_F(RestoreTest, ResultsAreNotReplacedWhileANewKeyspaceCopiesThem) {
     EXPECT_EQ(decode_boundary(encode(boundary)).value(), boundary);
     EXPECT_TRUE(take({What::Load, "a", 0, set}).empty());
     for (const auto end : {Order::What::Clear, Order::What::Lift})
-        EXPECT_EQ(order(end).evaluation.writes.at(0).key, tracked_prefix(kPlace.keyspace, "cart"));
+        EXPECT_EQ(order(end).evaluation.writes.at(0).key, changes_prefix(kPlace.keyspace));
     boundary = order(Order::What::Lift).boundary.value();
     EXPECT_FALSE(take({What::Load, "a", 0, set}).empty());
     EXPECT_FALSE(order(Order::What::Track).boundary);
@@ -110,9 +111,9 @@ TEST_F(RestoreTest, ResultsAreNotReplacedWhileANewKeyspaceCopiesThem) {
 TEST_F(RestoreTest, AResultLosesItsPrefixUntilTheUpgradeIsFinalized) {
     const kv::RequestResult result{1, kv::Reply::ok(), 5, Bytes::literal("cart")};
     const Bytes item = encoded({kv::Space::Requests, Bytes::literal("me"), kv::encode(result)});
-    EXPECT_FALSE(may_concern("other", take({What::Load, "a", 0, item}).at(1).record));
+    EXPECT_FALSE(may_concern("other", {}, take({What::Load, "a", 0, item}).at(1).record));
     context.level = kv::Level::Collections;
-    EXPECT_TRUE(may_concern("other", take({What::Load, "a", 1, item}).at(0).record));
+    EXPECT_TRUE(may_concern("other", {}, take({What::Load, "a", 1, item}).at(0).record));
 }
 
 TEST_F(RestoreTest, NoKeysMoveOutOfAHalfRestoredKeyspace) {
@@ -217,7 +218,8 @@ TEST(Items, EverySpaceOfAGroupIsBackedUpOrFollowsFromTheOthers) {
     using enum kv::Space;
     std::vector<kv::Space> known = kv::element_spaces();
     known.insert(known.end(), {Data, Requests, Scripts, Tracked, Garbage, KeySample, Deadlines});
-    known.push_back(History);  // its cursors mean nothing after a restore
+    known.push_back(Prepared);  // a backup waits until there is no intent
+    known.push_back(History);   // its cursors mean nothing after a restore
     for (const Bytes& prefix : kv::content_prefixes(kPlace.group, kPlace.keyspace))
         EXPECT_EQ(std::ranges::count(known, static_cast<kv::Space>(prefix[0])), 1) << prefix[0];
 }

@@ -138,7 +138,8 @@ Catalogue newest_catalogue(const Catalogue& known, const std::vector<Holdings>& 
 bool holds_no_data(const catalogue::Keyspace* keyspace) {
     using catalogue::State;
     return !keyspace || keyspace->state == State::Founding || keyspace->state == State::Fencing ||
-           keyspace->state == State::Lifting;
+           keyspace->state == State::Lifting ||
+           (keyspace->owner && !keyspace->holds() && keyspace->tenure != catalogue::Tenure::Taking);
 }
 
 Fate fate_of(const Catalogue& base, GroupId group, const Remains& remains, NodeId spare) {
@@ -269,7 +270,10 @@ Result<Plan> make_plan(const Catalogue& known, const std::vector<Holdings>& surv
     next.generation = jump(next.generation, kGenerationJump);
     if (plan.fates.front().kind != Fate::Kind::Keep)
         next.next = KeyspaceId(std::min(next.next.value + kKeyspaceJump, catalogue::kNumberMax));
-    after.default_went_back = plan.fates[1].kind != Fate::Kind::Keep;
+    for (size_t i = 0; i < next.keyspaces.size(); ++i)
+        after.default_went_back |= next.keyspaces[i].owner_or_self() == catalogue::kDefault &&
+                                   next.keyspaces[i].holds() &&
+                                   plan.fates[i + 1].kind != Fate::Kind::Keep;
     realign(after, next);
     record.incarnations.push_back(new_incarnation(record, next));
     next.sections[catalogue::Section::Recovery] = encode(record);

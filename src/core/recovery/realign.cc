@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "core/catalogue/partitions.h"
+
 namespace asterias::recovery {
 namespace {
 
@@ -36,6 +38,23 @@ void realign_created(Keyspace& k, const Boundary& own, bool unfenced, bool defau
     }
 }
 
+// The sources of a move that is under way stay as they are: the move goes on from there.
+void realign_partition(Keyspace& k, const Boundary& own, const catalogue::Catalogue& next) {
+    using catalogue::Tenure;
+    if (k.tenure == Tenure::Retired && (!own.retired_at || !own.tracked.empty()))
+        k.tenure = Tenure::Retiring;
+    if (!k.holds() || !serves(*next.find(k.owner_or_self()))) return;
+    const auto is_source = [&](Tenure of_targets) {
+        return std::ranges::count(move_of(next, k.owner_or_self(), of_targets).sources, k.group(),
+                                  &catalogue::Move::Side::group) > 0;
+    };
+    const bool is_moved =
+        own.retired_at || std::ranges::count(own.tracked, catalogue::kAllKeys) > 0;
+    if ((k.owner && own.closed) ||
+        (is_moved && !is_source(Tenure::Filling) && !is_source(Tenure::Taking)))
+        k.retired_at = LogIndex(1);
+}
+
 // A name that belongs to no keyspace gets one that is being dropped.
 void lift_leftovers(const std::vector<std::string>& names, catalogue::Birth spare,
                     catalogue::Catalogue& next) {
@@ -57,11 +76,20 @@ void realign(const Aftermath& groups, catalogue::Catalogue& next) {
         const auto found = groups.boundaries.find(k.group());
         return found == groups.boundaries.end() ? nullptr : &found->second;
     };
-    const Boundary* of_default = boundary_of(next.keyspaces.front());
+    std::vector<const Boundary*> of_default;
+    for (const Keyspace* holder : next.holders_of(catalogue::kDefault))
+        if (const Boundary* known = boundary_of(*holder)) of_default.push_back(known);
     for (Keyspace& k : next.keyspaces) {
-        if (k.id == catalogue::kDefault || k.owner) continue;
         const Boundary* own = boundary_of(k);
-        const bool unfenced = of_default && !std::ranges::binary_search(of_default->fenced, k.name);
+        if (own) realign_partition(k, *own, next);
+        if (k.id == catalogue::kDefault || k.owner) continue;
+        if (!k.holds()) {
+            if (serves(k) && groups.default_went_back) k.state = State::Clearing;
+            continue;
+        }
+        const bool unfenced = std::ranges::any_of(of_default, [&k](const Boundary* one) {
+            return !std::ranges::binary_search(one->fenced, k.name);
+        });
         if (k.group() <= groups.last_founding) {
             if (own && own->closed && serves(k)) reopen(k);
         } else if (own) {
@@ -70,9 +98,10 @@ void realign(const Aftermath& groups, catalogue::Catalogue& next) {
             k.state = State::Clearing;
         }
     }
-    if (!of_default) return;
-    lift_leftovers(of_default->fenced, groups.spare, next);
-    lift_leftovers(of_default->tracked, groups.spare, next);
+    for (const Boundary* one : of_default) {
+        lift_leftovers(one->fenced, groups.spare, next);
+        lift_leftovers(one->tracked, groups.spare, next);
+    }
 }
 
 }  // namespace asterias::recovery

@@ -32,7 +32,7 @@ std::string shown(std::string_view name) {
 std::string_view title(CommandClass by) {
     switch (by) {
         case CommandClass::Keyed:
-            return "On keys of one keyspace";
+            return "On keys";
         case CommandClass::Batch:
             return "Transactions";
         case CommandClass::Span:

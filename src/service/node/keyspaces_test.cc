@@ -125,9 +125,8 @@ TEST(Keyspaces, OneIsMadeServesAndIsDroppedAgain) {
         EXPECT_EQ(c.replicas_of(kCart), 2u);
         EXPECT_NE(c.list().find("\"name\":\"cart\",\"id\":3,\"group\":4,\"state\":\"serving\""),
                   std::string::npos);
-        EXPECT_TRUE(c.execute(0, command(kv::Op::MGet, {"cart:n", "other"}))
-                        .text.view()
-                        .starts_with(execute::kCrossKeyspace));
+        EXPECT_EQ(c.execute(0, command(kv::Op::Exists, {"cart:n", "absent"})),
+                  kv::Reply::number(1));
         const auto held = c.drop("cart");
         ASSERT_FALSE(held);
         EXPECT_NE(held.error().context.find("keyspace cart holds 1 key"), std::string::npos);
@@ -221,7 +220,7 @@ TEST(Keyspaces, ANewKeyspaceGetsOnlyTheResultsThatMayConcernIt) {
     auto told = std::make_shared<std::optional<Result<Slice>>>();
     Process* p = c.processes[c.follower_of(kCart)];
     const SliceOf all{kCart, {}, "", SliceOf::Part::Results, {}};
-    for (const auto& [name, count] : {std::pair{"", 1u}, {"other", 1u}, {"cart", 2u}}) {
+    for (const auto& [name, count] : {std::pair{"", 2u}, {"other", 1u}, {"cart", 2u}}) {
         SliceOf what = all;
         what.name = name;
         c.world.run_for(seconds(1));

@@ -645,10 +645,10 @@ TEST(Router, R5ACommandWaitsForWhatIsUnderWayToWhereItsKeysWere) {
     tell(b, 2, kCart);
     b.router->on_leader(kCart, kB);
     b.command(3, kv::Op::Set, "cart:1");
-    b.command(4, kv::Op::Set, "other:2");
+    b.command(4, kv::Op::Set, "other:2", 2);
     b.turn();
     ASSERT_EQ(b.sent.size(), 2u);
-    EXPECT_EQ(b.sent[1].commands.size(), 1u) << "other keys do not wait";
+    EXPECT_EQ(b.sent[1].commands.size(), 1u) << "other connections do not wait";
     b.answer(b.sent[0], 0, Kind::Done);
     b.run_for(milliseconds(40));
     ASSERT_EQ(b.sent.size(), 3u);
@@ -674,11 +674,11 @@ TEST(Router, R5KeysThatAreOnTheirWayUntilTheDeadlineAreCertainlyNotWritten) {
     Bench b;
     tell(b, 2, GroupId());
     b.command(1, kv::Op::Set, "cart:1", 1, milliseconds(200));
-    EXPECT_TRUE(b.router->wants_catalogue());
+    EXPECT_EQ(b.router->in_flight(), 1u);
     b.run_for(milliseconds(400));
     EXPECT_EQ(b.text(1), execute::kOnTheirWay);
     EXPECT_TRUE(b.sent.empty());
-    EXPECT_FALSE(b.router->wants_catalogue());
+    EXPECT_EQ(b.router->in_flight(), 0u);
 }
 
 TEST(Router, R5WhatWasNotSentToAGroupThatIsGoneFindsItsWayAnew) {
@@ -742,7 +742,7 @@ TEST(Router, R6ACommandOnAllKeysWaitsWhileKeysMoveAndHearsWhichKeyspacesThereAre
     tell(b, 2, GroupId());
     execute::Outcome outcome;
     count(b, outcome);
-    b.command(1, kv::Op::Set, "other:1");
+    b.command(1, kv::Op::Set, "other:1", 2);
     b.turn();
     ASSERT_EQ(b.sent.size(), 1u) << "others do not wait";
     EXPECT_EQ(b.sent[0].commands.size(), 1u);

@@ -22,13 +22,11 @@ struct KeyspaceList {
         bool evict = false, copies_chosen = false, pinned = false;
         uint64_t history_ms = 0, history_bytes = 0;
         uint64_t partitions = 1;
-        bool partitions_auto = false;
         std::vector<Holder> holders{};  // ascending by slot; none before `upgrade finalize`
         // Only if one keyspace was asked for: the report of its leader, or why there is none.
         std::optional<std::expected<GroupMembers, std::string>> now{};
         JSON_FIELDS(name, id, group, state, settled, copies, founded_on, bytes_max, evict,
-                    copies_chosen, pinned, history_ms, history_bytes, partitions, partitions_auto,
-                    holders, now)
+                    copies_chosen, pinned, history_ms, history_bytes, partitions, holders, now)
     };
     // A recent change that was accepted, and refused later.
     struct Refusal {

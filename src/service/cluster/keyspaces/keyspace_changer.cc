@@ -57,7 +57,6 @@ admin::KeyspaceList keyspace_list(const Catalogue& known, const std::string& nam
                                   .history_ms = k.settings.history_ms,
                                   .history_bytes = k.settings.history_bytes,
                                   .partitions = k.holds() ? 1 : known.holders_of(k.id).size(),
-                                  .partitions_auto = k.partitions == 0,
                                   .holders = listed_holders(known, k.id)});
     }
     for (const auto& refusal : known.refusals)

@@ -20,6 +20,13 @@ Orders::Sides with_tenure(const Catalogue& now, KeyspaceId owner, Tenure tenure)
     return sides;
 }
 
+Orders::Sides to_be_reopened(const Catalogue& now, KeyspaceId owner) {
+    Orders::Sides sides;
+    for (const catalogue::Keyspace* k : now.parts_of(owner))
+        if (is_to_be_reopened(*k)) sides.push_back({k->group(), k->slots});
+    return sides;
+}
+
 bool all_have(const Catalogue& now, const Orders::Sides& groups, Tenure tenure) {
     return std::ranges::all_of(groups, [&](const catalogue::Move::Side& side) {
         const catalogue::Keyspace* k = now.of(side.group);
@@ -42,8 +49,8 @@ Orders::Sides Resharder::expired(const Catalogue& now, const catalogue::Keyspace
 }
 
 bool Resharder::is_due(const Catalogue& now, const catalogue::Keyspace& owner) {
-    return has_move(now, owner.id) || has_tenure(now, owner.id, Tenure::Retiring) ||
-           !expired(now, owner).empty() ||
+    return has_move(now, owner.id) || !to_be_reopened(now, owner.id).empty() ||
+           has_tenure(now, owner.id, Tenure::Retiring) || !expired(now, owner).empty() ||
            (may_begin_move(now, owner) && !next_targets(now, owner).empty());
 }
 
@@ -58,6 +65,16 @@ port::Task<bool> Resharder::store(Orders::Sides groups, Tenure tenure, Change ch
 
 port::Task<bool> Resharder::step(CataloguePtr now, KeyspaceId owner) {
     const Orders orders{access_, now->generation};
+    if (const auto closed = to_be_reopened(*now, owner); !closed.empty()) {
+        if (!co_await orders.give(closed, What::Open, std::string(catalogue::kAllKeys)))
+            co_return false;
+        co_return co_await store(closed, Tenure::Holds, [&closed](const Catalogue& newest) {
+            Catalogue next = changed(newest);
+            for (const catalogue::Move::Side& side : closed)
+                in(next, catalogue::keyspace_of(side.group)).retired_at = {};
+            return next;
+        });
+    }
     if (const auto move = move_of(*now, owner, Tenure::Taking); !move.targets.empty())
         co_return co_await fill(orders, owner, move, Tenure::Taking);
     if (const auto move = move_of(*now, owner, Tenure::CalledOff); !move.targets.empty()) {
