@@ -77,6 +77,7 @@ def ways(cluster):
         ("config", "set"): ([["replace-after", "1h", "--node", http]], DONE),
         ("config", "unset"): ([["replace-after", "--node", http]], DONE),
         ("config", "list"): ([["--node", http]], DONE),
+        ("transaction", "list"): ([["--node-address", http]], DONE),
         ("upgrade", "finalize"): ([["--node-address", http]], DONE),
         ("recover",): ([["--node", http], ["--node", http, "--dry-run"]], DONE),
         ("verify", "cancel"): ([["--node", http]], DONE),

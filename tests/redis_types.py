@@ -208,9 +208,9 @@ class DrawFor8(Draw):
         return words
 
 
-def drawn(cluster, port, count=COUNT):
+def drawn(cluster, port, count=COUNT, left_out=frozenset()):
     """random commands, alone, in pipelines and in transactions: the same replies from all nodes"""
-    known = names() & known_commands(cluster.nodes[0].resp)
+    known = (names() & known_commands(cluster.nodes[0].resp)) - left_out
     draw = DrawFor8 if _redis8.IS_PEER else Draw
     comparison = Comparison(cluster, port, draw(SEED, known))
     try:
@@ -370,7 +370,8 @@ def main():
                     same_story(story, cluster, server.port)
             cluster.divide(8)
             with claims.claim("the same with 8 partitions"):
-                drawn(cluster, server.port, COUNT // 2)
+                # The patterns of SORT reach only the keys of one partition.
+                drawn(cluster, server.port, COUNT // 2, {"sort", "sort_ro"})
                 for story in STORIES:
                     same_story(story, cluster, server.port)
     claims.end()

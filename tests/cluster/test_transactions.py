@@ -124,6 +124,14 @@ def test_a_refusal_of_one_group_leaves_nothing_in_the_others(divided):
         assert client.call("KEYS", "*") == [b"bank:b"]
 
 
+@pytest.mark.parametrize("command", [("MGET", "a", "bank:a"), ("SINTER", "a", "bank:a")])
+def test_a_command_whose_keys_are_missing_fails_alone(divided, command):
+    transaction = [("MULTI",), ("SINTERCARD", 0, "x"), command, ("EXEC",)]
+    for node in divided(3).nodes:
+        wrong, right = send(node.resp, transaction)[-1]
+        assert isinstance(wrong, Error) and right in ([None, None], [])
+
+
 def test_a_transaction_is_in_doubt_while_its_anchor_is_away(start_cluster):
     cluster = start_cluster(options=["--balance", "off", *PATIENT])
     node, anchor = (next(n for n in cluster.nodes if n.status()["node"] == i) for i in (1, 3))

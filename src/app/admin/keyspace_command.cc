@@ -252,8 +252,7 @@ AdminCommand keyspace_command() {
     using Type = Parameter::Type;
     const Parameter partitions{
         .name = "partitions",
-        .help =
-            "Number of groups that share its keys, each with its own leader; it serves while that changes"};
+        .help = "Number of groups that share its keys, each with its own leader"};
     std::vector<Parameter> create{
         partitions,
         {.name = "copies",

@@ -53,6 +53,7 @@ public:
     void add(const kv::Command& command, const Homes& homes) {
         const bool only_locks =
             plan_.is_entangled_ && command.op != Op::IfVersion && command.op != Op::Flush;
+        if (only_locks && command.keys.empty()) return;
         Plan::Answer answer{command.op, command.keys.size()};
         for (const auto& [group, keys] : homes) {
             Growing& part = parts_[group];

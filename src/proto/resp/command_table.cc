@@ -76,7 +76,7 @@ constexpr std::array<CommandSpec, kCommandCount> kListed = {{
     {ClusterMyId, "cluster|myid", 2, kStale, 0, 0, 0, kServer, kLocal, "Returns the ID of this node", Cluster},
     {ClusterNodes, "cluster|nodes", 2, kStale, 0, 0, 0, kServer, kLocal, "Returns a line for each node, with the slots that it leads", Cluster},
     {ClusterShards, "cluster|shards", 2, kStale, 0, 0, 0, kServer, kLocal, "Returns each node that leads slots, with those slots", Cluster},
-    {ClusterSlots, "cluster|slots", 2, kAlways, 0, 0, 0, kServer, kLocal, "Returns the ranges of slots, each with its leader", Cluster},
+    {ClusterSlots, "cluster|slots", 2, kStale, 0, 0, 0, kServer, kLocal, "Returns the ranges of slots, each with its leader", Cluster},
     {Command, "command", -1, kAlways, 0, 0, 0, kServer, kLocal, "Returns the arity, flags and key positions of all commands", Command},
     {CommandCount, "command|count", 2, kAlways, 0, 0, 0, kServer, kLocal, "Returns the number of commands, without subcommands", Command},
     {CommandDocs, "command|docs", -2, kAlways, 0, 0, 0, kServer, kLocal, "Returns the summaries and arguments of the given commands, or of all", Command},

@@ -39,9 +39,11 @@ Router::Wanted Router::look_at(const kv::Command& command) const {
     if (command.spans() && !MUTANT(router_spans_do_not_wait))
         wanted.waits = catalogue_->moving || catalogue_->generation < command.generation;
     if (command.on_all_keys()) {
-        const auto found = std::ranges::lower_bound(holders_, command.keyspace, {}, &Partition::id);
-        if (found != holders_.end() && (found->id == command.keyspace || !command.keyspace))
-            add(*found);
+        // Not the first holder: that may be replaced before it answers.
+        const KeyspaceId asked =
+            command.keyspace ? command.keyspace : catalogue_->keyspaces.front().id;
+        const auto found = std::ranges::lower_bound(holders_, asked, {}, &Partition::id);
+        if (found != holders_.end() && found->id == asked) add(*found);
         return wanted;
     }
     add_command(command);

@@ -27,7 +27,7 @@ bool may_be_read_twice(const Transaction& transaction) {
     command.for_each_key([&keys](const Bytes&) { ++keys; });
     const auto has_only_named_keys = [](const kv::Command& one) {
         const kv::CallRow* row = one.op == kv::Op::Call ? kv::find_call(one.number) : nullptr;
-        return !row || !row->unnamed_keys;
+        return !one.keys.empty() && (!row || !row->unnamed_keys);
     };
     return !command.is_write() && command.request.client.empty() && 2 * keys <= kv::kKeysMax &&
            !transaction.plan.is_entangled() &&

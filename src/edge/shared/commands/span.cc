@@ -143,7 +143,8 @@ bool SpanProgress::take(kv::Reply reply, const execute::Listing* listing, uint64
         generation = listing->generation;
         layout = listing->layout;
         const auto& all = listing->keyspaces;
-        if (!command.keyspace) command.keyspace = all.front();
+        // The own group of `default` was asked, also if it has no keys any more.
+        if (!command.keyspace) command.keyspace = layout != 0 ? KeyspaceId(1) : all.front();
         behind.assign(std::ranges::upper_bound(all, command.keyspace), all.end());
     }
     const bool last = behind.empty();
