@@ -101,6 +101,8 @@ ROUTES = {
     ("DELETE", "/v1/kv"): ADMIN,
     ("POST", "/v1/command"): ADMIN,
     ("POST", "/v1/transaction"): ADMIN,
+    ("GET", "/v1/transactions"): USERS,
+    ("GET", "/v1/transaction"): USERS,  # only under /v1/admin
 }
 BODIES = {"/v1/command": ["SET", "own:k", "v"], "/v1/transaction": [["SET", "own:k", "v"]]}
 
