@@ -164,12 +164,12 @@ port::Task<> Balancer::begin_all(const ClusterView& seen, std::vector<Move> move
     port::Signal ended(access_.shard());
     size_t left = moves.size();
     for (const Move& move : moves)
-        access_.scope().spawn("node.begin_move", begin(seen, move, left, ended));
+        access_.scope().spawn("node.begin_move", begin(seen, move, &left, ended));
     while (left > 0)
         co_await ended.wait();
 }
 
-port::Task<> Balancer::begin(const ClusterView& seen, Move move, size_t& left,
+port::Task<> Balancer::begin(const ClusterView& seen, Move move, size_t* left,
                              port::Signal& ended) {
     const std::string words = describe(seen.view, move);
     if (const auto begun = co_await carry_out(access_, seen, move); !begun) {
@@ -181,7 +181,7 @@ port::Task<> Balancer::begin(const ClusterView& seen, Move move, size_t& left,
         if (move.reason == Reason::Leaders)
             resting_until_[move.group] = access_.now() + options_.after * kRests;
     }
-    --left;
+    --*left;
     ended.notify();
 }
 

@@ -28,7 +28,7 @@ private:
     port::Task<bool> round();
     // The caller awaits the end of all, so the references outlive the tasks.
     port::Task<> begin_all(const ClusterView& seen, std::vector<placement::Move> moves);
-    port::Task<> begin(const ClusterView& seen, placement::Move move, size_t& left,
+    port::Task<> begin(const ClusterView& seen, placement::Move move, size_t* left,
                        port::Signal& ended);
     void add_pace(ClusterView& seen);
     void note_findings(const ClusterView& seen);
