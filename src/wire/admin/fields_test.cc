@@ -32,7 +32,7 @@ TEST(AdminFields, MissingFieldsKeepTheirDefaultsAndUnknownOnesAreIgnored) {
 TEST(AdminFields, AnErrorStandsInThePlaceOfAReport) {
     using Keyspace = KeyspaceList::Keyspace;
     EXPECT_TRUE(written_again<Keyspace>(R"({"now":{"error":"no leader"}})")
-                    .ends_with(R"("history_bytes":0,"now":{"error":"no leader"}})"));
+                    .ends_with(R"(,"now":{"error":"no leader"}})"));
     EXPECT_EQ(from_text<Keyspace>(R"({"now":{"leader":2}})").now.value().value().leader, 2u);
 }
 

@@ -48,8 +48,9 @@ TEST(Spaces, EachGoesAlongWithSnapshotsFlushesAndTheEndOfAGroup) {
     a.run_for(milliseconds(300));
     for (const Bytes& prefix : kv::content_prefixes(kGroup, kKeyspace))
         if (prefix[0] != static_cast<uint8_t>(kv::Space::Garbage) &&
-            prefix[0] != static_cast<uint8_t>(kv::Space::Scripts) &&  // test_scripts.py has those
-            prefix[0] != static_cast<uint8_t>(kv::Space::History) &&  // the scenario `feed`, these
+            prefix[0] != static_cast<uint8_t>(kv::Space::Scripts) &&   // test_scripts.py has those
+            prefix[0] != static_cast<uint8_t>(kv::Space::History) &&   // the scenario `feed`, these
+            prefix[0] != static_cast<uint8_t>(kv::Space::Prepared) &&  // `transactions`, these
             prefix[0] != static_cast<uint8_t>(kv::Space::Tracked))
             EXPECT_GT(count_under(a, prefix), 0u) << "space " << prefix.view()[0];
 
