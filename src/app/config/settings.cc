@@ -25,7 +25,7 @@ Result<std::string> checked_token(std::string_view text) {
     return std::string(text);
 }
 
-// Three heartbeats have to fit into it. What is no time at all is refused later.
+// The time-out must hold three heartbeats. A text that is no time is refused later.
 Result<std::string> checked_election_timeout(std::string_view text) {
     constexpr uint64_t kLeastMillis = 300;
     if (const auto millis = millis_of(text); millis && *millis > 0 && *millis < kLeastMillis)

@@ -89,8 +89,10 @@ struct Keyspace {
     KeyspaceId owner{};          // of a partition: the keyspace that it is part of; else 0
     kv::Slots slots{};
     Tenure tenure = Tenure::Holds;
-    LogIndex retired_at{};  // its log changes no key behind this entry
-    // Of an owner: how many partitions it wants, or 0 if they split by themselves (`auto`).
+    // Its log changes no key behind this entry. It is 0 again once a successor has left the
+    // catalogue. For a holder, see is_to_be_reopened().
+    LogIndex retired_at{};
+    // The number of partitions that an owner wants. With 0, the mover begins no move for it.
     uint32_t partitions = 1;
 
     KeyspaceId owner_or_self() const { return owner ? owner : id; }
@@ -171,7 +173,7 @@ struct Catalogue {
     bool belongs_to(KeyspaceId id, std::string_view key) const;
     // Those of its owner. The limit of the size is the share of this group.
     Settings settings_of(KeyspaceId id) const;
-    // The keyspaces for which something is left to do for whoever carries it on, ascending.
+    // The keyspaces for which the mover has work left, ascending.
     std::vector<KeyspaceId> unsettled() const;
     // Keys are on their way between groups, or may be: who counts on this catalogue cannot say who
     // holds all of them.

@@ -42,8 +42,8 @@ public:
     // The writes of this entry. Requires: none of them is a flush.
     void add_entry(LogIndex entry, const std::vector<kv::Write>& writes);
 
-    // For each target of the move, what was added since the last call. Of the writes of one
-    // record, only the last is left.
+    // Returns the writes for each target that were added since the last call. If a record was
+    // written several times, only its last write is returned.
     std::vector<std::vector<kv::Write>> take_items();
     // Collections that have got another key, by their element prefix. The target of that key may
     // lack their elements, so they have to be copied again.

@@ -20,7 +20,7 @@ bool is_seamless(std::vector<kv::Slots>& runs) {
                runs, [](kv::Slots a, kv::Slots b) { return a.end != b.first; }) == runs.end();
 }
 
-// Of a run that is too long for one move. The smallest go first, so that no key is copied often.
+// Chooses the sources of a move from a run. The smallest go first, so no key is copied often.
 Holders smallest_window(Holders run) {
     Holders best = run.first(std::min(run.size(), kMoveSourcesMax));
     for (size_t at = 1; at + kMoveSourcesMax <= run.size(); ++at)

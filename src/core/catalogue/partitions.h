@@ -20,7 +20,7 @@ inline constexpr size_t kMoveSourcesMax = 8;
 
 // Such as "cart~12". No keyspace can have that name.
 std::string partition_name(std::string_view owner, KeyspaceId id);
-// Of a catalogue that was read.
+// Checks a decoded catalogue: the holders of each keyspace cover every slot exactly once.
 bool has_each_slot_once(const Catalogue& catalogue);
 bool has_tenure(const Catalogue& catalogue, KeyspaceId owner, Tenure tenure);
 // Errors: Limit.

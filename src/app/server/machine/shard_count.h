@@ -8,7 +8,7 @@
 
 namespace asterias::app {
 
-// Of the cores on which the process may run, as many as the quota of its control groups fills.
+// Returns `cores`, or fewer if the processor quota of the control groups is lower.
 uint64_t cores_allowed(const ReadFile& read, uint64_t cores);
 
 // What the process may use.
