@@ -172,7 +172,8 @@ Hunt hunt(const Scenario& scenario, const std::string& name, size_t jobs) {
 std::string caught_by(std::string_view failure) {
     if (failure.find("CHECK") != std::string_view::npos) return "a CHECK of the node";
     const std::string_view check = failure.substr(0, failure.find(':'));
-    if (check == "linearizable" || check == "order" || check == "atomic")
+    if (check == "linearizable" || check == "order" || check == "atomic" ||
+        check == "serializable" || check == "bank")
         return "checker " + std::string(check);
     if (check == "replicas") return "look at replicas";
     if (check == "liveness") return "liveness";
@@ -195,9 +196,11 @@ bool control(size_t jobs) {
                              "reads",
                              "rollbacks",
                              "rot_votes",
+                             "sharding",
                              "snapshots",
                              "spans",
                              "swarm",
+                             "transactions",
                              "votes",
                              "wire",
                              "witness"}) {

@@ -8,11 +8,14 @@
 #include "sim/check/linearizable.h"
 #include "sim/check/order.h"
 #include "sim/check/queues.h"
+#include "sim/check/transactions/bank.h"
+#include "sim/check/transactions/serializable.h"
 
 namespace asterias::sim {
 
 namespace {
-constexpr std::array<std::string_view, 4> kNames = {"linearizable", "order", "atomic", "queues"};
+constexpr std::array<std::string_view, 6> kNames = {"linearizable", "order",        "atomic",
+                                                    "queues",       "serializable", "bank"};
 // The most keys that a search can hold together.
 constexpr size_t kTogether = 8;
 
@@ -48,14 +51,19 @@ CheckReport run_checks(const History& history, const std::vector<std::string>& n
         CHECK(std::find(kNames.begin(), kNames.end(), name) != kNames.end(),
               "the scenario parser admits only known checks");
     CheckReport report;
-    History registers = key_by_key(history);
+    History rest = history;
+    const History transactions = take_transactions(rest);
+    const History accounts = take_accounts(rest);
+    History registers = key_by_key(rest);
     const History queues = take_queues(registers);
     if (wanted("linearizable")) report.add(check_linearizable(registers, limits, expiry));
     // A history that is not linearizable breaks the order check too, for no new reason.
     if (wanted("order") && report.verdict() != Verdict::Violation)
         report.add(check_order(registers, limits, expiry));
-    if (wanted("atomic")) report.add(check_atomic(history));
+    if (wanted("atomic")) report.add(check_atomic(rest));
     if (wanted("queues")) report.add(check_queues(queues));
+    if (wanted("serializable")) report.add(check_serializable(transactions));
+    if (wanted("bank")) report.add(check_bank(accounts));
     report.operations = history.size();
     return report;
 }

@@ -9,7 +9,7 @@
 
 namespace asterias::sim {
 
-// "linearizable", "order", "atomic", "queues": in the order they run.
+// "linearizable", "order", "atomic", "queues", "serializable", "bank": in the order they run.
 std::span<const std::string_view> check_names();
 
 // Runs the checks named; each name must be one of check_names(). `order` includes what

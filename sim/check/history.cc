@@ -11,8 +11,9 @@
 namespace asterias::sim {
 
 std::string_view to_string(OpKind kind) {
-    static constexpr std::array<std::string_view, 11> kOpNames = {
-        "get", "set", "del", "incr", "setnx", "setpx", "mset", "mget", "wipe", "push", "pop"};
+    static constexpr std::array<std::string_view, 13> kOpNames = {
+        "get",  "set",  "del",  "incr", "setnx", "setpx",   "mset",
+        "mget", "wipe", "push", "pop",  "txn",   "transfer"};
     return kOpNames[static_cast<size_t>(kind)];
 }
 

@@ -21,7 +21,21 @@
 
 namespace asterias::sim {
 
-enum class OpKind : uint8_t { Get, Set, Del, Incr, SetNx, SetPx, MSet, MGet, Wipe, Push, Pop };
+enum class OpKind : uint8_t {
+    Get,
+    Set,
+    Del,
+    Incr,
+    SetNx,
+    SetPx,
+    MSet,
+    MGet,
+    Wipe,
+    Push,
+    Pop,
+    Txn,
+    Transfer
+};
 enum class Outcome : uint8_t { Ok, Failed, Unknown };
 
 // A value of a key, or nil. Integer replies are their decimal digits.
@@ -52,6 +66,10 @@ struct Op {
     // kNotAnInteger; Pop: the value; Get of a queue: all of them, with spaces between; Set, SetPx,
     // MSet, Wipe (deletes all its keys), Push: none.
     std::vector<Value> results;
+    // A Txn has a key, an argument and a result for each step, and may name a list again. A step
+    // appends its argument and is told the new length. With an empty argument it reads all values,
+    // with spaces between. A Transfer has accounts, and for each the amount that it adds. Its
+    // result is "1", or "0" if it did nothing because a watched account had changed.
 
     bool operator==(const Op&) const = default;
 };
@@ -67,6 +85,7 @@ std::string_view to_string(OpKind kind);
 //   c1 n4.3 r7 110..- incr x 1 -> unknown     request 7; no reply seen
 //   c2 n5.1 20..30 mset a=1 b=1 -> ok         c2 n5.2 40..50 mget a b -> 1 nil
 //   c3 n6.1 5..9 del x -> failed                c3 n6.2 10..15 setpx x 5 100 -> ok
+//   c4 n7.1 5..9 txn x=c y -> 3 "a b"           c4 n7.2 10..15 transfer a=-5 b=5 -> 1
 // Times are nanoseconds. Words outside [A-Za-z0-9_.:-] or equal to a reserved word are quoted;
 // within quotes \xHH stands for bytes that are not printable, '"' and '\'.
 std::string print(const Op& op);

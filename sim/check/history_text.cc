@@ -34,6 +34,11 @@ std::string word(std::string_view text) {
     return out + "\"";
 }
 
+// Its arguments are written as key=argument.
+bool has_pairs(OpKind kind) {
+    return kind == OpKind::MSet || kind == OpKind::Txn || kind == OpKind::Transfer;
+}
+
 std::string value_word(const Value& value) { return value ? word(*value) : "nil"; }
 
 std::string result_text(const Op& op) {
@@ -136,7 +141,7 @@ Result<void> parse_window(Op& op, const Word& w) {
 }
 
 Result<OpKind> parse_kind(const Word& w) {
-    for (int k = 0; k <= static_cast<int>(OpKind::Pop); ++k)
+    for (int k = 0; k <= static_cast<int>(OpKind::Transfer); ++k)
         if (w.is(to_string(static_cast<OpKind>(k)))) return static_cast<OpKind>(k);
     return fail(Errc::InvalidArgument, "unknown operation '" + w.text + "'");
 }
@@ -144,30 +149,39 @@ Result<OpKind> parse_kind(const Word& w) {
 // Keys and arguments, up to and without "->".
 Result<void> parse_command(Op& op, Words& words) {
     while (!words.next_is("->")) {
-        const bool many = op.kind == OpKind::MGet || op.kind == OpKind::MSet ||
+        const bool many = op.kind == OpKind::MGet || has_pairs(op.kind) ||
                           op.kind == OpKind::Wipe || op.kind == OpKind::Pop;
         if (!many && op.keys.size() == 1) {
             op.arguments.push_back(TRY(words.next()).text);
             continue;
         }
         op.keys.push_back(TRY(words.next()).text);
-        if (op.kind != OpKind::MSet) continue;
+        if (!has_pairs(op.kind)) continue;
+        if (op.kind == OpKind::Txn && !words.next_is("=")) {
+            op.arguments.emplace_back();
+            continue;
+        }
         if (!TRY(words.next()).is("="))
-            return fail(Errc::InvalidArgument, "mset takes key=value pairs");
+            return fail(Errc::InvalidArgument,
+                        std::string(to_string(op.kind)) + " takes key=value pairs");
         op.arguments.push_back(TRY(words.next()).text);
     }
     const bool one = op.kind == OpKind::Set || op.kind == OpKind::SetNx ||
                      op.kind == OpKind::Incr || op.kind == OpKind::Push;
-    const size_t wanted = op.kind == OpKind::MSet    ? op.keys.size()
+    const size_t wanted = has_pairs(op.kind)         ? op.keys.size()
                           : op.kind == OpKind::SetPx ? 2
                           : one                      ? 1
                                                      : 0;
     if (op.keys.empty() || op.arguments.size() != wanted)
         return fail(Errc::InvalidArgument,
                     "wrong number of arguments for " + std::string(to_string(op.kind)));
-    if (std::set<std::string>(op.keys.begin(), op.keys.end()).size() != op.keys.size())
+    if (op.kind != OpKind::Txn &&
+        std::set<std::string>(op.keys.begin(), op.keys.end()).size() != op.keys.size())
         return fail(Errc::InvalidArgument, "a key is named twice");
     if (op.kind == OpKind::Incr) (void)TRY(number<int64_t>(op.arguments[0], "amount"));
+    if (op.kind == OpKind::Transfer)
+        for (const std::string& amount : op.arguments)
+            (void)TRY(number<int32_t>(amount, "amount"));
     if (op.kind == OpKind::SetPx)
         (void)TRY(number<int64_t>(op.arguments[1], "number of milliseconds"));
     return {};
@@ -187,7 +201,8 @@ Result<void> parse_outcome(Op& op, Words& words) {
     if (op.outcome == Outcome::Ok && !bare) {
         for (const Word& w : found)
             op.results.push_back(w.is("nil") ? Value() : Value(w.text));
-        if (op.results.size() != (op.kind == OpKind::MGet ? op.keys.size() : 1))
+        const bool for_each_key = op.kind == OpKind::MGet || op.kind == OpKind::Txn;
+        if (op.results.size() != (for_each_key ? op.keys.size() : 1))
             return fail(Errc::InvalidArgument, "wrong number of results");
         return {};
     }
@@ -234,9 +249,10 @@ std::string print(const Op& op) {
     out += " " + std::string(to_string(op.kind));
     for (size_t i = 0; i < op.keys.size(); ++i) {
         out += " " + word(op.keys[i]);
-        if (op.kind == OpKind::MSet) out += "=" + word(op.arguments[i]);
+        if (has_pairs(op.kind) && (op.kind != OpKind::Txn || !op.arguments[i].empty()))
+            out += "=" + word(op.arguments[i]);
     }
-    if (op.kind != OpKind::MSet)
+    if (!has_pairs(op.kind))
         for (const std::string& argument : op.arguments)
             out += " " + word(argument);
     return out + " -> " + result_text(op);

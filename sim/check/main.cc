@@ -46,7 +46,8 @@ int main(int argc, char** argv) {
         return 2;
     }
     const Fates fates = fates_of(*history);
-    const CheckReport report = run_checks(*history, {"linearizable", "order", "atomic", "queues"});
+    const auto names = check_names();
+    const CheckReport report = run_checks(*history, {names.begin(), names.end()});
     std::fputs(report.print().c_str(), stdout);
     std::printf("%s: %zu operations (%zu ok, %zu failed, %zu unknown), %llu steps\n",
                 std::string(to_string(report.verdict())).c_str(), history->size(), fates.ok,

@@ -205,7 +205,9 @@ bool Model::step(const ModelOp& op, const State& state, std::vector<Write>& chan
             return count(op, state, late, changes);
         case OpKind::Push:
         case OpKind::Pop:
-            break;  // check_queues judges them
+        case OpKind::Txn:
+        case OpKind::Transfer:
+            break;  // other checks judge them
     }
     return false;
 }

@@ -70,6 +70,8 @@ std::vector<Value> execute(Store& store, const Op& op) {
         }
         case OpKind::Push:
         case OpKind::Pop:
+        case OpKind::Txn:
+        case OpKind::Transfer:
             break;
     }
     return {};

@@ -17,7 +17,7 @@ std::string_view to_string(Verdict verdict);
 struct Finding {
     Verdict verdict = Verdict::Violation;
     std::string check;  // "linearizable", "order", "atomic", "counters", "requests", "final",
-                        // "queues"
+                        // "queues", "serializable", "bank"
     std::string text;   // for people; several lines, each with its end
     History trace;      // few operations that show it, as a history of its own; may be empty
 };

@@ -22,7 +22,7 @@ namespace asterias::sim {
 using Words = std::span<const std::string_view>;
 
 inline constexpr std::string_view kCores[] = {"all", "majority"};
-inline constexpr std::string_view kRosters[] = {"fixed", "changing", "disaster"};
+inline constexpr std::string_view kRosters[] = {"fixed", "changing", "disaster", "growing"};
 // `none`, and the words after `fault`, in the order of FaultSpec.
 inline constexpr std::string_view kFaultWords[] = {
     "none",    "partition", "crash",     "pause",   "disk",     "slow",   "full",
@@ -53,6 +53,7 @@ void visit_params(WorldSpec& w, Visitor& v) {
     v.count("keyspaces", w.keyspaces, 0, 64);
     v.choice("roster", w.roster, kRosters);
     v.count("consumers", w.consumers, 0, 64);
+    v.count("partitions", w.partitions, 1, 64);
 }
 
 template <typename Visitor>

@@ -18,9 +18,9 @@ using text::text_of;
 // Without the first word, `none`.
 constexpr auto kFaultNames = Words(kFaultWords).subspan(1);
 static_assert(kFaultNames.size() == std::variant_size_v<FaultSpec>);
-constexpr std::array<std::string_view, 10> kWorkloadKinds = {
-    "kv",     "counter", "pairs",       "order",  "spans",
-    "hashes", "sets",    "sorted_sets", "queues", "scripts"};
+constexpr std::array<std::string_view, 12> kWorkloadKinds = {
+    "kv",   "counter",     "pairs",  "order",   "spans", "hashes",
+    "sets", "sorted_sets", "queues", "scripts", "lists", "bank"};
 
 std::string joined(auto&& words) {
     std::string out;
@@ -203,7 +203,11 @@ public:
         if (scenario.workloads.empty()) return bad("there is no workload line");
         if (scenario.checks.empty()) return bad("there is no check line");
         const WorldSpec& world = scenario.world;
-        if (world.roster != "fixed" && (world.nodes.low < 5 || world.core != "all"))
+        if (world.roster == "growing" && (world.nodes.low < 4 || world.core != "all"))
+            return bad(
+                "roster=growing has three founders, so it needs nodes=4 or more, and core=all");
+        const bool loses_two = world.roster == "changing" || world.roster == "disaster";
+        if (loses_two && (world.nodes.low < 5 || world.core != "all"))
             return bad("roster=" + world.roster +
                        " takes two nodes away, so it needs nodes=5 or more, and core=all");
         return std::move(scenario);
@@ -228,7 +232,8 @@ private:
         Workload spec;
         spec.kind = words[1];
         TRY(take_params("workload " + spec.kind, words, 2, spec));
-        if ((spec.kind == "pairs" || spec.kind == "order") && spec.keys.low < 2)
+        if ((spec.kind == "pairs" || spec.kind == "order" || spec.kind == "bank") &&
+            spec.keys.low < 2)
             return bad("workload " + spec.kind + " needs keys=2 or more");
         scenario.workloads.push_back(std::move(spec));
         return {};

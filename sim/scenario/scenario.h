@@ -54,9 +54,13 @@ struct WorldSpec {
     Counts keyspaces{0, 0};    // beside `default`; per seed; 0: few, drawn with the cluster
     // fixed: all nodes found the cluster, and no balancer runs; changing: one node founds it, and
     // an operator adds and removes nodes (sim/world/node_operator.h); disaster: the operator gives
-    // all nodes new addresses, and recovers the cluster from a lost majority
+    // all nodes new addresses, and recovers the cluster from a lost majority;
+    // growing: three nodes found the cluster, and the others join while the faults happen
     std::string roster = "fixed";
     Counts consumers{0, 0};  // of the feed (sim/world/consumer.h); per seed
+    // Of `default`, before clients and faults begin; per seed. With more than one, the other
+    // keyspaces are there from birth.
+    Counts partitions{1, 1};
 
     bool operator==(const WorldSpec&) const = default;
 };
@@ -67,7 +71,9 @@ struct Workload {
                               // spans: keys, scan, flushdb, alone in its scenario;
                               // hashes, sets, sorted_sets: the same as kv, on elements of
                               // collections, each twice as large as the one before; the keys are
-                              // the elements; queues: lists, where reads are pops
+                              // the elements; queues: lists, where reads are pops; lists:
+                              // transactions that append to lists and read them; bank: transfers,
+                              // and reads of all accounts
     Counts clients{8, 8};     // per seed
     Counts keys{40, 40};      // per seed
     Counts pipeline{1, 1};    // commands in flight of one connection; per client
@@ -245,7 +251,7 @@ struct MemberFault {
 // keys that `default` holds of it, and dropped without force, which is refused while it holds any.
 struct KeyspaceFault {
     // create, drop, force: a drop that takes the keys along, for one workload `spans` alone; any:
-    // one of the first two, per event
+    // one of the first two, per event; divide: one gets another number of partitions
     std::string mode = "any";
     Chances force{0, 0};  // that a drop is one
     Times every{seconds(3), seconds(10)};

@@ -61,7 +61,7 @@ TEST(Scenario, PrintsEveryParameterWithItsUnit) {
     ASSERT_TRUE(scenario) << scenario.error().describe();
     EXPECT_EQ(print(*scenario),
               "world nodes=3..5 shards=1 duration=1m liveness=30s core=all "
-              "keyspaces=0 roster=fixed consumers=0\n"
+              "keyspaces=0 roster=fixed consumers=0 partitions=1\n"
               "workload kv clients=8 keys=40 pipeline=1 rate=20..30 value_bytes=16 reads=0.5 "
               "request=0 reconnect=0.01 timeout=5s expire=0 ttl=5ms..3s doors=1..64\n"
               "fault partition mode=bridge every=1500ms..2m for=1s..8s\n"
@@ -82,7 +82,7 @@ TEST(Scenario, EveryErrorNamesFileLineAndWord) {
          "expect, require"},
         {"\nworld node=3\n",
          "f.txt:2: unknown parameter 'node' of world; known: nodes, shards, duration, liveness, "
-         "core, keyspaces, roster, consumers"},
+         "core, keyspaces, roster, consumers, partitions"},
         {"world nodes=0\n", "f.txt:1: nodes=0 of world is not a number or range within 1..64"},
         {"world nodes=5..3\n",
          "f.txt:1: nodes=5..3 of world is not a number or range within 1..64"},
@@ -92,7 +92,7 @@ TEST(Scenario, EveryErrorNamesFileLineAndWord) {
         {"world core=some\n", "f.txt:1: core=some of world is not one of all, majority"},
         {"workload\n",
          "f.txt:1: workload needs one of kv, counter, pairs, order, spans, hashes, sets, "
-         "sorted_sets, queues, scripts"},
+         "sorted_sets, queues, scripts, lists, bank"},
         {"workload pairs keys=1\n", "f.txt:1: workload pairs needs keys=2 or more"},
         {"fault flood\n",
          "f.txt:1: fault needs one of partition, crash, pause, disk, slow, full, clock, net, "
@@ -122,7 +122,8 @@ TEST(Scenario, EveryErrorNamesFileLineAndWord) {
          "f.txt:1: off and extreme of swarm are more than 1 together"},
         {"swarm off=0..1\n", "f.txt:1: off=0..1 of swarm is not a single probability"},
         {"check lineal\n",
-         "f.txt:1: unknown check 'lineal'; known: linearizable, order, atomic, queues"},
+         "f.txt:1: unknown check 'lineal'; known: linearizable, order, atomic, queues, "
+         "serializable, bank"},
         {"check order order\n", "f.txt:1: check order is named twice"},
         {"require crashes>2\n", "f.txt:1: expected metric>=number from 1, found 'crashes>2'"},
         {"require crashes>=0\n", "f.txt:1: expected metric>=number from 1, found 'crashes>=0'"},

@@ -125,7 +125,7 @@ std::optional<Op> Client::next_op() {
 }
 
 void Client::send_some() {
-    if (flights_.size() >= plan_.pipeline) return;
+    if (flights_.size() >= plan_.pipeline || (!flights_.empty() && flights_.back().watches)) return;
     if (auto op = next_op()) send(std::move(*op));
 }
 
@@ -145,8 +145,8 @@ void Client::send(Op op) {
     const auto id = seen_.recorder.invoked(now, op);
     counted_.asked += counted_.covers(now);
     const Duration patience = draw_between(prng_, plan_.timeout.low, plan_.timeout.high);
-    flights_.push_back(
-        {id, std::move(op), now, shard_.clock().now() + patience, asked.replies_before});
+    flights_.push_back({id, std::move(op), now, shard_.clock().now() + patience,
+                        asked.replies_before, asked.watches});
 }
 
 port::Consumed Client::on_data(const Bytes& available) {
@@ -169,6 +169,15 @@ port::Consumed Client::on_data(const Bytes& available) {
     return {available.size(), 0};
 }
 
+void Client::go_on_after_watch(const resp::Value& balances) {
+    Flight& flight = flights_.front();
+    const Encoded rest =
+        encode_after_watch(flight.op, flight.is_watch_refused ? resp::Value() : balances);
+    connection_->out().append(rest.bytes);
+    flight.replies_before = rest.replies_before;
+    flight.watches = false;
+}
+
 void Client::on_reply(const resp::Value& reply) {
     if (flights_.empty()) {
         seen_.strange.push_back("a reply to nothing: " + reply.describe());
@@ -178,8 +187,10 @@ void Client::on_reply(const resp::Value& reply) {
     // What is queued may be refused there; EXEC tells.
     if (flights_.front().replies_before > 0) {
         --flights_.front().replies_before;
+        flights_.front().is_watch_refused = flights_.front().watches && reply.is_error();
         return;
     }
+    if (flights_.front().watches) return go_on_after_watch(reply);
     Flight f = std::move(flights_.front());
     flights_.pop_front();
     const Duration now = seen_.now();

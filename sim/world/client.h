@@ -10,7 +10,7 @@
 #include "port/net.h"
 #include "port/scope.h"
 #include "port/shard.h"
-#include "sim/world/workload.h"
+#include "sim/world/workload/workload.h"
 
 namespace asterias::sim {
 
@@ -74,6 +74,8 @@ private:
         Duration invoked;
         Instant deadline;
         size_t replies_before;  // as Encoded has it
+        bool watches;           // likewise; nothing is sent behind it meanwhile
+        bool is_watch_refused = false;
     };
 
     struct Count {
@@ -92,6 +94,7 @@ private:
     void not_answered(Op op);
     void tell(Recorder::Id id) const;
     void on_reply(const resp::Value& reply);
+    void go_on_after_watch(const resp::Value& balances);
     uint64_t order_of(const Op& op);
 
     port::Consumed on_data(const Bytes& available) override;

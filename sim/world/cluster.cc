@@ -66,10 +66,13 @@ Cluster::Cluster(const Profile& profile, ProcessFactory factory, Story story)
     sizes_ = draw_sizes(prng_);
     if (profile.nodes_change()) {
         sizes_.nodes_change = true;
+        if (profile.world.roster == "growing") sizes_.founders = 3;
         sizes_.balance_after = milliseconds(prng_.between(200, 3000));
         sizes_.replace_after = milliseconds(prng_.between(1500, 8000));
         may_harm_ = false;
     }
+    const bool is_divided = profile.world.partitions.low > 1;
+    if (is_divided) sizes_.faults_from_birth = false;
     const auto* rot = profile.fault<RotFault>();
     sizes_.repairs = (rot && rot->mode == "record") ||
                      std::ranges::count(profile.script.steps, "record", &Step::what) > 0;
@@ -82,7 +85,7 @@ Cluster::Cluster(const Profile& profile, ProcessFactory factory, Story story)
     const uint64_t drawn = prng_.between(0, 2) + (profile.shards() > 1 ? 1 : 0);
     for (uint64_t i = profile.world.keyspaces.low ? profile.world.keyspaces.low : drawn; i > 0; --i)
         keyspaces_.push_back(name_of(i - 1));
-    if (!profile.fault<KeyspaceFault>() && !has_step(profile.script, "keyspaces"))
+    if (is_divided || (!profile.fault<KeyspaceFault>() && !has_step(profile.script, "keyspaces")))
         founded_ = keyspaces_;
     else if (keyspaces_.empty())
         keyspaces_.push_back(name_of(0));
@@ -175,7 +178,7 @@ void Cluster::boot_all() {
 }
 
 std::vector<uint32_t> Cluster::founders() const {
-    std::vector<uint32_t> all(sizes_.nodes_change ? 1 : machines_.size());
+    std::vector<uint32_t> all(sizes_.nodes_change ? sizes_.founders : machines_.size());
     std::iota(all.begin(), all.end(), 0u);
     return all;
 }

@@ -56,9 +56,11 @@ public:
 
     // Starts the founders. Begins to watch.
     void boot_all();
-    // All machines, or only the first one if the nodes change.
+    // All machines, or only the first ones if the nodes change.
     std::vector<uint32_t> founders() const;
     bool ready(const std::vector<uint32_t>& nodes) const;
+    // Whether `default` has the partitions of the scenario. If not, it orders them.
+    bool divide_at_birth();
     // Called when somebody orders to drop a keyspace with its keys; what it answers is called when
     // it is known that this was refused, or that it may have happened.
     using Dropping = std::function<std::function<void(bool refused)>(const std::string& keyspace)>;
@@ -133,6 +135,7 @@ private:
     void operate_on_many(Operation operation, const std::vector<NodeId>& in, bool few);
     void change_members(const FaultEvent& event);
     void change_keyspaces(const FaultEvent& event);
+    void divide(uint32_t at, std::string keyspace, uint32_t partitions);
     void look_at_catalogue(uint32_t i, const CatalogueView& seen);
     std::string keyspaces_settled(const std::vector<uint32_t>& nodes,
                                   std::vector<GroupId>& there) const;
@@ -250,6 +253,8 @@ private:
     std::map<std::pair<uint64_t, uint32_t>, uint64_t> generations_;  // by start and machine
     Dropping dropping_;
     std::map<uint64_t, uint32_t> catalogues_;  // digests, by generation
+    size_t default_partitions_ = 1;            // in the newest of them
+    Duration next_division_{};
     uint64_t member_changes_ = 0, operations_ = 0;
     std::map<GroupId, std::set<uint64_t>> operating_;  // not answered yet
 };

@@ -5,21 +5,37 @@
 
 namespace asterias::sim {
 
+void Cluster::divide(uint32_t at, std::string keyspace, uint32_t partitions) {
+    const std::string order = "divide " + keyspace + " into " + std::to_string(partitions);
+    say("operator on " + machines_[at]->name + ": " + order);
+    process(at)->divide_keyspace(
+        std::move(keyspace), partitions,
+        [this, order](const std::string& fate) { say("operator: " + order + ": " + fate); });
+}
+
+bool Cluster::divide_at_birth() {
+    const auto wanted = static_cast<uint32_t>(profile_.world.partitions.low);
+    if (default_partitions_ == wanted) return true;
+    if (now() < next_division_ || !ready({0})) return false;
+    next_division_ = now() + seconds(2);
+    divide(0, "default", wanted);
+    return false;
+}
+
 void Cluster::change_keyspaces(const FaultEvent& event) {
     const uint32_t at = event.victims.front();
     Process* p = process(at);
     if (!all_were_ready_ || !world_.up(machines_[at]->index) || !p || !p->ready()) return;
     if (event.what == "divide") {
-        constexpr uint32_t kPartitions[] = {1, 2, 3, 4, 6, 16};
-        const size_t which = prng_.below(keyspaces_.size() + 1);
-        const std::string divided = which < keyspaces_.size() ? keyspaces_[which] : "default";
-        const uint32_t partitions = kPartitions[prng_.below(std::size(kPartitions))];
-        const std::string order = "divide " + divided + " into " + std::to_string(partitions);
-        say("operator on " + machines_[at]->name + ": " + order);
-        return p->divide_keyspace(divided, partitions, [this, order](std::string fate) {
-            say("operator: " + order + ": " + fate);
-            if (json::parse_or_null(fate).boolean("done")) world_.faults().hit("keyspaces.divided");
-        });
+        if (!founded_.empty() && prng_.chance(0.25))
+            return divide(at, founded_[prng_.below(founded_.size())],
+                          static_cast<uint32_t>(prng_.between(1, 3)));
+        // One that is born with many partitions keeps half of them at least.
+        constexpr uint32_t kFew[] = {1, 2, 3, 4, 6, 16}, kQuarters[] = {2, 3, 4, 5, 6, 8};
+        const auto born_with = static_cast<uint32_t>(profile_.world.partitions.low);
+        return divide(at, "default",
+                      born_with < 8 ? kFew[prng_.below(std::size(kFew))]
+                                    : born_with * kQuarters[prng_.below(std::size(kQuarters))] / 4);
     }
     const bool create = event.what == "create", force = event.what == "force";
     const std::string name = keyspaces_[prng_.below(keyspaces_.size())];
@@ -53,6 +69,11 @@ void Cluster::look_at_catalogue(uint32_t i, const CatalogueView& seen) {
     const std::string name = machines_[i]->name + ": catalogue " + std::to_string(seen.generation);
     const auto [it, fresh] = catalogues_.try_emplace(seen.generation, seen.digest);
     if (!fresh && it->second != seen.digest) breach(name + " is another than elsewhere");
+    if (fresh && std::next(it) == catalogues_.end()) {
+        const size_t before = std::exchange(default_partitions_, seen.partitions);
+        if (faults_on_ && before != seen.partitions)
+            world_.faults().hit(before < seen.partitions ? "keyspaces.split" : "keyspaces.merged");
+    }
     uint64_t& newest = generations_[{machines_[i]->boots, i}];
     if (seen.generation < newest) breach(name + " behind " + std::to_string(newest));
     newest = seen.generation;

@@ -31,14 +31,20 @@ std::string missing_copies(const Cluster& cluster, const CatalogueView& catalogu
     return {};
 }
 
-NodeOperator::NodeOperator(Cluster& cluster, const std::vector<uint32_t>& doomed, bool disaster)
-    : cluster_(cluster), prng_(cluster.prng().split()) {
+NodeOperator::NodeOperator(Cluster& cluster, const std::vector<uint32_t>& doomed,
+                           std::string_view roster)
+    : cluster_(cluster), prng_(cluster.prng().split()), running_(cluster.founders()) {
     cluster.after_each_look([this] { look(); });
-    if (disaster) {
+    if (roster == "disaster") {
         plan_disaster();
         return;
     }
     const auto all = static_cast<uint32_t>(cluster.machines().size());
+    if (roster == "growing") {
+        rests_until_ = cluster.now() + milliseconds(prng_.between(0, 5000));
+        plan_growth("nodes.all", kCopies, all);
+        return;
+    }
     const auto any = [&] { return static_cast<uint32_t>(prng_.below(all)); };
     const uint32_t drawn = any(), dies = doomed.empty() ? drawn : doomed.front();
     const auto drains = static_cast<uint32_t>((dies + prng_.between(1, all - 1)) % all);

@@ -4,6 +4,8 @@
 // changes a number of shards, and cancels a drain. It repeats each order until it sees the effect,
 // and it ends a machine only once every group can spare it.
 //
+// With `roster=growing` it only adds the other machines to the three founders.
+//
 // With `roster=disaster` it grows one node to three, gives all of them new addresses, loses two,
 // recovers the third, starts the two again, and adds two new ones. The second node is lost only
 // when the third has every committed entry in its log, so no acknowledged write may be missing.
@@ -23,7 +25,7 @@ std::string missing_copies(const Cluster& cluster, const CatalogueView& catalogu
 class NodeOperator {
 public:
     // Begins at once. The machine that a fault may end, if there is one, is the one to be killed.
-    NodeOperator(Cluster& cluster, const std::vector<uint32_t>& doomed, bool disaster);
+    NodeOperator(Cluster& cluster, const std::vector<uint32_t>& doomed, std::string_view roster);
     NodeOperator(const NodeOperator&) = delete;
     NodeOperator& operator=(const NodeOperator&) = delete;
 
@@ -69,7 +71,7 @@ private:
     Cluster& cluster_;
     Prng prng_;
     std::deque<Stage> stages_;
-    std::vector<uint32_t> running_{0};
+    std::vector<uint32_t> running_;
     CatalogueView newest_;      // that any node was seen to know
     std::set<uint32_t> going_;  // machines whose nodes it wants to remove
     std::set<uint32_t> accused_;

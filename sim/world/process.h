@@ -38,8 +38,9 @@ struct Sizes {
     Duration command_timeout = seconds(2);  // of the doors
     Duration sync_latency_max = microseconds(1500);
     bool faults_from_birth = false;
-    bool nodes_change = false;  // one node founds the cluster, and the balancer is on
-    bool repairs = false;       // and the scrub runs all the time
+    bool nodes_change = false;  // `founders` nodes found the cluster, and the balancer is on
+    uint32_t founders = 1;
+    bool repairs = false;  // and the scrub runs all the time
     Duration balance_after = seconds(30), replace_after = seconds(15 * 60);
 };
 
@@ -135,6 +136,7 @@ struct CatalogueView {
     bool unsettled = false;   // some keyspace is on its way in or out
     std::vector<GroupId> groups;
     std::vector<catalogue::Member> nodes;
+    size_t partitions = 1;  // that hold the keys of `default`
 };
 
 class Process {

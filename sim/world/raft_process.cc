@@ -104,7 +104,8 @@ node::Options RaftProcess::options() const {
 }
 
 port::Task<Result<void>> RaftProcess::found() {
-    const size_t founders = birth_.sizes.nodes_change ? 1 : birth_.machines.size();
+    const size_t founders =
+        birth_.sizes.nodes_change ? birth_.sizes.founders : birth_.machines.size();
     auto made = co_await node::init(*birth_.shards[0], std::string(kRaftProcessDirectory),
                                     static_cast<uint32_t>(founders), birth_.keyspaces,
                                     static_cast<uint32_t>(birth_.shards.size()));
@@ -355,8 +356,8 @@ port::Task<> RaftProcess::operate_task(Operation op, std::function<void(std::str
 CatalogueView RaftProcess::catalogue() const {
     const auto known = node_->member(ShardId(0)).known_catalogue();
     const uint32_t digest = crc32c(catalogue::encode(*known).view());
-    return {known->generation, digest, !known->unsettled().empty(), node::groups_of(*known),
-            known->nodes};
+    return {known->generation,       digest,       !known->unsettled().empty(),
+            node::groups_of(*known), known->nodes, known->holders_of(catalogue::kDefault).size()};
 }
 
 void RaftProcess::change_keyspace(bool create, bool force, std::string name, uint32_t copies,
@@ -480,6 +481,7 @@ std::map<std::string, uint64_t> RaftProcess::counted() const {
         {"log.read_again", "asterias_journal_entries_read_total"},
         {"copy.paced", "asterias_balancer_copies_paced_total"},
         {"node.suspected", "asterias_peer_suspicions_total"},
+        {"transaction.recovered", "asterias_transaction_recovered_total"},
     };
     std::map<std::string, uint64_t> out;
     if (!ready()) return out;

@@ -90,13 +90,15 @@ private:
             !within(kBirth, [&] { return cluster_.ready(all); }))
             return failed("birth: the cluster did not come up: " + cluster_.settled(all)),
                    std::nullopt;
+        if (!within(kBirth, [&] { return cluster_.divide_at_birth(); }))
+            return failed("birth: the keyspace was not divided"), std::nullopt;
         start_clients();
         start_consumers();
         cluster_.say("faults begin");
         begin_ = cluster_.now();
         cluster_.begin_faults(schedule);
         if (profile_.nodes_change())
-            operator_.emplace(cluster_, schedule.doomed, profile_.world.roster == "disaster");
+            operator_.emplace(cluster_, schedule.doomed, profile_.world.roster);
         if (const auto* replies = profile_.fault<ReplyFault>())
             seen_.lose_reply = replies->lost.low;
         cluster_.world().run_for(schedule.safety_end);
@@ -319,12 +321,8 @@ private:
             plan.pipeline = 8;
             plan.gap = milliseconds(1);
             plan.timeout = {seconds(5), seconds(5)};
-            for (const std::string& key : keys) {
-                Op op;
-                op.kind = OpKind::Get;
-                op.keys = {key};
-                plan.script.push_back(std::move(op));
-            }
+            for (const std::string& key : keys)
+                plan.script.push_back(final_read(key));
             add_client("r" + std::to_string(node + 1), std::move(plan));
         }
     }

@@ -106,6 +106,7 @@ struct SitesOf {
         if (f.mode == "any" || f.mode == "create") add_sites(out, {"keyspaces.created"});
         if (f.mode == "any" || f.mode == "drop") add_sites(out, {"keyspaces.kept"});
         if (f.mode == "force" || f.force.high > 0) add_sites(out, {"keyspaces.forced"});
+        if (f.mode == "divide") add_sites(out, {"keyspaces.split", "keyspaces.merged"});
     }
 };
 
@@ -138,6 +139,7 @@ std::vector<std::string> expected_sites(const Scenario& scenario) {
         add_sites(sites, {"nodes.three", "nodes.all", "nodes.disk_replaced", "nodes.moved",
                           "nodes.shards_changed", "nodes.cancelled", "nodes.drained",
                           "nodes.removed", "nodes.dead_replaced", "nodes.dead_removed"});
+    if (scenario.world.roster == "growing") sites.emplace_back("nodes.all");
     if (scenario.world.roster == "disaster")
         add_sites(sites, {"nodes.three", "nodes.readdressed", "nodes.one_lost", "nodes.recovered",
                           "nodes.old_refused", "nodes.grown_back"});

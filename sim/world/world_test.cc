@@ -5,7 +5,7 @@
 
 #include "sim/world/raft_process.h"
 #include "sim/world/run.h"
-#include "sim/world/workload.h"
+#include "sim/world/workload/workload.h"
 
 namespace asterias::sim {
 namespace {

@@ -1,5 +1,5 @@
-// sim/world/workload.h: what clients ask: operations drawn by kind of workload, as RESP bytes, and
-// what their replies mean.
+// sim/world/workload/workload.h: what clients ask: operations drawn by kind of workload, as RESP
+// bytes, and what their replies mean.
 #pragma once
 
 #include <optional>
@@ -11,9 +11,11 @@
 #include "proto/resp/reply_parser.h"
 #include "sim/check/history.h"
 #include "sim/scenario/scenario.h"
-#include "sim/world/elements.h"
+#include "sim/world/workload/elements.h"
 
 namespace asterias::sim {
+
+using Argv = std::vector<std::string>;
 
 // Operations of one client. Every value that it writes is written once in the whole
 // run, but for the one of the workload `spans`.
@@ -38,6 +40,8 @@ private:
     Op next_span(Op op, bool reads, bool& named);
     Op next_element(Op op, bool reads, bool& named);
     Op next_of_queue(Op op, bool pops);
+    Op next_on_lists(Op op, bool& named);
+    Op next_of_bank(Op op, bool reads);
 
     const Workload workload_;
     const std::string name_;
@@ -49,6 +53,8 @@ private:
     uint64_t element_ = 0;  // of the last operation on a collection
 };
 
+Op final_read(const std::string& key);
+
 // The keyspace of a key, as text; empty: `default`.
 std::string_view keyspace_of(std::string_view key);
 
@@ -57,8 +63,11 @@ std::string_view keyspace_of(std::string_view key);
 struct Encoded {
     std::string bytes;
     size_t replies_before = 0;  // of MULTI and what it queues, before the one that tells
+    bool watches = false;       // the operation goes on with encode_after_watch()
 };
 Encoded encode_command(const Op& op);
+// `balances` is the last reply so far. If that is an error, the operation gives up.
+Encoded encode_after_watch(const Op& op, const resp::Value& balances);
 
 // What a reply says about an operation. Strange: a reply that no honest server gives.
 struct Answered {

@@ -1,10 +1,11 @@
-#include "sim/world/workload.h"
+#include "sim/world/workload/workload.h"
 
 #include <bit>
 #include <map>
 
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "sim/world/workload/transactions.h"
 
 namespace asterias::sim {
 
@@ -78,6 +79,11 @@ Op OpSource::next(bool& named) {
         return op;
     }
     if (workload_.kind == "spans") return next_span(std::move(op), reads, named);
+    if (workload_.kind == "lists") return next_on_lists(std::move(op), named);
+    if (workload_.kind == "bank") {
+        named = false;
+        return next_of_bank(std::move(op), reads);
+    }
     if (holder_ == Holder::Queue) return next_of_queue(std::move(op), reads);
     if (holder_ != Holder::None) return next_element(std::move(op), reads, named);
     const uint64_t index = any_key();
@@ -168,6 +174,35 @@ Op OpSource::next_of_queue(Op op, bool pops) {
     return op;
 }
 
+// Only a single command can be a named request.
+Op OpSource::next_on_lists(Op op, bool& named) {
+    op.kind = OpKind::Txn;
+    for (uint64_t steps = prng_.between(1, 4); steps > 0; --steps) {
+        const uint64_t index = any_key();
+        op.keys.push_back(key(index) + std::string(index % 5 == 4 ? kRoams : ""));
+        const bool reads = prng_.chance(workload_.reads.low);
+        op.arguments.push_back(reads ? ""
+                                     : std::to_string(client_) + "." + std::to_string(++written_));
+    }
+    named &= op.keys.size() == 1 && !op.arguments[0].empty() && !op.keys[0].ends_with(kRoams);
+    return op;
+}
+
+Op OpSource::next_of_bank(Op op, bool reads) {
+    const uint64_t accounts = workload_.keys.low, first = any_key();
+    if (reads) {
+        op.kind = OpKind::MGet;
+        for (uint64_t i = 0; i < accounts; ++i)
+            op.keys.push_back(key((first + i) % accounts));
+        return op;
+    }
+    const std::string amount = std::to_string(prng_.between(1, 1000));
+    op.kind = OpKind::Transfer;
+    op.keys = {key(first), key((first + prng_.between(1, accounts - 1)) % accounts)};
+    op.arguments = {"-" + amount, amount};
+    return op;
+}
+
 // Two keys of five; which, does not depend on the keyspace.
 bool OpSource::may_expire(uint64_t index) const {
     return (workload_.kind == "kv" || workload_.kind == "scripts") && workload_.expire.high > 0 &&
@@ -198,8 +233,13 @@ bool is_getset(const Op& op) { return op.kind == OpKind::Set && spelling_of(op) 
 
 // Not FLUSHDB: here are several keyspaces.
 bool is_transaction(const Op& op) {
+    if (op.kind == OpKind::Transfer) return true;
+    if (op.kind == OpKind::Txn && (op.keys.size() > 1 || op.keys[0].ends_with(kRoams))) return true;
     return op.kind != OpKind::Wipe && spelling_of(op) / 16 % 4 == 1;
 }
+
+// It reads the balances and sets new ones, so a change that WATCH misses loses money.
+bool watches(const Op& op) { return op.kind == OpKind::Transfer && spelling_of(op) % 2 == 1; }
 
 // Of the workload `spans`, whose keys are all that there are.
 bool reads_all(const Op& op) {
@@ -209,14 +249,22 @@ bool reads_all(const Op& op) {
 
 }  // namespace
 
+Op final_read(const std::string& key) {
+    Op op;
+    op.keys = {key};
+    if (key.contains("lists")) {
+        op.kind = OpKind::Txn;
+        op.arguments = {""};
+    }
+    return op;
+}
+
 std::string_view keyspace_of(std::string_view key) {
     const size_t colon = key.find(':');
     return colon == std::string_view::npos ? std::string_view() : key.substr(0, colon);
 }
 
 namespace {
-
-using Argv = std::vector<std::string>;
 
 // In a transaction the collection moves away and back before. The transaction also names the next
 // larger collection, so it may wait in the lane of a key that the connection's next command lacks.
@@ -257,6 +305,9 @@ std::vector<Argv> commands_of(const Op& op, uint32_t spelling) {
             if (reads_all(op) && spelling % 4 == 1) return {{"SCAN", "0", "COUNT", "10000"}};
             if (reads_all(op)) return {{"KEYS", "*spans*"}};
             break;
+        case OpKind::Txn:
+        case OpKind::Transfer:
+            return transaction_commands(op, spelling);
         case OpKind::MSet:
         case OpKind::Push:
         case OpKind::Pop:
@@ -296,7 +347,26 @@ void append_words(std::string& out, const Argv& words) {
 
 }  // namespace
 
+Encoded encode_after_watch(const Op& op, const resp::Value& balances) {
+    Encoded asked;
+    const Argv write = new_balances(op, balances);
+    if (write.empty()) {
+        append_words(asked.bytes, {"UNWATCH"});
+        return asked;
+    }
+    for (const Argv& words : {Argv{"MULTI"}, write, Argv{"EXEC"}})
+        append_words(asked.bytes, words);
+    asked.replies_before = 2;
+    return asked;
+}
+
 Encoded encode_command(const Op& op) {
+    if (watches(op)) {
+        Encoded asked{{}, 1, true};
+        for (const char* name : {"WATCH", "MGET"})
+            append_words(asked.bytes, {name, op.keys[0], op.keys[1]});
+        return asked;
+    }
     std::vector<Argv> commands = commands_of(op, spelling_of(op));
     if (op.keys[0].contains("scripts")) commands[0] = as_script(op, commands[0]);
     Encoded asked;
@@ -453,9 +523,20 @@ Meaning meaning_of_one(const Op& op, const resp::Value& reply) {
         }
         case OpKind::Push:
         case OpKind::Pop:
+        case OpKind::Transfer:
             break;
+        case OpKind::Txn:
+            return meaning_of_steps(op, spelling_of(op), {&reply, 1});
     }
     return strange;
+}
+
+// Of the reply of UNWATCH or EXEC.
+Meaning meaning_after_watch(const resp::Value& reply) {
+    if (reply.kind == ValueKind::Simple) return CertainlyNot{};
+    if (reply.is_null()) return Answered{{"0"}};
+    if (reply.items.size() == 1 && reply.items[0].kind == ValueKind::Simple) return Answered{{"1"}};
+    return Strange{reply.describe()};
 }
 
 }  // namespace
@@ -464,6 +545,9 @@ Meaning meaning_of(const Op& op, const resp::Value& reply) {
     const bool element = holder_of(op.keys[0]) != Holder::None;
     if (!is_transaction(op) || reply.is_error() || (op.kind == OpKind::MGet && !element))
         return meaning_of_one(op, reply);
+    if (watches(op)) return meaning_after_watch(reply);
+    if (op.kind == OpKind::Txn || op.kind == OpKind::Transfer)
+        return meaning_of_steps(op, spelling_of(op), reply.items);
     const size_t commands = element ? 4 : op.kind == OpKind::MSet ? op.keys.size() : 1;
     if (reply.kind != ValueKind::Array || reply.items.size() != commands)
         return Strange{reply.describe()};

@@ -1,6 +1,7 @@
-// sim/world/elements.h: operations on elements of collections. An element is a register like a key,
-// so the models of the checkers serve for both. Its name says where it is: `sets1.4-17` is a member
-// of the set `sets1.4`. A queue is a list, `queues0.2`, and values move on to `queues0.2-next`.
+// sim/world/workload/elements.h: operations on elements of collections. An element is a register
+// like a key, so the models of the checkers serve for both. Its name says where it is: `sets1.4-17`
+// is a member of the set `sets1.4`. A queue is a list, `queues0.2`, and values move on to
+// `queues0.2-next`.
 #pragma once
 
 #include <string>

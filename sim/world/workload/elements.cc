@@ -1,4 +1,4 @@
-#include "sim/world/elements.h"
+#include "sim/world/workload/elements.h"
 
 #include "base/check.h"
 
@@ -32,6 +32,8 @@ const char* name_of(const Op& op, const Commands& commands) {
         case OpKind::SetPx:
         case OpKind::Push:
         case OpKind::Pop:
+        case OpKind::Txn:
+        case OpKind::Transfer:
             break;
     }
     CHECK(false, "no workload asks this of an element");
