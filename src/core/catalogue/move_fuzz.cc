@@ -1,0 +1,60 @@
+// The orders of a move, one after the other at one group, and the cursors and writes that they
+// carry. Whatever the orders are, the group can read the boundary that it stores.
+#include <algorithm>
+#include <cstdlib>
+
+#include "core/catalogue/boundary.h"
+#include "core/catalogue/changes.h"
+
+using namespace asterias;
+using namespace asterias::catalogue;
+
+namespace {
+
+constexpr Place kPlace{GroupId(3), KeyspaceId(2)};
+
+void require(bool condition) {
+    if (!condition) std::abort();
+}
+
+// Each write of a key goes to the target that has its slot.
+void sort_writes(const std::vector<kv::Write>& writes) {
+    const Move move{{{GroupId(2)}}, {{GroupId(3), {0, 8192}}, {GroupId(4), {8192, kv::kSlots}}}};
+    Sorter sorter(move, move.sources.front());
+    sorter.add_copied(writes);
+    if (std::ranges::none_of(writes, is_flush)) sorter.add_entry(LogIndex(7), writes);
+    const auto items = sorter.take_items();
+    for (size_t target = 0; target < items.size(); ++target)
+        for (const kv::Write& item : items[target])
+            if (item.key[0] == static_cast<uint8_t>(kv::Space::Data))
+                require(move.targets[target].slots.has_key(
+                    item.key.view().substr(kv::kDataPrefixBytes)));
+}
+
+void take_order(const Order& order, LogIndex entry, Boundary& boundary) {
+    require(decode_order(encode(order)).value() == order);
+    if (const auto cursor = decode_move_cursor(order.cursor))
+        require(decode_move_cursor(encode(*cursor)).value() == *cursor);
+    const std::map<Bytes, Bytes> state;
+    kv::MapView view(state);
+    const kv::Context context{1,       HybridTime(1), kv::revision_of(entry, 0),
+                              nullptr, kPlace.group,  &view};
+    const Decided decided = evaluate(boundary, command_of(order, kPlace.keyspace), kPlace, context);
+    require(decided.boundary.has_value() == !decided.evaluation.writes.empty());
+    if (!decided.boundary) return;
+    boundary = *decided.boundary;
+    require(decode_boundary(encode(boundary)).value() == boundary);
+    // What a group has taken in is what a later move reads from it.
+    if (order.what == Order::What::Fill) sort_writes(decided.evaluation.writes);
+}
+
+}  // namespace
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
+    Boundary boundary;
+    LogIndex entry(1);
+    for (wire::Reader in(Bytes::copy({reinterpret_cast<const char*>(bytes), size})); !in.at_end();)
+        if (const auto order = decode_order(in.bytes()))
+            take_order(*order, entry = entry.next(), boundary);
+    return 0;
+}
