@@ -6,7 +6,7 @@ import threading
 
 import pytest
 from _cluster import run
-from _resp import Error
+from _resp import Error, encode
 from _tap import poll
 from import_export import send
 
@@ -90,7 +90,7 @@ def test_clients_notice_no_split_and_no_merge(cluster, seed):
     def count(stop):
         with cluster.nodes[1].resp_client(120) as client:
             while not stop.is_set():
-                assert set(client.call("KEYS", "k*")) == keys
+                assert sorted(client.call("KEYS", "k*")) == sorted(keys)
                 assert scanned(client) >= keys
 
     with running([count, *(writer.run for writer in writers)]):
@@ -133,6 +133,30 @@ def test_a_split_goes_on_after_its_node_is_killed(cluster):
     with mover.resp_client(120) as client:
         assert set(client.call("KEYS", "k*")) == keys
         assert client.call("DBSIZE") == KEYS + 1000
+
+
+def test_a_command_on_all_keys_begins_again_if_its_first_group_has_retired(cluster):
+    gateway = cluster.nodes[2]
+    keys = sorted(fill(gateway))
+
+    def replies_after(wanted, *commands):
+        """The gateway stands still during the move, so it wakes with the old partitions."""
+        with contextlib.ExitStack() as stack:
+            clients = [stack.enter_context(gateway.resp_client(120)) for _ in commands]
+            assert [client.call("DBSIZE") for client in clients] == len(clients) * [KEYS]
+            gateway.stop()
+            for client, command in zip(clients, commands):
+                client.send(encode(*command))
+            cluster.leader("system", 60)
+            cluster.divide(wanted)
+            gateway.carry_on()
+            return [client.reply() for client in clients]
+
+    for wanted in (3, 2):
+        size, names = replies_after(wanted, ["DBSIZE"], ["KEYS", "*"])
+        assert (size, sorted(names)) == (KEYS, keys)
+    assert replies_after(4, ["FLUSHALL"]) == ["OK"]
+    assert send(cluster.nodes[0].resp, [("DBSIZE",), ("EXISTS", *keys)]) == [0, 0]
 
 
 @pytest.mark.cluster(nodes=1, options=PATIENT)
