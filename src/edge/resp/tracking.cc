@@ -72,7 +72,7 @@ bool TrackingTable::is_own(uint64_t client, const feed::Event& event) const {
 void TrackingTable::invalidate(Keys::iterator key, const feed::Event* event) {
     items_ -= std::erase_if(key->second, [&](uint64_t client) {
         const auto cache = caches_.find(client);
-        if (cache == caches_.end()) return true;
+        if (cache == caches_.end() || cache->second->goes_by_prefixes()) return true;
         if (event && is_own(client, *event)) return false;
         cache->second->invalidate({key->first});
         return true;

@@ -17,6 +17,7 @@ namespace asterias::edge_resp {
 class Cache {
 public:
     virtual bool ignores_own_writes() const = 0;
+    virtual bool goes_by_prefixes() const = 0;
     virtual void invalidate(std::vector<Bytes> keys) = 0;
     virtual void invalidate_all() = 0;
     // The table sees the changes of all keyspaces from now on.
