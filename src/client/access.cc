@@ -13,6 +13,14 @@ namespace {
 constexpr Duration kEntryTime = seconds(3);    // a node that hangs is passed by
 constexpr Duration kAnswerTime = seconds(10);  // a node's own command-timeout ends before
 
+bool is_for_cluster_clients(RespClient& client) {
+    const auto hello = client.call({"HELLO"});
+    for (size_t i = 0; hello && i + 1 < hello->items.size(); i += 2)
+        if (hello->items[i].text.view() == "mode")
+            return hello->items[i + 1].text.view() == "cluster";
+    return false;
+}
+
 }  // namespace
 
 std::expected<RedisDoors, int> RedisDoors::make(const AccessOptions& options,
@@ -61,6 +69,11 @@ std::expected<RespClient, int> RedisDoors::enter(bool quiet) {
         auto there =
             client ? client->call({"PING"}) : Result<resp::Value>(std::unexpect, client.error());
         if (there && !there->is_error()) {
+            if (is_for_cluster_clients(*client))
+                return refuse(kRefused, address.describe() +
+                                            " is a port for cluster clients (cluster-port-offset), "
+                                            "which shows only some keys. Name the Redis or HTTP "
+                                            "port of a node");
             client->set_timeout(kAnswerTime);
             return std::move(*client);
         }

@@ -81,3 +81,9 @@ def test_a_forwarded_port_does_not_lead_to_another_cluster(start_cluster):
         result = run("status", "--node", named(redis.address))
     assert result.returncode == UNREACHABLE
     assert f"cannot be used at {host}:{meant.http[1]}" in result.stderr
+
+
+@pytest.mark.cluster(nodes=1, slots=True)
+def test_the_port_for_cluster_clients_is_refused(cluster, tmp_path):
+    result = run("export", tmp_path / "all.rdb", "--node", named(cluster.nodes[0].slots_address()))
+    assert result.returncode == REFUSED and "port for cluster clients" in result.stderr

@@ -3,6 +3,7 @@
 #include <charconv>
 
 #include "client/console/text.h"
+#include "core/store/slot.h"
 
 namespace asterias::app {
 namespace {
@@ -36,11 +37,17 @@ size_t ImportedValue::part_bytes_max() const {
     return std::min(kPartBytes, link_.cluster().value_bytes_max);
 }
 
+// In the keyspace and the slot of the key, so that the final RENAME copies nothing.
 std::string ImportedValue::temporary_name() const {
-    constexpr size_t kKeyspaceNameMost = 64;
+    constexpr size_t kKeyspaceNameMost = 64, kTriesMost = 1 << 20;
     const size_t colon = key_.name.find(':');
-    return key_.name.substr(0, colon <= kKeyspaceNameMost ? colon + 1 : 0) + "asterias-import-" +
-           std::to_string(tag_);
+    const std::string stem = key_.name.substr(0, colon <= kKeyspaceNameMost ? colon + 1 : 0) +
+                             "asterias-import-" + std::to_string(tag_) + "-";
+    const uint32_t slot = kv::slot_of(key_.name);
+    std::string name = stem;
+    for (size_t i = 0; i < kTriesMost && kv::slot_of(name) != slot; ++i)
+        name.replace(stem.size(), name.size(), std::to_string(i));
+    return name;
 }
 
 Result<> ImportedValue::add(const rdb::Element& element) {
