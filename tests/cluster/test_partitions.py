@@ -1,6 +1,7 @@
 """The partitions of a keyspace change while clients use it."""
 import concurrent.futures
 import contextlib
+import json
 import random
 import threading
 
@@ -186,3 +187,27 @@ def test_a_wrong_number_is_told_with_the_right_ones(cluster, text):
     address = "{}:{}".format(*cluster.nodes[0].http)
     done = run("keyspace", "set", "default", f"--partitions={text}", "--node-address", address)
     assert done.returncode != 0 and "a number from 1 to 1024" in done.stderr
+
+
+def test_an_order_for_the_replicas_of_a_keyspace_reaches_all_partitions(cluster):
+    cluster.divide(3)
+    address = ["--node-address", "{}:{}".format(*cluster.nodes[0].http)]
+    done = run("replica", "remove", "--keyspace", "default", "--node", 3, "--force", *address)
+    assert done.returncode == 0, done.stderr
+    groups = json.loads(run("replica", "list", "--json", *address).stdout)["groups"]
+    assert [g["copies"] for g in groups if g["keyspace"] != "system"] == 4 * [2]
+
+
+@pytest.mark.cluster(nodes=1, options=PATIENT)
+def test_an_import_builds_a_large_value_in_the_partition_of_its_key(cluster, tmp_path):
+    node = cluster.nodes[0]
+    address = ["--node", "{}:{}".format(*node.resp)]
+    keys = ["list", "x{y", "a:{b}", "{a:b}"]
+    send(node.resp, [("RPUSH", key, *(10_000 * "x" for _ in range(300))) for key in keys])
+    assert run("export", tmp_path / "all.rdb", *address).returncode == 0
+    send(node.resp, [("FLUSHALL",)])
+    cluster.divide(16)
+    crossed = node.metric("asterias_transaction_commands_total")
+    assert run("import", tmp_path / "all.rdb", *address).returncode == 0
+    assert node.metric("asterias_transaction_commands_total") == crossed
+    assert send(node.resp, [("LLEN", key) for key in keys]) == 4 * [300]

@@ -151,3 +151,22 @@ def test_a_transaction_is_in_doubt_while_its_anchor_is_away(start_cluster):
         assert client.reply() == "OK"
         assert other.call("MGET", "near:a", "far:a") == [b"2", b"2"]
     poll(lambda: listed() == "No leader has a transaction in doubt.\n", 60, "an empty list")
+
+
+def test_concurrent_transactions_do_not_pass_a_limit(divided):
+    cluster = divided(1)
+    cluster.keyspace("set", "bank", "--bytes-max", "1MiB")
+    cluster.keyspace("create", "last")
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(cluster.nodes[0].resp_client(120)) for _ in range(30)]
+        for i, client in enumerate(clients):
+            client.send(encode("MSET", f"bank:{i}", 200_000 * "x", f"last:{i}", 1))
+        replies = [str(client.reply())[:3] for client in clients]
+    assert sorted(replies) == 5 * ["OK"] + 25 * ["OOM"]
+
+
+def test_the_time_of_a_pipelined_command_begins_with_its_turn(start_cluster):
+    cluster = start_cluster(nodes=1, keyspaces=["bank"], options=["--command-timeout", "1s"])
+    replies = send(cluster.nodes[0].resp, 6000 * [("MSET", "a", 1, "bank:a", 1)])
+    # On a starved machine, a few may really take too long.
+    assert replies.count("OK") > 5500

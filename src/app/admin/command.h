@@ -58,6 +58,8 @@ struct AdminTarget {
     const config::Loaded& settings;  // with which the node runs now
     edge::Guard& guard;
     std::string user{}, address{};  // of the client
+    // Whether it may read that key. Empty on a route that may be open to strangers.
+    std::function<bool(std::string_view key)> may_read{};
 };
 
 // Errors: InvalidArgument, NotFound, Conflict (refused), Timeout and Closed (the change may have
@@ -75,7 +77,8 @@ struct Operation {
     std::string help{};
     std::string footer{};
     bool changes = false;
-    bool http_only = false;  // a step of another operation of the command line
+    bool http_only = false;         // a step of another operation of the command line
+    bool tells_users_more = false;  // so the command line tries admin_path() first
     std::vector<Parameter> parameters{};
     // Both arguments outlive the task.
     AdminReply (*handler)(const AdminTarget&, const Arguments&) = nullptr;

@@ -109,8 +109,23 @@ std::expected<std::string, int> Invocation::ask() {
             body =
                 body.value_or(json::Object()).add(parameter.name, arguments.text(parameter.name));
     const bool changes = options_.operation->changes || arguments.op() != options_.operation->name;
+    if (options_.operation->tells_users_more) {
+        const AdminCommand& command = *options_.command;
+        auto more = http_ask(address(), "GET",
+                             command.admin_path() + own_target().substr(command.path().size()),
+                             command.patience, "");
+        if (!more) return std::unexpected(unreachable(more.error(), caller));
+        if (more->code == 200) return std::move(more->body);
+    }
     auto answer = http_ask(address(), changes ? "POST" : "GET", own_target(),
                            options_.command->patience, body ? body->text() : "");
+    if (!answer) return std::unexpected(unreachable(answer.error(), caller));
+    if (answer->code != 200) return std::unexpected(failed(*answer, caller));
+    return std::move(answer->body);
+}
+
+std::expected<std::string, int> Invocation::ask(const Arguments& query) {
+    auto answer = http_ask(address(), "GET", target(query), options_.command->patience, "");
     if (!answer) return std::unexpected(unreachable(answer.error(), caller));
     if (answer->code != 200) return std::unexpected(failed(*answer, caller));
     return std::move(answer->body);

@@ -46,6 +46,7 @@ public:
     // Sends the request to the node that was chosen. The error is the exit code, and the reason has
     // been printed. A `run` may set the argument `op` to a change that is http_only.
     std::expected<std::string, int> ask();
+    std::expected<std::string, int> ask(const Arguments& query);  // a GET of its own
     const port::Address& address() const { return doors_.present(); }
 
     // The rest is for changes, which outlast the node that accepts them.

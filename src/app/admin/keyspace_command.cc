@@ -3,6 +3,7 @@
 #include <cstdio>
 
 #include "app/admin/invocation.h"
+#include "app/admin/keyspace_text.h"
 #include "app/config/settings.h"
 #include "core/catalogue/partitions.h"
 #include "core/catalogue/restore.h"
@@ -63,10 +64,11 @@ Result<void> add_history(const Arguments& arguments, node::KeyspaceChange& chang
 }
 
 Result<uint32_t> partitions_in(const std::string& text) {
+    if (resp::equals_ignoring_case("auto", text)) return 0;
     const auto number = whole_number(text);
     if (number && *number >= 1 && *number <= catalogue::kPartitionsMax)
         return static_cast<uint32_t>(*number);
-    return invalid("partitions: takes a number from 1 to " +
+    return invalid("partitions: takes auto or a number from 1 to " +
                    std::to_string(catalogue::kPartitionsMax) + " (partitions-max), not '" + text +
                    "'");
 }
@@ -74,7 +76,7 @@ Result<uint32_t> partitions_in(const std::string& text) {
 Result<node::KeyspaceChange> keyspace_change_of(const Arguments& arguments) {
     using What = node::KeyspaceChange::What;
     const std::map<std::string, What> ops{
-        {"create", What::Create}, {"drop", What::Drop}, {"set", What::Set}};
+        {"create", What::Create}, {"drop", What::Drop}, {"set", What::Set}, {"plan", What::Set}};
     node::KeyspaceChange change;
     change.what = ops.at(arguments.op());
     change.move = arguments.flag("move");
@@ -110,10 +112,19 @@ Result<node::KeyspaceChange> keyspace_change_of(const Arguments& arguments) {
 }
 
 AdminReply list_keyspaces(const AdminTarget& target, const Arguments& arguments) {
-    co_return json_or_error(co_await target.cluster.keyspaces().list(arguments.text("name")));
+    co_return json_or_error(co_await target.cluster.keyspaces().list(
+        arguments.text("name"), arguments.op() == "describe" || arguments.flag("usage"),
+        target.may_read));
+}
+
+AdminReply plan_keyspace(const AdminTarget& target, const Arguments& arguments) {
+    const auto change = keyspace_change_of(arguments);
+    if (!change) co_return std::unexpected(change.error());
+    co_return json_or_error(co_await target.cluster.keyspaces().plan(*change));
 }
 
 AdminReply change_keyspace(const AdminTarget& target, const Arguments& arguments) {
+    if (arguments.has("dry_run")) co_return invalid("dry_run: send a GET with op=plan instead");
     const auto change = keyspace_change_of(arguments);
     if (!change) co_return std::unexpected(change.error());
     co_return json_or_error(co_await target.cluster.keyspaces().apply(*change));
@@ -121,38 +132,24 @@ AdminReply change_keyspace(const AdminTarget& target, const Arguments& arguments
 
 // ------------------------------------------------------------------------------- command line
 
-void print_keyspace(const KeyspaceList::Keyspace& k) {
-    std::string founders;
-    for (const uint64_t founder : k.founded_on)
-        founders += (founders.empty() ? "" : ",") + std::to_string(founder);
-    std::printf("%s: %s, %s %s wanted, founded on node%s %s\n", k.name.c_str(), k.state.c_str(),
-                std::to_string(k.copies).c_str(), k.copies == 1 ? "copy" : "copies",
-                k.founded_on.size() > 1 ? "s" : "", founders.c_str());
-    if (k.partitions > 1)
-        std::printf("  It has %s partitions.\n", std::to_string(k.partitions).c_str());
-    if (k.bytes_max)
-        std::printf(
-            "  At most %s. Beyond that, %s.\n", config::text_of_bytes(k.bytes_max).c_str(),
-            k.evict ? "the keys that were used longest ago are deleted" : "writes are refused");
-    if (k.history_ms)
-        std::printf("  The feed keeps its changes for %s, and %s of them at most.\n",
-                    config::text_of_time(k.history_ms).c_str(),
-                    config::text_of_bytes(k.history_bytes).c_str());
-    if (!k.now) return;
-    const auto& group = *k.now;
-    if (!group) {
-        std::printf("  No promise at the moment: %s\n", group.error().c_str());
-        return;
-    }
-    if (group->bytes) std::printf("  It holds %s bytes.\n", std::to_string(*group->bytes).c_str());
-    for (const std::string& sentence : group->promise)
-        std::printf("  %s\n", sentence.c_str());
+void print_keyspaces(const json::Value& reply, const Arguments&) {
+    for (const auto& keyspace : admin::from_json<admin::KeyspaceList>(reply).keyspaces)
+        std::fputs(text_of(keyspace).c_str(), stdout);
 }
 
-void print_keyspaces(const json::Value& reply, const Arguments&) {
-    const auto list = admin::from_json<KeyspaceList>(reply);
-    for (const auto& keyspace : list.keyspaces)
-        print_keyspace(keyspace);
+// A GET, so that an earlier version, which does not know the question, changes nothing.
+int run_dry(Invocation& call) {
+    Arguments query = call.arguments;
+    query.values["op"] = "plan";
+    for (const char* local : {"dry_run", "no_wait", "timeout"})
+        query.values.erase(local);
+    const auto body = call.ask(query);
+    if (!body) return body.error();
+    const auto plan = admin::from_text<admin::KeyspacePlan>(*body);
+    if (!plan.copies)
+        return call.caller.fail(kRefused, "that node does not know --dry-run. Upgrade it first");
+    std::fputs(call.caller.json ? body->c_str() : text_of(plan).c_str(), stdout);
+    return kDone;
 }
 
 class KeyspaceRun {
@@ -167,6 +164,7 @@ public:
             return caller.fail(
                 kUsage,
                 "give --copies, --partitions, --bytes-max, --evict, --no-evict or --history");
+        if (call_.arguments.flag("dry_run")) return run_dry(call_);
         if (const auto learnt = call_.learn_nodes(); !learnt) return learnt.error();
         const auto answer = call_.submit();
         if (!answer)
@@ -195,11 +193,15 @@ private:
                 call_.caller.tell(found->name + ": " + found->state);
             return std::nullopt;
         }
-        if (exists == (op_ != "drop")) return done();
+        if (exists ? op_ != "drop" && is_as_ordered(*found) : op_ == "drop") return done();
         std::string why = "another order cancelled this one";
         for (const auto& refusal : list.refusals)
-            if (refusal.id == id_) why = refusal.why;
+            if (refusal.id == id_ && op_ != "set") why = refusal.why;
         return call_.caller.fail(kRefused, why);
+    }
+    bool is_as_ordered(const KeyspaceList::Keyspace& k) const {
+        const auto ordered = partitions_in(call_.arguments.text("partitions"));
+        return !ordered || *ordered == (k.partitions_auto ? 0 : k.partitions);
     }
     int done() const {
         if (call_.arguments.has("partitions") && call_.arguments.text("partitions") != "1")
@@ -252,7 +254,8 @@ AdminCommand keyspace_command() {
     using Type = Parameter::Type;
     const Parameter partitions{
         .name = "partitions",
-        .help = "Number of groups that share its keys, each with its own leader"};
+        .help =
+            "Number of groups that share its keys, each with its own leader, or auto to follow its size and load"};
     std::vector<Parameter> create{
         partitions,
         {.name = "copies",
@@ -287,7 +290,11 @@ AdminCommand keyspace_command() {
              "or off"},
         {.name = "history_bytes",
          .type = Type::Size,
-         .help = "Maximum size of these changes; 64MiB unless set"}};
+         .help = "Maximum size of these changes; 64MiB unless set"},
+        {.name = "dry_run",
+         .type = Type::Flag,
+         .help = "Change nothing, and tell how much would be copied",
+         .local = true}};
     return {
         .name = "keyspace",
         .help = "List, create and drop keyspaces while the cluster serves",
@@ -299,11 +306,17 @@ AdminCommand keyspace_command() {
              .handler = list_keyspaces,
              .print = print_keyspaces},
             {.name = "describe",
-             .help = "Describe in words what a keyspace promises",
+             .help = "Show what a keyspace promises, its partitions, and its hottest keys",
              .footer = "Example: asterias keyspace describe cart",
+             .tells_users_more = true,
              .parameters = {keyspace_name_parameter()},
              .handler = list_keyspaces,
              .print = print_keyspaces},
+            {.name = "plan",
+             .help = "Tell how much the `set` with the same parameters would copy",
+             .http_only = true,
+             .parameters = {keyspace_name_parameter()},
+             .handler = plan_keyspace},
             keyspace_change("create",
                             "Create a keyspace for the keys that begin with its name and a colon",
                             "cart --copies 3", std::move(create)),

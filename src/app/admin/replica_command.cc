@@ -32,14 +32,32 @@ Result<node::ReplicaChange> replica_change_of(const Arguments& arguments) {
     return change;
 }
 
+std::vector<std::string> partitions_of(const catalogue::Catalogue& known, const std::string& name) {
+    std::vector<std::string> names;
+    if (const catalogue::Keyspace* k = known.find(name); k && !k->owner && !k->holds())
+        for (const catalogue::Keyspace* holder : known.holders_of(k->id))
+            names.push_back(holder->name);
+    return names;
+}
+
 AdminReply answer_replica(const AdminTarget& target, const Arguments& arguments) {
     const auto change = replica_change_of(arguments);
     if (!change) co_return std::unexpected(change.error());
     node::ReplicaChanger& replicas = target.cluster.replicas();
-    if (change->what != node::ReplicaChange::What::List)
+    const auto partitions = partitions_of(*target.cluster.access().catalogue(), change->keyspace);
+    if (change->what != node::ReplicaChange::What::List) {
+        if (!partitions.empty() && !arguments.flag("own_group"))
+            co_return fail(Errc::Conflict,
+                           "the keys of " + change->keyspace + " are in partitions, such as " +
+                               partitions.front() +
+                               ". Send the order for each, and then with own_group=1 for the "
+                               "keyspace, as asterias replica does");
         co_return json_or_error(co_await replicas.apply(*change));
+    }
     if (change->keyspace.empty()) co_return to_json(co_await replicas.list());
-    co_return json_or_error(co_await replicas.members(change->keyspace));
+    auto members = co_await replicas.members(change->keyspace);
+    if (members && !partitions.empty()) members->partitions = partitions;
+    co_return json_or_error(members);
 }
 
 // ------------------------------------------------------------------------------- command line
@@ -62,6 +80,11 @@ void print_group_members(const GroupMembers& g) {
         std::printf("  node %-4s %-8s %s\n", std::to_string(m.node).c_str(),
                     m.witness ? "witness" : m.role.c_str(), text.c_str());
     }
+    if (!g.partitions) return;
+    text = "This group has no keys. They are in the partitions";
+    for (const std::string& name : *g.partitions)
+        text += " " + name;
+    std::puts(text.c_str());
 }
 
 void print_replicas(const json::Value& reply, const Arguments& arguments) {
@@ -102,14 +125,15 @@ std::string catching_up(const GroupMembers& g, uint64_t node) {
 
 class ReplicaRun {
 public:
-    explicit ReplicaRun(Invocation& call)
+    // `is_step`: the change is one of several, and prints no outcome.
+    ReplicaRun(Invocation& call, bool is_step)
         : call_(call),
+          is_step_(is_step),
           change_(replica_change_of(call.arguments).value()),
           query_{{{"keyspace", change_.keyspace}}} {}
 
     // Returns the exit code.
     int run() {
-        if (const auto learnt = call_.learn_nodes(); !learnt) return learnt.error();
         if (change_.what == What::Transfer && !change_.node)
             if (const auto reply = call_.look(query_)) {
                 seen_ = admin::from_json<GroupMembers>(*reply);
@@ -127,6 +151,13 @@ public:
         if (progress_.warning) call_.caller.tell(*progress_.warning);
         if (!progress_.done && call_.arguments.flag("no_wait")) return finish("under way");
         return follow("The order was accepted, and continues by itself");
+    }
+
+    // False if the group has no copy that the change could move or remove, or has the new one.
+    bool applies_to(const GroupMembers& group) const {
+        if (change_.what == What::Transfer) return !change_.node || group.on(change_.node.value);
+        if (change_.what == What::Add) return !reached(group);
+        return group.on((change_.what == What::Remove ? change_.node : change_.from).value);
     }
 
 private:
@@ -164,6 +195,7 @@ private:
                (change_.what == What::Add || !group.on(change_.from.value));
     }
     int finish(const char* outcome) const {
+        if (is_step_) return kDone;
         const auto group = seen_ ? std::optional(to_json(*seen_)) : std::nullopt;
         return call_.finish(
             outcome,
@@ -171,6 +203,7 @@ private:
     }
 
     Invocation& call_;
+    const bool is_step_;
     const node::ReplicaChange change_;
     const Arguments query_;
     admin::Progress progress_;
@@ -180,7 +213,35 @@ private:
     int idle_looks_ = 0;
 };
 
-int run_replica_change(Invocation& call) { return ReplicaRun(call).run(); }
+std::optional<GroupMembers> members_of(Invocation& call, const std::string& name) {
+    const auto reply = call.look({{{"keyspace", name}}});
+    return reply ? std::optional(admin::from_json<GroupMembers>(*reply)) : std::nullopt;
+}
+
+// The name of a keyspace stands for all its partitions, one after the other.
+int run_replica_change(Invocation& call) {
+    if (const auto learnt = call.learn_nodes(); !learnt) return learnt.error();
+    const std::string keyspace = call.arguments.text("keyspace");
+    const auto own = members_of(call, keyspace);
+    if (!own || !own->partitions) return ReplicaRun(call, false).run();
+    std::vector<std::string> names = *own->partitions;
+    names.push_back(keyspace);
+    call.arguments.values["own_group"] = "1";
+    bool has_changed = false;
+    for (const std::string& name : names) {
+        call.arguments.values["keyspace"] = name;
+        ReplicaRun step(call, true);
+        // If the order applies to no group, the last one says why.
+        const bool may_pass = has_changed || name != keyspace;
+        if (const auto group = members_of(call, name);
+            may_pass && group && !step.applies_to(*group))
+            continue;
+        call.caller.tell("changing " + name);
+        if (const int exit_code = step.run(); exit_code != kDone) return exit_code;
+        has_changed = true;
+    }
+    return call.finish(call.arguments.flag("no_wait") ? "under way" : "done");
+}
 
 // ------------------------------------------------------------------------------- the row
 
@@ -191,6 +252,11 @@ Parameter node_parameter(const char* name, const char* help, bool required = tru
 Operation replica_change(const std::string& name, const char* help, const char* example,
                          std::vector<Parameter> parameters) {
     parameters.insert(parameters.begin(), {no_wait_parameter(), timeout_parameter()});
+    parameters.push_back({.name = "own_group",
+                          .type = Parameter::Type::Flag,
+                          .help = "Change only the group of the keyspace itself, although its keys "
+                                  "are in partitions",
+                          .http_only = true});
     if (name != "transfer")
         parameters.insert(
             parameters.begin(),

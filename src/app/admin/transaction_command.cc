@@ -9,7 +9,8 @@ namespace asterias::app {
 namespace {
 
 AdminReply answer_transactions(const AdminTarget& target, const Arguments&) {
-    co_return json_or_error(co_await node::list_transactions(target.cluster.access()));
+    co_return json_or_error(
+        co_await node::list_transactions(target.cluster.access(), target.may_read));
 }
 
 void print_transactions(const json::Value& reply, const Arguments&) {
@@ -19,7 +20,9 @@ void print_transactions(const json::Value& reply, const Arguments&) {
         std::string line = part.id + " of node " + std::to_string(part.coordinator) + ": " +
                            part.state + " in " + part.keyspace + " for " +
                            std::to_string(part.age_ms) + " ms";
-        if (part.keys > 0) line += ", locks '" + part.first_key + "'";
+        if (part.keys > 0)
+            line += part.first_key.empty() ? ", locks a key" : ", locks '" + part.first_key + "'";
+        if (part.keys == 0 && part.state == "prepared") line += ", locks all keys there";
         if (part.keys > 1) line += " and " + std::to_string(part.keys - 1) + " more";
         line += ", waits for";
         for (const std::string& other : part.waits_for)

@@ -107,6 +107,8 @@ const Row kRows[] = {
     {"Balancer", "balance-after", Kind::Time, 0, 24 * kHour, "", kLive, "Time for which all nodes have to be up before copies and leaders are spread more evenly", AT(node.balance.after)},
     {"Balancer", "balance-rate", Kind::Bytes, 0, 16 * kGiB, "", kLive, "Bytes per second at which a new copy is filled, or 0 for no limit", AT(node.balance.rate)},
     {"Balancer", "balance-moves-max", Kind::Number, 1, 64, "", kLive, "Copies that the balancer makes or moves at the same time, each at balance-rate", AT(node.balance.moves_max)},
+    {"Balancer", "split-bytes", Kind::Bytes, 64 * 1024, 1024 * kGiB, "", kLive, "Size above which a partition is split, in a keyspace with --partitions auto", AT(node.balance.split_bytes)},
+    {"Balancer", "split-load", Kind::Number, 10, 100'000'000, "", kLive, "Commands per second above which a partition is split, in a keyspace with --partitions auto", AT(node.balance.split_load)},
     {"Balancer", "replace-after", Kind::Time, 0, 720 * kHour, "", kLive, "Time after which the copies of a node that is away are made anew on other nodes, or 0 for never", AT(node.balance.replace_after)},
 
     {"Repair", "repair", Kind::Choice, 0, 0, "on|off", kLive, "Whether a damaged copy or directory is made anew from the other copies, if those are a healthy majority", AT(node.repair.mode)},

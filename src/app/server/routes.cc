@@ -61,6 +61,11 @@ AdminReply dispatch(const AdminCommand& command, AdminTarget target, const Reque
 
 port::Task<edge_http::Response> respond(const AdminCommand& command, AdminTarget target, Rule rule,
                                         const Request& request) {
+    if (rule != Rule::Order)
+        target.may_read = [&request](std::string_view key) {
+            const users::Rights* rules = request.user.restrictions();
+            return !rules || rules->allows(users::Space::Key, users::kRead, key);
+        };
     auto reply = co_await dispatch(command, target, request);
     if (reply) co_return edge_http::json_response(std::move(*reply).text());
     const int code = status_of(reply.error().code);

@@ -92,14 +92,7 @@ bool Catalogue::belongs_to(KeyspaceId id, std::string_view key) const {
 
 Settings Catalogue::settings_of(KeyspaceId id) const {
     const Keyspace* k = find(id);
-    if (!k) return {};
-    if (!k->owner) return k->settings;
-    Settings shared = find(k->owner)->settings;
-    if (const uint64_t all = shared.bytes_max)
-        shared.bytes_max =
-            std::max<uint64_t>(1, all / kv::kSlots * k->slots.size() +
-                                      all % kv::kSlots * k->slots.size() / kv::kSlots);
-    return shared;
+    return k ? find(k->owner_or_self())->settings : Settings();
 }
 
 bool Catalogue::has_removed(GroupId group) const { return keyspace_of(group) < next && !of(group); }

@@ -92,8 +92,9 @@ struct Keyspace {
     // Its log changes no key behind this entry. It is 0 again once a successor has left the
     // catalogue. For a holder, see is_to_be_reopened().
     LogIndex retired_at{};
-    // The number of partitions that an owner wants. With 0, the mover begins no move for it.
-    uint32_t partitions = 1;
+    uint32_t partitions = 1;  // that an owner wants; 0: they follow size and load (sizing.h)
+    // Clients see the entries of its group numbered from here on, so revisions rise over a move.
+    uint64_t entries_before = 0;
 
     KeyspaceId owner_or_self() const { return owner ? owner : id; }
     bool holds() const { return tenure == Tenure::Holds; }
@@ -171,7 +172,7 @@ struct Catalogue {
     // Whether the group of that keyspace or partition has the key. Until its fence stands, a new
     // keyspace shares its keys with `default`.
     bool belongs_to(KeyspaceId id, std::string_view key) const;
-    // Those of its owner. The limit of the size is the share of this group.
+    // Those of its owner.
     Settings settings_of(KeyspaceId id) const;
     // The keyspaces for which the mover has work left, ascending.
     std::vector<KeyspaceId> unsettled() const;

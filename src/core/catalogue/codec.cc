@@ -14,7 +14,7 @@ constexpr uint8_t kFirstFormat = 1, kCodecFormat = 3;
 // Tagged fields of a keyspace, and of the catalogue.
 constexpr uint32_t kBytesMax = 1, kEvict = 2, kRestore = 8, kHistoryMs = 9, kHistoryBytes = 10;
 constexpr uint32_t kOwner = 11, kFirstSlot = 12, kEndSlot = 13, kTenure = 14, kRetiredAt = 15,
-                   kPartitions = 16;
+                   kPartitions = 16, kEntriesBefore = 24;
 constexpr uint32_t kLevel = 1;
 constexpr uint8_t kMove = 1, kForce = 2, kServed = 4, kChosen = 8, kPinned = 16;
 
@@ -51,6 +51,7 @@ Bytes encode_fields(const Keyspace& k) {
     if (!k.holds()) wire::field(out, kTenure, static_cast<uint64_t>(k.tenure));
     if (k.retired_at) wire::field(out, kRetiredAt, k.retired_at.value);
     if (k.partitions != 1) wire::field(out, kPartitions, uint64_t{k.partitions});
+    if (k.entries_before) wire::field(out, kEntriesBefore, k.entries_before);
     return out.take();
 }
 
@@ -67,6 +68,8 @@ bool read_partition_field(uint32_t id, uint64_t number, Keyspace& k) {
         k.retired_at = LogIndex(number);
     else if (id == kPartitions && number <= kPartitionsMax)
         k.partitions = static_cast<uint32_t>(number);
+    else if (id == kEntriesBefore)
+        k.entries_before = number;
     else
         return false;
     return true;

@@ -8,11 +8,9 @@
 namespace asterias::catalogue {
 namespace {
 
-using Holders = std::span<const Keyspace* const>;
+using Runs = std::span<const kv::Slots>;
 
-kv::Slots slots_of(Holders holders) {
-    return {holders.front()->slots.first, holders.back()->slots.end};
-}
+kv::Slots slots_of(Runs runs) { return {runs.front().first, runs.back().end}; }
 
 bool is_seamless(std::vector<kv::Slots>& runs) {
     std::ranges::sort(runs, {}, &kv::Slots::first);
@@ -21,13 +19,29 @@ bool is_seamless(std::vector<kv::Slots>& runs) {
 }
 
 // Chooses the sources of a move from a run. The smallest go first, so no key is copied often.
-Holders smallest_window(Holders run) {
-    Holders best = run.first(std::min(run.size(), kMoveSourcesMax));
+Runs smallest_window(Runs run) {
+    Runs best = run.first(std::min(run.size(), kMoveSourcesMax));
     for (size_t at = 1; at + kMoveSourcesMax <= run.size(); ++at)
-        if (const Holders window = run.subspan(at, kMoveSourcesMax);
+        if (const Runs window = run.subspan(at, kMoveSourcesMax);
             slots_of(window).size() < slots_of(best).size())
             best = window;
     return best;
+}
+
+std::vector<kv::Slots> targets_towards(Runs held, Runs wanted) {
+    // A run of holders lies between two borders that are wanted and exist.
+    for (size_t first = 0, end = 1; end <= held.size(); ++end) {
+        if (!std::ranges::binary_search(wanted, held[end - 1].end, {}, &kv::Slots::end)) continue;
+        const Runs run = held.subspan(first, end - first);
+        first = end;
+        const kv::Slots moved = slots_of(smallest_window(run));
+        std::vector<kv::Slots> targets;
+        for (auto at = std::ranges::upper_bound(wanted, moved.first, {}, &kv::Slots::end);
+             at != wanted.end() && at->meets(moved); ++at)
+            targets.push_back(at->common(moved));
+        if (run.size() > 1 || targets.size() > 1) return targets;
+    }
+    return {};
 }
 
 Result<std::vector<Birth>> members_for(const Catalogue& catalogue, const Keyspace& owner,
@@ -115,31 +129,37 @@ void call_off(Catalogue& catalogue, KeyspaceId owner) {
         if (k.owner == owner && k.tenure == Tenure::Filling) k.tenure = Tenure::CalledOff;
 }
 
-std::vector<kv::Slots> even_slots(uint32_t partitions) {
+std::vector<kv::Slots> even_slots(uint32_t partitions, kv::Slots all) {
     std::vector<kv::Slots> runs(partitions);
     for (uint32_t i = 0; i < partitions; ++i)
-        runs[i] = {i * kv::kSlots / partitions, (i + 1) * kv::kSlots / partitions};
+        runs[i] = {all.first + i * all.size() / partitions,
+                   all.first + (i + 1) * all.size() / partitions};
     return runs;
+}
+
+std::vector<kv::Slots> held_slots(const Catalogue& catalogue, KeyspaceId owner) {
+    std::vector<kv::Slots> held;
+    for (const Keyspace* holder : catalogue.holders_of(owner))
+        held.push_back(holder->slots);
+    return held;
 }
 
 std::vector<kv::Slots> next_targets(const Catalogue& catalogue, const Keyspace& owner) {
     if (owner.partitions == 0 || (owner.partitions == 1 && owner.holds())) return {};
-    const std::vector<kv::Slots> wanted = even_slots(owner.partitions);
-    const std::vector<const Keyspace*> holders = catalogue.holders_of(owner.id);
-    // A run of holders lies between two borders that are wanted and exist.
-    for (size_t first = 0, end = 1; end <= holders.size(); ++end) {
-        if (!std::ranges::binary_search(wanted, holders[end - 1]->slots.end, {}, &kv::Slots::end))
-            continue;
-        const Holders run = Holders(holders).subspan(first, end - first);
-        first = end;
-        const kv::Slots moved = slots_of(smallest_window(run));
-        std::vector<kv::Slots> targets;
-        for (auto at = std::ranges::upper_bound(wanted, moved.first, {}, &kv::Slots::end);
-             at != wanted.end() && at->meets(moved); ++at)
-            targets.push_back(at->common(moved));
-        if (run.size() > 1 || targets.size() > 1) return targets;
+    return targets_towards(held_slots(catalogue, owner.id), even_slots(owner.partitions));
+}
+
+std::vector<kv::Slots> moves_towards(std::vector<kv::Slots> held, uint32_t partitions) {
+    const std::vector<kv::Slots> wanted = even_slots(partitions);
+    std::vector<kv::Slots> moves;
+    for (auto targets = targets_towards(held, wanted); !targets.empty();
+         targets = targets_towards(held, wanted)) {
+        const kv::Slots moved = moves.emplace_back(slots_of(targets));
+        std::erase_if(held, [moved](kv::Slots one) { return one.meets(moved); });
+        held.insert(std::ranges::lower_bound(held, moved.first, {}, &kv::Slots::first),
+                    targets.begin(), targets.end());
     }
-    return {};
+    return moves;
 }
 
 bool is_divided_as_wanted(const Catalogue& catalogue, const Keyspace& owner) {
@@ -209,9 +229,19 @@ Catalogue with_tenure(const Catalogue& catalogue, KeyspaceId owner, Tenure befor
     return next;
 }
 
+void number_behind(Catalogue& catalogue, const Move& move, const std::vector<LogIndex>& ends) {
+    for (const Move::Side& target : move.targets) {
+        uint64_t& before = in(catalogue, keyspace_of(target.group)).entries_before;
+        for (size_t i = 0; i < move.sources.size(); ++i)
+            if (const Keyspace* source = catalogue.of(move.sources[i].group))
+                before = std::max(before, source->entries_before + ends[i].value);
+    }
+}
+
 Catalogue handed_over(const Catalogue& catalogue, const Move& move,
                       const std::vector<LogIndex>& retired_at) {
     Catalogue next = changed(catalogue);
+    number_behind(next, move, retired_at);
     for (const Move::Side& target : move.targets)
         in(next, keyspace_of(target.group)).tenure = Tenure::Holds;
     for (size_t i = 0; i < move.sources.size(); ++i) {

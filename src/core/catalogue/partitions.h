@@ -34,9 +34,13 @@ Result<Catalogue> with_partitions(const Catalogue& catalogue, std::string_view n
 void call_off(Catalogue& catalogue, KeyspaceId owner);
 
 // The slots of so many partitions of nearly one size.
-std::vector<kv::Slots> even_slots(uint32_t partitions);
+std::vector<kv::Slots> even_slots(uint32_t partitions, kv::Slots all = {});
+// Of its holders, ascending.
+std::vector<kv::Slots> held_slots(const Catalogue& catalogue, KeyspaceId owner);
 // The targets of the next move towards the wanted number, or none.
 std::vector<kv::Slots> next_targets(const Catalogue& catalogue, const Keyspace& owner);
+// The slots of each move that leads to that number of partitions.
+std::vector<kv::Slots> moves_towards(std::vector<kv::Slots> held, uint32_t partitions);
 // A recovery has found that a holder is still closed or retired, or tracks a move that the
 // catalogue does not know. It marks the holder with a `retired_at`, until it is open again.
 inline bool is_to_be_reopened(const Keyspace& k) { return k.holds() && k.retired_at; }
@@ -73,6 +77,8 @@ Move move_into(const Catalogue& catalogue, const Keyspace& created);
 
 // Steps of whoever carries a move on.
 Catalogue with_tenure(const Catalogue& catalogue, KeyspaceId owner, Tenure before, Tenure after);
+// The sources change none of the moved keys behind `ends`. Sets Keyspace::entries_before.
+void number_behind(Catalogue& catalogue, const Move& move, const std::vector<LogIndex>& ends);
 // The targets hold, and the sources retire at these entries.
 Catalogue handed_over(const Catalogue& catalogue, const Move& move,
                       const std::vector<LogIndex>& retired_at);

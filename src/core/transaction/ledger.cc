@@ -37,6 +37,11 @@ Intent read_intent(wire::Reader& in) {
     return intent;
 }
 
+// The effects begin with the number of their writes.
+size_t written_bytes(const Intent& intent) {
+    return intent.effects.view().starts_with('\0') ? 0 : intent.effects.size();
+}
+
 }  // namespace
 
 Bytes encode_effects(const kv::Evaluation& evaluation) {
@@ -115,6 +120,7 @@ void Ledger::add(const Id& id, Intent intent) {
     intent.serial = ++last_serial_;
     serials_.insert(intent.serial);
     locking_all_ += intent.locks_all;
+    prepared_bytes_ += written_bytes(intent);
     locked_.insert(intent.keys.begin(), intent.keys.end());
     intents_.emplace(id, std::move(intent));
 }
@@ -122,6 +128,7 @@ void Ledger::add(const Id& id, Intent intent) {
 void Ledger::remove(std::map<Id, Intent>::iterator intent) {
     serials_.erase(intent->second.serial);
     locking_all_ -= intent->second.locks_all;
+    prepared_bytes_ -= written_bytes(intent->second);
     for (const Bytes& key : intent->second.keys)
         locked_.erase(key);
     intents_.erase(intent);
@@ -143,7 +150,7 @@ std::vector<Unfinished> Ledger::unfinished() const {
     for (const auto& [id, intent] : intents_)
         all.push_back({.id = id,
                        .anchor = intent.anchor,
-                       .keys = intent.keys.size(),
+                       .keys = intent.locks_all ? 0 : intent.keys.size(),
                        .first_key = intent.keys.empty() ? Bytes() : intent.keys.front()});
     for (const auto& [id, participants] : decisions_)
         all.push_back({.id = id, .participants = participants});

@@ -61,6 +61,8 @@ public:
     bool has_locks() const { return !intents_.empty(); }
     bool locks_all() const { return locking_all_ > 0; }
     bool locks(const Bytes& user_key) const { return locks_all() || locked_.contains(user_key); }
+    // About what the intents add to the keyspace if they are all committed and replace nothing.
+    uint64_t prepared_bytes() const { return prepared_bytes_; }
     uint64_t newest_serial() const { return last_serial_; }
     bool has_locks_up_to(uint64_t serial) const {
         return !serials_.empty() && *serials_.begin() <= serial;
@@ -84,7 +86,7 @@ private:
     std::unordered_set<Bytes> locked_;
     std::set<uint64_t> serials_;
     size_t locking_all_ = 0;
-    uint64_t last_serial_ = 0;
+    uint64_t last_serial_ = 0, prepared_bytes_ = 0;
 };
 
 }  // namespace asterias::txn

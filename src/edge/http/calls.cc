@@ -211,7 +211,7 @@ Response response_of(const edge::Answer& answer, bool transaction) {
     if (const execute::Evidence& evidence = answer.evidence; evidence.leader)
         body.add("leader", evidence.leader.value)
             .add("term", evidence.term.value)
-            .add("revision", evidence.index.value);
+            .add("revision", evidence.revision());
     return json_response(std::move(body).text());
 }
 

@@ -83,7 +83,7 @@ Response value_of(const edge::Answer& answer) {
             "Content-Security-Policy: sandbox\r\nCross-Origin-Resource-Policy: same-origin\r\n"
             "Asterias-Term: " +
                 std::to_string(evidence.term.value) +
-                "\r\nAsterias-Revision: " + std::to_string(evidence.index.value) + "\r\n"};
+                "\r\nAsterias-Revision: " + std::to_string(evidence.revision()) + "\r\n"};
 }
 
 std::string pattern_of(std::string_view prefix, std::string_view rest) {

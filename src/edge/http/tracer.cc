@@ -56,7 +56,7 @@ void Tracer::end(const Span& span, const edge::Answer& answer) {
         std::to_string((shard_.clock().now() - span.began) / microseconds(1)) + " us";
     if (answer.evidence.leader)
         line += "; leader " + to_string(answer.evidence.leader) + ", revision " +
-                to_string(answer.evidence.index);
+                std::to_string(answer.evidence.revision());
     if (const std::string_view text = answer.reply.text.view(); answer.failed())
         line.append("; failed with ").append(text.substr(0, text.find(' ')));
     log_.info(std::move(line));

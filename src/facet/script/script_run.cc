@@ -129,7 +129,7 @@ Reply ScriptRun::flush(const resp::CommandSpec& spec, const resp::Request& words
     if (!host.serves_all_keys)
         throw Aborted{Reply::error(
             "CROSSKEYSPACE nothing was done: a script can flush only while there is a single "
-            "keyspace; send the flush as a command of its own")};
+            "keyspace without partitions; send the flush as a command of its own")};
     return host.sequence->run(
         {{.op = Op::Flush, .database = database, .number = spec.id == CommandId::FlushAll}});
 }

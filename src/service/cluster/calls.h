@@ -30,6 +30,8 @@ inline constexpr std::string_view kReport = "report";
 inline constexpr std::string_view kHoldings = "holdings";
 inline constexpr std::string_view kLocate = "locate";
 inline constexpr std::string_view kGroups = "groups";
+inline constexpr std::string_view kShares = "shares";
+inline constexpr std::string_view kUsage = "usage";
 inline constexpr std::string_view kTrust = "trust";
 inline constexpr std::string_view kAuthority = "authority";
 

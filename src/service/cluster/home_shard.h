@@ -35,4 +35,9 @@ port::Task<T> on_home_shard(NodeShard& asker, GroupId group, ShardWork<T> work) 
     co_return co_await answer;
 }
 
+// Calls `visit` for each of these groups that has a replica on this node, on the shard of that
+// group. The shards take turns, so `visit` may use what belongs to the caller, who awaits the task.
+port::Task<> visit_replicas(NodeShard& asker, std::vector<GroupId> groups,
+                            std::function<void(replica::Replica&)> visit);
+
 }  // namespace asterias::node

@@ -34,10 +34,15 @@ ClusterServices::ClusterServices(ClusterAccess& access, IdentityStore& identity,
       recoverer_(access, log),
       replicas_(access, surveyor_, log),
       repairs_({access, identity, surveyor_, replicas_, replacer_, balance_}, calls, registry, log),
-      keyspaces_(access, replicas_, log),
+      usage_(access, surveyor_, balance_),
+      sizer_(access, usage_, balance_, log),
+      lender_(access, registry),
+      keyspaces_(access, replicas_, usage_, log),
       diagnoser_(access, surveyor_, balancer_, balance_, clocks_.clocks(), repairs_),
       trust_(access, log) {
     add_calls(calls);
+    diagnoser_.add_source([this] { return usage_.findings(); });
+    diagnoser_.add_source([this] { return mover_.findings(); });
 }
 
 void ClusterServices::add_calls(CallTable& calls) {
@@ -51,6 +56,8 @@ void ClusterServices::add_calls(CallTable& calls) {
     calls.add(kWhy, std::bind_front(&Diagnoser::answer, &diagnoser_));
     calls.add(kReplica, std::bind_front(&ReplicaChanger::answer, &replicas_));
     calls.add(kSlice, [this](Bytes payload) { return answer_slice(access_, std::move(payload)); });
+    calls.add(kShares, std::bind_front(&Lender::answer, &lender_));
+    calls.add(kUsage, std::bind_front(&UsageReader::answer, &usage_));
     calls.add(kTrust, std::bind_front(&TrustKeeper::answer_report, &trust_));
     calls.add(kAuthority, std::bind_front(&TrustKeeper::answer_authority, &trust_));
     calls.add(kReport, [this](const Bytes&) { return answer_report(); });
@@ -67,6 +74,7 @@ void ClusterServices::start() {
     const Options& options = access_.options();
     port::Scope& scope = access_.scope();
     scope.spawn("node.mover", mover_.run());
+    scope.spawn("node.sizer", sizer_.run());
     scope.spawn("node.gossip", gossip_.run());
     scope.spawn("node.locator", locator_.run());
     scope.spawn("node.surveyor", surveyor_.run());

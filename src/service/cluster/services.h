@@ -8,7 +8,9 @@
 #include "service/cluster/health/diagnosis.h"
 #include "service/cluster/keyspaces/gossip.h"
 #include "service/cluster/keyspaces/keyspace_changer.h"
+#include "service/cluster/keyspaces/lender.h"
 #include "service/cluster/keyspaces/mover.h"
+#include "service/cluster/keyspaces/sizer.h"
 #include "service/cluster/membership/locator.h"
 #include "service/cluster/membership/replacer.h"
 #include "service/cluster/recovery/recoverer.h"
@@ -32,6 +34,7 @@ public:
     ReplicaChanger& replicas() { return replicas_; }
     Repairs& repairs() { return repairs_; }
     KeyspaceChanger& keyspaces() { return keyspaces_; }
+    Lender& lender() { return lender_; }
     Diagnoser& diagnoser() { return diagnoser_; }
     Recoverer& recoverer() { return recoverer_; }
     TrustKeeper& trust() { return trust_; }
@@ -56,6 +59,9 @@ private:
     Recoverer recoverer_;
     ReplicaChanger replicas_;
     Repairs repairs_;
+    UsageReader usage_;
+    Sizer sizer_;
+    Lender lender_;
     KeyspaceChanger keyspaces_;
     Diagnoser diagnoser_;
     TrustKeeper trust_;

@@ -34,8 +34,12 @@ inline size_t bytes_of(const kv::Command& command) {
 struct Evidence {
     NodeId leader;  // 0 if no node evaluated the command
     Term term;
-    LogIndex index;        // the entry of a write, or the newest entry that a read saw
-    bool durable = false;  // true if that entry is on the disks of a quorum
+    LogIndex index;               // the entry of a write, or the newest entry that a read saw
+    bool durable = false;         // true if that entry is on the disks of a quorum
+    uint64_t entries_before = 0;  // of the groups that had its keys earlier
+
+    // What clients are told. It rises over a move, too.
+    uint64_t revision() const { return entries_before + index.value; }
 };
 
 // The keyspaces that existed when a command on all keys of one keyspace was answered, in ascending

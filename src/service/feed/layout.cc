@@ -14,7 +14,8 @@ Layout::Layout(router::Catalogue routes, const catalogue::Catalogue& known)
         const bool is_coming = k.tenure == Filling || k.tenure == Taking;
         // A retired group loses its retired_at when one of its successors leaves the catalogue.
         if (parts == parts_.end() || !(k.holds() || is_coming || k.retired_at)) continue;
-        parts->second.push_back({k.id, parts->first, k.slots, is_coming, k.retired_at});
+        parts->second.push_back(
+            {k.id, parts->first, k.slots, is_coming, k.retired_at, k.entries_before});
         owners_[k.id] = parts->first;
     }
 }

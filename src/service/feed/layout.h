@@ -23,6 +23,7 @@ struct Part {
     kv::Slots slots{};
     bool is_coming = false;  // it is being filled, as far as this node knows
     LogIndex retired_at{};   // it has no events behind this entry; 0 unless it is retired
+    uint64_t entries_before = 0;
     bool operator==(const Part&) const = default;
 
     // Whether it has no events from this position on.

@@ -249,6 +249,10 @@ void Node::on_call(rpc::CallBody call, std::function<void(Result<Bytes>)> answer
     calls_.dispatch(std::move(call), std::move(answer));
 }
 
+void Node::on_claim(GroupId group) {
+    if (started_ && !access_.closing()) cluster_->lender().on_claim(group);
+}
+
 void Node::on_catalogue() {
     if (!started_ || access_.closing()) return;
     cluster_->trust().follow_catalogue();

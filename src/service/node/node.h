@@ -87,6 +87,7 @@ private:
                  std::function<void(Result<void>)> noted) override;
     void keep_catalogue(Bytes catalogue, std::function<void(Result<void>)> noted) override;
     void on_catalogue() override;
+    void on_claim(GroupId group) override;
 
     port::Task<Result<void>> fit_journals(kv::Level level);
     port::Task<Result<void>> check_indexes();

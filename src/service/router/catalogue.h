@@ -4,6 +4,7 @@
 // keys wait for the next catalogue.
 #pragma once
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -37,6 +38,7 @@ struct Catalogue {
     std::vector<Keyspace> keyspaces;  // the first one is `default`
     bool moving = false;              // nobody may speak of all keys now: see core/catalogue
     bool has_transactions = false;    // all nodes understand transactions over groups
+    std::map<GroupId, uint64_t> entries_before{};  // as in core/catalogue, if not 0
     bool operator==(const Catalogue&) const = default;
 
     // The key's keyspace, for every key, the empty one too; `keyspaces` is not empty. Linear in the

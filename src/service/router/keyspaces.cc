@@ -103,6 +103,9 @@ void Router::list_keyspaces() {
                 g->second.durations = &durations_of(registry_, k.name);
     }
     listing_ = std::move(listing);
+    for (const auto& [group, entries] : catalogue_->entries_before)
+        if (const auto g = groups_.find(group); g != groups_.end())
+            g->second.entries_before = entries;
 }
 
 // ------------------------------------------------------------------------------- holding
@@ -123,7 +126,9 @@ void Router::look_again(execute::StreamId stream) {
 void Router::park(uint64_t serial, Parked what) {
     if (parked_ >= options_.inflight_max) return fail_later(std::move(what.done), execute::kBusy);
     const execute::StreamId stream = what.stream;
-    held_[stream].parked.emplace(serial, std::move(what));
+    Held& held = held_[stream];
+    what.deadline -= held.served;
+    held.parked.emplace(serial, std::move(what));
     ++parked_;
     look_again(stream);
 }
@@ -202,6 +207,7 @@ void Router::settle(execute::StreamId stream) {
         if (must_wait(wanted, held.parked.begin()->second)) return;
         auto node = held.parked.extract(held.parked.begin());
         --parked_;
+        node.mapped().deadline += held.served;
         release(node.key(), std::move(node.mapped()), wanted);
     }
 }
@@ -236,7 +242,9 @@ void Router::cross(uint64_t serial, Parked what) {
     what.above = catalogue_->generation;
     auto done = [this, serial, begun, durations,
                  what = std::move(what)](execute::Outcome outcome) mutable {
-        held_.at(what.stream).is_crossing = false;
+        Held& held = held_.at(what.stream);
+        held.is_crossing = false;
+        if (outcome.evidence.leader) held.served += shard_.clock().now() - begun;
         look_again(what.stream);
         if (execute::says_moved(outcome.reply)) {
             moved_.add();
@@ -256,7 +264,7 @@ void Router::expire_parked(Instant now) {
         const std::string_view why = held.is_crossing ? execute::kOverdue : execute::kOnTheirWay;
         for (auto it = held.parked.begin(); it != held.parked.end();) {
             const auto here = it++;
-            if (here->second.deadline > now) continue;
+            if (here->second.deadline + held.served > now) continue;
             fail_later(std::move(held.parked.extract(here).mapped().done), why);
             --parked_;
             look_again(stream);

@@ -257,8 +257,9 @@ void Router::on_answer(GroupId group, NodeId from, replica::Answered answered) {
                 return drop_resolved(g);
             }
             f.told = !f.write;
-            return resolve(g, index,
-                           {std::move(a.reply), {from, a.term, a.index, true}, f.listing});
+            return resolve(
+                g, index,
+                {std::move(a.reply), {from, a.term, a.index, true, g.entries_before}, f.listing});
         case Answer::Kind::Refused:
         case Answer::Kind::Busy:
         case Answer::Kind::Full:

@@ -156,6 +156,7 @@ private:
         uint64_t first_ticket = 1;  // of flights.front(); tickets are contiguous
         size_t unsent = 0;          // index of the first flight not yet sent in this epoch
         std::deque<Flight> flights;
+        uint64_t entries_before = 0;
         bool is_busy = false;            // it is in busy_
         Histogram* durations = nullptr;  // null unless it holds a keyspace of clients
     };
@@ -174,6 +175,9 @@ private:
         std::map<uint64_t, Parked> parked;  // by serial
         size_t strays = 0;
         bool is_crossing = false;
+        // The time of its commands over several groups that were answered. It does not count for
+        // those that wait behind them, so the deadlines in `parked` are stored less this.
+        Duration served{};
     };
     struct Wanted {                   // where a command's keys live
         std::optional<Partition> to;  // none: the keyspace is gone, and all its keys

@@ -122,7 +122,9 @@ Result<std::vector<LiveKeyspace>> BackupCluster::keyspaces() {
         LiveKeyspace& keyspace = all.back();
         keyspace.knows_cuts = !one.array("holders").empty();
         keyspace.groups = groups_of(keyspace, one);
-        if (keyspace.knows_cuts) keyspace.settings.partitions = one.number("partitions");
+        if (keyspace.knows_cuts)
+            keyspace.settings.partitions =
+                one.boolean("partitions_auto") ? 0 : one.number("partitions");
     }
     if (all.empty()) return fail(Errc::Io, "the node lists no keyspaces");
     return all;

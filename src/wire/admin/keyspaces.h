@@ -5,6 +5,40 @@
 
 namespace asterias::admin {
 
+// How the size and the load of a keyspace are spread.
+struct KeyspaceUsage {
+    struct Part {
+        std::string name;
+        uint64_t first_slot = 0, last_slot = 0;
+        uint64_t leader = 0;  // 0: none has answered, and the rest is not known
+        uint64_t copies_up = 0, bytes = 0;
+        bool is_exact = false;  // else the bytes are an estimate
+        uint64_t commands_per_second = 0;
+        JSON_FIELDS(name, first_slot, last_slot, leader, copies_up, bytes, is_exact,
+                    commands_per_second)
+    };
+    struct Key {
+        std::optional<std::string> name{};  // absent if the client may not read it
+        bool is_tag = false;
+        std::string partition{};
+        uint64_t percent = 0;  // within that partition
+        uint64_t amount = 0;   // commands per second, or bytes
+        JSON_FIELDS(name, is_tag, partition, percent, amount)
+    };
+
+    std::vector<Part> parts{};  // ascending by slot
+    std::vector<Key> hottest{}, largest{};
+    JSON_FIELDS(parts, hottest, largest)
+};
+
+// What a change would do. The bytes are estimates, and count each key once.
+struct KeyspacePlan {
+    uint64_t partitions_before = 0, partitions = 0, copies_before = 0, copies = 0;
+    uint64_t moves = 0, moved_bytes = 0, largest_move_bytes = 0, bytes = 0;
+    JSON_FIELDS(partitions_before, partitions, copies_before, copies, moves, moved_bytes,
+                largest_move_bytes, bytes)
+};
+
 struct KeyspaceList {
     // A keyspace or partition whose group serves the slots from first_slot to last_slot.
     struct Holder {
@@ -22,11 +56,14 @@ struct KeyspaceList {
         bool evict = false, copies_chosen = false, pinned = false;
         uint64_t history_ms = 0, history_bytes = 0;
         uint64_t partitions = 1;
+        bool partitions_auto = false;
         std::vector<Holder> holders{};  // ascending by slot; none before `upgrade finalize`
         // Only if one keyspace was asked for: the report of its leader, or why there is none.
         std::optional<std::expected<GroupMembers, std::string>> now{};
+        std::optional<KeyspaceUsage> usage{};  // likewise, or if it was asked for
         JSON_FIELDS(name, id, group, state, settled, copies, founded_on, bytes_max, evict,
-                    copies_chosen, pinned, history_ms, history_bytes, partitions, holders, now)
+                    copies_chosen, pinned, history_ms, history_bytes, partitions, partitions_auto,
+                    holders, now, usage)
     };
     // A recent change that was accepted, and refused later.
     struct Refusal {

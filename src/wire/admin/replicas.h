@@ -27,8 +27,10 @@ struct GroupMembers {
     std::vector<std::string> promise;
     std::optional<uint64_t> bytes;
     std::vector<Member> members{};
+    // If one keyspace was asked for, and its keys are in partitions instead of this group.
+    std::optional<std::vector<std::string>> partitions{};
     JSON_FIELDS(keyspace, group, leader, term, last, settled, copies, wanted, promise, bytes,
-                members)
+                members, partitions)
 
     const Member* on(uint64_t node) const {
         for (const Member& member : members)

@@ -50,7 +50,7 @@ async function json(path, query, body) {
   }
 }
 
-export const look = (page) => json(`admin/${page}`, {});
+export const look = (page, query = {}) => json(`admin/${page}`, query);
 export const order = (page, query, body = {}) => json(`admin/${page}`, query, body);
 export const orderDev = (query) => json("dev", query, {});
 const command = async (db, words) => (await json("command", { db }, words)).result;

@@ -2,6 +2,7 @@
 import { look, order } from "./api.js";
 import { h, redraw } from "./dom.js";
 import { count, parseSize, sentence, size } from "./format.js";
+import { spread } from "./partitions.js";
 import {
   actions,
   badge,
@@ -26,7 +27,7 @@ const details = { keyspaces: [], refusals: [], groups: [], trouble: "", due: 0 }
 
 async function refresh() {
   details.due = Number.POSITIVE_INFINITY;
-  const answers = await Promise.allSettled([look("keyspace"), look("replica")]);
+  const answers = await Promise.allSettled([look("keyspace", { usage: 1 }), look("replica")]);
   Object.assign(details, ...answers.map((answer) => answer.value));
   details.trouble = answers.find((answer) => answer.reason)?.reason.message ?? "";
   details.due = Date.now() + REFRESH_MS;
@@ -101,6 +102,29 @@ function limit(keyspace) {
         "keyspace",
         { op: "set", name, bytes_max: parseSize(form.most), evict: form.evict ? 1 : 0 },
         `Saved the limit of ${name}.`,
+      );
+    },
+  });
+}
+
+function divide(keyspace) {
+  const { name, partitions, partitions_auto: follows } = keyspace;
+  dialog({
+    title: `Partitions of ${name}`,
+    body: field(
+      "Number of partitions",
+      input("partitions", { value: follows ? "auto" : partitions, required: true }),
+      "From 1 to 1024, or auto. The keys are copied while they are served. With several " +
+        "partitions, pipelines keep their order only for each key and hash tag, and all keys of " +
+        "a script need one hash tag.",
+    ),
+    verb: "Save",
+    async submit(form) {
+      await expectUnchanged(keyspace, ["id"]);
+      return change(
+        "keyspace",
+        { op: "set", name, partitions: form.partitions.trim() },
+        `Saved the partitions of ${name}.`,
       );
     },
   });
@@ -193,35 +217,50 @@ function keyspaceCard(keyspace) {
     ? `${size(entry.bytes_max)}${entry.evict ? ", evicts" : ""}`
     : "none";
   const shared = sharedPromise();
+  const divided = entry?.partitions > 1;
   const own = group?.promise.filter((text) => !shared.includes(text));
   return card(
     name,
     actions(
-      button("Transfer lead", () => transfer(keyspace), { off: !leader || nodes.length < 2 }),
+      !divided &&
+        button("Transfer lead", () => transfer(keyspace), { off: !leader || nodes.length < 2 }),
+      entry && button("Partitions", () => divide(entry)),
       entry && button("Limit", () => limit(entry)),
       entry && name !== "default" && button("Drop", () => drop(entry)),
     ),
-    h(
-      "div.columns",
-      h(
-        "div.stack",
-        h("p.soft", purposeOf(name)),
-        actions(
-          condition(keyspace),
-          entry?.settled === false && badge("warning", entry.state),
-          group?.members.map((member) => copy(member, leader)),
+    divided
+      ? h(
+          "div.stack",
+          h("p.soft", purposeOf(name)),
+          entry.settled === false && actions(badge("warning", entry.state)),
+          facts({
+            "Commands/s": count(keyspace.commands_per_second),
+            Partitions: `${count(entry.partitions)}${entry.partitions_auto ? ", auto" : ""}`,
+            "Size limit": bound,
+          }),
+        )
+      : h(
+          "div.columns",
+          h(
+            "div.stack",
+            h("p.soft", purposeOf(name)),
+            actions(
+              condition(keyspace),
+              entry?.settled === false && badge("warning", entry.state),
+              group?.members.map((member) => copy(member, leader)),
+            ),
+            facts({
+              "Commands/s": count(keyspace.commands_per_second),
+              Term: keyspace.term,
+              "Lag in entries": count(keyspace.lag_entries),
+              "Size limit": entry ? bound : "–",
+              // A leader counts the size only of a keyspace that has a limit.
+              ...(group?.bytes !== undefined && { Size: size(group.bytes) }),
+            }),
+          ),
+          group ? promise("Its promise", own) : h("p", "Its leader has not answered yet."),
         ),
-        facts({
-          "Commands/s": count(keyspace.commands_per_second),
-          Term: keyspace.term,
-          "Lag in entries": count(keyspace.lag_entries),
-          "Size limit": entry ? bound : "–",
-          // A leader counts the size only of a keyspace that has a limit.
-          ...(group?.bytes !== undefined && { Size: size(group.bytes) }),
-        }),
-      ),
-      group ? promise("Its promise", own) : h("p", "Its leader has not answered yet."),
-    ),
+    entry && spread(entry),
   );
 }
 

@@ -93,7 +93,8 @@ kv::Reply Readers::take_event(feed::Reader& reader) const {
     if (!event.names_key() && !part.slots.is_all())
         add("slots", list_of({count_of(part.slots.first), count_of(part.slots.end - 1)}));
     add("keyspace", bulk_of(gateway_.about.feed->layout().name_of(part.id)));
-    add("revision", bulk_of(std::to_string(event.revision().value)));
+    const LogIndex entry(part.entries_before + event.at.entry.value);
+    add("revision", bulk_of(std::to_string(kv::revision_of(entry, event.command).value)));
     add("cursor", bulk_of(cursor_of(reader)));
     return map;
 }

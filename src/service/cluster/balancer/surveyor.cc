@@ -51,7 +51,9 @@ void Surveyor::count_commands(const std::vector<ShardStatus>& shards, Duration p
                 // whenever it is moved.
                 m.load += (rate - m.load) * (m.load == 0 ? 1 : std::min(1.0, time / kLoadSeconds));
             }
-            if (g.raft.role != raft::Role::Leader) m.load = 0;
+            m.leads = g.raft.role == raft::Role::Leader;
+            if (!m.leads) m.load = 0;
+            m.hottest_percent = g.hottest_percent;
             m.commands = g.commands;
             measured[g.group] = m;
         }
@@ -75,20 +77,24 @@ port::Task<> Surveyor::weigh(std::vector<ShardStatus> shards) {
         const Instant began = access_.now();
         if (access_.closing()) break;
         if (began + kSurveyorInterval < next_weighing_ && !is_urgent(*g)) continue;
-        const auto bytes = std::make_shared<Result<uint64_t>>(g->bytes.value_or(0));
-        if (!g->bytes)
-            co_await access_.engine().visit(access_.shard(), access_.engine().snapshot(),
-                                            [bytes, group = g->group](port::EngineSnapshot& view) {
-                                                *bytes = replica::estimate_bytes(
-                                                    view, group, catalogue::keyspace_of(group));
-                                            });
+        const auto found = std::make_shared<Result<replica::Estimate>>();
+        co_await access_.engine().visit(access_.shard(), access_.engine().snapshot(),
+                                        [found, group = g->group](port::EngineSnapshot& view) {
+                                            *found = replica::estimate_bytes(
+                                                view, group, catalogue::keyspace_of(group));
+                                        });
         const Duration rest = (access_.now() - began) * kWeighingPart;
         next_weighing_ =
             std::min<Instant>(std::max(next_weighing_, began) + rest, began + kRestMax);
         Measured& m = measured_[g->group];
         m.next_weighing = began + kWeighEvery;
         m.weighed_at = g->in_engine;
-        if (*bytes) m.bytes = **bytes;
+        if (!*found) continue;
+        const auto& [bytes, heaviest, is_tag, heaviest_bytes] = **found;
+        m.bytes = g->bytes.value_or(bytes);
+        m.heaviest = {
+            heaviest.substr(0, replica::HotKey::kNameBytesMax), is_tag,
+            std::min<uint64_t>(100 * heaviest_bytes / std::max<uint64_t>(m.bytes, 1), 100)};
     }
 }
 

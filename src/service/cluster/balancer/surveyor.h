@@ -31,14 +31,20 @@ public:
     // Takes a second or two if a node is connected and silent.
     port::Task<ClusterView> survey();
 
-private:
+    // Of a copy on this node, as of the last second or so.
     struct Measured {
         uint64_t bytes = 0;
+        replica::HotKey heaviest{};  // the percent is of the bytes
+        uint64_t hottest_percent = 0;
+        bool leads = false;
         LogIndex weighed_at;
         Instant next_weighing;
         uint64_t commands = 0;
         double load = 0;
     };
+    const std::map<GroupId, Measured>& measured() const { return measured_; }
+
+private:
     void count_commands(const std::vector<ShardStatus>& shards, Duration passed);
     port::Task<> weigh(std::vector<ShardStatus> shards);
     LedGroup led_group(const replica::Status& status);

@@ -12,6 +12,11 @@ namespace {
 
 constexpr Duration kWhyAnswerTime = seconds(1);
 
+// The name of a keyspace stands for its partitions, too.
+bool is_part_of(const std::string& name, const std::string& keyspace) {
+    return name == keyspace || name.starts_with(keyspace + "~");
+}
+
 std::string refusal_of(const std::vector<ShardStatus>& shards, NodeId node) {
     for (const auto& shard : shards)
         if (const auto no = shard.refused.find(node); no != shard.refused.end()) return no->second;
@@ -23,6 +28,12 @@ std::vector<std::string> explain_placement(const ClusterView& seen, const std::s
     std::vector<std::string> sentences;
     for (const placement::Group& group : seen.view.groups)
         if (group.name == keyspace) sentences = explain(seen.view, group);
+    if (const catalogue::Keyspace* k = seen.catalogue->find(keyspace);
+        k && !k->owner && !k->holds())
+        sentences = {
+            "Its keys are in partitions, which are placed one by one. Name one of them, "
+            "such as " +
+            seen.catalogue->holders_of(k->id).front()->name + "."};
     if (!check_changeable(*seen.catalogue))
         sentences.emplace_back("The balancer waits for asterias upgrade finalize.");
     else if (!options.spreads())
@@ -47,7 +58,8 @@ port::Task<std::vector<Finding>> Diagnoser::own_findings(std::string keyspace) {
         }
     std::ranges::move(co_await repairs_.findings(), std::back_inserter(found));
     if (!keyspace.empty())
-        std::erase_if(found, [&](const Finding& f) { return f.group && f.keyspace != keyspace; });
+        std::erase_if(
+            found, [&](const Finding& f) { return f.group && !is_part_of(f.keyspace, keyspace); });
     co_return found;
 }
 
@@ -81,7 +93,7 @@ port::Task<std::vector<Finding>> Diagnoser::find_copyless(std::vector<catalogue:
         const catalogue::Keyspace* entry = known->of(group);
         std::string name = keyspace_name(*known, group);
         if (held.contains(group) || (entry && entry->state != catalogue::State::Serving) ||
-            (!keyspace.empty() && name != keyspace))
+            (!keyspace.empty() && !is_part_of(name, keyspace)))
             continue;
         found.push_back(
             {access_.self(), group, std::move(name),

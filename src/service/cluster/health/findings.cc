@@ -12,6 +12,7 @@ namespace {
 
 constexpr double kHitRateLow = 0.8;
 constexpr int kBusyPercent = 90;
+constexpr Duration kDoubtedFrom = seconds(3);
 constexpr Duration kLongTurn = milliseconds(500);
 constexpr microseconds kCertificateSoon = std::chrono::days(14);
 constexpr std::string_view kStartThem = "Start the missing nodes. Their logs say why they ended.";
@@ -52,6 +53,12 @@ public:
                 "writes are refused, because the keyspace has reached its maximum size",
                 "Delete keys, or run asterias keyspace set with a larger --bytes-max, or with "
                 "--evict.");
+        if (g.in_doubt >= kDoubtedFrom)
+            say(g.group, Severity::Warning,
+                "a transaction has been in doubt for " + std::to_string(g.in_doubt / seconds(1)) +
+                    " s. Commands on its keys or on all keys, and moves of this group, may have to wait",
+                "Run asterias transaction list to see which keyspace or partition it waits for. It "
+                "is finished when that one has a leader.");
         if (g.script_timed_out)
             say(g.group, Severity::Warning,
                 "a script was ended at script-timeout in the last five minutes, and other commands "
@@ -79,7 +86,7 @@ public:
                     " % of the last seconds, and for up to " + millis(shard.loop.longest_turn) +
                     " without a break",
                 "Find the costly commands with SLOWLOG GET, and check whether other programs take "
-                "the processor. More keyspaces spread the load over nodes and shards.");
+                "the processor. More partitions spread the load over nodes and shards.");
         if (shard.journal.no_space)
             say({}, Severity::Critical,
                 "the disk is full: writes that need space are refused, but reads and deletions are "

@@ -22,6 +22,8 @@ bool is_settled(const Catalogue& known, const catalogue::Keyspace& k) {
 std::string state_of(const Catalogue& known, const catalogue::Keyspace& k) {
     std::string state(word_of(k.state));
     if (k.state != State::Serving || is_settled(known, k)) return state;
+    if (next_targets(known, k).empty())
+        return state + ", and a move that had begun is being finished";
     return state + ", on its way from " + std::to_string(known.holders_of(k.id).size()) + " to " +
            std::to_string(k.partitions) + " partitions";
 }
@@ -57,6 +59,7 @@ admin::KeyspaceList keyspace_list(const Catalogue& known, const std::string& nam
                                   .history_ms = k.settings.history_ms,
                                   .history_bytes = k.settings.history_bytes,
                                   .partitions = k.holds() ? 1 : known.holders_of(k.id).size(),
+                                  .partitions_auto = k.partitions == 0,
                                   .holders = listed_holders(known, k.id)});
     }
     for (const auto& refusal : known.refusals)
@@ -86,6 +89,34 @@ Result<Catalogue> settings_of(const KeyspaceChange& change, const Catalogue& now
     Catalogue next = TRY(catalogue::with(now, change.name, settings));
     if (!change.copies && !change.auto_copies) return next;
     return with_copies(next, change.name, change.copies);
+}
+
+// Within a partition, all slots are taken to hold the same.
+Result<admin::KeyspacePlan> plan_of(const Catalogue& now, const catalogue::Keyspace& wanted,
+                                    const GroupUses& uses) {
+    const auto holders = now.holders_of(wanted.id);
+    admin::KeyspacePlan plan{holders.size(), wanted.partitions, now.find(wanted.id)->copies,
+                             wanted.copies};
+    for (const catalogue::Keyspace* holder : holders) {
+        if (!uses.contains(holder->group()))
+            return fail(Errc::Unavailable, "the size of " + holder->name +
+                                               " is not known, because no leader of it answers. "
+                                               "Run asterias why");
+        plan.bytes += uses.at(holder->group()).bytes;
+    }
+    if (!wanted.partitions) return plan;
+    for (const kv::Slots moved :
+         catalogue::moves_towards(held_slots(now, wanted.id), wanted.partitions)) {
+        uint64_t bytes = 0;
+        for (const catalogue::Keyspace* holder : holders)
+            if (holder->slots.meets(moved))
+                bytes += uses.at(holder->group()).bytes * holder->slots.common(moved).size() /
+                         holder->slots.size();
+        ++plan.moves;
+        plan.moved_bytes += bytes;
+        plan.largest_move_bytes = std::max(plan.largest_move_bytes, bytes);
+    }
+    return plan;
 }
 
 }  // namespace
@@ -166,10 +197,11 @@ port::Task<Result<admin::KeyspaceProgress>> KeyspaceChanger::await_end(KeyspaceC
         const auto* k = now.find(id);
         const bool settled = !k || is_settled(now, *k);
         if (!settled) continue;
-        if (drop != (k == nullptr)) {
+        if (drop != (k == nullptr) ||
+            (k && change.partitions.value_or(k->partitions) != k->partitions)) {
             std::string why = "another order cancelled this one";
             for (const auto& refusal : now.refusals)
-                if (refusal.id == id) why = refusal.why;
+                if (refusal.id == id && change.what != KeyspaceChange::What::Set) why = refusal.why;
             co_return fail(Errc::Conflict, why);
         }
         co_return admin::KeyspaceProgress{id.value, true};
@@ -177,7 +209,8 @@ port::Task<Result<admin::KeyspaceProgress>> KeyspaceChanger::await_end(KeyspaceC
     co_return admin::KeyspaceProgress{id.value, false};
 }
 
-port::Task<Result<admin::KeyspaceList>> KeyspaceChanger::list(std::string name) {
+port::Task<Result<admin::KeyspaceList>> KeyspaceChanger::list(std::string name, bool with_usage,
+                                                              MayRead may_read) {
     if (access_.closing()) co_return fail(Errc::Unavailable, "the node is starting or stopping");
     const auto recorded = co_await access_.read_record();
     if (!recorded) co_return std::unexpected(recorded.error());
@@ -191,14 +224,36 @@ port::Task<Result<admin::KeyspaceList>> KeyspaceChanger::list(std::string name) 
                        "there is no keyspace '" + name + "'. The keyspaces are " + names);
     }
     admin::KeyspaceList list = keyspace_list(recorded->catalogue, name);
+    const Catalogue& known = recorded->catalogue;
+    if (with_usage) {
+        const GroupUses uses =
+            co_await usage_.read(name.empty() ? KeyspaceId() : known.find(name)->id);
+        for (admin::KeyspaceList::Keyspace& k : list.keyspaces)
+            k.usage = usage_of(known.holders_of(KeyspaceId(k.id)), uses, may_read);
+    }
     if (name.empty()) co_return list;
-    // Only the leader knows which nodes hold the keyspace, and so what the keyspace promises.
+    // Only a leader knows which nodes hold its group, and so what that promises.
+    if (const auto& usage = list.keyspaces.front().usage)
+        name = std::ranges::min(usage->parts, {}, &admin::KeyspaceUsage::Part::copies_up).name;
+    else
+        name = known.holders_of(known.find(name)->id).front()->name;
     const auto members = co_await replicas_.members(name);
     if (members)
         list.keyspaces.front().now = *members;
     else
         list.keyspaces.front().now.emplace(std::unexpect, members.error().context);
     co_return list;
+}
+
+port::Task<Result<admin::KeyspacePlan>> KeyspaceChanger::plan(KeyspaceChange change) {
+    const auto recorded = co_await access_.read_record();
+    if (!recorded) co_return std::unexpected(recorded.error());
+    const Catalogue& now = recorded->catalogue;
+    auto next = wished(change, now);
+    if (next && change.partitions) next = with_partitions(*next, change.name, *change.partitions);
+    if (!next) co_return std::unexpected(next.error());
+    const GroupUses uses = co_await usage_.read(now.find(change.name)->id);
+    co_return plan_of(now, *next->find(change.name), uses);
 }
 
 }  // namespace asterias::node

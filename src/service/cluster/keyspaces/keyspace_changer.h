@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "service/cluster/keyspaces/usage.h"
 #include "service/cluster/membership/replica_changer.h"
 #include "wire/admin/keyspaces.h"
 
@@ -33,14 +34,17 @@ struct KeyspaceChange {
 class KeyspaceChanger {
 public:
     // The referenced objects outlive this one.
-    KeyspaceChanger(ClusterAccess& access, ReplicaChanger& replicas, Log log)
-        : access_(access), replicas_(replicas), log_(log) {}
+    KeyspaceChanger(ClusterAccess& access, ReplicaChanger& replicas, UsageReader& usage, Log log)
+        : access_(access), replicas_(replicas), usage_(usage), log_(log) {}
 
     // Errors: InvalidArgument, NotFound, Conflict (refused, with the way out), Limit, Unavailable
     // (the change may have been accepted, which list() shows), Closed.
     port::Task<Result<admin::KeyspaceProgress>> apply(KeyspaceChange change);
     // All keyspaces if `name` is empty. Errors: NotFound, Unavailable, Closed.
-    port::Task<Result<admin::KeyspaceList>> list(std::string name);
+    port::Task<Result<admin::KeyspaceList>> list(std::string name, bool with_usage = false,
+                                                 MayRead may_read = {});
+    // What apply() would do with a Set. Errors: its own.
+    port::Task<Result<admin::KeyspacePlan>> plan(KeyspaceChange change);
 
 private:
     Result<catalogue::Catalogue> wished(const KeyspaceChange& change,
@@ -50,6 +54,7 @@ private:
 
     ClusterAccess& access_;
     ReplicaChanger& replicas_;
+    UsageReader& usage_;
     Log log_;
 };
 

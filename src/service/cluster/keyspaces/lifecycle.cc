@@ -87,22 +87,29 @@ Lifecycle::Next Lifecycle::fence(const Case& c) {
                                      k.name + " --move), or delete them first");
 }
 
-port::Task<bool> Lifecycle::copy(const Case& c) {
+Lifecycle::Next Lifecycle::copy(const Case& c) {
     const catalogue::Keyspace& k = c.keyspace;
     if (!k.settings.restore.empty() &&
         !co_await c.orders.give(c.move.targets, What::Await, k.settings.restore))
-        co_return false;
+        co_return std::nullopt;
     const auto fenced = co_await c.orders.give(c.move.sources, What::Fence, k.name);
-    if (!fenced) co_return false;
+    if (!fenced) co_return std::nullopt;
+    catalogue::Catalogue next = catalogue::advanced(c.now, k.id);
     if (moves_while_serving(c.now)) {
         Filler filler = filler_of(c);
-        co_return co_await filler.catch_up() && co_await filler.complete(*fenced);
+        if (!co_await filler.catch_up() || !co_await filler.complete(*fenced))
+            co_return std::nullopt;
+        std::vector<LogIndex> ends;
+        for (const Orders::Done& done : *fenced)
+            ends.push_back(done.index);
+        if (k.move) number_behind(next, c.move, ends);
+        co_return next;
     }
     for (const Part part : {Part::Keys, Part::Results})
         if (!co_await import(
                 c, {c.move.sources.front().group, fenced->front().index, k.name, part, {}}))
-            co_return false;
-    co_return true;
+            co_return std::nullopt;
+    co_return next;
 }
 
 port::Task<bool> Lifecycle::import(const Case& c, SliceOf what) {
@@ -196,8 +203,7 @@ Lifecycle::Next Lifecycle::next_of(const Case& c) {
         case State::Fencing:
             co_return co_await fence(c);
         case State::Copying:
-            is_done = co_await copy(c);
-            break;
+            co_return co_await copy(c);
         case State::Opening:
             is_done = (co_await c.orders.give(groups_in_use(c.now, k.id), What::Open, k.name))
                           .has_value();
@@ -235,12 +241,15 @@ port::Task<bool> Lifecycle::step(ClusterAccess::Recorded recorded, KeyspaceId id
 // copied is copied.
 port::Task<Result<bool>> Lifecycle::store(ClusterAccess::Recorded recorded, catalogue::Keyspace k,
                                           catalogue::Catalogue next) {
+    const uint64_t entries_before = next.find(k.id) ? next.find(k.id)->entries_before : 0;
     auto stored = co_await access_.store_record(recorded.version, std::move(next));
     while (stored && !*stored && k.state == State::Copying && !access_.closing()) {
         const auto newer = co_await access_.read_record();
         if (!newer) co_return std::unexpected(newer.error());
         if (!is_still(newer->catalogue, k)) break;
-        stored = co_await access_.store_record(newer->version, advanced(newer->catalogue, k.id));
+        catalogue::Catalogue again = advanced(newer->catalogue, k.id);
+        in(again, k.id).entries_before = entries_before;
+        stored = co_await access_.store_record(newer->version, std::move(again));
     }
     co_return stored;
 }

@@ -30,7 +30,7 @@ private:
     Next fence(const Case& c);
     Next close(const Case& c);
     port::Task<bool> found(const Case& c);
-    port::Task<bool> copy(const Case& c);
+    Next copy(const Case& c);
     port::Task<bool> import(const Case& c, SliceOf what);
     port::Task<bool> clear(const Case& c);
     Filler filler_of(const Case& c);

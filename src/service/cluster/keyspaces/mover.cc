@@ -10,6 +10,7 @@ namespace asterias::node {
 namespace {
 constexpr Duration kMoverPause = milliseconds(100);
 constexpr size_t kCarriedMax = 4;  // keyspaces at a time
+constexpr Duration kStuckAfter = seconds(10);
 }  // namespace
 
 KeyspaceMover::KeyspaceMover(ClusterAccess& access, Registry& registry, Log log)
@@ -36,11 +37,46 @@ port::Task<bool> KeyspaceMover::step(KeyspaceId id) {
     co_return co_await lifecycle_.step(std::move(*recorded), id);
 }
 
+void KeyspaceMover::note_step(KeyspaceId id, bool has_stepped) {
+    const Instant now = access_.now();
+    std::erase_if(stalls_, [&](const auto& one) {
+        return now - one.second.last > kStuckAfter ||
+               one.second.moved_bytes != moved_bytes_.value();
+    });
+    if (has_stepped)
+        stalls_.erase(id);
+    else
+        stalls_.try_emplace(id, now, now, moved_bytes_.value()).first->second.last = now;
+}
+
+std::vector<Finding> KeyspaceMover::findings() const {
+    std::vector<Finding> found;
+    const CataloguePtr known = access_.catalogue();
+    for (const auto& [id, stall] : stalls_) {
+        const catalogue::Keyspace* k = known->find(id);
+        if (!k || k->state != catalogue::State::Serving || stall.last - stall.since < kStuckAfter ||
+            access_.now() - stall.last > kStuckAfter || stall.moved_bytes != moved_bytes_.value())
+            continue;
+        const bool waits = has_tenure(*known, id, catalogue::Tenure::Taking);
+        found.push_back(
+            {access_.self(), k->group(), k->name,
+             "the change of its partitions has not got on for " +
+                 std::to_string((stall.last - stall.since) / seconds(1)) + " s" +
+                 (waits ? ", and commands on the keys that move may have to wait" : ""),
+             "The old and the new partitions each need a leader and room on their disks, and no "
+             "unfinished restore or transaction. Mend what asterias why and asterias transaction "
+             "list report. The change then goes on by itself.",
+             waits ? Severity::Critical : Severity::Warning});
+    }
+    return found;
+}
+
 port::Task<> KeyspaceMover::carry_on(KeyspaceId id) {
     while (!access_.closing() && is_due(*access_.catalogue(), id) &&
            co_await access_.leads_system()) {
         const uint64_t generation = access_.catalogue()->generation;
         const bool has_stepped = co_await step(id);
+        note_step(id, has_stepped);
         co_await access_.pause(kMoverPause, generation);
         if (!has_stepped && access_.catalogue()->generation == generation) break;
     }

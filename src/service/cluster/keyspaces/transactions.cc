@@ -10,7 +10,7 @@ constexpr uint64_t kDoubtedFromMs = 200;
 constexpr size_t kShownKeyBytes = 64;
 
 admin::TransactionList::Part part_of(const txn::Unfinished& one, GroupId group,
-                                     const catalogue::Catalogue& known) {
+                                     const catalogue::Catalogue& known, const MayRead& may_read) {
     admin::TransactionList::Part part{.id = to_string(one.id),
                                       .keyspace = keyspace_name(known, group),
                                       .coordinator = one.id.node.value,
@@ -19,14 +19,15 @@ admin::TransactionList::Part part_of(const txn::Unfinished& one, GroupId group,
                                       .age_ms = one.age_ms};
     for (const GroupId other : one.anchor ? std::vector{one.anchor} : one.participants)
         part.waits_for.push_back(keyspace_name(known, other));
-    for (const char c : one.first_key.view().substr(0, kShownKeyBytes))
-        part.first_key += c >= ' ' && c < 127 ? c : '?';
+    if (may_read && may_read(one.first_key.view()))
+        part.first_key = shown_key(one.first_key.view().substr(0, kShownKeyBytes));
     return part;
 }
 
 }  // namespace
 
-port::Task<Result<admin::TransactionList>> list_transactions(ClusterAccess& access) {
+port::Task<Result<admin::TransactionList>> list_transactions(ClusterAccess& access,
+                                                             MayRead may_read) {
     const CataloguePtr known = access.catalogue();
     admin::TransactionList list;
     if (known->level < kv::Level::Sections) co_return list;
@@ -45,7 +46,7 @@ port::Task<Result<admin::TransactionList>> list_transactions(ClusterAccess& acce
         }
         for (const txn::Unfinished& one : *all)
             if (one.age_ms >= kDoubtedFromMs)
-                list.transactions.push_back(part_of(one, k.group(), *known));
+                list.transactions.push_back(part_of(one, k.group(), *known, may_read));
     }
     co_return list;
 }

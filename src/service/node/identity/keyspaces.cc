@@ -68,6 +68,7 @@ router::Catalogue routes_of(const catalogue::Catalogue& catalogue) {
     routes.moving = catalogue.moving();
     routes.has_transactions = catalogue.level >= kv::Level::Sections;
     for (const auto& k : catalogue.keyspaces) {
+        if (k.entries_before) routes.entries_before[k.group()] = k.entries_before;
         if (k.owner) continue;
         // Until the fence stands `default` serves it.
         if (k.state == State::Founding || k.state == State::Fencing) continue;

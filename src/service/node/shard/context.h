@@ -35,6 +35,8 @@ public:
     virtual void keep_catalogue(Bytes catalogue, std::function<void(Result<void>)> noted) = 0;
     // Shard 0 knows a newer catalogue.
     virtual void on_catalogue() = 0;
+    // A partition that this node leads claims more of the size limit of its keyspace.
+    virtual void on_claim(GroupId) {}
 };
 
 // The node outlives its shards, and a shard outlives its parts.

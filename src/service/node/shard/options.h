@@ -21,6 +21,7 @@ struct BalanceOptions {
     Duration replace_after = seconds(15 * 60);  // or 0 for never
     uint64_t rate = 32 * 1024 * 1024;  // bytes per second into a new copy, or 0 for no limit
     uint64_t moves_max = 4;            // copies that are being moved at a time
+    uint64_t split_bytes = uint64_t{1} << 30, split_load = 20'000;  // of a partition
     bool repairs() const { return mode != "off"; }
     bool spreads() const { return mode == "on"; }
 };

@@ -17,7 +17,8 @@ public:
     ReplicaHost(const ShardContext& context, CatalogueFollower& catalogue, ReplicaSet& replicas,
                 RaftTraffic& raft, CommandTraffic& commands, pubsub::Messages& messages,
                 FeedTraffic& feed, PeerWatch& watch, txn::Coordinator& coordinator)
-        : self_(context.identity.node),
+        : context_(context),
+          self_(context.identity.node),
           catalogue_(catalogue),
           replicas_(replicas),
           raft_(raft),
@@ -61,6 +62,9 @@ private:
     void on_doubt(GroupId group, const txn::Unfinished& transaction) override {
         coordinator_.resolver().on_doubt(group, transaction);
     }
+    void on_claim(GroupId group) override {
+        context_.shard.submit(ShardId(0), [&node = context_.node, group] { node.on_claim(group); });
+    }
     static pubsub::Kind kind_of(const kv::Published& message) {
         return message.to_shard_channel ? pubsub::Kind::Shard : pubsub::Kind::Channel;
     }
@@ -79,6 +83,7 @@ private:
                                      : catalogue_.settings_of(catalogue::keyspace_of(group));
     }
 
+    const ShardContext& context_;
     const NodeId self_;
     CatalogueFollower& catalogue_;
     ReplicaSet& replicas_;

@@ -39,7 +39,7 @@ void Removals::note_use(const kv::Command& command, const Head& head, HybridTime
     if (op == Object || op == Ttl || op == Type || (op == Exists && !command.number)) return;
     for (size_t i = 0; i < head.keys.size(); ++i)
         if (head.found[i].value)
-            evictor_.reads().note(head.keys[i], now, quota_.settings().bytes_max);
+            evictor_.reads().note(head.keys[i], now, static_cast<uint64_t>(quota_.usual_bytes()));
 }
 
 const std::pair<const Bytes, Evictor::Victim>* Removals::victim() {

@@ -1,8 +1,10 @@
 #include "service/replica/cleanup/sample.h"
 
 #include <algorithm>
+#include <map>
 
 #include "core/store/key_counter.h"
+#include "core/store/slot.h"
 #include "service/replica/apply/state.h"
 
 namespace asterias::replica {
@@ -74,13 +76,27 @@ Result<std::vector<Drawn>> draw_keys(port::EngineSnapshot& view, GroupId group, 
     return sample;
 }
 
-Result<uint64_t> estimate_bytes(port::EngineSnapshot& view, GroupId group, KeyspaceId keyspace) {
+Result<Estimate> estimate_bytes(port::EngineSnapshot& view, GroupId group, KeyspaceId keyspace) {
     Prng prng(group.value);
     const auto sample = TRY(draw_keys(view, group, keyspace, kWeighedMax, prng));
+    const auto whole = [](double bytes) { return static_cast<uint64_t>(std::min(bytes, 1e15)); };
+    std::map<std::string_view, double> tags;
     double bytes = 0;
-    for (const auto& [data_key, record, keys] : sample)
-        bytes += keys * bytes_of(view, data_key, record);
-    return static_cast<uint64_t>(std::min(bytes, 1e18));
+    Estimate estimate;
+    for (const auto& [data_key, record, keys] : sample) {
+        const double own = bytes_of(view, data_key, record);
+        bytes += keys * own;
+        const std::string_view key = data_key.view().substr(kv::kDataPrefixBytes);
+        const std::string_view tag = kv::hash_tag_of(key);
+        const auto [sum, is_first] = tags.try_emplace(tag, 0);
+        sum->second += keys * own;
+        // One key says nothing of how many others have its tag.
+        if (const uint64_t weight = whole(is_first ? own : sum->second);
+            weight > estimate.heaviest_bytes)
+            estimate = {0, std::string(is_first ? key : tag), !is_first, weight};
+    }
+    estimate.bytes = whole(bytes);
+    return estimate;
 }
 
 }  // namespace asterias::replica

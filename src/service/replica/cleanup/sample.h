@@ -16,7 +16,14 @@ struct Drawn {
 Result<std::vector<Drawn>> draw_keys(port::EngineSnapshot& view, GroupId group, KeyspaceId keyspace,
                                      size_t most, Prng& prng);
 
+struct Estimate {
+    uint64_t bytes = 0;
+    // The hash tag, or the key without one, that has the most of them in the sample.
+    std::string heaviest{};
+    bool is_tag = false;
+    uint64_t heaviest_bytes = 0;
+};
 // The size of a keyspace, roughly: enough to place its copies. Errors: those of the engine.
-Result<uint64_t> estimate_bytes(port::EngineSnapshot& view, GroupId group, KeyspaceId keyspace);
+Result<Estimate> estimate_bytes(port::EngineSnapshot& view, GroupId group, KeyspaceId keyspace);
 
 }  // namespace asterias::replica

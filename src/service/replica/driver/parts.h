@@ -63,6 +63,7 @@ struct Incoming {
         bool has_key = false, has_waited = false;
     };
     std::shared_ptr<Awaited> awaited{};
+    Instant arrived{};  // filled in by the replica
     void turn_away();
     size_t held() const;  // what `bytes` should be
 };
@@ -102,6 +103,8 @@ public:
     // The coordinator of a transaction is silent. Repeated until it is finished. Must not call the
     // replica.
     virtual void on_doubt(GroupId, const txn::Unfinished&) {}
+    // A partition claims more of the size limit. Must not call the replica.
+    virtual void on_claim(GroupId) {}
     // Bytes per second at which a new copy is filled, or 0 for no limit.
     virtual uint64_t copy_rate() const { return 0; }
     // What the catalogue says, as far as it is known here.

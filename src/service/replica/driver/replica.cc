@@ -318,6 +318,14 @@ void Replica::superseded() {
     leave("this replica was removed from its group, and this node now holds another one");
 }
 
+std::optional<catalogue::ShareReport> Replica::share() const {
+    return evaluator_->quota().report();
+}
+
+void Replica::take_share(const catalogue::ShareOrder& order) { evaluator_->quota().take(order); }
+
+std::vector<HotKey> Replica::hot_keys() const { return evaluator_->hot_keys().list(group_->now()); }
+
 Status Replica::status() const {
     Status s{group_->id(),
              group_->core ? group_->core->status() : raft::Status{},
@@ -337,6 +345,8 @@ Status Replica::status() const {
              stored_log_->dropped() > applier_->applied().matched_by_all && group_->core &&
                  applier_->is_witness()};
     s.commands = evaluator_->evaluated();
+    s.hottest_percent = evaluator_->hot_keys().highest_percent(group_->now());
+    s.in_doubt = evaluator_->locks().oldest();
     s.over_quota = evaluator_->quota().is_full();
     s.script_timed_out = evaluator_->scripting().has_timed_out();
     s.bytes = evaluator_->quota().bytes();

@@ -19,12 +19,14 @@
 #include <memory>
 #include <vector>
 
+#include "core/catalogue/shares.h"
 #include "core/raft/core.h"
 #include "core/recovery/holdings.h"
 #include "core/recovery/record.h"
 #include "port/scope.h"
 #include "service/replica/apply/state.h"
 #include "service/replica/driver/parts.h"
+#include "service/replica/leader/hot_keys.h"
 #include "service/replica/snapshot/snapshot_receive.h"
 
 namespace asterias::replica {
@@ -67,6 +69,8 @@ struct Status {
     std::string restoring{};          // the label of an unfinished restore
     std::optional<uint64_t> bytes{};  // of its keyspace, if it leads and has counted them
     uint64_t commands = 0;            // that this node has evaluated for the group
+    uint64_t hottest_percent = 0;     // of the latest commands, that named one key or hash tag
+    Duration in_doubt{};              // the age of the oldest transaction that is not finished
 };
 
 class Replica {
@@ -144,6 +148,11 @@ public:
     void on_peer_heard(NodeId peer);
     void run();
     bool wants_run() const;
+
+    // For the leader of a partition whose keyspace has a size limit.
+    std::optional<catalogue::ShareReport> share() const;
+    void take_share(const catalogue::ShareOrder& order);
+    std::vector<HotKey> hot_keys() const;
 
     Status status() const;
     // Cheaper than status().

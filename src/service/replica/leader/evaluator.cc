@@ -136,7 +136,7 @@ Evaluator::Evaluator(Group& group, Applier& applier, const DiskSpace& space, Pub
       scripting_(group),
       offload_(group, overlay_, answers_, scripting_,
                std::bind_front(&Queue::answer_expired, &queue_)),
-      quota_(group, overlay_),
+      quota_(group, overlay_, locks_),
       removals_(group, applier, quota_,
                 [this](const Bytes& key) { return overlay_.is_unwritten(key) || is_spared(key); }),
       spans_(group, applier, removals_, std::bind_front(&Queue::answer_expired, &queue_)),
@@ -154,6 +154,7 @@ void Evaluator::submit(Incoming&& request) {
     if (kv::is_backup_step(command, kv::CutStep::Release) ||
         kv::is_backup_step(command, kv::ViewStep::Close))
         spans_.backup_views().hold().end(command.number2);
+    request.arrived = group_.now();
     queue_.submit(std::move(request));
 }
 
@@ -179,6 +180,7 @@ void Evaluator::tick() {
     recall();
     if (group_.core->ready_to_lead()) {
         locks_.tick();
+        quota_.mind_share();
         recorder_.follow_catalogue();
         if (quota_.is_behind(bounds()) || (recorder_.is_due() && !space_.journal_full()))
             group_.wake();
@@ -200,6 +202,7 @@ void Evaluator::lose_leadership() {
     applier_.drop_overlay();
     quota_.lose();
     recorder_.lose();
+    hot_keys_ = {};
     last_label_ = {};
     next_revision_ = {};
     full_at_ = 0;
@@ -249,6 +252,7 @@ Round Evaluator::begin_round() {
     if (std::exchange(deletions_of_, group_.core->term()) != group_.core->term())
         deletions_.begin(last_revision(group_.core->last_index()));
     quota_.follow(bounds(), last);
+    quota_.mind_share();
     return round;
 }
 
@@ -309,6 +313,7 @@ Evaluator::Step Evaluator::take_head(Round& round) {
         if (const Need need = locks_.need_of(head, is_drained(head)); need != Need::Nothing)
             return wait_for_locks(head, need, round);
     const Step step = fence(head, round) ? evaluate_one(head, round) : Step::GoesOn;
+    if (step == Step::Done && hot_keys_.is_due()) hot_keys_.note(head.command, group_.now());
     if (step == Step::Done && !head.command.trace.empty()) [[unlikely]]
         log_trace(group_, head, round);
     return step;
@@ -320,7 +325,9 @@ Evaluator::Step Evaluator::answer_locked(Incoming& request, Round& round) {
 }
 
 Evaluator::Step Evaluator::wait_for_locks(Incoming& request, Need need, Round& round) {
-    if (Locks::is_impatient(request.command)) return answer_locked(request, round);
+    // While an order waits, no new lock is given. It is sent again, so it need not wait in vain.
+    const bool is_in_vain = request.command.op == kv::Op::Boundary && locks_.has_doubted_lock();
+    if (Locks::is_impatient(request.command) || is_in_vain) return answer_locked(request, round);
     request.work = nullptr;
     queue_.hold(false, need);
     return Step::InLane;
@@ -558,9 +565,10 @@ Evaluator::Step Evaluator::settle(Incoming& request, kv::Evaluation evaluation, 
     const NewCollections fresh(group_.id(),
                                request.work ? request.work->context.revision : round.revision());
     Weight weight = quota_.weigh(evaluation.writes, fresh, round.work);
-    const Quota::Verdict verdict = quota_.judge(request.command, evaluation, weight);
-    if (verdict == Quota::Verdict::Refused) {
-        evaluation = {keyspace_full(group_), {}};
+    const Quota::Verdict verdict = quota_.judge(request, evaluation, weight);
+    if (verdict == Quota::Verdict::Refused || verdict == Quota::Verdict::Contended) {
+        const bool is_full = verdict == Quota::Verdict::Refused;
+        evaluation = {is_full ? keyspace_full(group_) : kv::Reply::error(txn::kLocked), {}};
         weight = {};
     }
     const bool is_step = request.command.is_step();

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "service/replica/feed/recorder.h"
+#include "service/replica/leader/hot_keys.h"
 #include "service/replica/leader/locks.h"
 #include "service/replica/leader/offload.h"
 #include "service/replica/leader/queue.h"
@@ -20,7 +21,9 @@ public:
     Spans& spans() { return spans_; }
     Removals& removals() { return removals_; }
     const Scripting& scripting() const { return scripting_; }
-    const Quota& quota() const { return quota_; }
+    Quota& quota() { return quota_; }
+    const Locks& locks() const { return locks_; }
+    const HotKeys& hot_keys() const { return hot_keys_; }
 
     void submit(Incoming&& request);
     void evaluate_queue();
@@ -91,6 +94,7 @@ private:
     Removals removals_;
     Spans spans_;
     Recorder recorder_;
+    HotKeys hot_keys_;
     catalogue::Boundary proposed_bounds_;
     LogIndex bounds_since_;  // the entry that has them, or 0 if this leader proposed none
     // A write on another thread that may use keys which it does not name. While it is under way no

@@ -113,6 +113,19 @@ void Locks::note(const kv::Write& write, LogIndex entry) {
     if (write.record.empty()) released_in_ = entry;
 }
 
+Duration Locks::oldest() const {
+    Instant first = group_.now();
+    for (const auto& [id, times] : heard_)
+        first = std::min(first, times.first);
+    return group_.now() - first;
+}
+
+bool Locks::has_doubted_lock() const {
+    return std::ranges::any_of(heard_, [this](const auto& one) {
+        return group_.now() - one.second.first > kPatience && ledger().intent(one.first);
+    });
+}
+
 void Locks::tick() {
     const Instant now = group_.now();
     if (now < next_look_ || (ledger().is_empty() && heard_.empty())) return;

@@ -44,6 +44,9 @@ public:
     // The leader proposes this write in kv::Space::Prepared.
     void note(const kv::Write& write, LogIndex entry);
 
+    // How long this leader has had its oldest unfinished transaction.
+    Duration oldest() const;
+    bool has_doubted_lock() const;  // one that is older than kPatience
     void tick();
     void lose();
 

@@ -190,6 +190,7 @@ struct Meter::Tally {
             error = damaged.error;
         }
     }
+    uint64_t number = 0;  // of a measurement
 };
 
 std::shared_ptr<Meter::Tally> Meter::tally_of(Overlay::Frozen frozen,
@@ -237,6 +238,10 @@ bool Meter::take_result(Tally& tally, int64_t sign) {
         if (sign < 0) freed_ += bytes;
     }
     return true;
+}
+
+uint64_t Meter::measurements_ended() const {
+    return measuring_.empty() ? measurements_ : measuring_.front()->number - 1;
 }
 
 port::Task<> Meter::count(std::shared_ptr<Tally> tally, HybridTime last_label) {
@@ -326,6 +331,7 @@ void Meter::note(Weight weight) {
         if (prefixes.empty() || prefixes.back() != prefix) prefixes.push_back(prefix);
     }
     measuring_.push_back(tally_of(overlay_.freeze(prefixes, false), std::move(weight.unknown)));
+    measuring_.back()->number = ++measurements_;
     measuring_.back()->named = std::move(weight.named);
     if (measuring_.size() == 1) group_.scope.spawn("replica.measure", measure(run_));
 }

@@ -46,6 +46,9 @@ public:
     bool is_counting() const { return counting_; }
     // Meanwhile bytes() still has something that is gone.
     bool is_measuring() const { return !measuring_.empty(); }
+    // Measurements are numbered. All up to the second number have ended.
+    uint64_t measurements_begun() const { return measurements_; }
+    uint64_t measurements_ended() const;
     bool is_exact() const { return started_ && !counting_ && !is_measuring(); }
     int64_t bytes() const { return bytes_; }
     // The sum of all that has made the size smaller.
@@ -77,6 +80,7 @@ private:
     Sizes sizes_;
     int64_t bytes_ = 0;  // their sum
     int64_t freed_ = 0;
+    uint64_t measurements_ = 0;
     std::shared_ptr<Tally> count_;
     std::deque<std::shared_ptr<Tally>> measuring_;
 };

@@ -9,6 +9,10 @@ constexpr int64_t kEvictedTo = 98, kWritesWaitAbove = 105, kGrowthWhileCounting 
 constexpr Duration kCountPatience = seconds(1), kRetry = milliseconds(50);
 // If nothing could be evicted for so long, writes are refused.
 constexpr Duration kEvictionPatience = seconds(2);
+// A partition does not learn by itself that the others have shrunk.
+constexpr Duration kPartitionFullFor = seconds(30);
+
+int64_t percent(int64_t share, int64_t of) { return of / 100 * share + of % 100 * share / 100; }
 }  // namespace
 
 // While keys move in or are restored, elements arrive without their key.
@@ -25,6 +29,7 @@ bool Quota::is_behind(const catalogue::Boundary& boundary) const {
 void Quota::follow(const catalogue::Boundary& boundary, HybridTime last_label) {
     has_waiter_ = has_waiter_ && meter_.is_measuring();
     if (!is_behind(boundary)) return;
+    share_.reset();
     settings_ = group_.parts.host.settings(group_.id());
     refused_at_.reset();
     adapting_ = true;
@@ -32,6 +37,10 @@ void Quota::follow(const catalogue::Boundary& boundary, HybridTime last_label) {
     credit_ = -meter_.freed() / 2;
     shrunk_at_ = group_.now();
     if (!wants_meter(settings_, boundary)) return meter_.stop();
+    const auto known = group_.parts.host.known_catalogue();
+    if (const auto* own = known ? known->find(group_.keyspace) : nullptr;
+        own && !own->slots.is_all())
+        share_.emplace(group_, catalogue::even_share(whole(), own->slots));
     if (meter_.is_started()) return;
     meter_.start(last_label);
     counts_since_ = group_.now();
@@ -41,6 +50,7 @@ void Quota::follow(const catalogue::Boundary& boundary, HybridTime last_label) {
 void Quota::lose() {
     meter_.stop();
     settings_ = {};
+    share_.reset();
     has_waiter_ = evicting_ = false;
     refused_at_.reset();
 }
@@ -55,68 +65,113 @@ void Quota::note(Weight weight) {
     if (!meter_.is_started()) return;
     grown_ += weight.growth;
     const bool shrinks = weight.growth < 0 || !weight.unknown.empty();
-    if (shrinks || meter_.bytes() <= percent(kWritesWaitAbove)) shrunk_at_ = group_.now();
+    if (shrinks || meter_.bytes() <= percent(kWritesWaitAbove, limit())) shrunk_at_ = group_.now();
     if (adapting_) credit_ -= std::max<int64_t>(weight.growth, 0);
     if (meter_.is_exact() && meter_.bytes() <= limit()) adapting_ = false;
     meter_.note(std::move(weight));
+    mind_share();
 }
 
-Quota::Verdict Quota::judge(const kv::Command& command, const kv::Evaluation& evaluation,
+void Quota::mind_share() {
+    if (share_ && settings_.evict && !meter_.is_counting() && meter_.bytes() > limit())
+        share_->claim(meter_.bytes());
+}
+
+std::optional<catalogue::ShareReport> Quota::report() const {
+    if (!share_) return std::nullopt;
+    catalogue::ShareReport report{.group = group_.id(),
+                                  .term = group_.core->term(),
+                                  .bytes = meter_.bytes(),
+                                  .measurements_begun = meter_.measurements_begun(),
+                                  .measurements_ended = meter_.measurements_ended()};
+    share_->describe(report);
+    if (prepared() && !settings_.evict)
+        report.claimed = std::max(report.claimed, report.bytes + prepared());
+    return report;
+}
+
+void Quota::take(const catalogue::ShareOrder& order) {
+    if (!share_ || !share_->take(order)) return;
+    if (order.evicts && !evicting_) shrunk_at_ = group_.now();
+    if (order.claim || order.evicts) evicting_ = order.evicts && settings_.evict;
+    group_.wake();
+}
+
+Quota::Verdict Quota::judge(const Incoming& request, const kv::Evaluation& evaluation,
                             const Weight& weight) {
+    const kv::Command& command = request.command;
     if (!meter_.is_started() || weight.growth <= 0 ||
         !((command.grows() && !command.for_group()) || evaluation.grows))
         return Verdict::Taken;
-    const Verdict verdict = verdict_of(weight);
-    if (verdict != Verdict::Waits) return verdict;
+    const Verdict verdict = verdict_of(weight, request.arrived);
+    if (verdict == Verdict::Contended ? command.is_step() : verdict != Verdict::Waits)
+        return verdict;
     has_waiter_ = true;
     waited_in_ = state();
     retry_at_ = group_.now() + kRetry;
-    return verdict;
+    return Verdict::Waits;
 }
 
-Quota::Verdict Quota::verdict_of(const Weight& weight) {
-    if (weight.stored > limit()) return Verdict::Refused;  // it would evict all keys, and itself
+Quota::Verdict Quota::verdict_of(const Weight& weight, Instant arrived) {
+    if (weight.stored > whole()) return Verdict::Refused;  // it would evict all keys, and itself
     const bool may_grow =
-        settings_.evict && grown_ + weight.growth <= percent(kGrowthWhileCounting);
+        settings_.evict && grown_ + weight.growth <= percent(kGrowthWhileCounting, usual_bytes());
     if (meter_.is_counting() && !may_grow && group_.now() < counts_since_ + kCountPatience)
         return Verdict::Waits;
-    return settings_.evict ? judge_cache() : judge_growth(weight);
+    if (share_ && settings_.evict && meter_.is_counting()) return Verdict::Taken;
+    return settings_.evict ? judge_cache() : judge_growth(weight, arrived);
 }
 
-Quota::Verdict Quota::judge_growth(const Weight& weight) {
-    if (meter_.bytes() + weight.growth <= limit()) return Verdict::Taken;
+Quota::Verdict Quota::judge_growth(const Weight& weight, Instant arrived) {
+    const int64_t needed = meter_.bytes() + weight.growth;
+    if (needed + prepared() <= limit()) return Verdict::Taken;
+    if (needed <= limit()) {
+        if (share_) share_->claim(needed + prepared());
+        return Verdict::Contended;
+    }
     if (meter_.is_measuring()) return Verdict::Waits;
+    const std::optional<int64_t> elsewhere = share_ ? share_->elsewhere(arrived) : 0;
+    if (share_ && (!elsewhere || *elsewhere + needed <= whole())) {
+        share_->claim(needed);
+        return Verdict::Waits;
+    }
+    elsewhere_ = elsewhere.value_or(0);
     // It may replace more than it stores.
-    if (!weight.unknown.empty() && meter_.bytes() <= percent(kWritesWaitAbove))
+    if (!weight.unknown.empty() &&
+        elsewhere_ + meter_.bytes() <= percent(kWritesWaitAbove, whole()))
         return Verdict::Taken;
     refused_at_ = meter_.bytes();
+    refused_since_ = group_.now();
     return Verdict::Refused;
 }
 
 Quota::Verdict Quota::judge_cache() {
-    if (meter_.bytes() <= percent(kWritesWaitAbove) ||
+    if (meter_.bytes() <= percent(kWritesWaitAbove, limit()) ||
         (adapting_ && credit_ + meter_.freed() / 2 > 0))
         return Verdict::Taken;
-    if (meter_.is_measuring()) shrunk_at_ = group_.now();
+    mind_share();
+    if (meter_.is_measuring() || (share_ && !evicting_)) shrunk_at_ = group_.now();
     return group_.now() < shrunk_at_ + kEvictionPatience ? Verdict::Waits : Verdict::Refused;
 }
 
 bool Quota::evicts() {
     if (!settings_.evict || !meter_.is_started() || meter_.is_measuring()) return false;
-    evicting_ = meter_.bytes() > (evicting_ ? percent(kEvictedTo) : limit());
+    if (share_ && !evicting_) return false;
+    evicting_ = meter_.bytes() > (evicting_ ? percent(kEvictedTo, limit()) : limit());
     return evicting_;
 }
 
 double Quota::surplus() const {
     const auto size = static_cast<double>(std::max<int64_t>(meter_.bytes(), 1));
-    return std::max(1 - static_cast<double>(percent(kEvictedTo)) / size, 0.0);
+    return std::max(1 - static_cast<double>(percent(kEvictedTo, limit())) / size, 0.0);
 }
 
 bool Quota::is_full() const {
     if (!meter_.is_started() || settings_.evict || meter_.is_measuring()) return false;
-    const bool has_refused =
-        refused_at_ && meter_.bytes() >= std::max(*refused_at_, percent(kFullFrom));
-    return has_refused || meter_.bytes() > limit();
+    const bool has_refused = refused_at_ && meter_.bytes() >= *refused_at_ &&
+                             elsewhere_ + meter_.bytes() >= percent(kFullFrom, whole());
+    if (!share_) return has_refused || meter_.bytes() > whole();
+    return has_refused && group_.now() < refused_since_ + kPartitionFullFor;
 }
 
 std::optional<uint64_t> Quota::bytes() const {

@@ -9,17 +9,23 @@
 //    until it is exact.
 // 4. While old data is counted, writes wait for a second at most. Then they are only refused if
 //    what was counted so far exceeds the limit.
+// 5. A partition has a Share of the limit in its place. Beyond that writes wait, until it is known
+//    what the other partitions hold.
+// 6. A write that fits only if prepared transactions do not commit waits until they have ended.
 // Threading: one shard.
 #pragma once
 
 #include "core/catalogue/boundary.h"
+#include "service/replica/leader/locks.h"
 #include "service/replica/leader/meter.h"
+#include "service/replica/leader/share.h"
 
 namespace asterias::replica {
 
 class Quota {
 public:
-    Quota(Group& group, Overlay& overlay) : group_(group), meter_(group, overlay) {}
+    Quota(Group& group, Overlay& overlay, const Locks& locks)
+        : group_(group), locks_(locks), meter_(group, overlay) {}
 
     // The settings have changed, or whether the keyspace can be counted: follow() has work to do.
     bool is_behind(const catalogue::Boundary& boundary) const;
@@ -38,9 +44,9 @@ public:
     bool has_news() const { return meter_.is_unrecorded(); }
     bool take_news();
 
-    enum class Verdict : uint8_t { Taken, Waits, Refused };
-    Verdict judge(const kv::Command& command, const kv::Evaluation& evaluation,
-                  const Weight& weight);
+    // Contended is for the step of a transaction, which must not wait for other transactions.
+    enum class Verdict : uint8_t { Taken, Waits, Contended, Refused };
+    Verdict judge(const Incoming& request, const kv::Evaluation& evaluation, const Weight& weight);
     // A command that was told to wait may get another verdict now.
     bool has_changed() const { return state() != waited_in_ || group_.now() >= retry_at_; }
     // A key is to be evicted now.
@@ -52,30 +58,39 @@ public:
         return meter_.is_measuring() && (has_waiter_ || meter_.bytes() > limit());
     }
 
+    // A partition of a cache that has outgrown its share claims more.
+    void mind_share();
+    std::optional<catalogue::ShareReport> report() const;
+    void take(const catalogue::ShareOrder& order);
+
     const catalogue::Settings& settings() const { return settings_; }
+    // The limit, or the part of it that goes with the slots of a partition.
+    int64_t usual_bytes() const { return share_ ? share_->even() : whole(); }
     // It refuses what grows.
     bool is_full() const;
     std::optional<uint64_t> bytes() const;
 
 private:
-    int64_t limit() const { return static_cast<int64_t>(settings_.bytes_max); }
-    int64_t percent(int64_t share) const {
-        return limit() / 100 * share + limit() % 100 * share / 100;
-    }
+    int64_t whole() const { return static_cast<int64_t>(settings_.bytes_max); }
+    int64_t prepared() const { return static_cast<int64_t>(locks_.ledger().prepared_bytes()); }
+    int64_t limit() const { return share_ ? share_->allowed() : whole(); }
     bool wants_meter(const catalogue::Settings& settings,
                      const catalogue::Boundary& boundary) const;
     // What verdicts depend on, beside the time.
-    using State = std::tuple<int64_t, bool, bool, uint64_t>;
+    using State = std::tuple<int64_t, bool, bool, uint64_t, uint64_t>;
     State state() const {
-        return {meter_.freed(), meter_.is_counting(), meter_.is_measuring(), settings_.bytes_max};
+        return {meter_.freed(), meter_.is_counting(), meter_.is_measuring(), settings_.bytes_max,
+                share_ ? share_->version() : 0};
     }
-    Verdict verdict_of(const Weight& weight);
-    Verdict judge_growth(const Weight& weight);
+    Verdict verdict_of(const Weight& weight, Instant arrived);
+    Verdict judge_growth(const Weight& weight, Instant arrived);
     Verdict judge_cache();
 
     Group& group_;
+    const Locks& locks_;
     Meter meter_;
     catalogue::Settings settings_;
+    std::optional<Share> share_;  // of a partition, while the meter runs
     Instant counts_since_;
     int64_t grown_ = 0;  // by writes, since then
     bool has_waiter_ = false;
@@ -88,6 +103,8 @@ private:
     bool adapting_ = false;
     int64_t credit_ = 0;                 // beside half of what the meter has seen freed
     std::optional<int64_t> refused_at_;  // the size
+    int64_t elsewhere_ = 0;              // the size of the other partitions then
+    Instant refused_since_;
 };
 
 }  // namespace asterias::replica

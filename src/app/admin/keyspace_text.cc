@@ -1,0 +1,152 @@
+#include "app/admin/keyspace_text.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "app/config/settings.h"
+
+namespace asterias::app {
+namespace {
+
+using Usage = admin::KeyspaceUsage;
+
+constexpr uint64_t kBarWidth = 12;
+
+std::string counted(uint64_t number, std::string_view one, std::string_view several) {
+    return fmt::format("{} {}", number, number == 1 ? one : several);
+}
+
+std::string rough_size(uint64_t bytes) {
+    if (bytes < 1024) return fmt::format("{} B", bytes);
+    auto size = static_cast<double>(bytes) / 1024;
+    const char* unit = "KMGTP";
+    for (; size >= 1024 && unit[1]; ++unit)
+        size /= 1024;
+    return fmt::format("{:.1f} {}iB", size, *unit);
+}
+
+std::string bar(uint64_t amount, uint64_t most) {
+    std::string text((amount * kBarWidth + most / 2) / std::max<uint64_t>(most, 1), '#');
+    text.resize(kBarWidth, '.');
+    return text;
+}
+
+std::string table_of(const std::vector<Usage::Part>& parts) {
+    size_t width = std::string_view("partition").size();
+    uint64_t bytes = 0, load = 0;
+    for (const Usage::Part& part : parts) {
+        width = std::max(width, part.name.size());
+        bytes = std::max(bytes, part.bytes);
+        load = std::max(load, part.commands_per_second);
+    }
+    std::string text = fmt::format("  {:{}}  {:11}  leader  copies  {:>10} {:{}}  commands/s\n",
+                                   "partition", width, "slots", "size", "", kBarWidth);
+    for (const Usage::Part& part : parts) {
+        text += fmt::format("  {:{}}  {:11}  ", part.name, width,
+                            fmt::format("{}-{}", part.first_slot, part.last_slot));
+        text += !part.leader
+                    ? "no leader answers\n"
+                    : fmt::format("{:6}  {:6}  {:>10} {}  {:10} {}\n", part.leader, part.copies_up,
+                                  rough_size(part.bytes), bar(part.bytes, bytes),
+                                  part.commands_per_second, bar(part.commands_per_second, load));
+    }
+    return text;
+}
+
+std::string name_of(const Usage::Key& key) {
+    if (!key.name)
+        return key.is_tag ? "a hash tag that you may not read" : "a key that you may not read";
+    return key.is_tag ? "hash tag {" + *key.name + "}" : "key " + *key.name;
+}
+
+std::string usage_text(const Usage& usage) {
+    std::string text = usage.parts.size() > 1 ? table_of(usage.parts) : "";
+    for (const Usage::Key& key : usage.hottest)
+        text += fmt::format("  Hot: {}, {} % of the commands of {}\n", name_of(key), key.percent,
+                            key.partition);
+    for (const Usage::Key& key : usage.largest)
+        if (key.amount >= 1024 * 1024)
+            text += fmt::format("  Large: {}, about {} % of the size of {}\n", name_of(key),
+                                key.percent, key.partition);
+    return text;
+}
+
+std::string size_text(const admin::KeyspaceList::Keyspace& k) {
+    if (!k.usage) {
+        const bool is_known = k.partitions == 1 && k.now && *k.now && (*k.now)->bytes;
+        return is_known ? fmt::format("  It holds {} bytes.\n", (*k.now)->bytes.value_or(0)) : "";
+    }
+    uint64_t bytes = 0, load = 0;
+    for (const Usage::Part& part : k.usage->parts) {
+        if (!part.leader) return {};
+        bytes += part.bytes;
+        load += part.commands_per_second;
+    }
+    const std::string serves =
+        load ? fmt::format("  It serves {} commands per second.\n", load) : "";
+    if (std::ranges::all_of(k.usage->parts, &Usage::Part::is_exact))
+        return fmt::format("  It holds {} bytes.\n{}", bytes, serves);
+    return (bytes ? fmt::format("  It holds about {}.\n", rough_size(bytes)) : "") + serves;
+}
+
+std::string promise_text(const admin::KeyspaceList::Keyspace& k) {
+    if (!k.now) return {};
+    const auto& group = *k.now;
+    if (!group) return "  No promise at the moment: " + group.error() + "\n";
+    std::string text;
+    if (k.partitions > 1)
+        text = "  Each partition has a promise of its own. None has fewer copies up than " +
+               group->keyspace + ":\n";
+    for (const std::string& sentence : group->promise)
+        text += "  " + sentence + "\n";
+    return text;
+}
+
+}  // namespace
+
+std::string text_of(const admin::KeyspaceList::Keyspace& k) {
+    std::string text =
+        fmt::format("{}: {}, {} wanted, founded on node{} {}\n", k.name, k.state,
+                    counted(k.copies, "copy", "copies"), k.founded_on.size() > 1 ? "s" : "",
+                    fmt::join(k.founded_on, ","));
+    if (k.partitions > 1 || k.partitions_auto)
+        text += fmt::format("  It has {}{}.\n", counted(k.partitions, "partition", "partitions"),
+                            k.partitions_auto ? ". The number follows its size and load" : "");
+    if (k.bytes_max)
+        text += fmt::format(
+            "  At most {}. Beyond that, {}.\n", config::text_of_bytes(k.bytes_max),
+            k.evict ? "the keys that were used longest ago are deleted" : "writes are refused");
+    if (k.history_ms)
+        text +=
+            fmt::format("  The feed keeps its changes for {}, and {} of them at most.\n",
+                        config::text_of_time(k.history_ms), config::text_of_bytes(k.history_bytes));
+    return text + size_text(k) + promise_text(k) + (k.usage ? usage_text(*k.usage) : "");
+}
+
+std::string text_of(const admin::KeyspacePlan& plan) {
+    std::string text;
+    if (!plan.partitions)
+        text = fmt::format(
+            "Partitions would be split and merged by size and load. There are {}, "
+            "with about {}.\n",
+            plan.partitions_before, rough_size(plan.bytes));
+    if (plan.moves)
+        text = fmt::format(
+            "From {} to {}: {} would copy about {}, for each of {}.\n"
+            "The largest move needs room for {} more in each copy while it lasts.\n",
+            plan.partitions_before, counted(plan.partitions, "partition", "partitions"),
+            counted(plan.moves, "move", "moves"), rough_size(plan.moved_bytes),
+            counted(plan.copies, "copy", "copies"), rough_size(plan.largest_move_bytes));
+    if (plan.copies != plan.copies_before) {
+        const bool adds = plan.copies > plan.copies_before;
+        const uint64_t more =
+            adds ? plan.copies - plan.copies_before : plan.copies_before - plan.copies;
+        text += fmt::format("From {} to {}: the balancer would {} about {}.\n", plan.copies_before,
+                            counted(plan.copies, "copy", "copies"), adds ? "copy" : "free",
+                            rough_size(more * plan.bytes));
+    }
+    return (text.empty() ? "No keys would be copied.\n" : text) + "Nothing was changed.\n";
+}
+
+}  // namespace asterias::app

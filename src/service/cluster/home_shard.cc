@@ -1,0 +1,30 @@
+#include "service/cluster/home_shard.h"
+
+namespace asterias::node {
+namespace {
+
+// `home` and `visit` outlive the task.
+port::Task<bool> visit_at_home(NodeShard& home, std::vector<GroupId> groups,
+                               const std::function<void(replica::Replica&)>& visit) {
+    for (const GroupId group : groups)
+        if (replica::Replica* held = home.replicas().find(group)) visit(*held);
+    co_return true;
+}
+
+}  // namespace
+
+port::Task<> visit_replicas(NodeShard& asker, std::vector<GroupId> groups,
+                            std::function<void(replica::Replica&)> visit) {
+    std::map<ShardId, std::vector<GroupId>> by_shard;
+    for (const GroupId group : groups)
+        by_shard[asker.context().home_of(group)].push_back(group);
+    for (const auto& [shard, own] : by_shard) {
+        if (asker.context().closing) break;
+        ShardWork<bool> work = [&groups = own, &visit](NodeShard& home) {
+            return visit_at_home(home, groups, visit);
+        };
+        co_await on_home_shard<bool>(asker, own.front(), std::move(work));
+    }
+}
+
+}  // namespace asterias::node

@@ -1,0 +1,187 @@
+#include "service/cluster/keyspaces/lender.h"
+
+#include <algorithm>
+
+#include "service/cluster/calls.h"
+#include "service/cluster/home_shard.h"
+
+namespace asterias::node {
+namespace {
+
+using catalogue::ShareOrder;
+using catalogue::Sharer;
+using catalogue::ShareReport;
+
+constexpr Duration kSharesAnswerTime = milliseconds(500);
+constexpr Duration kMeasuringPause = milliseconds(5), kMeasuringTime = milliseconds(500);
+// The pause behind a round is a multiple of its time, so rounds take a small part of the processor.
+constexpr int kRoundPauses = 4;
+constexpr Duration kRoundPauseMax = milliseconds(100);
+
+void write_size(wire::Writer& out, int64_t size) {
+    out.varint(static_cast<uint64_t>(std::max<int64_t>(size, 0)));
+}
+
+int64_t read_size(wire::Reader& in) {
+    return static_cast<int64_t>(std::min<uint64_t>(in.varint(), uint64_t{1} << 52));
+}
+
+// Other nodes only get the orders that answer no claim.
+Bytes encode_share_orders(KeyspaceId owner, const std::vector<ShareOrder>& orders) {
+    wire::Writer out;
+    out.varint(owner.value);
+    for (const ShareOrder& order : orders)
+        if (!order.claim) write_size(out.varint(order.group.value).u8(order.evicts), order.allowed);
+    return out.take();
+}
+
+void write_share(wire::Writer& out, const ShareReport& r) {
+    out.varint(r.group.value).varint(r.term.value);
+    out.varint(r.measurements_begun).varint(r.measurements_ended);
+    for (const int64_t size : {r.bytes, r.allowed, r.needed, r.claimed})
+        write_size(out, size);
+}
+
+ShareReport read_share(wire::Reader& in) {
+    ShareReport r{GroupId(in.varint()), Term(in.varint())};
+    r.measurements_begun = in.varint();
+    r.measurements_ended = in.varint();
+    for (int64_t* size : {&r.bytes, &r.allowed, &r.needed, &r.claimed})
+        *size = read_size(in);
+    return r;
+}
+
+bool has_measured(const ShareReport& first, const ShareReport& last) {
+    return last.measurements_ended >=
+           (first.term == last.term ? std::min(first.measurements_begun, last.measurements_begun)
+                                    : last.measurements_begun);
+}
+
+}  // namespace
+
+Lender::Lender(ClusterAccess& access, Registry& registry)
+    : access_(access),
+      rounds_(registry.counter("asterias_keyspace_share_rounds_total",
+                               "Times that this node asked all partitions of a keyspace for their "
+                               "sizes, because one needed more of bytes-max.")) {}
+
+void Lender::on_claim(GroupId group) {
+    const catalogue::Keyspace* part = access_.catalogue()->of(group);
+    if (part && is_wanted_.insert_or_assign(part->owner_or_self(), true).second)
+        access_.scope().spawn("node.lend", lend(part->owner_or_self()));
+}
+
+port::Task<> Lender::lend(KeyspaceId owner) {
+    while (!access_.closing() && std::exchange(is_wanted_[owner], false)) {
+        const Instant began = access_.now();
+        co_await run_round(owner);
+        co_await access_.pause(std::min(kRoundPauses * (access_.now() - began), kRoundPauseMax));
+    }
+    is_wanted_.erase(owner);
+    std::erase_if(last_sizes_,
+                  [this](const auto& one) { return !access_.catalogue()->of(one.first); });
+}
+
+port::Task<> Lender::run_round(KeyspaceId owner) {
+    rounds_.add();
+    const Reports claims = co_await exchange_here(owner, {});
+    const Reports first = co_await exchange(owner, {});
+    const Instant deadline = access_.now() + kMeasuringTime;
+    const catalogue::Settings settings = access_.catalogue()->settings_of(owner);
+    const auto limit = static_cast<int64_t>(settings.bytes_max);
+    std::vector<Sharer> sharers = sharers_of(owner, claims, first, first);
+    // What was deleted before the round must not count against the limit.
+    const auto is_measuring = [&first](const Sharer& s) {
+        const auto before = first.find(s.report.group);
+        return before != first.end() && !has_measured(before->second, s.report);
+    };
+    while (exceeds(limit, sharers) && std::ranges::any_of(sharers, is_measuring) &&
+           access_.now() < deadline && !access_.closing()) {
+        co_await access_.pause(kMeasuringPause);
+        const Reports last = co_await exchange(owner, {});
+        sharers = sharers_of(owner, claims, first, last);
+    }
+    if (!limit || sharers.empty() || access_.catalogue()->settings_of(owner) != settings) co_return;
+    if (settings.evict && exceeds(limit, sharers) && std::ranges::any_of(sharers, is_measuring)) {
+        is_wanted_[owner] = true;
+        co_return;
+    }
+    const Orders orders = share_out(limit, settings.evict, sharers);
+    const auto is_for_others = [&claims](const ShareOrder& o) { return !claims.contains(o.group); };
+    if (std::ranges::any_of(orders, is_for_others))
+        co_await exchange(owner, orders);
+    else
+        co_await exchange_here(owner, orders);
+}
+
+std::vector<Sharer> Lender::sharers_of(KeyspaceId owner, const Reports& claims,
+                                       const Reports& first, const Reports& last) {
+    const CataloguePtr known = access_.catalogue();
+    const auto limit = static_cast<int64_t>(known->settings_of(owner).bytes_max);
+    std::vector<Sharer> sharers;
+    for (const catalogue::Keyspace* holder : known->holders_of(owner)) {
+        const GroupId group = holder->group();
+        const auto now = last.find(group), before = first.find(group), own = claims.find(group);
+        if (now == last.end()) {
+            const int64_t even = catalogue::even_share(limit, holder->slots);
+            const int64_t guess = last_sizes_.try_emplace(group, even).first->second;
+            sharers.push_back({holder->slots, {.group = group, .bytes = guess}, false});
+            continue;
+        }
+        const ShareReport& report = now->second;
+        last_sizes_[group] = report.bytes;
+        sharers.push_back(
+            {holder->slots, report,
+             has_measured(before == first.end() ? report : before->second, report),
+             report.claim && own != claims.end() && own->second.claim == report.claim});
+    }
+    return sharers;
+}
+
+port::Task<Lender::Reports> Lender::exchange_here(KeyspaceId owner, Orders orders) {
+    std::vector<GroupId> groups;
+    for (const catalogue::Keyspace* holder : access_.catalogue()->holders_of(owner))
+        groups.push_back(holder->group());
+    std::ranges::sort(orders, {}, &ShareOrder::group);
+    Reports reports;
+    co_await visit_replicas(access_.first(), std::move(groups), [&](replica::Replica& held) {
+        for (const ShareOrder& order :
+             std::ranges::equal_range(orders, held.group(), {}, &ShareOrder::group))
+            held.take_share(order);
+        if (const auto report = held.share()) reports[held.group()] = *report;
+    });
+    co_return reports;
+}
+
+port::Task<Lender::Reports> Lender::exchange(KeyspaceId owner, Orders orders) {
+    auto others = co_await access_.reachable();
+    std::erase_if(others, [this](const auto& member) { return member.node == access_.self(); });
+    const auto answers = co_await access_.call_all(
+        std::move(others), kShares, encode_share_orders(owner, orders), kSharesAnswerTime);
+    Reports reports = co_await exchange_here(owner, std::move(orders));
+    for (const Result<Bytes>& answer : answers)
+        for (wire::Reader in(answer.value_or(Bytes())); in.ok() && !in.at_end();)
+            if (const ShareReport report = read_share(in); in.ok())
+                if (ShareReport& newest = reports[report.group]; report.term >= newest.term)
+                    newest = report;
+    co_return reports;
+}
+
+port::Task<Result<Bytes>> Lender::answer(Bytes payload) {
+    wire::Reader in(payload);
+    const KeyspaceId owner(in.varint());
+    Orders orders;
+    while (in.ok() && !in.at_end()) {
+        ShareOrder& order = orders.emplace_back(GroupId(in.varint()));
+        order.evicts = in.u8() != 0;
+        order.allowed = read_size(in);
+    }
+    if (!in.ok()) co_return fail(Errc::Corrupt, "orders for shares");
+    const Reports reports = co_await exchange_here(owner, std::move(orders));
+    wire::Writer out;
+    for (const auto& [group, report] : reports)
+        write_share(out, report);
+    co_return out.take();
+}
+
+}  // namespace asterias::node

@@ -1,0 +1,176 @@
+#include "service/cluster/keyspaces/usage.h"
+
+#include <algorithm>
+
+#include "service/cluster/calls.h"
+#include "service/cluster/home_shard.h"
+
+namespace asterias::node {
+namespace {
+
+using replica::HotKey;
+using Usage = admin::KeyspaceUsage;
+
+constexpr Duration kUsageAnswerTime = seconds(1);
+constexpr size_t kShownKeysMax = 10;
+constexpr uint64_t kHeavyFromPercent = 10;
+
+void write_hot_key(wire::Writer& out, const HotKey& key) {
+    out.bytes(key.name).u8(key.is_tag).varint(key.percent);
+}
+
+HotKey read_hot_key(wire::Reader& in) { return {in.bytes().str(), in.u8() != 0, in.varint()}; }
+
+void write_use(wire::Writer& out, GroupId group, const GroupUse& use) {
+    out.varint(group.value).varint(use.leader.value).varint(use.term.value);
+    out.varint(use.copies_heard).varint(use.bytes).varint(use.load);
+    out.u8(use.is_exact).u8(use.is_weighed);
+    write_hot_key(out, use.heaviest);
+    out.varint(use.hottest.size());
+    for (const HotKey& key : use.hottest)
+        write_hot_key(out, key);
+}
+
+void read_uses(const Bytes& bytes, GroupUses& uses) {
+    for (wire::Reader in(bytes); in.ok() && !in.at_end();) {
+        const GroupId group(in.varint());
+        GroupUse use{NodeId(in.varint()), Term(in.varint()), in.varint(),  in.varint(),
+                     in.varint(),         in.u8() != 0,      in.u8() != 0, read_hot_key(in)};
+        for (uint64_t n = in.varint(); n > 0 && in.ok(); --n)
+            use.hottest.push_back(read_hot_key(in));
+        if (in.ok() && use.term >= uses[group].term) uses[group] = std::move(use);
+    }
+}
+
+GroupUse use_of(const replica::Replica& held, const replica::Status& status, NodeId self) {
+    GroupUse use{self, status.raft.term};
+    for (const raft::Member& voter : status.raft.membership.voters) {
+        const auto peer = std::ranges::find(status.raft.peers, voter, &raft::Status::Peer::member);
+        use.copies_heard +=
+            !voter.witness && (peer == status.raft.peers.end() || peer->recently_heard);
+    }
+    use.bytes = status.bytes.value_or(0);
+    use.is_exact = status.bytes.has_value();
+    use.hottest = held.hot_keys();
+    return use;
+}
+
+// A tag may be part of any key, and a long name is cut, so these need the right to read all keys.
+void add_key(const HotKey& key, const catalogue::Keyspace& part, uint64_t amount,
+             const MayRead& may_read, std::vector<Usage::Key>& keys) {
+    const bool is_whole = !key.is_tag && key.name.size() < HotKey::kNameBytesMax;
+    keys.push_back({{}, key.is_tag, part.name, key.percent, amount * key.percent / 100});
+    if (may_read && may_read(key.name) && (is_whole || may_read("")))
+        keys.back().name = shown_key(key.name);
+}
+
+void keep_greatest(std::vector<Usage::Key>& keys) {
+    std::ranges::sort(keys, [](const Usage::Key& a, const Usage::Key& b) {
+        return std::tie(b.amount, b.percent, a.is_tag, a.partition, a.name) <
+               std::tie(a.amount, a.percent, b.is_tag, b.partition, b.name);
+    });
+    keys.resize(std::min(keys.size(), kShownKeysMax));
+}
+
+}  // namespace
+
+port::Task<GroupUses> UsageReader::read(KeyspaceId owner) {
+    wire::Writer out;
+    out.varint(owner.value);
+    auto members = co_await access_.reachable();
+    const auto answers =
+        co_await access_.call_all(std::move(members), kUsage, out.take(), kUsageAnswerTime);
+    GroupUses uses;
+    for (const Result<Bytes>& answer : answers)
+        if (answer) read_uses(*answer, uses);
+    co_return uses;
+}
+
+port::Task<Result<Bytes>> UsageReader::answer(Bytes payload) {
+    wire::Reader in(payload);
+    const KeyspaceId owner(in.varint());
+    if (!in.ok()) co_return fail(Errc::Corrupt, "question for usage");
+    std::vector<GroupId> groups;
+    for (const catalogue::Keyspace& k : access_.catalogue()->keyspaces)
+        if (k.holds() && (!owner || k.owner_or_self() == owner)) groups.push_back(k.group());
+    GroupUses uses;
+    co_await visit_replicas(access_.first(), std::move(groups),
+                            [&uses, self = access_.self()](replica::Replica& held) {
+                                if (held.leader() != self) return;
+                                uses[held.group()] = use_of(held, held.status(), self);
+                            });
+    wire::Writer out;
+    for (auto& [group, use] : uses) {
+        if (const auto at = surveyor_.measured().find(group); at != surveyor_.measured().end()) {
+            if (!use.is_exact) use.bytes = at->second.bytes;
+            use.is_weighed = static_cast<bool>(at->second.weighed_at);
+            use.load = static_cast<uint64_t>(at->second.load);
+            use.heaviest = at->second.heaviest;
+        }
+        write_use(out, group, use);
+    }
+    co_return out.take();
+}
+
+// The findings name no key, since `why` may be open to those who may read none.
+std::vector<Finding> UsageReader::findings() const {
+    std::vector<Finding> found;
+    const CataloguePtr known = access_.catalogue();
+    for (const auto& [group, measured] : surveyor_.measured()) {
+        const catalogue::Keyspace* part = known->of(group);
+        if (!measured.leads || !part || !part->holds()) continue;
+        const auto say = [&, id = group](uint64_t percent, const std::string& of) {
+            if (percent < catalogue::kIndivisiblePercent) return;
+            found.push_back({access_.self(), id, part->name,
+                             "one key or hash tag has " + std::to_string(percent) + " % of the " +
+                                 of + ", so more partitions would not help",
+                             "Run asterias keyspace describe " +
+                                 known->find(part->owner_or_self())->name +
+                                 " to see which. Spread its data over several keys or tags.",
+                             Severity::Advice});
+        };
+        if (const auto load = static_cast<uint64_t>(measured.load); load > options_.split_load)
+            say(measured.hottest_percent, std::to_string(load) + " commands per second");
+        if (measured.bytes > options_.split_bytes)
+            say(measured.heaviest.percent, std::to_string(measured.bytes >> 20) + " MiB");
+    }
+    return found;
+}
+
+admin::KeyspaceUsage usage_of(const std::vector<const catalogue::Keyspace*>& holders,
+                              const GroupUses& uses, const MayRead& may_read) {
+    Usage usage;
+    for (const catalogue::Keyspace* k : holders) {
+        Usage::Part& part = usage.parts.emplace_back(k->name, k->slots.first, k->slots.end - 1);
+        const auto found = uses.find(k->group());
+        if (found == uses.end()) continue;
+        const GroupUse& use = found->second;
+        part.leader = use.leader.value;
+        part.copies_up = use.copies_heard;
+        part.bytes = use.bytes;
+        part.is_exact = use.is_exact;
+        part.commands_per_second = use.load;
+        for (const HotKey& key : use.hottest)
+            add_key(key, *k, use.load, may_read, usage.hottest);
+        if (use.heaviest.percent >= kHeavyFromPercent)
+            add_key(use.heaviest, *k, use.bytes, may_read, usage.largest);
+    }
+    keep_greatest(usage.hottest);
+    keep_greatest(usage.largest);
+    return usage;
+}
+
+std::string shown_key(std::string_view key) {
+    constexpr std::string_view kDigits = "0123456789abcdef";
+    std::string shown;
+    for (const char c : key) {
+        const auto byte = static_cast<uint8_t>(c);
+        if (byte >= ' ' && byte < 127 && c != '\\')
+            shown += c;
+        else
+            shown.append("\\x").append(1, kDigits[byte >> 4]).append(1, kDigits[byte & 15]);
+    }
+    return shown;
+}
+
+}  // namespace asterias::node

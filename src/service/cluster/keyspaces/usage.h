@@ -1,0 +1,49 @@
+// service/cluster/keyspaces/usage.h: the size, the load and the hottest keys of groups, as their
+// leaders know them. Threading: shard 0.
+#pragma once
+
+#include "core/catalogue/sizing.h"
+#include "service/cluster/balancer/surveyor.h"
+#include "service/cluster/health/findings.h"
+#include "wire/admin/keyspaces.h"
+
+namespace asterias::node {
+
+struct GroupUse {
+    NodeId leader;
+    Term term;
+    uint64_t copies_heard = 0;
+    uint64_t bytes = 0, load = 0;
+    bool is_exact = false, is_weighed = false;
+    replica::HotKey heaviest{};
+    std::vector<replica::HotKey> hottest{};
+};
+using GroupUses = std::map<GroupId, GroupUse>;
+// Whether the client may see the name of that key. If this is empty, it sees none.
+using MayRead = std::function<bool(std::string_view key)>;
+
+class UsageReader {
+public:
+    // The references outlive this.
+    UsageReader(ClusterAccess& access, const Surveyor& surveyor, const BalanceOptions& options)
+        : access_(access), surveyor_(surveyor), options_(options) {}
+
+    // Of that keyspace, or of all if it is 0. A group whose leader does not answer is missing.
+    port::Task<GroupUses> read(KeyspaceId owner);
+    // The call `usage`.
+    port::Task<Result<Bytes>> answer(Bytes payload);
+    // The groups that this node leads, and that no split would relieve.
+    std::vector<Finding> findings() const;
+
+private:
+    ClusterAccess& access_;
+    const Surveyor& surveyor_;
+    const BalanceOptions& options_;
+};
+
+admin::KeyspaceUsage usage_of(const std::vector<const catalogue::Keyspace*>& holders,
+                              const GroupUses& uses, const MayRead& may_read);
+// With \xNN for every byte that is not printable ASCII.
+std::string shown_key(std::string_view key);
+
+}  // namespace asterias::node

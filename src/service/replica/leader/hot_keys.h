@@ -1,0 +1,51 @@
+// service/replica/leader/hot_keys.h: the keys and hash tags that the latest commands of a group have
+// named most often. It counts a sample of the commands by the Space-Saving algorithm, and halves the
+// counts every few seconds. Threading: pure.
+#pragma once
+
+#include <vector>
+
+#include "base/prng.h"
+#include "base/time.h"
+#include "core/store/command.h"
+
+namespace asterias::replica {
+
+struct HotKey {
+    static constexpr size_t kNameBytesMax = 128;
+
+    std::string name;  // its first bytes
+    bool is_tag = false;
+    uint64_t percent = 0;  // of the commands, at least
+    bool operator==(const HotKey&) const = default;
+};
+
+class HotKeys {
+public:
+    // Ask once for each command, and note() that one if the answer is true.
+    bool is_due() { return ++passed_ >= stride_; }
+    void note(const kv::Command& command, Instant now);
+
+    // The hottest first. Empty if there were too few commands lately.
+    std::vector<HotKey> list(Instant now) const;
+    uint64_t highest_percent(Instant now) const;
+
+private:
+    struct Counted {
+        uint64_t hash = 0;
+        std::string name{};
+        bool is_tag = false;
+        uint64_t count = 0, error = 0;  // the error is what it took over from another
+        uint64_t sample = 0;            // the last one that named it
+    };
+    void count(std::string_view name, bool is_tag, uint64_t weight);
+    int halvings_until(Instant now) const;
+    bool has_enough(Instant now) const;
+
+    std::vector<Counted> counted_;
+    uint64_t total_ = 0, samples_ = 0, passed_ = 0, stride_ = 1;
+    Instant halved_at_;
+    Prng prng_{1};
+};
+
+}  // namespace asterias::replica

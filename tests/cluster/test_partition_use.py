@@ -1,0 +1,120 @@
+"""Partitions share a size limit, follow size and load, and show which keys stand out."""
+import json
+import urllib.request
+
+import pytest
+from _cluster import run
+from _resp import Error
+from _tap import poll
+from import_export import send
+
+LIMIT = 400_000
+VALUE = 1000 * "x"
+PATIENT = ["--command-timeout", "60s"]
+pytestmark = pytest.mark.cluster(options=PATIENT)
+
+
+def command(cluster, *words):
+    return run(*words, "--node", "{}:{}".format(*cluster.nodes[0].http))
+
+
+def described(cluster):
+    return cluster.keyspace("describe", "default")["keyspaces"][0]
+
+
+def size(cluster):
+    def counted():
+        parts = described(cluster)["usage"]["parts"]
+        return all(part["is_exact"] for part in parts) and [part["bytes"] for part in parts]
+
+    return sum(poll(counted, 60, "all partitions are counted"))
+
+
+def limit(cluster, *options):
+    cluster.divide(4)
+    cluster.keyspace("set", "default", "--bytes-max", LIMIT, *options)
+    size(cluster)
+
+
+def fill(node, prefix, count):
+    """Returns how many of the writes were refused."""
+    with node.resp_client(120) as client:
+        refused = 0
+        for i in range(count):
+            try:
+                client.call("SET", f"{prefix}{i}", VALUE)
+            except Error as error:
+                assert str(error).startswith("OOM"), error
+                refused += 1
+        return refused
+
+
+def test_one_partition_borrows_the_whole_limit_and_gives_it_back(cluster):
+    limit(cluster)
+    assert 0 < fill(cluster.nodes[0], "{one}", 400) < 20
+    assert LIMIT - 1100 < size(cluster) <= LIMIT
+    assert fill(cluster.nodes[1], "spread", 8) == 8
+    send(cluster.nodes[2].resp, [("DEL", f"{{one}}{i}") for i in range(200)])
+    assert fill(cluster.nodes[1], "spread", 200) == 0
+    assert fill(cluster.nodes[2], "more", 8) > 0
+    assert LIMIT - 1100 < size(cluster) <= LIMIT
+
+
+def test_a_cache_lends_what_is_free_and_takes_it_back(cluster):
+    limit(cluster, "--evict")
+    assert fill(cluster.nodes[0], "{one}", 350) == 0
+    assert send(cluster.nodes[0].resp, [("DBSIZE",)]) == [350]
+    assert fill(cluster.nodes[1], "spread", 600) == 0
+    poll(lambda: 0.9 * LIMIT < size(cluster) <= 1.02 * LIMIT, 60, "the cache is about full")
+    parts = described(cluster)["usage"]["parts"]
+    assert all(part["bytes"] > LIMIT / 6 for part in parts), parts
+
+
+@pytest.mark.cluster(nodes=1, options=[*PATIENT, "--split-bytes", "256KiB"])
+def test_auto_splits_by_size(cluster):
+    send(cluster.nodes[0].resp, [("SET", f"k{i}", VALUE) for i in range(600)])
+    cluster.keyspace("set", "default", "--partitions", "auto")
+    poll(lambda: described(cluster)["partitions"] >= 3, 120, "it is split")
+    assert described(cluster)["partitions_auto"]
+    assert send(cluster.nodes[0].resp, [("DBSIZE",)]) == [600]
+
+
+@pytest.mark.cluster(nodes=1, options=[*PATIENT, "--split-load", "10"])
+def test_a_hot_key_is_named_only_to_users(cluster):
+    node = cluster.nodes[0]
+    cluster.divide(2)
+
+    def is_blamed():
+        send(node.resp, [("INCR", "hot\x1b") for _ in range(200)])
+        return "more partitions would not help" in command(cluster, "why").stdout
+
+    poll(is_blamed, 60, "why names the cause")
+    text = command(cluster, "keyspace", "describe", "default").stdout
+    assert "Hot: key hot\\x1b, 100 %" in text and "8192-16383" in text
+    with urllib.request.urlopen("http://{}:{}/v1/keyspace?usage=1".format(*node.http)) as page:
+        hottest = json.load(page)["keyspaces"][0]["usage"]["hottest"]
+    assert hottest and all("name" not in key for key in hottest)
+
+
+@pytest.mark.cluster(nodes=1, options=PATIENT)
+def test_a_dry_run_tells_what_would_move_and_revisions_rise_over_the_move(cluster):
+    node = cluster.nodes[0]
+
+    def revision(key):
+        request = urllib.request.Request(
+            "http://{}:{}/v1/command".format(*node.http), json.dumps(["SET", key, VALUE]).encode()
+        )
+        with urllib.request.urlopen(request) as page:
+            return json.load(page)["revision"]
+
+    last = max(revision(f"cart:{i}") for i in range(100))
+
+    def plan():
+        return cluster.keyspace("set", "default", "--partitions", 4, "--dry-run")
+
+    poll(lambda: 100_000 < plan()["moved_bytes"] < 120_000, 60, "the size is known")
+    assert plan()["moves"] == 1 and described(cluster)["partitions"] == 1
+    for change in (("set", "default", "--partitions", 4), ("create", "cart", "--move")):
+        cluster.keyspace(*change)
+        before, last = last, revision("cart:0")
+        assert last > before
