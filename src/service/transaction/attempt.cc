@@ -115,6 +115,11 @@ std::vector<GroupId> Attempt::others() const {
     return groups;
 }
 
+// After a conflict, or beside other transactions, somebody may be waiting for the keys.
+void Attempt::finish() {
+    all_.resolver.finish(id_, anchor_, others(), !in_order_ && all_.running.size() == 1);
+}
+
 void Attempt::release() {
     for (const GroupId group : std::exchange(asked_, {}))
         exchange_.tell(group, {.what = What::Resolve, .id = id_});
@@ -143,7 +148,7 @@ port::Task<Attempt::Verdict> Attempt::commit_with_last_part(std::vector<kv::Repl
     execute::Outcome outcome = co_await exchange_.ask(std::move(question), transaction_.deadline);
     if (outcome.reply.kind != kv::Reply::Kind::Array)
         co_return after_failed_commit(std::move(outcome.reply));
-    all_.resolver.finish(id_, anchor_, others());
+    finish();
     replies.push_back(std::move(outcome.reply));
     co_return execute::Outcome{transaction_.plan.merge(std::move(replies)), outcome.evidence};
 }
@@ -172,7 +177,7 @@ port::Task<Attempt::Verdict> Attempt::commit(kv::Reply reply, bool takes_effect)
     if (outcome.reply.kind != kv::Reply::Kind::Ok)
         co_return after_failed_commit(std::move(outcome.reply));
     asked_ = others();
-    takes_effect ? all_.resolver.finish(id_, anchor_, asked_) : release();
+    takes_effect ? finish() : release();
     co_return execute::Outcome{std::move(reply), outcome.evidence};
 }
 

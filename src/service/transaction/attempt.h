@@ -72,6 +72,7 @@ private:
     port::Task<std::optional<kv::Reply>> fetch(across::Remote& remote);
     port::Task<std::optional<kv::Reply>> stage(std::map<GroupId, kv::Evaluation> effects);
     std::vector<GroupId> others() const;
+    void finish();  // Requires: it is committed.
     // Requires: no Commit of this attempt can take effect.
     void release();
     Verdict give_up(kv::Reply refusal);

@@ -41,7 +41,7 @@ Coordinator::Coordinator(port::Shard& shard, router::Router& router, port::Engin
                          Registry& registry)
     : scope_(scope),
       exchange_(shard, router),
-      resolver_(exchange_, scope, std::move(is_gone), registry),
+      resolver_(shard, exchange_, scope, std::move(is_gone), registry),
       attempts_{shard, engine, exchange_, resolver_, before_first},
       transactions_(registry.counter("asterias_transaction_commands_total",
                                      "Commands of clients of this node whose keys lay in several "
@@ -53,6 +53,7 @@ Coordinator::Coordinator(port::Shard& shard, router::Router& router, port::Engin
 void Coordinator::run(execute::Request request, std::shared_ptr<const router::Catalogue> routes,
                       execute::Completion done) {
     transactions_.add();
+    resolver_.send_lingering();
     if (!exchange_.is_closed())
         scope_.spawn("transaction.run",
                      serve(std::move(request), std::move(routes), std::move(done)));

@@ -6,19 +6,39 @@ namespace asterias::txn {
 namespace {
 constexpr size_t kRecoveringMax = 4096;
 constexpr Duration kForgetInterval = milliseconds(100);
+constexpr Duration kLinger = microseconds(250);
 }  // namespace
 
-Resolver::Resolver(Exchange& exchange, port::Scope& scope, IsGone is_gone, Registry& registry)
-    : exchange_(exchange),
+Resolver::Resolver(port::Shard& shard, Exchange& exchange, port::Scope& scope, IsGone is_gone,
+                   Registry& registry)
+    : shard_(shard),
+      exchange_(exchange),
       scope_(scope),
       is_gone_(std::move(is_gone)),
       recovered_(registry.counter("asterias_transaction_recovered_total",
                                   "Prepared parts of transactions that this node finished because "
                                   "their coordinator was silent.")) {}
 
-void Resolver::finish(const Id& id, GroupId anchor, std::vector<GroupId> participants) {
+void Resolver::finish(const Id& id, GroupId anchor, std::vector<GroupId> participants,
+                      bool may_linger) {
     if (participants.empty() || exchange_.is_closed()) return;
-    scope_.spawn("transaction.resolve", resolve_all(id, anchor, std::move(participants)));
+    send_lingering();
+    lingering_ = {id, anchor, std::move(participants)};
+    if (may_linger)
+        scope_.spawn("transaction.linger", linger(id));
+    else
+        send_lingering();
+}
+
+port::Task<> Resolver::linger(Id id) {
+    co_await port::sleep(shard_, kLinger);
+    if (lingering_ && lingering_->id == id) send_lingering();
+}
+
+void Resolver::send_lingering() {
+    if (auto one = std::exchange(lingering_, std::nullopt); one && !exchange_.is_closed())
+        scope_.spawn("transaction.resolve",
+                     resolve_all(one->id, one->anchor, std::move(one->participants)));
 }
 
 port::Task<> Resolver::resolve_all(Id id, GroupId anchor, std::vector<GroupId> participants) {

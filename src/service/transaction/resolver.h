@@ -17,10 +17,13 @@ public:
     using IsGone = std::function<bool(GroupId)>;
 
     // The references outlive this. `scope` is closed before this is destroyed.
-    Resolver(Exchange& exchange, port::Scope& scope, IsGone is_gone, Registry& registry);
+    Resolver(port::Shard& shard, Exchange& exchange, port::Scope& scope, IsGone is_gone,
+             Registry& registry);
 
-    // The anchor has the decision. The steps are sent before this returns.
-    void finish(const Id& id, GroupId anchor, std::vector<GroupId> participants);
+    // The anchor has the decision. The steps are sent before this returns, unless they may linger:
+    // then they wait a moment for the client's next transaction, and share its entries and syncs.
+    void finish(const Id& id, GroupId anchor, std::vector<GroupId> participants, bool may_linger);
+    void send_lingering();
     void on_doubt(GroupId group, const Unfinished& transaction);
     // Decisions that this anchor may delete. The caller's next step to it takes them along.
     std::vector<Id> take_forgotten(GroupId anchor);
@@ -28,14 +31,22 @@ public:
     void tick();
 
 private:
+    struct Decided {
+        Id id;
+        GroupId anchor;
+        std::vector<GroupId> participants;
+    };
+    port::Task<> linger(Id id);
     port::Task<> resolve_all(Id id, GroupId anchor, std::vector<GroupId> participants);
     port::Task<> recover(GroupId group, Unfinished transaction);
 
+    port::Shard& shard_;
     Exchange& exchange_;
     port::Scope& scope_;
     const IsGone is_gone_;
     std::map<GroupId, std::vector<Id>> forgotten_;
     std::set<std::pair<GroupId, Id>> recovering_;
+    std::optional<Decided> lingering_;
     Instant next_forgetting_;
     Counter& recovered_;
 };
