@@ -254,8 +254,7 @@ AdminCommand keyspace_command() {
     using Type = Parameter::Type;
     const Parameter partitions{
         .name = "partitions",
-        .help =
-            "Number of groups that share its keys, each with its own leader, or auto to follow its size and load"};
+        .help = "Number of groups that share its keys, or auto to follow its size and load"};
     std::vector<Parameter> create{
         partitions,
         {.name = "copies",

@@ -56,7 +56,7 @@ public:
         if (g.in_doubt >= kDoubtedFrom)
             say(g.group, Severity::Warning,
                 "a transaction has been in doubt for " + std::to_string(g.in_doubt / seconds(1)) +
-                    " s. Commands on its keys or on all keys, and moves of this group, may have to wait",
+                    " s. Commands on its keys or on all keys, and moves, may have to wait",
                 "Run asterias transaction list to see which keyspace or partition it waits for. It "
                 "is finished when that one has a leader.");
         if (g.script_timed_out)

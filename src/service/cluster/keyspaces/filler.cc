@@ -11,10 +11,13 @@ namespace {
 
 using What = catalogue::Order::What;
 
-// A slice holds up the clients of a node for about a millisecond.
 constexpr uint64_t kCopyBytes = 64 * 1024, kCopyBytesOfTarget = 4 * 1024;
 constexpr uint64_t kFirstReplayBytes = 64 * 1024, kLastReplayBytes = 8 * 1024 * 1024;
 constexpr size_t kOrderItemsMax = 16'384, kOrderBytesMax = 2 * 1024 * 1024;
+// While it copies, the mover has so many records under way for each kWaveTime that an order takes
+// at least. So a command that meets them is delayed by about the time of a commit.
+constexpr size_t kWaveItems = 64;
+constexpr Duration kWaveTime = milliseconds(2);
 constexpr size_t kSlicesPerCursor = 64;  // for a target that gets nothing of them
 // A pass over the changes that is so small or so short is the last before the sources stop.
 constexpr uint64_t kNearBytes = 256 * 1024;
@@ -30,10 +33,12 @@ std::vector<kv::Write> writes_of(std::vector<port::KeyValue> pairs) {
 }
 
 // The next items from `at` on that fit into an order.
-std::vector<kv::Write> take_order(std::vector<kv::Write>& items, size_t& at, uint64_t& total) {
+std::vector<kv::Write> take_order(std::vector<kv::Write>& items, size_t& at, size_t most,
+                                  uint64_t& total) {
     std::vector<kv::Write> taken;
-    for (size_t bytes = 0;
-         at < items.size() && taken.size() < kOrderItemsMax && bytes < kOrderBytesMax; ++at) {
+    for (size_t bytes = 0; at < items.size() && taken.size() < std::min(most, kOrderItemsMax) &&
+                           bytes < kOrderBytesMax;
+         ++at) {
         const size_t more = items[at].key.size() + items[at].record.size();
         bytes += more;
         total += more;
@@ -91,17 +96,25 @@ port::Task<std::optional<Slice>> Filler::read(SliceOf what) {
 port::Task<bool> Filler::send(Source& source, Items items, bool advances) {
     const bool to_all = advances && (++source.slices % kSlicesPerCursor == 0);
     std::vector<size_t> at(items.size());
-    for (bool is_first = true;; is_first = false) {
+    std::vector<bool> is_told(items.size(), !to_all);
+    while (true) {
         std::vector<std::pair<GroupId, catalogue::Order>> orders;
         std::vector<size_t> targets;
         uint64_t bytes = 0;
-        for (size_t t = 0; t < items.size(); ++t) {
-            const bool is_told =
-                is_first && to_all && move_.targets[t].slots.meets(source.side.slots);
-            if (!attempts_[t] || (at[t] == items[t].size() && !is_told)) continue;
+        size_t room = is_copying_ ? kWaveItems * (1 + quickest_ / kWaveTime) : SIZE_MAX;
+        for (size_t t = 0; t < items.size() && room > 0; ++t) {
+            const bool lacks_cursor =
+                !is_told[t] && move_.targets[t].slots.meets(source.side.slots);
+            if (!attempts_[t] || (at[t] == items[t].size() && !lacks_cursor)) continue;
+            const size_t left = items[t].size() - at[t];
+            if (left > room && !orders.empty()) break;
+            is_told[t] = true;
+            // A small rest goes along, which saves an order.
+            const size_t most = left / 2 <= room ? left : room;
             catalogue::Order fill{What::Fill,   0,
-                                  {},           take_order(items[t], at[t], bytes),
+                                  {},           take_order(items[t], at[t], most, bytes),
                                   attempts_[t], source.side.group};
+            room -= std::min(room, fill.items.size());
             if (MUTANT(node_move_leaves_a_key) && fill.items.size() > 1) fill.items.pop_back();
             if (advances && at[t] == items[t].size())
                 fill.cursor = catalogue::encode(source.cursor);
@@ -109,8 +122,10 @@ port::Task<bool> Filler::send(Source& source, Items items, bool advances) {
             targets.push_back(t);
         }
         if (orders.empty()) co_return true;
+        const Instant began = orders_.access.now();
         const auto done = co_await orders_.give(std::move(orders));
         if (!done) co_return false;
+        quickest_ = std::min(quickest_, orders_.access.now() - began);
         moved_bytes_.add(bytes);
         for (size_t i = 0; i < targets.size(); ++i)
             taken_[targets[i]] = (*done)[i].index;
@@ -240,8 +255,10 @@ port::Task<bool> Filler::flush(Source& source, kv::Write range) {
 // than the clients. If that does not help either, the sources stop, and their clients wait.
 port::Task<bool> Filler::catch_up() {
     if (!co_await begin()) co_return false;
+    is_copying_ = true;
     for (Source& source : sources_)
         if (!co_await copy(source)) co_return false;
+    is_copying_ = false;
     Orders::Sides sides;
     for (const Source& source : sources_)
         sides.push_back(source.side);

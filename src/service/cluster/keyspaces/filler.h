@@ -56,6 +56,8 @@ private:
     std::vector<Source> sources_;
     std::vector<uint64_t> attempts_;  // by target; 0: it is complete
     std::vector<LogIndex> taken_;     // by target: the entry of its last order
+    bool is_copying_ = false;
+    Duration quickest_ = seconds(1);  // of the orders so far
     uint64_t replay_bytes_ = 0;       // of a slice of changes
     uint64_t replayed_ = 0;           // bytes
 };

@@ -9,7 +9,7 @@
 #include "service/replica/cleanup/expiry_scanner.h"
 #include "service/replica/cleanup/result_scanner.h"
 #include "service/replica/leader/lookups.h"
-#include "service/replica/leader/quota.h"
+#include "service/replica/quota/quota.h"
 
 namespace asterias::replica {
 

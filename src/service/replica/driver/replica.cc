@@ -125,6 +125,7 @@ void Replica::on_peer_down(NodeId peer) {
     if (group_->stopped()) return;
     group_->core->step({group_->now(), raft::PeerDisconnected{peer}});
     outgoing_->on_peer_down(peer);
+    evaluator_->locks().suspect(peer);
     group_->wake();
 }
 

@@ -22,7 +22,7 @@ public:
     Removals& removals() { return removals_; }
     const Scripting& scripting() const { return scripting_; }
     Quota& quota() { return quota_; }
-    const Locks& locks() const { return locks_; }
+    Locks& locks() { return locks_; }
     const HotKeys& hot_keys() const { return hot_keys_; }
 
     void submit(Incoming&& request);

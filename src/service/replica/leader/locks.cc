@@ -9,7 +9,9 @@
 namespace asterias::replica {
 namespace {
 
-constexpr Duration kLookInterval = milliseconds(100), kDoubtInterval = milliseconds(200);
+constexpr Duration kLookInterval = milliseconds(40), kDoubtInterval = milliseconds(200);
+// The waiting steps of a dead coordinator take their locks one after the other.
+constexpr Duration kSuspectedFor = seconds(3), kSuspectedPatience = kLookInterval;
 constexpr size_t kListedMax = 1000;  // transaction-list-max
 
 // A command alone finds out while it runs whether it meets a lock (PagedView::mind).
@@ -78,7 +80,7 @@ std::optional<kv::Evaluation> Locks::evaluate(const kv::Command& command,
     const auto step = txn::step_of(command);
     if (!step) return answer(kv::Reply::error(txn::kNoStep));
     if (const auto known = heard_.find(step->id); known != heard_.end() && step->what != Settle)
-        known->second.doubt_at = group_.now() + kPatience;
+        known->second.last = group_.now();
     if (step->what == Fetch) return std::nullopt;
     if (step->what == Keep) return answer(kv::Reply::ok());
     if (step->what == List) {
@@ -126,6 +128,11 @@ bool Locks::has_doubted_lock() const {
     });
 }
 
+void Locks::suspect(NodeId coordinator) {
+    std::erase_if(suspected_until_, [this](const auto& one) { return one.second < group_.now(); });
+    suspected_until_[coordinator] = group_.now() + kSuspectedFor;
+}
+
 void Locks::tick() {
     const Instant now = group_.now();
     if (now < next_look_ || (ledger().is_empty() && heard_.empty())) return;
@@ -133,10 +140,15 @@ void Locks::tick() {
     std::map<txn::Id, Heard> heard;
     for (const txn::Unfinished& one : ledger().unfinished()) {
         const auto known = heard_.find(one.id);
-        Heard& times = heard[one.id] =
-            known == heard_.end() ? Heard{now, now + kPatience} : known->second;
-        if (now < times.doubt_at) continue;
-        times.doubt_at = now + kDoubtInterval;
+        Heard& times = heard[one.id] = known == heard_.end() ? Heard{now, now} : known->second;
+        const auto suspected = suspected_until_.find(one.id.node);
+        const bool is_suspected = suspected != suspected_until_.end() && now < suspected->second;
+        if (now < times.last + (is_suspected ? kSuspectedPatience : kPatience) ||
+            now < times.next_doubt)
+            continue;
+        // Only once: the transaction may stay because its anchor is away.
+        if (!is_suspected && one.anchor && times.next_doubt == Instant()) suspect(one.id.node);
+        times.next_doubt = now + kDoubtInterval;
         group_.parts.host.on_doubt(group_.id(), one);
     }
     heard_ = std::move(heard);

@@ -6,7 +6,8 @@
 // 3. What may touch any key waits until no lock is left, and no new one is given meanwhile.
 // 4. The steps that follow a Prepare name no key and have a stream of their own, so no lane that
 //    waits for a lock holds them up.
-// 5. The host hears of a transaction whose coordinator has been silent for kPatience.
+// 5. The host hears of a transaction whose coordinator has been silent for kPatience. For a
+//    while after that, or after the loss of its node, it hears of its further ones much sooner.
 // Threading: one shard. All but lose() requires a leader that is ready.
 #pragma once
 
@@ -47,12 +48,13 @@ public:
     // How long this leader has had its oldest unfinished transaction.
     Duration oldest() const;
     bool has_doubted_lock() const;  // one that is older than kPatience
+    void suspect(NodeId coordinator);
     void tick();
     void lose();
 
 private:
     struct Heard {
-        Instant first, doubt_at;
+        Instant first, last, next_doubt{};
     };
 
     Group& group_;
@@ -60,6 +62,7 @@ private:
     std::optional<txn::Ledger> proposed_;
     LogIndex released_in_;
     std::map<txn::Id, Heard> heard_;
+    std::map<NodeId, Instant> suspected_until_;
     Instant next_look_;
 };
 

@@ -1,4 +1,4 @@
-#include "service/replica/leader/meter.h"
+#include "service/replica/quota/meter.h"
 
 #include <algorithm>
 #include <unordered_set>

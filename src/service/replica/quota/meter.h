@@ -1,4 +1,4 @@
-// service/replica/leader/meter.h: the exact size of a keyspace, at its leader: the sum of
+// service/replica/quota/meter.h: the exact size of a keyspace, at its leader: the sum of
 // kv::counted_bytes() over the records of its keys, and over the elements of their collections.
 //
 // 1. A write adds what it stores, and takes off what it replaces. If that is not in memory, or is a

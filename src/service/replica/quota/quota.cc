@@ -1,4 +1,4 @@
-#include "service/replica/leader/quota.h"
+#include "service/replica/quota/quota.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-// service/replica/leader/quota.h: keeps a keyspace within the size that an operator chose for it
+// service/replica/quota/quota.h: keeps a keyspace within the size that an operator chose for it
 // (catalogue::Settings), by the exact count of a Meter.
 //
 // 1. Without eviction, a write is refused if the size would exceed the limit with it. A command
@@ -17,8 +17,8 @@
 
 #include "core/catalogue/boundary.h"
 #include "service/replica/leader/locks.h"
-#include "service/replica/leader/meter.h"
-#include "service/replica/leader/share.h"
+#include "service/replica/quota/meter.h"
+#include "service/replica/quota/share.h"
 
 namespace asterias::replica {
 

@@ -1,4 +1,4 @@
-#include "service/replica/leader/share.h"
+#include "service/replica/quota/share.h"
 
 namespace asterias::replica {
 namespace {

@@ -1,4 +1,4 @@
-// service/replica/leader/share.h: the allowance of a partition within the size limit of its
+// service/replica/quota/share.h: the allowance of a partition within the size limit of its
 // keyspace, and its claim for more (core/catalogue/shares.h). Threading: one shard.
 #pragma once
 
