@@ -2,10 +2,12 @@
 """detector.py [idle[=GROUPS]] [silent[=ROUNDS]] [overload[=SECONDS]]: the figures of the failure
 detector and of quiet groups, on three nodes. Without arguments it runs all three parts.
 
-idle      processor and memory of a node with so many idle groups, and the failover of all of them
+idle      processor and memory of a node with so many idle partitions, and the failover of all
 silent    the longest gap in acknowledged writes when the leader gets SIGSTOP under load
 overload  elections while busy processes crowd the cores: with the detector, and with a fixed
           election-timeout of 600 ms, which is what earlier versions had"""
+import binascii
+import bisect
 import contextlib
 import os
 import pathlib
@@ -17,7 +19,7 @@ import time
 from collections.abc import Iterator
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests"))
-from _cluster import Cluster, Node, run  # noqa: E402
+from _cluster import Cluster, Node  # noqa: E402
 from _idle import pss  # noqa: E402
 from _resp import Error  # noqa: E402
 from _tap import expect, poll  # noqa: E402
@@ -43,24 +45,24 @@ def groups_of(node: Node) -> list[dict]:
     return poll(lambda: node.status(30), 60, f"the status of {node}")["groups"]
 
 
-def create_keyspaces(cluster: Cluster, count: int) -> list[str]:
-    names = [f"k{number}" for number in range(count)]
-    address = "{}:{}".format(*cluster.nodes[0].http)
-    for name in names:
-        made = run("keyspace", "create", name, "--node", address)
-        expect(made.returncode == 0, made.stderr)
-    return names
+def keys_of_all(partitions: int) -> list[str]:
+    """One key for each partition."""
+    firsts = [i * 16384 // partitions for i in range(partitions)]
+    keys = {}
+    for key in map(str, range(20 * partitions)):
+        keys[bisect.bisect(firsts, binascii.crc_hqx(key.encode(), 0) % 16384)] = key
+    return list(keys.values())
 
 
 def time_all_groups(cluster: Cluster, names: list[str], kill: bool) -> float:
-    """From the failure of the node with the most leads until each keyspace has answered a read."""
+    """From the failure of the node with the most leads until each partition has answered a read."""
     victim = max(cluster.nodes, key=lambda n: sum(g["role"] == "Leader" for g in groups_of(n)))
     survivor = next(node for node in cluster.nodes if node is not victim)
     began = time.monotonic()
     (victim.kill if kill else victim.stop)()
     with survivor.resp_client(60) as client:
         while names:
-            client.send(b"".join(f"GET {name}:x\r\n".encode() for name in names))
+            client.send(b"".join(f"GET {name}\r\n".encode() for name in names))
             names = [name for name in names if isinstance(client.reply(), Error)]
     took = time.monotonic() - began
     (victim.start if kill else victim.carry_on)()
@@ -70,10 +72,11 @@ def time_all_groups(cluster: Cluster, names: list[str], kill: bool) -> float:
 
 def idle(groups: int = 1000) -> list[str]:
     with Cluster(options=OPTIONS) as cluster:
-        names = create_keyspaces(cluster, groups - 2)
+        cluster.divide(groups)
+        names = keys_of_all(groups)
         with cluster.nodes[0].resp_client(60) as client:
             for name in names:
-                client.call("SET", f"{name}:x", "1")
+                client.call("SET", name, "1")
         time.sleep(SETTLE_SECONDS)
         before = [processor_seconds(node) for node in cluster.nodes]
         time.sleep(IDLE_SECONDS)

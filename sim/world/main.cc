@@ -1,7 +1,9 @@
 // sim-traffic: what nodes send to each other, for each write and at rest, as the cluster grows.
-// Prints the table of docs/performance.md, which also has the method.
+// With the argument `scale`: what the busiest node handles of the writes to a divided keyspace.
+// Prints the tables of docs/internals/long-checks.md, which also has the method.
 #include <cstdio>
 #include <numeric>
+#include <string_view>
 
 #include "base/check.h"
 #include "sim/world/client.h"
@@ -17,17 +19,20 @@ struct Traffic {
     double messages = 0, bytes = 0, connections = 0;
 };
 
-Profile profile_of(uint64_t nodes) {
+Profile profile_of(uint64_t nodes, uint64_t keyspaces) {
     Profile profile{.seed = 1};
     profile.world.nodes = {nodes, nodes};
-    profile.world.keyspaces = {7, 7};
+    profile.world.keyspaces = {keyspaces, keyspaces};
     return profile;
 }
 
 class Measurement {
 public:
-    explicit Measurement(uint32_t nodes)
-        : profile_(profile_of(nodes)), cluster_(profile_, RaftProcess::make, {}), all_(nodes) {
+    Measurement(uint32_t nodes, uint64_t keyspaces, Workload workload)
+        : profile_(profile_of(nodes, keyspaces)),
+          workload_(std::move(workload)),
+          cluster_(profile_, RaftProcess::make, {}),
+          all_(nodes) {
         std::iota(all_.begin(), all_.end(), 0u);
         seen_.now = [this] { return cluster_.now(); };
         cluster_.set_sizes({.segment_bytes = 1 << 20,
@@ -44,9 +49,25 @@ public:
               "all nodes have joined, and all copies are made");
     }
 
+    void divide(uint32_t partitions) {
+        cluster_.process(0)->divide_keyspace("default", partitions, [](const std::string&) {});
+        cluster_.world().run_for(kSettle);
+        const auto known = cluster_.process(0)->catalogue();
+        CHECK(!known.unsettled && known.groups.size() > partitions, "it is divided");
+    }
+    // What the busiest node has sent and received for each write, in the last writing().
+    Traffic busiest() const {
+        Traffic most;
+        for (const auto& [node, own] : by_node_)
+            most = {std::max(most.messages, own.messages), std::max(most.bytes, own.bytes)};
+        const auto writes = static_cast<double>(seen_.asked.size());
+        return {most.messages / writes, most.bytes / writes};
+    }
+
     // For each second.
     Traffic during(Duration time) {
         counted_ = {};
+        by_node_.clear();
         cluster_.world().run_for(time);
         const double s = std::chrono::duration<double>(time).count();
         return {counted_.messages / s, counted_.bytes / s, counted_.connections / s};
@@ -90,18 +111,24 @@ private:
         const auto [it, fresh] = unread_.try_emplace({sent.connection, sent.from});
         if (fresh && !unread_.contains({sent.connection, sent.to})) ++counted_.connections;
         counted_.bytes += static_cast<double>(sent.bytes.size());
+        const double before = counted_.messages;
         Bytes rest = Bytes::copy(it->second.append(sent.bytes));
         for (size_t used = 0;
              std::holds_alternative<rpc::Frame>(rpc::read_frame(rest, used).value());
              rest = rest.suffix(used))
             ++counted_.messages;
         it->second = rest.str();
+        for (const NodeIndex node : {sent.from, sent.to}) {
+            by_node_[node].messages += counted_.messages - before;
+            by_node_[node].bytes += static_cast<double>(sent.bytes.size());
+        }
     }
 
     const Profile profile_;
-    const Workload workload_{.kind = "order", .value_bytes = {256, 256}, .reads = {0, 0}};
+    const Workload workload_;
     Observations seen_;
     Traffic counted_;
+    std::map<NodeIndex, Traffic> by_node_;
     std::map<std::pair<uint64_t, NodeIndex>, std::string> unread_;  // by connection and sender
     Cluster cluster_;
     std::vector<uint32_t> all_;
@@ -109,7 +136,8 @@ private:
 };
 
 void print_row(uint32_t nodes) {
-    Measurement measurement(nodes);
+    Measurement measurement(nodes, 7,
+                            {.kind = "order", .value_bytes = {256, 256}, .reads = {0, 0}});
     const Traffic rest = measurement.during(kRest);
     const Traffic single = measurement.writing(1, milliseconds(64), seconds(10), rest);
     const Traffic piped = measurement.writing(16, milliseconds(8), seconds(4), rest);
@@ -119,10 +147,27 @@ void print_row(uint32_t nodes) {
                 rest.bytes / 1000, rest.connections);
 }
 
+void print_scale() {
+    std::puts("| nodes | messages of the busiest node for each write | bytes |\n|---|---|---|");
+    for (const uint32_t nodes : {3, 6, 9, 16, 32, 64}) {
+        Measurement measurement(nodes, 0,
+                                {.kind = "counter", .keys = {8192, 8192}, .reads = {0, 0}});
+        measurement.divide(128);
+        measurement.writing(1, milliseconds(16), seconds(5), {});
+        const Traffic most = measurement.busiest();
+        std::printf("| %u | %.2f | %.0f |\n", nodes, most.messages, most.bytes);
+        std::fflush(stdout);
+    }
+}
+
 }  // namespace
 }  // namespace asterias::sim
 
-int main() {
+int main(int count, char** arguments) {
+    if (count > 1 && std::string_view(arguments[1]) == "scale") {
+        asterias::sim::print_scale();
+        return 0;
+    }
     std::puts(
         "| nodes | a single write: messages, bytes | a pipelined write | a second at rest, for "
         "each node: messages, bytes, new connections | for all nodes |\n|---|---|---|---|---|");
