@@ -57,7 +57,7 @@ if(NOT ASTERIAS_FUZZ)
           slow_disk members keyspaces keyspaces_all_keys keyspaces_drops spans
           hashes sets sorted_sets queues lanes feed scripts
           snapshots rollbacks slow_links figure8 aba stranded oneway bridge
-          unsynced nodes scrub disaster
+          unsynced nodes scrub disaster disaster_partitions
           wrong_clocks rot_votes witness removed_leader snapshot_compaction joint
           loss cut crash_loop oneway_long bridge_long expiry expiry_clocks
           failover idle jitter overload sharding sharding_all_keys transactions
