@@ -7,7 +7,9 @@ import shutil
 import pytest
 from _cluster import kill_together, run
 from _http import Http
+from _moves import has_partitions, order_and_kill
 from _tap import poll
+from import_export import send
 
 
 def recover(node, *options, **keywords):
@@ -187,3 +189,47 @@ def test_a_survivor_that_missed_the_creation_and_the_drop_of_keyspaces_serves_ev
         assert client.call("SET", "dropped:k", "v") == "OK"
         keyspace("drop", "moved", "--force")
         assert client.call("GET", "moved:k") is None
+
+
+def fill_partitions(cluster):
+    """Returns what MGET has to answer, by key."""
+    values = {f"k{i}": b"%04d" % i * 500 for i in range(1000)}
+    writes = [("SET", *pair) for pair in values.items()] + [("RPUSH", "list", *range(500))]
+    assert send(cluster.nodes[0].resp, writes) == len(values) * ["OK"] + [500]
+    # Retired partitions stay as long as their history, and a recovery must not wait for that.
+    cluster.keyspace("set", "default", "--history", "1h")
+    cluster.divide(3)
+    return values
+
+
+def expect_all_keys(node, values):
+    with node.resp_client(120) as client:
+        assert client.call("MGET", *values) == [*values.values()]
+        assert client.call("LRANGE", "list", 0, -1) == [b"%d" % i for i in range(500)]
+        assert client.call("DBSIZE") == len(values) + 1
+        assert client.call("MSETNX", "a", 1, "b", 1, "c", 1) == 1
+        assert client.call("DEL", "a", "b", "c") == 3
+
+
+# The first node is lost early, so the survivor has each entry that is committed from then on.
+@pytest.mark.cluster(options=["--command-timeout", "60s"])
+@pytest.mark.parametrize("phase", [None, "copying", "retiring", "handed over"])
+def test_partitions_are_recovered_and_their_move_goes_on(cluster, phase):
+    values = fill_partitions(cluster)
+    first, *rest = cluster.nodes
+    lost = [first.status()["node"]]
+    first.kill()
+    expect_all_keys(rest[0], values)
+    second = cluster.leader("system")
+    (survivor,) = set(rest) - {second}
+    lost.append(second.status()["node"])
+    if phase:
+        order_and_kill(second, 2, phase)
+    second.kill()
+
+    done = answered(recover(survivor, "--stopped", "%d,%d" % tuple(lost), "--json"))
+    assert done["outcome"] == "done"
+    poll(lambda: has_partitions(survivor, 2 if phase else 3), 120, "the partitions are as ordered")
+    expect_all_keys(survivor, values)
+    cluster.divide(4)
+    expect_all_keys(survivor, values)

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/catalogue/partitions.h"
 #include "service/cluster/calls.h"
 #include "service/cluster/home_shard.h"
 #include "service/cluster/keyspaces/gossip.h"
@@ -37,6 +38,14 @@ void mark_faulty(const Ledger& ledger, Holdings& holder) {
         copy.damaged |= (doubt && std::ranges::count(doubt->replicas, copy.replica) > 0) ||
                         (repair && repair->copies[0].replica == copy.replica);
     }
+}
+
+// A move that only copies holds up no client, and a retired partition stays as long as its history.
+bool has_keys_on_their_way(const Catalogue& known) {
+    return std::ranges::any_of(known.keyspaces, [](const catalogue::Keyspace& k) {
+        return k.state != catalogue::State::Serving || k.tenure == catalogue::Tenure::Taking ||
+               is_to_be_reopened(k);
+    });
 }
 
 // Why no plan can be made of these answers yet, or nothing.
@@ -213,7 +222,7 @@ port::Task<Result<admin::Recovery>> Recoverer::recover(RecoveryOrder order) {
             std::ranges::all_of(order.stopped, [&](NodeId n) { return known.has_removed(n); });
         // The recovery may have sent keyspaces back to an earlier step.
         const bool waits =
-            is_under_way(known, census->survivors) || (repeated && !known.unsettled().empty());
+            is_under_way(known, census->survivors) || (repeated && has_keys_on_their_way(known));
         reply.outcome = waits ? "under way" : repeated ? "done" : "not needed";
         co_return reply;
     }
