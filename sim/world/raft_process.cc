@@ -258,6 +258,15 @@ bool is_left_piece(std::string_view key, const std::set<std::string>& named) {
            !named.contains(std::string(key.substr(kDatabase, kv::kElementPrefixBytes - kDatabase)));
 }
 
+// When its key count became complete is each replica's own. One that walked over its keys for that
+// also stores for each database that all keys are counted, which is what a missing row means.
+bool tells_of_own_walk(const port::KeyValue& row, GroupId group) {
+    const Bytes prefix = kv::key_sample_prefix(group);
+    const bool is_of_database = row.key.size() == prefix.size() + sizeof(uint16_t) &&
+                                row.key.view().starts_with(prefix.view());
+    return row.key == prefix || (is_of_database && row.value.view().ends_with('\0'));
+}
+
 // Its keys, but for the word of who was removed here.
 ContentView RaftProcess::content_of(port::EngineSnapshot& snapshot, GroupId group) const {
     ContentView view{group, {}};
@@ -270,8 +279,7 @@ ContentView RaftProcess::content_of(port::EngineSnapshot& snapshot, GroupId grou
         CHECK(found.has_value(), "a run turns damage off before it compares");
         for (const auto& kv : *found) {
             if (kv.key == replica::removed_key(group)) continue;
-            // When its key count became complete is each replica's own.
-            if (kv.key == kv::key_sample_prefix(group)) continue;
+            if (tells_of_own_walk(kv, group)) continue;
             if (is_left_piece(kv.key.view(), named)) continue;
             ++view.keys;
             note_collection(kv.key.view(), kv.value.view(), named, there);
