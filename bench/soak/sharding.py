@@ -16,7 +16,7 @@ import time
 from collections.abc import Callable, Iterator
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests"))
-from _cluster import HOST, Cluster, Node  # noqa: E402
+from _cluster import Cluster, Node  # noqa: E402
 from _resp import Error, Resp, encode  # noqa: E402
 from _tap import expect, poll  # noqa: E402
 from detector import groups_of, processor_seconds  # noqa: E402
@@ -140,7 +140,9 @@ def cost_of_busiest(nodes: int, seconds: int) -> tuple[float, float]:
             for node in cluster.nodes
         ]
 
-    with Cluster(nodes, options=OPTIONS, hosts=nodes * (HOST,)) as cluster:
+    with Cluster(3, options=OPTIONS) as cluster:
+        for _ in range(nodes - 3):
+            cluster.add_node(*OPTIONS)
         cluster.divide(36)
         poll(lambda: is_even(cluster, 36), 300, "copies and leaders are spread")
         with steady_writes(cluster.nodes, 100_000).running() as load:

@@ -107,7 +107,7 @@ await claim("a sample of 40 nodes in zones, with gaps in their numbers, fits the
 });
 
 await claim(
-  "a keyspace is created by keyboard, then limited, led elsewhere and dropped",
+  "a keyspace is created by keyboard, then limited, led elsewhere, divided and dropped",
   async () => {
     const keys = async (...names) => {
       for (const name of names) await page.keyboard.press(name);
@@ -144,6 +144,14 @@ await claim(
     const [node] = await dialog.getByRole("combobox").selectOption({ index: 1 });
     await confirm("Transfer");
     await see(`Node ${node} leads`, card("shop"));
+
+    await press("Partitions", card("shop"));
+    await confirm("Save", { "Number of partitions": "3" });
+    await see("10922–16383", card("shop"));
+    const hot = card("shop").getByText("shop:<b>hot");
+    do await Promise.all(Array.from({ length: 20 }, () => redis("GET", "shop:<b>hot")));
+    while ((await hot.count()) === 0);
+    await audit();
 
     await redis("SET", "shop:1", "v");
     await press("Drop", card("shop"));

@@ -60,6 +60,25 @@ def test_one_partition_borrows_the_whole_limit_and_gives_it_back(cluster):
     assert LIMIT - 1100 < size(cluster) <= LIMIT
 
 
+def test_a_transaction_whose_parts_do_not_fit_together_is_refused(cluster):
+    limit(cluster)
+    with cluster.nodes[0].resp_client(120) as client, pytest.raises(Error, match="^OOM"):
+        client.call("MSET", *(word for key in "abcd" for word in (key, LIMIT // 3 * "x")))
+
+
+def test_no_key_is_evicted_for_a_partition_that_is_away(start_cluster):
+    cluster = start_cluster(options=["--balance", "off", *PATIENT])
+    cluster.keyspace("create", "c", "--copies", 1, "--partitions", 3)
+    cluster.keyspace("set", "c", "--bytes-max", LIMIT, "--evict")
+    parts = cluster.keyspace("describe", "c")["keyspaces"][0]["usage"]["parts"]
+    # The tag b lies in the first partition.
+    own = cluster.leader(parts[0]["name"])
+    away = next(n for n in (cluster.leader(part["name"]) for part in parts) if n is not own)
+    away.kill()
+    assert fill(own, "c:{b}", 350) == 0
+    assert send(own.resp, [("EXISTS", *(f"c:{{b}}{i}" for i in range(350)))]) == [350]
+
+
 def test_a_cache_lends_what_is_free_and_takes_it_back(cluster):
     limit(cluster, "--evict")
     assert fill(cluster.nodes[0], "{one}", 350) == 0

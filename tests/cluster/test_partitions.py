@@ -198,6 +198,17 @@ def test_an_order_for_the_replicas_of_a_keyspace_reaches_all_partitions(cluster)
     assert [g["copies"] for g in groups if g["keyspace"] != "system"] == 4 * [2]
 
 
+def test_new_partitions_stay_where_an_operator_has_moved_the_keyspace(cluster):
+    cluster.keyspace("create", "placed", "--on", 1)
+    address = ["--keyspace", "placed", "--node-address", "{}:{}".format(*cluster.nodes[0].http)]
+    assert run("replica", "replace", "--from", 1, "--node", 3, *address).returncode == 0
+    former = next(node for node in cluster.nodes if node.status()["node"] == 1)
+    poll(lambda: "placed" not in str(former.status(60)["groups"]), 60, "the old copy goes")
+    cluster.divide(2, "placed")
+    groups = json.loads(run("replica", "list", "--json", *address[2:]).stdout)["groups"]
+    assert [g["leader"] for g in groups if "placed" in g["keyspace"]] == [3, 3, 3]
+
+
 @pytest.mark.cluster(nodes=1, options=PATIENT)
 def test_an_import_builds_a_large_value_in_the_partition_of_its_key(cluster, tmp_path):
     node = cluster.nodes[0]

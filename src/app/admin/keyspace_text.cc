@@ -11,7 +11,7 @@ namespace {
 
 using Usage = admin::KeyspaceUsage;
 
-constexpr uint64_t kBarWidth = 12;
+constexpr uint64_t kBarWidth = 12, kLargeFrom = 32 * 1024;
 
 std::string counted(uint64_t number, std::string_view one, std::string_view several) {
     return fmt::format("{} {}", number, number == 1 ? one : several);
@@ -66,7 +66,7 @@ std::string usage_text(const Usage& usage) {
         text += fmt::format("  Hot: {}, {} % of the commands of {}\n", name_of(key), key.percent,
                             key.partition);
     for (const Usage::Key& key : usage.largest)
-        if (key.amount >= 1024 * 1024)
+        if (key.amount >= kLargeFrom)
             text += fmt::format("  Large: {}, about {} % of the size of {}\n", name_of(key),
                                 key.percent, key.partition);
     return text;
@@ -146,6 +146,10 @@ std::string text_of(const admin::KeyspacePlan& plan) {
                             counted(plan.copies, "copy", "copies"), adds ? "copy" : "free",
                             rough_size(more * plan.bytes));
     }
+    if (plan.bytes_max && plan.bytes > plan.bytes_max)
+        text += fmt::format("It holds about {} more than its limit, so {}.\n",
+                            rough_size(plan.bytes - plan.bytes_max),
+                            plan.evict ? "as much would be evicted" : "writes would be refused");
     return (text.empty() ? "No keys would be copied.\n" : text) + "Nothing was changed.\n";
 }
 

@@ -46,12 +46,6 @@ std::vector<kv::Slots> targets_towards(Runs held, Runs wanted) {
 
 Result<std::vector<Birth>> members_for(const Catalogue& catalogue, const Keyspace& owner,
                                        std::vector<Birth> nodes) {
-    std::vector<Birth> founders = nodes;
-    std::erase_if(founders, [&owner](const Birth& birth) {
-        return !std::ranges::count(owner.members, birth.node, &Birth::node);
-    });
-    // A keyspace that an operator has placed stays on those nodes, as long as they are there.
-    if (owner.pinned && founders.size() >= owner.copies) nodes = std::move(founders);
     // The balancer adds the copies that are missing.
     const size_t least = std::min(owner.copies, active_nodes(catalogue)) / 2 + 1;
     if (nodes.size() >= least) return choose(catalogue, std::move(nodes), owner.copies);
@@ -182,11 +176,19 @@ bool may_begin_move(const Catalogue& catalogue, const Keyspace& owner) {
            std::ranges::none_of(catalogue.keyspaces, takes_keys);
 }
 
+const Keyspace& first_source(const Catalogue& catalogue, KeyspaceId owner,
+                             const std::vector<kv::Slots>& targets) {
+    const std::vector<const Keyspace*> holders = catalogue.holders_of(owner);
+    return **std::ranges::find_if(
+        holders, [&](const Keyspace* k) { return k->slots.meets(targets.front()); });
+}
+
 Result<Catalogue> with_move(const Catalogue& catalogue, KeyspaceId owner,
                             const std::vector<kv::Slots>& targets,
                             const std::vector<Birth>& nodes) {
     TRY(check_room(catalogue, targets.size()));
     const Keyspace& whole = *catalogue.find(owner);
+    const bool is_pinned = first_source(catalogue, owner, targets).pinned;
     Catalogue next = changed(catalogue);
     for (const kv::Slots slots : targets) {
         auto members = TRY(members_for(next, whole, nodes));
@@ -195,7 +197,7 @@ Result<Catalogue> with_move(const Catalogue& catalogue, KeyspaceId owner,
                                   .copies = whole.copies,
                                   .members = std::move(members),
                                   .copies_chosen = whole.copies_chosen,
-                                  .pinned = whole.pinned,
+                                  .pinned = is_pinned,
                                   .owner = owner,
                                   .slots = slots,
                                   .tenure = Tenure::Filling});

@@ -50,6 +50,9 @@ bool is_divided_as_wanted(const Catalogue& catalogue, const Keyspace& owner);
 // No move is under way, and no keyspace is on its way that takes keys from this one.
 bool may_begin_move(const Catalogue& catalogue, const Keyspace& owner);
 
+// The targets of a move are pinned if this one is. Requires: there are targets.
+const Keyspace& first_source(const Catalogue& catalogue, KeyspaceId owner,
+                             const std::vector<kv::Slots>& targets);
 // Begins a move. Requires: may_begin_move(); the targets ascend without gaps, and cover whole
 // holders. `nodes` may get copies. Errors: Limit, Unavailable (too few nodes).
 Result<Catalogue> with_move(const Catalogue& catalogue, KeyspaceId owner,

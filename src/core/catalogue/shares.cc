@@ -8,7 +8,8 @@ namespace {
 // Of its even share: how far a partition of a cache may grow in any case, until it asks again.
 constexpr int64_t kCacheStepPart = 100;
 
-int64_t reserved(const ShareReport& r) { return std::max({r.bytes, r.allowed, r.claimed}); }
+int64_t held(const ShareReport& r) { return std::max(r.bytes + r.prepared, r.allowed); }
+int64_t reserved(const ShareReport& r) { return std::max(held(r), r.claimed); }
 int64_t lacking(const ShareReport& r) { return std::max<int64_t>(r.needed - r.bytes, 0); }
 
 int64_t sum(const std::vector<Sharer>& sharers, int64_t (*of)(const ShareReport&)) {
@@ -85,13 +86,14 @@ bool exceeds(int64_t limit, const std::vector<Sharer>& sharers) {
 std::vector<ShareOrder> share_out(int64_t limit, bool evicts, const std::vector<Sharer>& sharers) {
     if (evicts) return share_cache(limit, sharers);
     const int64_t size = size_of(sharers);
+    const int64_t prepared = sum(sharers, [](const ShareReport& r) { return r.prepared; });
     const auto unknown = std::ranges::count(sharers, false, &Sharer::is_known);
     const std::vector<int64_t> spares = spares_of(limit, sharers);
     const bool is_tight = sum(sharers, reserved) > limit;
     // The claims that are served count only as far as they are granted.
     int64_t taken = 0;
     for (const Sharer& s : sharers)
-        taken += s.is_served ? std::max(s.report.bytes, s.report.allowed) : reserved(s.report);
+        taken += s.is_served ? held(s.report) : reserved(s.report);
     std::vector<ShareOrder> orders;
     for (size_t i = 0; i < sharers.size(); ++i) {
         const auto& [slots, report, is_known, is_served] = sharers[i];
@@ -100,11 +102,11 @@ std::vector<ShareOrder> share_out(int64_t limit, bool evicts, const std::vector<
             if (is_tight && report.allowed > fair) orders.push_back({report.group, 0, fair});
             continue;
         }
-        const int64_t held = std::max(report.bytes, report.allowed);
-        int64_t allowed = std::min({fair, report.claimed, limit - (taken - held)});
+        int64_t allowed = std::min({fair, report.claimed, limit - (taken - held(report))});
         if (allowed < report.needed) allowed = std::min(report.allowed, report.bytes + spares[i]);
-        taken += std::max(allowed, held) - held;
+        taken += std::max(allowed, held(report)) - held(report);
         orders.push_back({report.group, report.claim, allowed, false, spares[i]});
+        orders.back().prepared_elsewhere = prepared - report.prepared;
         if (unknown == (is_known ? 0 : 1)) orders.back().elsewhere = size - report.bytes;
     }
     return orders;

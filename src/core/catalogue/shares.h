@@ -3,7 +3,7 @@
 //
 // 1. A leader lets its partition grow to an allowance, which it keeps only in memory.
 // 2. To get more it claims it, and then its node asks all leaders for their sizes, allowances and
-//    claims. Of two that claim at once, one sees the other, so the allowances stay within the limit.
+//    claims. Of two that claim at once, one sees the other, so allowances stay within the limit.
 // 3. A write is refused, and a key is evicted, only by the sizes of such a round.
 // 4. A full cache evicts where a slot holds most, so a partition gets back what it has lent.
 // Threading: values.
@@ -25,6 +25,8 @@ struct ShareReport {
     uint64_t claim = 0;  // its number, or 0 if there is none
     // Sizes that the claim names: a waiting write needs the first, and the second is kept free.
     int64_t needed = 0, claimed = 0;
+    int64_t prepared = 0;      // what transactions may add
+    bool is_counting = false;  // since a moment ago, so `bytes` is too low
     // Removals whose size is found out in the background. Meanwhile `bytes` is too high.
     uint64_t measurements_begun = 0, measurements_ended = 0;
 };
@@ -37,6 +39,7 @@ struct ShareOrder {
     // Of an answer.
     int64_t spare = 0;                   // how much more than it needs the next claim may name
     std::optional<int64_t> elsewhere{};  // the size of all other partitions, if it is known
+    int64_t prepared_elsewhere = 0;
 };
 
 struct Sharer {

@@ -34,9 +34,10 @@ struct KeyspaceUsage {
 // What a change would do. The bytes are estimates, and count each key once.
 struct KeyspacePlan {
     uint64_t partitions_before = 0, partitions = 0, copies_before = 0, copies = 0;
-    uint64_t moves = 0, moved_bytes = 0, largest_move_bytes = 0, bytes = 0;
+    uint64_t moves = 0, moved_bytes = 0, largest_move_bytes = 0, bytes = 0, bytes_max = 0;
+    bool evict = false;
     JSON_FIELDS(partitions_before, partitions, copies_before, copies, moves, moved_bytes,
-                largest_move_bytes, bytes)
+                largest_move_bytes, bytes, bytes_max, evict)
 };
 
 struct KeyspaceList {

@@ -24,7 +24,7 @@ function strip(title, parts, field, format) {
   };
   const total = parts.reduce((sum, part) => sum + part[field], 0);
   return h(
-    `figure.strip.${field}`,
+    `figure.by-slot.${field}`,
     h("figcaption", h("span.soft", `${title} by slot`), h("b", format(total))),
     h(
       "svg",

@@ -104,6 +104,8 @@ Result<admin::KeyspacePlan> plan_of(const Catalogue& now, const catalogue::Keysp
                                                "Run asterias why");
         plan.bytes += uses.at(holder->group()).bytes;
     }
+    plan.bytes_max = wanted.settings.bytes_max;
+    plan.evict = wanted.settings.evict;
     if (!wanted.partitions) return plan;
     for (const kv::Slots moved :
          catalogue::moves_towards(held_slots(now, wanted.id), wanted.partitions)) {

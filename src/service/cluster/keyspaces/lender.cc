@@ -14,9 +14,11 @@ using catalogue::ShareReport;
 
 constexpr Duration kSharesAnswerTime = milliseconds(500);
 constexpr Duration kMeasuringPause = milliseconds(5), kMeasuringTime = milliseconds(500);
+// Time for an election. Behind it, the other partitions go on by a guess.
+constexpr Duration kSilencePatience = seconds(2);
 // The pause behind a round is a multiple of its time, so rounds take a small part of the processor.
 constexpr int kRoundPauses = 4;
-constexpr Duration kRoundPauseMax = milliseconds(100);
+constexpr Duration kRoundPauseLeast = milliseconds(1), kRoundPauseMax = milliseconds(100);
 
 void write_size(wire::Writer& out, int64_t size) {
     out.varint(static_cast<uint64_t>(std::max<int64_t>(size, 0)));
@@ -36,17 +38,18 @@ Bytes encode_share_orders(KeyspaceId owner, const std::vector<ShareOrder>& order
 }
 
 void write_share(wire::Writer& out, const ShareReport& r) {
-    out.varint(r.group.value).varint(r.term.value);
+    out.varint(r.group.value).varint(r.term.value).u8(r.is_counting);
     out.varint(r.measurements_begun).varint(r.measurements_ended);
-    for (const int64_t size : {r.bytes, r.allowed, r.needed, r.claimed})
+    for (const int64_t size : {r.bytes, r.allowed, r.needed, r.claimed, r.prepared})
         write_size(out, size);
 }
 
 ShareReport read_share(wire::Reader& in) {
     ShareReport r{GroupId(in.varint()), Term(in.varint())};
+    r.is_counting = in.u8() != 0;
     r.measurements_begun = in.varint();
     r.measurements_ended = in.varint();
-    for (int64_t* size : {&r.bytes, &r.allowed, &r.needed, &r.claimed})
+    for (int64_t* size : {&r.bytes, &r.allowed, &r.needed, &r.claimed, &r.prepared})
         *size = read_size(in);
     return r;
 }
@@ -75,11 +78,13 @@ port::Task<> Lender::lend(KeyspaceId owner) {
     while (!access_.closing() && std::exchange(is_wanted_[owner], false)) {
         const Instant began = access_.now();
         co_await run_round(owner);
-        co_await access_.pause(std::min(kRoundPauses * (access_.now() - began), kRoundPauseMax));
+        co_await access_.pause(std::clamp<Duration>(kRoundPauses * (access_.now() - began),
+                                                    kRoundPauseLeast, kRoundPauseMax));
     }
     is_wanted_.erase(owner);
-    std::erase_if(last_sizes_,
-                  [this](const auto& one) { return !access_.catalogue()->of(one.first); });
+    const auto is_gone = [this](const auto& one) { return !access_.catalogue()->of(one.first); };
+    std::erase_if(last_sizes_, is_gone);
+    std::erase_if(silent_since_, is_gone);
 }
 
 port::Task<> Lender::run_round(KeyspaceId owner) {
@@ -102,7 +107,13 @@ port::Task<> Lender::run_round(KeyspaceId owner) {
         sharers = sharers_of(owner, claims, first, last);
     }
     if (!limit || sharers.empty() || access_.catalogue()->settings_of(owner) != settings) co_return;
-    if (settings.evict && exceeds(limit, sharers) && std::ranges::any_of(sharers, is_measuring)) {
+    const auto is_awaited = [this](const Sharer& s) {
+        const auto silent = silent_since_.find(s.report.group);
+        return s.report.is_counting ||
+               (silent != silent_since_.end() && access_.now() < silent->second + kSilencePatience);
+    };
+    if (settings.evict ? exceeds(limit, sharers) && std::ranges::any_of(sharers, is_measuring)
+                       : std::ranges::any_of(sharers, is_awaited)) {
         is_wanted_[owner] = true;
         co_return;
     }
@@ -118,18 +129,22 @@ std::vector<Sharer> Lender::sharers_of(KeyspaceId owner, const Reports& claims,
                                        const Reports& first, const Reports& last) {
     const CataloguePtr known = access_.catalogue();
     const auto limit = static_cast<int64_t>(known->settings_of(owner).bytes_max);
+    const bool evicts = known->settings_of(owner).evict;
     std::vector<Sharer> sharers;
     for (const catalogue::Keyspace* holder : known->holders_of(owner)) {
         const GroupId group = holder->group();
         const auto now = last.find(group), before = first.find(group), own = claims.find(group);
         if (now == last.end()) {
             const int64_t even = catalogue::even_share(limit, holder->slots);
-            const int64_t guess = last_sizes_.try_emplace(group, even).first->second;
+            // No key is evicted for a guess.
+            const int64_t guess = evicts ? 0 : last_sizes_.try_emplace(group, even).first->second;
+            silent_since_.try_emplace(group, access_.now());
             sharers.push_back({holder->slots, {.group = group, .bytes = guess}, false});
             continue;
         }
         const ShareReport& report = now->second;
         last_sizes_[group] = report.bytes;
+        silent_since_.erase(group);
         sharers.push_back(
             {holder->slots, report,
              has_measured(before == first.end() ? report : before->second, report),

@@ -31,6 +31,7 @@ private:
     Counter& rounds_;
     std::map<KeyspaceId, bool> is_wanted_;   // while lend() runs: whether a further round is
     std::map<GroupId, int64_t> last_sizes_;  // for partitions whose leaders do not answer
+    std::map<GroupId, Instant> silent_since_;
 };
 
 }  // namespace asterias::node

@@ -1,6 +1,9 @@
 #include "service/cluster/keyspaces/resharder.h"
 
+#include <set>
+
 #include "core/transaction/ledger.h"
+#include "service/cluster/calls.h"
 #include "service/cluster/keyspaces/filler.h"
 
 namespace asterias::node {
@@ -34,7 +37,39 @@ bool all_have(const Catalogue& now, const Orders::Sides& groups, Tenure tenure) 
     });
 }
 
+// `access` outlives the task.
+port::Task<std::set<NodeId>> nodes_holding(ClusterAccess& access, GroupId group) {
+    const auto members = co_await access.reachable();
+    const auto answers = co_await access.call_all(members, kGroups, {}, ClusterAccess::kAsk);
+    std::set<NodeId> nodes;
+    for (size_t i = 0; i < members.size(); ++i)
+        for (wire::Reader in(answers[i].value_or(Bytes())); in.ok() && !in.at_end();)
+            if (GroupId(in.varint()) == group) nodes.insert(members[i].node);
+    co_return nodes;
+}
+
 }  // namespace
+
+port::Task<Result<bool>> begin_move(ClusterAccess& access, CataloguePtr known, KeyspaceId owner,
+                                    std::vector<kv::Slots> targets) {
+    std::set<NodeId> placed;
+    if (const catalogue::Keyspace& source = first_source(*known, owner, targets); source.pinned)
+        placed = co_await nodes_holding(access, source.group());
+    bool is_begun = false;
+    const auto stored =
+        co_await access.change_catalogue([&](const Catalogue& now) -> Result<Catalogue> {
+            const catalogue::Keyspace* k = now.find(owner);
+            is_begun = k && k->partitions == known->find(owner)->partitions &&
+                       may_begin_move(now, *k) &&
+                       held_slots(now, owner) == held_slots(*known, owner);
+            if (!is_begun) return now;
+            std::vector<catalogue::Birth> all = access.births(now), own = all;
+            std::erase_if(own, [&placed](const auto& one) { return !placed.contains(one.node); });
+            return with_move(now, owner, targets, own.size() >= k->copies ? own : all);
+        });
+    if (!stored) co_return std::unexpected(stored.error());
+    co_return is_begun;
+}
 
 Orders::Sides Resharder::expired(const Catalogue& now, const catalogue::Keyspace& owner) {
     std::erase_if(retired_since_, [&now](const auto& one) { return !now.of(one.first); });
@@ -96,26 +131,20 @@ port::Task<bool> Resharder::step(CataloguePtr now, KeyspaceId owner) {
     if (const auto move = move_of(*now, owner, Tenure::Filling); !move.targets.empty())
         co_return co_await fill(orders, owner, move, Tenure::Filling);
     if (co_await remove(expired(*now, *now->find(owner)))) co_return true;
-    co_return co_await begin(owner);
+    co_return co_await begin(now, owner);
 }
 
-port::Task<bool> Resharder::begin(KeyspaceId owner) {
-    std::string told;
-    const auto stored =
-        co_await access_.change_catalogue([&](const Catalogue& now) -> Result<Catalogue> {
-            told.clear();
-            const catalogue::Keyspace* k = now.find(owner);
-            const auto targets =
-                k && may_begin_move(now, *k) ? next_targets(now, *k) : std::vector<kv::Slots>();
-            if (targets.empty()) return now;
-            told = "keyspace " + k->name + ": slots " + std::to_string(targets.front().first) +
-                   " to " + std::to_string(targets.back().end - 1) + " move into " +
-                   std::to_string(targets.size()) +
-                   (targets.size() == 1 ? " new partition" : " new partitions");
-            return with_move(now, owner, targets, access_.births(now));
-        });
-    if (stored && !told.empty()) log_.info(told);
-    co_return stored && !told.empty();
+port::Task<bool> Resharder::begin(CataloguePtr known, KeyspaceId owner) {
+    const catalogue::Keyspace& k = *known->find(owner);
+    const auto targets = next_targets(*known, k);
+    if (targets.empty() || !may_begin_move(*known, k)) co_return false;
+    const auto is_begun = co_await begin_move(access_, known, owner, targets);
+    if (!is_begun.value_or(false)) co_return false;
+    log_.info("keyspace " + k.name + ": slots " + std::to_string(targets.front().first) + " to " +
+              std::to_string(targets.back().end - 1) + " move into " +
+              std::to_string(targets.size()) +
+              (targets.size() == 1 ? " new partition" : " new partitions"));
+    co_return true;
 }
 
 port::Task<bool> Resharder::fill(Orders orders, KeyspaceId owner, catalogue::Move move,

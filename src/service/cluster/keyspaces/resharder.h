@@ -6,6 +6,12 @@
 
 namespace asterias::node {
 
+// Begins a move if holders and wanted partitions are still those of `known`. What an operator
+// has placed stays on its nodes. True if the move has begun. Errors: those of change_catalogue()
+// and with_move(). `access` outlives the task.
+port::Task<Result<bool>> begin_move(ClusterAccess& access, CataloguePtr known, KeyspaceId owner,
+                                    std::vector<kv::Slots> targets);
+
 class Resharder {
 public:
     // The references outlive this.
@@ -20,7 +26,7 @@ public:
 private:
     using Change = std::function<catalogue::Catalogue(const catalogue::Catalogue&)>;
 
-    port::Task<bool> begin(KeyspaceId owner);
+    port::Task<bool> begin(CataloguePtr known, KeyspaceId owner);
     port::Task<bool> fill(Orders orders, KeyspaceId owner, catalogue::Move move,
                           catalogue::Tenure tenure);
     port::Task<bool> remove(Orders::Sides retired);

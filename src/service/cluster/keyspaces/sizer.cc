@@ -1,7 +1,7 @@
 #include "service/cluster/keyspaces/sizer.h"
 
 #include "core/catalogue/nodes.h"
-#include "core/catalogue/partitions.h"
+#include "service/cluster/keyspaces/resharder.h"
 
 namespace asterias::node {
 namespace {
@@ -67,24 +67,16 @@ port::Task<> Sizer::look(CataloguePtr known, std::vector<KeyspaceId> owners) {
 }
 
 port::Task<> Sizer::begin(CataloguePtr known, KeyspaceId owner, std::vector<kv::Slots> targets) {
-    bool is_begun = false;
-    const auto stored =
-        co_await access_.change_catalogue([&](const Catalogue& now) -> Result<Catalogue> {
-            const catalogue::Keyspace* k = now.find(owner);
-            is_begun =
-                k && follows_use(now, *k) && held_slots(now, owner) == held_slots(*known, owner);
-            if (!is_begun) return now;
-            return with_move(now, owner, targets, access_.births(now));
-        });
+    const auto is_begun = co_await begin_move(access_, known, owner, targets);
     const std::string slots = "keyspace " + known->find(owner)->name + ": slots " +
                               std::to_string(targets.front().first) + " to " +
                               std::to_string(targets.back().end - 1);
-    if (!stored)
-        log_.warn(slots + " cannot move now: " + stored.error().context);
-    else if (is_begun && targets.size() > 1)
+    if (!is_begun)
+        log_.warn(slots + " cannot move now: " + is_begun.error().context);
+    else if (*is_begun && targets.size() > 1)
         log_.info(slots + " are above split-bytes or split-load, and move into " +
                   std::to_string(targets.size()) + " new partitions");
-    else if (is_begun)
+    else if (*is_begun)
         log_.info(slots + " are little used, and move into one partition");
 }
 

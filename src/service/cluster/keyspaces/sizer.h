@@ -1,5 +1,5 @@
 // service/cluster/keyspaces/sizer.h: begins the moves of keyspaces with `--partitions auto`
-// (core/catalogue/sizing.h), which the mover then carries on. That of the leader of the system group
+// (core/catalogue/sizing.h), which the mover then carries on. That of the leader of `system`
 // works. Threading: shard 0.
 #pragma once
 

@@ -131,8 +131,7 @@ std::vector<Finding> UsageReader::findings() const {
         };
         if (const auto load = static_cast<uint64_t>(measured.load); load > options_.split_load)
             say(measured.hottest_percent, std::to_string(load) + " commands per second");
-        if (measured.bytes > options_.split_bytes)
-            say(measured.heaviest.percent, std::to_string(measured.bytes >> 20) + " MiB");
+        if (measured.bytes > options_.split_bytes) say(measured.heaviest.percent, "size");
     }
     return found;
 }

@@ -79,7 +79,12 @@ session::Advance& advance_of(const Incoming& request, session::Effects& effects)
 
 kv::Revision last_revision(LogIndex entry) { return kv::revision_of(entry, kv::kRevisionsMax - 1); }
 
-kv::Reply keyspace_full(const Group& group) {
+kv::Reply refusal_of(Quota::Verdict verdict, const Group& group) {
+    if (verdict == Quota::Verdict::Contended) return kv::Reply::error(txn::kLocked);
+    if (verdict == Quota::Verdict::Undecided)
+        return kv::Reply::error(
+            "TRYAGAIN nothing was done: the keyspace may be at its bytes-max, and not all its "
+            "partitions have told their sizes. Run asterias why");
     const auto known = group.parts.host.known_catalogue();
     const auto* own = known ? known->find(group.keyspace) : nullptr;
     const std::string name = own ? known->find(own->owner_or_self())->name : "NAME";
@@ -566,9 +571,8 @@ Evaluator::Step Evaluator::settle(Incoming& request, kv::Evaluation evaluation, 
                                request.work ? request.work->context.revision : round.revision());
     Weight weight = quota_.weigh(evaluation.writes, fresh, round.work);
     const Quota::Verdict verdict = quota_.judge(request, evaluation, weight);
-    if (verdict == Quota::Verdict::Refused || verdict == Quota::Verdict::Contended) {
-        const bool is_full = verdict == Quota::Verdict::Refused;
-        evaluation = {is_full ? keyspace_full(group_) : kv::Reply::error(txn::kLocked), {}};
+    if (verdict > Quota::Verdict::Waits) {
+        evaluation = {refusal_of(verdict, group_), {}};
         weight = {};
     }
     const bool is_step = request.command.is_step();

@@ -35,7 +35,8 @@ void HotKeys::note(const kv::Command& command, Instant now) {
     ++samples_;
     size_t keys = 0;
     command.for_each_key([&](const Bytes& key) {
-        if (++keys > kKeysOfCommandMax) return;
+        // The nodes' own probes ask for the empty key.
+        if (key.empty() || ++keys > kKeysOfCommandMax) return;
         count(key.view(), false, weight);
         if (const std::string_view tag = kv::hash_tag_of(key.view()); tag.size() < key.size())
             count(tag, true, weight);

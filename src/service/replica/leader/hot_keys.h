@@ -1,6 +1,6 @@
-// service/replica/leader/hot_keys.h: the keys and hash tags that the latest commands of a group have
-// named most often. It counts a sample of the commands by the Space-Saving algorithm, and halves the
-// counts every few seconds. Threading: pure.
+// service/replica/leader/hot_keys.h: the keys and hash tags that the latest commands of a group
+// have named most often. It counts a sample of the commands by the Space-Saving algorithm, and
+// halves the counts every few seconds. Threading: pure.
 #pragma once
 
 #include <vector>

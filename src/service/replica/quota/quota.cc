@@ -9,6 +9,7 @@ constexpr int64_t kEvictedTo = 98, kWritesWaitAbove = 105, kGrowthWhileCounting 
 constexpr Duration kCountPatience = seconds(1), kRetry = milliseconds(50);
 // If nothing could be evicted for so long, writes are refused.
 constexpr Duration kEvictionPatience = seconds(2);
+constexpr Duration kPreparedPatience = milliseconds(100);
 // A partition does not learn by itself that the others have shrunk.
 constexpr Duration kPartitionFullFor = seconds(30);
 
@@ -85,8 +86,8 @@ std::optional<catalogue::ShareReport> Quota::report() const {
                                   .measurements_begun = meter_.measurements_begun(),
                                   .measurements_ended = meter_.measurements_ended()};
     share_->describe(report);
-    if (prepared() && !settings_.evict)
-        report.claimed = std::max(report.claimed, report.bytes + prepared());
+    report.prepared = settings_.evict ? 0 : prepared();
+    report.is_counting = meter_.is_counting() && group_.now() < counts_since_ + kCountPatience;
     return report;
 }
 
@@ -103,7 +104,7 @@ Quota::Verdict Quota::judge(const Incoming& request, const kv::Evaluation& evalu
     if (!meter_.is_started() || weight.growth <= 0 ||
         !((command.grows() && !command.for_group()) || evaluation.grows))
         return Verdict::Taken;
-    const Verdict verdict = verdict_of(weight, request.arrived);
+    const Verdict verdict = verdict_of(weight, request);
     if (verdict == Verdict::Contended ? command.is_step() : verdict != Verdict::Waits)
         return verdict;
     has_waiter_ = true;
@@ -112,17 +113,17 @@ Quota::Verdict Quota::judge(const Incoming& request, const kv::Evaluation& evalu
     return Verdict::Waits;
 }
 
-Quota::Verdict Quota::verdict_of(const Weight& weight, Instant arrived) {
+Quota::Verdict Quota::verdict_of(const Weight& weight, const Incoming& request) {
     if (weight.stored > whole()) return Verdict::Refused;  // it would evict all keys, and itself
     const bool may_grow =
         settings_.evict && grown_ + weight.growth <= percent(kGrowthWhileCounting, usual_bytes());
     if (meter_.is_counting() && !may_grow && group_.now() < counts_since_ + kCountPatience)
         return Verdict::Waits;
     if (share_ && settings_.evict && meter_.is_counting()) return Verdict::Taken;
-    return settings_.evict ? judge_cache() : judge_growth(weight, arrived);
+    return settings_.evict ? judge_cache() : judge_growth(weight, request);
 }
 
-Quota::Verdict Quota::judge_growth(const Weight& weight, Instant arrived) {
+Quota::Verdict Quota::judge_growth(const Weight& weight, const Incoming& request) {
     const int64_t needed = meter_.bytes() + weight.growth;
     if (needed + prepared() <= limit()) return Verdict::Taken;
     if (needed <= limit()) {
@@ -130,10 +131,17 @@ Quota::Verdict Quota::judge_growth(const Weight& weight, Instant arrived) {
         return Verdict::Contended;
     }
     if (meter_.is_measuring()) return Verdict::Waits;
-    const std::optional<int64_t> elsewhere = share_ ? share_->elsewhere(arrived) : 0;
-    if (share_ && (!elsewhere || *elsewhere + needed <= whole())) {
-        share_->claim(needed);
-        return Verdict::Waits;
+    const std::optional<int64_t> elsewhere = share_ ? share_->elsewhere(request.arrived) : 0;
+    if (share_) {
+        // What stays prepared may be the other parts of this very transaction.
+        const Duration waited = group_.now() - request.arrived;
+        const bool minds_prepared = request.command.is_step() && waited >= kPreparedPatience;
+        const int64_t promised = minds_prepared ? share_->prepared_elsewhere() : 0;
+        if (!elsewhere || *elsewhere + promised + needed <= whole()) {
+            share_->claim(needed);
+            const bool is_late = 4 * waited > 3 * (request.deadline - request.arrived);
+            return is_late ? Verdict::Undecided : Verdict::Waits;
+        }
     }
     elsewhere_ = elsewhere.value_or(0);
     // It may replace more than it stores.

@@ -45,7 +45,8 @@ public:
     bool take_news();
 
     // Contended is for the step of a transaction, which must not wait for other transactions.
-    enum class Verdict : uint8_t { Taken, Waits, Contended, Refused };
+    // Undecided: the other partitions have not told their sizes in time.
+    enum class Verdict : uint8_t { Taken, Waits, Contended, Undecided, Refused };
     Verdict judge(const Incoming& request, const kv::Evaluation& evaluation, const Weight& weight);
     // A command that was told to wait may get another verdict now.
     bool has_changed() const { return state() != waited_in_ || group_.now() >= retry_at_; }
@@ -82,8 +83,8 @@ private:
         return {meter_.freed(), meter_.is_counting(), meter_.is_measuring(), settings_.bytes_max,
                 share_ ? share_->version() : 0};
     }
-    Verdict verdict_of(const Weight& weight, Instant arrived);
-    Verdict judge_growth(const Weight& weight, Instant arrived);
+    Verdict verdict_of(const Weight& weight, const Incoming& request);
+    Verdict judge_growth(const Weight& weight, const Incoming& request);
     Verdict judge_cache();
 
     Group& group_;

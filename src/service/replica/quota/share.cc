@@ -2,7 +2,8 @@
 
 namespace asterias::replica {
 namespace {
-constexpr Duration kClaimPatience = seconds(5);
+// The node may not have known yet that this partition serves.
+constexpr Duration kClaimRepeat = milliseconds(100);
 // Claims on several nodes may stand in each other's way, until chance parts them.
 constexpr uint64_t kClaimBackOffMillis = 150;
 constexpr Duration kClaimPauseWhileEvicting = milliseconds(250);
@@ -10,8 +11,10 @@ constexpr Duration kClaimPauseWhileEvicting = milliseconds(250);
 
 void Share::claim(int64_t needed) {
     const Instant now = group_.now();
-    if (now < (claim_.number ? claim_.since + kClaimPatience : next_claim_)) return;
-    claim_ = {group_.parts.shard.entropy().next() | 1, needed, needed + spare_, now};
+    if (now < next_claim_) return;
+    if (!claim_.number)
+        claim_ = {group_.parts.shard.entropy().next() | 1, needed, needed + spare_, now};
+    next_claim_ = now + kClaimRepeat;
     group_.parts.host.on_claim(group_.id());
 }
 
@@ -32,6 +35,7 @@ bool Share::take(const catalogue::ShareOrder& order) {
     const Claim answered = std::exchange(claim_, {});
     spare_ = order.spare;
     elsewhere_ = order.elsewhere;
+    prepared_elsewhere_ = order.prepared_elsewhere;
     told_since_ = answered.since;
     const int64_t limit = static_cast<int64_t>(group_.parts.host.settings(group_.id()).bytes_max);
     const bool is_refused = elsewhere_ && *elsewhere_ + answered.needed > limit;

@@ -20,6 +20,7 @@ public:
     std::optional<int64_t> elsewhere(Instant since) const {
         return since <= told_since_ ? elsewhere_ : std::nullopt;
     }
+    int64_t prepared_elsewhere() const { return prepared_elsewhere_; }
 
     // Asks for an allowance of that size, unless a claim is under way or has just failed.
     void claim(int64_t needed);
@@ -41,6 +42,7 @@ private:
     bool has_failed_ = false;
     Instant next_claim_;
     std::optional<int64_t> elsewhere_;
+    int64_t prepared_elsewhere_ = 0;
     Instant told_since_;
     uint64_t version_ = 0;
 };
