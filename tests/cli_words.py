@@ -78,6 +78,12 @@ def ways(cluster):
         ("config", "unset"): ([["replace-after", "--node", http]], DONE),
         ("config", "list"): ([["--node", http]], DONE),
         ("transaction", "list"): ([["--node-address", http]], DONE),
+        ("lock", "run"): ([["job", "true", *redis]], DONE),
+        ("elect", "run"): ([["job", "true", *redis]], DONE),
+        ("lock", "list"): ([["--node", http]], DONE),
+        ("lock", "describe"): ([["job", "--node", http]], USAGE),
+        ("lock", "revoke"): ([["job", "--node", http]], DONE),
+        ("lock", "reset"): ([["--node", http]], DONE),
         ("upgrade", "finalize"): ([["--node-address", http]], DONE),
         ("recover",): ([["--node", http], ["--node", http, "--dry-run"]], DONE),
         ("verify", "cancel"): ([["--node", http]], DONE),
@@ -130,6 +136,8 @@ def json_everywhere(_):
                 documents = [told.stdout]
                 if path in (("kv", "watch"), ("demo",)):
                     documents = told.stdout.splitlines()
+                if path[-1] == "run":  # standard output is that of the program
+                    documents = told.stderr.splitlines()
                 for document in documents:
                     found = json.loads(document)
                     equal(found.get("exit_code", DONE), code, f"{path} {found}")

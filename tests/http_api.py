@@ -23,7 +23,7 @@ OWN_CONNECTION = set(
 )
 # Their replies depend on the time, on chance, or on the commands before them.
 VARYING = re.compile(
-    r"rand|spop|time|ttl|genpass|^info|^latency|^slowlog|^memory\|[sd]|client\|list"
+    r"rand|spop|time|ttl|grant|\.id$|genpass|^info|^latency|^slowlog|^memory\|[sd]|client\|list"
 )
 FILLED = {
     "hash": ["hset", "k", "1", "2"],

@@ -9,6 +9,7 @@
 #include "sim/scenario/params.h"
 #include "sim/world/client.h"
 #include "sim/world/consumer.h"
+#include "sim/world/holder.h"
 #include "sim/world/node_operator.h"
 #include "sim/world/raft_process.h"
 
@@ -94,6 +95,7 @@ private:
             return failed("birth: the keyspace was not divided"), std::nullopt;
         start_clients();
         start_consumers();
+        start_holders();
         cluster_.say("faults begin");
         begin_ = cluster_.now();
         cluster_.begin_faults(schedule);
@@ -139,6 +141,11 @@ private:
         for (const auto& consumer : consumers_)
             if (!within(bound, [&] { return (missing = consumer.lock()->missing()).empty(); }))
                 return failed(missing);
+        for (const auto& holder : holders_)
+            if (!within(bound, [&] { return holder.lock()->is_done(); }))
+                return failed("the holder of a lock cannot read its lists");
+        if (holdings_.written > 0) cluster_.world().faults().hit("locks.written");
+        if (holdings_.fenced > 0) cluster_.world().faults().hit("locks.fenced");
         const auto settled = [&] { return (missing = cluster_.settled(schedule.core)).empty(); };
         if (!within(bound, settled)) return failed("" + missing);
         if (operator_ && !operator_->waits_for().empty()) return failed(operator_->waits_for());
@@ -311,6 +318,28 @@ private:
         });
     }
 
+    void start_holders() {
+        if (profile_.world.holders.low == 0) return;
+        for (int i = 0; i < 3; ++i) {
+            holdings_.lists.push_back("guarded" + std::to_string(i));
+            for (const std::string& keyspace : cluster_.keyspaces())
+                holdings_.lists.push_back(keyspace + ":guarded" + std::to_string(i));
+        }
+        std::vector<port::Address> all;
+        for (const auto& machine : cluster_.machines())
+            all.push_back(machine->door);
+        World& world = cluster_.world();
+        for (uint64_t i = 1; i <= profile_.world.holders.low; ++i) {
+            const NodeIndex node =
+                world.add_node("h" + std::to_string(i), {.authenticated = false});
+            world.boot(node, [&, prng = cluster_.prng().split()](const auto& shards) {
+                auto holder = std::make_shared<LockHolder>(*shards[0], all, seen_, holdings_, prng);
+                holders_.push_back(holder);
+                return holder;
+            });
+        }
+    }
+
     // Every key that may have been written, once more, through every node.
     void start_readers(const Schedule& schedule) {
         const auto keys = written_keys(seen_.recorder.history());
@@ -386,6 +415,8 @@ private:
     std::optional<NodeOperator> operator_;
     std::vector<std::weak_ptr<Client>> clients_;
     std::vector<std::weak_ptr<Consumer>> consumers_;
+    std::vector<std::weak_ptr<LockHolder>> holders_;
+    Holdings holdings_;
 };
 
 }  // namespace

@@ -22,6 +22,7 @@ const PAGES = {
   Nodes: "Where the copies are",
   Keyspaces: "on the disks of 2 of 3",
   Data: "Choose a key",
+  Locks: "No lock is in use",
   Users: "Clients need no password",
   Events: "The cluster started",
 };

@@ -23,7 +23,7 @@ Result<const Operation*> AdminCommand::operation_for(bool changes, const std::st
     for (const Operation& operation : operations) {
         if (operation.changes != changes) continue;
         if (operation.name == op) return &operation;
-        fitting.push_back(&operation);
+        if (!operation.http_only || fitting.empty()) fitting.push_back(&operation);
     }
     if (fitting.empty()) return nullptr;
     if (!changes) return fitting.front();

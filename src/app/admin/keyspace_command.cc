@@ -9,6 +9,7 @@
 #include "core/catalogue/restore.h"
 #include "core/feed/history.h"
 #include "proto/resp/arguments.h"
+#include "service/cluster/keyspaces/locks.h"
 #include "service/cluster/services.h"
 
 namespace asterias::app {
@@ -121,6 +122,12 @@ AdminReply plan_keyspace(const AdminTarget& target, const Arguments& arguments) 
     const auto change = keyspace_change_of(arguments);
     if (!change) co_return std::unexpected(change.error());
     co_return json_or_error(co_await target.cluster.keyspaces().plan(*change));
+}
+
+AdminReply note_restore(const AdminTarget& target, const Arguments&) {
+    const auto era = co_await node::begin_era(target.cluster.access());
+    if (!era) co_return std::unexpected(era.error());
+    co_return json::Object().add("era", *era);
 }
 
 AdminReply change_keyspace(const AdminTarget& target, const Arguments& arguments) {
@@ -325,7 +332,12 @@ AdminCommand keyspace_command() {
                 "cart", std::move(drop)),
             keyspace_change("set",
                             "Change the copies, partitions, size limit or history of a keyspace",
-                            "cart --bytes-max 2GiB --evict", std::move(set))}};
+                            "cart --bytes-max 2GiB --evict", std::move(set)),
+            {.name = "restored",
+             .help = "End all leases and fencing tokens; a step of asterias restore",
+             .changes = true,
+             .http_only = true,
+             .handler = note_restore}}};
 }
 
 }  // namespace asterias::app

@@ -15,6 +15,7 @@ namespace asterias::app {
     ROW(verify)             \
     ROW(keyspace)           \
     ROW(transaction)        \
+    ROW(lock)               \
     ROW(recover)            \
     ROW(secure)             \
     ROW(upgrade)

@@ -42,6 +42,20 @@ struct KvOptions {
 int run_kv(const KvOptions& options);
 int run_watch(const KvOptions& options, const Caller& caller, RedisDoors doors);
 
+struct LockRunOptions {
+    bool elects = false;  // it stands again when it has lost
+    AccessOptions access;
+    std::string name, value;
+    std::vector<std::string> command;
+    double ttl_s = 10;
+    std::optional<double> wait_s;
+    bool shared = false;
+    uint32_t limit = 0;  // of a semaphore
+    bool json = false;
+};
+// The exit code of the program. kCheckFailed: the lock was not free in time, or was lost.
+int run_under_lock(const LockRunOptions& options);
+
 struct TopOptions {
     std::string address;   // HOST:PORT of nodes, with commas; see door_of()
     AccessOptions access;  // of the reads that measure; its nodes are not used

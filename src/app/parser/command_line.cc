@@ -99,12 +99,58 @@ void declare_login(CLI::App& command, AccessOptions& access) {
 
 void UserCommands::declare(CLI::App& app) {
     declare_kv(app);
+    declare_locks(app);
     declare_transfers(app);
     declare_bench(app);
     declare_top(app);
     declare_profile(app);
     declare_lab(app);
     declare_words(app);
+}
+
+// The other operations of `lock` are rows of app/admin.
+void UserCommands::declare_locks(CLI::App& app) {
+    const auto add_run = [this](CLI::App& parent, const char* what, bool elects) {
+        auto* op = parent.add_subcommand("run", what);
+        op->add_option("name", lock_.name, elects ? "Name of the election" : "Name of the lock")
+            ->required();
+        op->add_option("command", lock_.command, "Program and its arguments, behind --")
+            ->required();
+        op->add_option("--ttl", lock_.ttl_s,
+                       "Seconds after which the others take a silent holder for dead")
+            ->capture_default_str()
+            ->check(seconds_from(1, 86400));
+        op->add_flag("--json", lock_.json, "Print events as JSON on standard error, one per line");
+        declare_door(*op, lock_.access);
+        op->callback([this, elects] {
+            asked_ = "lock";
+            lock_.elects = elects;
+        });
+        return op;
+    };
+    auto* op = add_run(*app.get_subcommand("lock"),
+                       "Wait for a lock, run a program, and end it if the lock is lost", false);
+    op->add_option("--wait", lock_.wait_s, "Seconds to wait for the lock; by default, for ever")
+        ->check(seconds_from(0, 1e9));
+    auto* shared =
+        op->add_flag("--shared", lock_.shared, "Hold it together with other shared holders");
+    op->add_option("--limit", lock_.limit, "Treat it as a semaphore with so many permits")
+        ->check(CLI::Range(1, 10'000))
+        ->excludes(shared);
+    op->footer(
+        "The program finds its fencing token in ASTERIAS_TOKEN, and the name in ASTERIAS_LOCK.\n"
+        "The exit code is that of the program, or 4 if the lock was lost or not free in time.\n"
+        "Example: asterias lock run jobs:nightly -- ./report.sh");
+    auto* elect = app.add_subcommand("elect", "Keep one copy of a program running over machines");
+    elect->require_subcommand(1);
+    op = add_run(*elect, "Run a program while this process leads, and stand again after a loss",
+                 true);
+    op->add_option("--value", lock_.value,
+                   "What ELECTION.LEADER tells of it, such as an address; by default, HOST:PID");
+    op->footer(
+        "Copies can overlap after a pause, so the program finds its token in ASTERIAS_TOKEN.\n"
+        "If the program ends by itself, this command resigns and ends with its exit code.\n"
+        "Example: asterias elect run scheduler --value 10.0.0.7:9000 -- ./scheduler");
 }
 
 void UserCommands::declare_kv(CLI::App& app) {
@@ -428,6 +474,7 @@ int UserCommands::run_help(const CLI::App& app) const {
 
 std::optional<int> UserCommands::run(const CLI::App& app) const {
     if (asked_ == "kv") return run_kv(kv_);
+    if (asked_ == "lock") return run_under_lock(lock_);
     if (asked_ == "import" && (source_.follows || is_redis_url(transfer_.file)))
         return run_import_from_redis(transfer_, source_);
     if (asked_ == "import") return run_import(transfer_);

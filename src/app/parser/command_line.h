@@ -1,6 +1,6 @@
 // app/parser/command_line.h: the commands of those who use a cluster, declared for the command
-// line: kv, import, export, bench, top, profile, lab, map, completion, help. Those of its operators
-// are rows of app/admin.
+// line: kv, lock run, elect, import, export, bench, top, profile, lab, map, completion, help. Those
+// of its operators are rows of app/admin.
 #pragma once
 
 #include <optional>
@@ -28,6 +28,7 @@ public:
 
 private:
     void declare_kv(CLI::App& app);
+    void declare_locks(CLI::App& app);
     void declare_transfers(CLI::App& app);
     void declare_bench(CLI::App& app);
     void declare_top(CLI::App& app);
@@ -38,6 +39,7 @@ private:
 
     std::string asked_;
     KvOptions kv_;
+    LockRunOptions lock_;
     TransferOptions transfer_;
     SourceOptions source_;
     BenchOptions bench_;

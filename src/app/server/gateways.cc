@@ -89,7 +89,7 @@ edge::About Gateways::about(ShardId shard) {
         std::string names;
         const auto known = member.known_catalogue();
         for (const catalogue::Keyspace& keyspace : known->keyspaces)
-            if (keyspace.id != catalogue::kDefault && !keyspace.owner)
+            if (keyspace.id != catalogue::kDefault && !keyspace.owner && !keyspace.is_of_facet())
                 names += (names.empty() ? "" : ",") + keyspace.name;
         return out + "asterias_keyspaces:" + names + "\r\n";
     };

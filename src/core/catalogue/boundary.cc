@@ -6,6 +6,7 @@
 #include "core/catalogue/catalogue.h"
 #include "core/catalogue/changes.h"
 #include "core/catalogue/restore.h"
+#include "core/store/fence.h"
 #include "core/store/items.h"
 #include "core/store/request_result.h"
 #include "wire/reader.h"
@@ -22,6 +23,10 @@ bool is_data(const Bytes& key) {
 }
 bool is_request(const Bytes& key) {
     return key.size() > kKeyspaceAt + 4 && key[0] == static_cast<uint8_t>(kv::Space::Requests);
+}
+
+bool is_mark(const Bytes& key) {
+    return key.size() > kKeyspaceAt + 4 && key[0] == static_cast<uint8_t>(kv::Space::Fences);
 }
 
 bool is_element(const Bytes& key) {
@@ -41,7 +46,9 @@ bool take_in(const Order& order, Place place, const kv::Context& context,
              std::vector<kv::Write>& writes) {
     const bool fills = order.what == Order::What::Fill;
     for (const auto& given : order.items) {
-        if (!is_data(given.key) && !is_request(given.key) && !is_element(given.key)) return false;
+        if (!is_data(given.key) && !is_request(given.key) && !is_element(given.key) &&
+            !is_mark(given.key))
+            return false;
         if ((given.record.empty() && !fills) || (!given.until.empty() && !is_element(given.key)))
             return false;
         kv::Write item = kv::in_keyspace(given, place.keyspace);
@@ -49,6 +56,11 @@ bool take_in(const Order& order, Place place, const kv::Context& context,
             const auto result = kv::decode_request_result(item.record);
             if (!result) return false;
             if (fills && context.view && is_superseded(item, *result, *context.view)) continue;
+        } else if (is_mark(item.key)) {
+            // Several sources may have a mark for one lock, and the highest one counts.
+            if (!kv::is_token(item.record.view())) return false;
+            if (context.view && context.view->get(item.key).value_or(Bytes()) >= item.record)
+                continue;
         } else if (is_data(item.key) && !item.record.empty()) {
             auto record = kv::decode_record(item.record);
             if (!record) return false;
@@ -125,6 +137,7 @@ kv::Reply move(const Order& order, Place place, const kv::Context& context, Boun
         for (const Bytes& prefix : kv::flushed_prefixes(place.keyspace, std::nullopt))
             delete_prefix(prefix, writes);
         delete_prefix(kv::request_key(place.keyspace, ""), writes);
+        delete_prefix(kv::marks_prefix(place.keyspace), writes);
         end_tracking(std::string(kAllKeys), next, place, writes);
         return kv::Reply::ok();
     }

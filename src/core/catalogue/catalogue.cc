@@ -10,6 +10,7 @@
 #include "core/catalogue/boundary.h"
 #include "core/catalogue/nodes.h"
 #include "core/catalogue/partitions.h"
+#include "core/store/fence.h"
 #include "core/store/record.h"
 
 namespace asterias::catalogue {
@@ -35,6 +36,12 @@ std::optional<State> next_of(State state) {
             break;
     }
     return std::nullopt;
+}
+
+std::unexpected<Error> not_finalized() {
+    return fail(Errc::Conflict,
+                "this cluster was upgraded, and the earlier version could not read this. Run "
+                "asterias upgrade finalize first");
 }
 
 }  // namespace
@@ -85,8 +92,8 @@ bool Catalogue::belongs_to(KeyspaceId id, std::string_view key) const {
     const auto name = prefix_of(key);
     const Keyspace* named = name ? find(*name) : nullptr;
     if (named && named->id == own->owner_or_self()) return true;
-    const bool is_default =
-        !named || named->owner || named->state == State::Founding || named->state == State::Fencing;
+    const bool is_default = !named || named->owner || named->is_of_facet() ||
+                            named->state == State::Founding || named->state == State::Fencing;
     return is_default && own->owner_or_self() == kDefault;
 }
 
@@ -134,19 +141,22 @@ Result<void> check_name(std::string_view name) {
 }
 
 Result<Catalogue> with(const Catalogue& catalogue, const Wish& wish) {
-    if (auto fine = check_name(wish.name); !fine) return std::unexpected(fine.error());
+    const bool is_of_facet = kv::facet_of(wish.name) != kv::Facet::None;
+    if (!is_of_facet) TRY(check_name(wish.name));
+    if (is_of_facet && catalogue.level < kv::Level::Sections) return not_finalized();
     if (wish.copies < 1 || wish.copies > kCopiesMax)
         return fail(Errc::InvalidArgument,
                     "a keyspace has 1 to " + std::to_string(kCopiesMax) + " copies");
-    if (wish.members.size() != wish.copies)
+    if (is_of_facet ? wish.members.size() <= wish.copies / 2 : wish.members.size() != wish.copies)
         return fail(Errc::InvalidArgument, std::to_string(wish.copies) + " copies need as many " +
                                                "nodes, and there are " +
                                                std::to_string(wish.members.size()) + " to take");
     if (const Keyspace* there = catalogue.find(wish.name))
         return fail(Errc::Conflict, "there is a keyspace " + wish.name + " already (" +
                                         std::string(word_of(there->state)) + ")");
-    if (std::cmp_greater_equal(
-            std::ranges::count(catalogue.keyspaces, KeyspaceId(), &Keyspace::owner), kKeyspacesMax))
+    const auto is_counted = [](const Keyspace& k) { return !k.owner && !k.is_of_facet(); };
+    if (!is_of_facet && std::cmp_greater_equal(
+                            std::ranges::count_if(catalogue.keyspaces, is_counted), kKeyspacesMax))
         return fail(Errc::Limit, "there are " + std::to_string(kKeyspacesMax) +
                                      " keyspaces, and no more can be made; drop one first");
     TRY(check_room(catalogue, 1));
@@ -156,7 +166,10 @@ Result<Catalogue> with(const Catalogue& catalogue, const Wish& wish) {
     made.copies_chosen = wish.copies_chosen;
     made.pinned = wish.pinned;
     if (!wish.restore.empty()) TRY(check_changeable(catalogue));
-    made.settings.restore = wish.restore;
+    if (is_of_facet)
+        made.state = State::Serving;
+    else
+        made.settings.restore = wish.restore;
     std::ranges::sort(made.members, {}, &Birth::node);
     for (size_t i = 1; i < made.members.size(); ++i)
         if (made.members[i].node == made.members[i - 1].node)
@@ -177,6 +190,9 @@ Result<const Keyspace*> owner_named(const Catalogue& catalogue, std::string_view
 
 Result<Catalogue> with(const Catalogue& catalogue, std::string_view name, Settings settings) {
     const Keyspace* there = TRY(owner_named(catalogue, name));
+    if (there->is_of_facet() && (settings.evict || settings.history_ms))
+        return fail(Errc::InvalidArgument,
+                    "keyspace " + there->name + " can have neither eviction nor a history");
     if (catalogue.level < (settings.history_ms ? kv::Level::Feed : kv::Level::Collections))
         return fail(
             Errc::Conflict,
@@ -195,16 +211,31 @@ Bytes Catalogue::section(Section which) const {
 
 Result<Catalogue> with_section(const Catalogue& catalogue, Section which, Bytes bytes) {
     if (catalogue.section(which) == bytes) return catalogue;
-    if (catalogue.level < kv::Level::Sections)
-        return fail(Errc::Conflict,
-                    "this cluster was upgraded, and the earlier version could not read this. Run "
-                    "asterias upgrade finalize first");
+    if (catalogue.level < kv::Level::Sections) return not_finalized();
     Catalogue next = catalogue;
     ++next.generation;
     if (bytes.empty())
         next.sections.erase(which);
     else
         next.sections[which] = std::move(bytes);
+    return next;
+}
+
+uint64_t era_of(const Catalogue& catalogue) {
+    return wire::Reader(catalogue.section(Section::Era)).varint() % kv::kTokenPartEnd;
+}
+
+void set_era(Catalogue& catalogue, uint64_t era) {
+    wire::Writer out(10);
+    catalogue.sections[Section::Era] = out.varint(era).take();
+}
+
+Result<Catalogue> with_next_era(const Catalogue& catalogue, int64_t now_ms) {
+    if (catalogue.level < kv::Level::Sections) return not_finalized();
+    const uint64_t era = era_of(catalogue);
+    const auto first = static_cast<uint64_t>(std::clamp<int64_t>(now_ms, 1, kv::kTokenPartEnd / 2));
+    Catalogue next = changed(catalogue);
+    set_era(next, era ? era + 1 : first);
     return next;
 }
 

@@ -27,6 +27,7 @@
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "base/result.h"
+#include "core/store/facet.h"
 #include "core/store/level.h"
 #include "core/store/slot.h"
 
@@ -98,6 +99,9 @@ struct Keyspace {
 
     KeyspaceId owner_or_self() const { return owner ? owner : id; }
     bool holds() const { return tenure == Tenure::Holds; }
+    // The keyspace of a facet takes no keys from `default`, so it is born Serving.
+    kv::Facet facet() const { return kv::facet_of(name); }
+    bool is_of_facet() const { return facet() != kv::Facet::None; }
     GroupId group() const { return GroupId(id.value + 1); }
     bool operator==(const Keyspace&) const = default;
 };
@@ -140,8 +144,8 @@ using ClusterSettings = std::map<std::string, std::string>;
 
 // Parts of the catalogue whose bytes only the module of that subject reads. Every node has them on
 // its disk, so they serve without a quorum. The values are tags of the format.
-enum class Section : uint8_t { Users = 2, Trust = 3, Recovery = 4, Scrub = 5 };
-inline constexpr Section kLastSection = Section::Scrub;
+enum class Section : uint8_t { Users = 2, Trust = 3, Recovery = 4, Scrub = 5, Era = 6 };
+inline constexpr Section kLastSection = Section::Era;
 
 struct Catalogue {
     uint64_t generation = 1;
@@ -208,7 +212,7 @@ struct Wish {
     std::string name;
     uint32_t copies = 3;
     bool move = false;
-    std::vector<Birth> members;  // as many as copies
+    std::vector<Birth> members;  // as many as copies; for the keyspace of a facet a majority
     bool copies_chosen = false, pinned = false;
     std::string restore{};
 };
@@ -222,6 +226,11 @@ Result<Catalogue> with(const Catalogue& catalogue, const Wish& wish);
 Result<Catalogue> with(const Catalogue& catalogue, std::string_view name, Settings settings);
 // Empty bytes remove the section. Errors: Conflict (the level does not allow sections yet).
 Result<Catalogue> with_section(const Catalogue& catalogue, Section which, Bytes bytes);
+// The era of fencing tokens (core/store/fence.h), or 0 if none has begun.
+uint64_t era_of(const Catalogue& catalogue);
+// The first era is the present time, so that clusters differ in it. Errors: as with_section().
+Result<Catalogue> with_next_era(const Catalogue& catalogue, int64_t now_ms);
+void set_era(Catalogue& catalogue, uint64_t era);
 // Every node knows that level.
 Catalogue released(const Catalogue& catalogue, kv::Level level);
 Result<Catalogue> without(const Catalogue& catalogue, std::string_view name, bool force);

@@ -107,6 +107,10 @@ void Sorter::add(const kv::Write& write, const Homes& homes) {
             if (const kv::Slots slots = move_.targets[i].slots;
                 slots.meets(source_.slots) && may_concern(move_.prefix, slots, write.record))
                 items_[i].push_back(write);
+    } else if (is_in(kv::Space::Fences, write) && !write.record.empty()) {
+        for (size_t i = 0; i < items_.size(); ++i)
+            if (move_.targets[i].slots.meets(source_.slots) && !MUTANT(catalogue_marks_left_behind))
+                items_[i].push_back(write);
     }
     if (target) items_[*target].push_back(write);
 }

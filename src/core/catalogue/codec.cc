@@ -26,7 +26,8 @@ bool plausible(const Catalogue& c) {
     for (size_t i = 0; i < c.keyspaces.size(); ++i) {
         const Keyspace& k = c.keyspaces[i];
         if (k.id >= c.next || k.members.empty() || (i && k.id <= c.keyspaces[i - 1].id) ||
-            (i && !k.owner && !check_name(k.name)) || !names.insert(k.name).second)
+            (i && !k.owner && !k.is_of_facet() && !check_name(k.name)) ||
+            !names.insert(k.name).second)
             return false;
         for (size_t m = 0; m < k.members.size(); ++m)
             if (!k.members[m].node || (m && k.members[m].node <= k.members[m - 1].node))

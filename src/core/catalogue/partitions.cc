@@ -108,6 +108,8 @@ Result<Catalogue> with_partitions(const Catalogue& catalogue, std::string_view n
                                                " partitions (partitions-max)");
     Catalogue next = changed(catalogue);
     if (partitions == there->partitions) return next;
+    if (there->is_of_facet())
+        return fail(Errc::InvalidArgument, "keyspace " + there->name + " cannot have partitions");
     if (catalogue.level < kv::Level::Sections)
         return fail(Errc::Conflict,
                     "this cluster was upgraded, and the earlier version does not know partitions. "

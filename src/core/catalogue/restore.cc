@@ -1,6 +1,7 @@
 #include "core/catalogue/restore.h"
 
 #include "core/catalogue/catalogue.h"
+#include "core/store/fence.h"
 #include "core/store/items.h"
 #include "core/store/request_result.h"
 #include "core/store/span.h"
@@ -52,6 +53,9 @@ struct Restorer {
         if (step.position != state.position) return {};
         const bool completes = step.what == What::Finish && state.sealed;
         if (state.position == 0 && (step.what == What::Load || completes)) TRY(forget_results());
+        if (completes && kv::is_token(step.items.view()) && context.level >= kv::Level::Sections &&
+            !boundary.retired_at)
+            writes.push_back({kv::era_key(place.keyspace), step.items});
         if (step.what == What::Seal) state.sealed = true;
         if (step.what == What::Finish) state = {};
         return step.what == What::Load ? load(step.items) : Result<>();

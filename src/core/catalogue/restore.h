@@ -8,6 +8,7 @@
 // 4. Keys get the revision of their Load, and collections get new ids.
 // 5. The results of requests are replaced by those of the backup. The first Load deletes the old
 //    ones, or a sealed Finish if the backup has nothing to load.
+// 6. From a sealed Finish on, the group refuses the fencing tokens of earlier eras.
 #pragma once
 
 #include "core/catalogue/boundary.h"
@@ -26,7 +27,7 @@ struct RestoreStep {
     What what = What::Look;
     std::string label;      // names the backup and its keyspace
     uint64_t position = 0;  // Load, Seal, Finish: the number of items that were loaded before
-    Bytes items{};          // Load: see core/store/items.h
+    Bytes items{};  // Load: see core/store/items.h. Finish: a token of the new era, or empty
 };
 inline constexpr size_t kLoadItemsMax = 8192, kLabelBytesMax = 128;
 

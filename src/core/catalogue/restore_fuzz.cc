@@ -173,7 +173,8 @@ constexpr std::string_view kStringCalls[] = {
     "dump K", "setbit K N 1", "getbit K N", "bitcount K N N bit", "bitpos K 0 N", "bitop O K O xor",
     "bitfield K incrby i64 N N get u7 N", "pfadd K M", "pfcount K O"};
 constexpr std::span<const std::string_view> kCallsByType[] = {
-    kStringCalls, kHashCalls, kListCalls, kSetCalls, kSortedSetCalls, kStreamCalls};
+    kStringCalls, kHashCalls, kListCalls, kSetCalls, kSortedSetCalls, kStreamCalls,
+    kStringCalls};  // no command is made for Type::Internal
 // clang-format on
 static_assert(std::size(kCallsByType) == std::size(kTypeRows), "every type has its commands");
 constexpr int64_t kNumbers[] = {0,  1,   -1,  2,    -2,     5,         33,

@@ -274,6 +274,9 @@ Result<Plan> make_plan(const Catalogue& known, const std::vector<Holdings>& surv
         after.default_went_back |= next.keyspaces[i].owner_or_self() == catalogue::kDefault &&
                                    next.keyspaces[i].holds() &&
                                    plan.fates[i + 1].kind != Fate::Kind::Keep;
+    // The lost nodes may have begun eras that no survivor knows.
+    constexpr uint64_t kEraJump = 1000;
+    if (const uint64_t era = catalogue::era_of(next)) set_era(next, era + kEraJump);
     realign(after, next);
     record.incarnations.push_back(new_incarnation(record, next));
     next.sections[catalogue::Section::Recovery] = encode(record);

@@ -83,6 +83,10 @@ void realign(const Aftermath& groups, catalogue::Catalogue& next) {
         const Boundary* own = boundary_of(k);
         if (own) realign_partition(k, *own, next);
         if (k.id == catalogue::kDefault || k.owner) continue;
+        if (k.is_of_facet()) {
+            if (own && own->closed && serves(k)) reopen(k);
+            continue;
+        }
         if (!k.holds()) {
             if (serves(k) && groups.default_went_back) k.state = State::Clearing;
             continue;

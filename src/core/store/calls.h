@@ -19,11 +19,12 @@ struct CallSize {
 struct CallRow {
     int64_t number;  // Command::number; 0: none
     std::string_view name;
-    bool write, grows;   // as in OpTraits
-    bool unnamed_keys;   // it reads keys that are not among its arguments
-    bool whole_strings;  // it needs the whole record of a string, not just the beginning
-    Level level;         // that the cluster needs: replies stand in the log, too
-    CallSize least;      // else the answer is an error
+    bool write, grows;             // as in OpTraits
+    bool unnamed_keys;             // it reads keys that are not among its arguments
+    bool whole_strings;            // it needs the whole record of a string, not just the beginning
+    Level level;                   // that the cluster needs: replies stand in the log, too
+    CallSize least;                // else the answer is an error
+    bool refuses_quietly = false;  // it needs no log entry if it changes nothing
 };
 
 // nullptr: this version does not know it.

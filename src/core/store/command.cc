@@ -6,13 +6,14 @@
 #include <iterator>
 
 #include "core/store/calls.h"
+#include "core/store/fence.h"
 #include "core/store/well_formed.h"
 
 namespace asterias::kv {
 
 namespace {
 
-constexpr uint8_t kTraced = 255;  // stands before the operation
+constexpr uint8_t kTraced = 255, kWithFence = 254;  // stand before the operation
 constexpr size_t kTraceBytes = 32 + 1 + 16;
 constexpr uint8_t kMany = OpTraits::kMany;
 // clang-format off
@@ -73,6 +74,7 @@ bool fits(const Command& c) {
 const OpTraits& traits(Op op) { return kTraits[static_cast<uint8_t>(op)]; }
 
 bool Command::is_write() const {
+    if (!fence.empty()) return true;
     if (op == Op::Call) return find_call(number) && find_call(number)->write;
     if (op == Op::Batch) return is_step() || std::ranges::any_of(batch, &Command::is_write);
     return traits(op).write;
@@ -136,6 +138,7 @@ Reply Reply::real(double value) {
 
 void encode(wire::Writer& out, const Command& c) {
     if (!c.trace.empty()) out.u8(kTraced).bytes(c.trace);
+    if (!c.fence.empty()) out.u8(kWithFence).bytes(c.fence);
     out.u8(static_cast<uint8_t>(c.op)).varint(c.flags).varint(c.database).varint(c.keyspace.value);
     out.varint(zigzag(c.number)).varint(zigzag(c.number2)).varint(c.keys.size());
     for (const auto& key : c.keys)
@@ -159,6 +162,11 @@ Command decode_command(wire::Reader& in, int depth) {
     if (op == kTraced) {
         c.trace = in.bytes();
         if (c.trace.size() != kTraceBytes) in.set_failed();
+        op = in.u8();
+    }
+    if (op == kWithFence) {
+        c.fence = in.bytes();
+        if (depth > 0 || !is_fence(c.fence)) in.set_failed();
         op = in.u8();
     }
     if (op == 0 || op > kLastOp) in.set_failed();

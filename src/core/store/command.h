@@ -116,8 +116,12 @@ struct ClientRequest {
     bool operator==(const ClientRequest&) const = default;
 };
 
+// Those with a keyspace of their own (facet.h).
+enum class Facet : uint8_t { None, Locks, Etcd };
+
 struct Command {
     Op op = Op::Get;
+    Facet facet = Facet::None;  // if set, it chooses the keyspace; only gateways know it
     uint16_t flags = 0;
     uint16_t database = 0;
     KeyspaceId keyspace;
@@ -134,6 +138,8 @@ struct Command {
     std::vector<Command> batch;
     // "TRACE-SPAN" in the digits of traceparent, if the leader is to log its part; else empty.
     Bytes trace{};
+    // A token and the name of its lock (fence.h), or empty. Such a command counts as a write.
+    Bytes fence{};
 
     bool operator==(const Command&) const = default;
     // May it change state by itself? (A read that meets a passed deadline also does, see evaluate.)

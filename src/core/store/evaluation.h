@@ -42,6 +42,7 @@ struct Context {
     Level level = kNewestLevel;
     ScriptHost* scripts = nullptr;  // facet/script/host.h; nullptr: evaluate() makes one
     bool wants_notices = false;
+    uint64_t era = 0;  // of tokens (fence.h), as far as the leader knows
 };
 
 // A message of a script, which the leader publishes when the writes are committed.

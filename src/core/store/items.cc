@@ -19,7 +19,8 @@ bool is_loadable(const Record& record) {
     if (record.expiry_ms < 0 || record.fields_due_ms < 0) return false;
     if (record.type == Type::String && !record.in_pieces) return true;
     if (record.value.size() > kInlineRecordMost) return false;
-    if (record.type == Type::Stream) return !spread_id(record).empty();  // it may have no entries
+    if (record.type == Type::Stream || record.type == Type::Internal)
+        return !spread_id(record).empty();  // it may have no elements
     if (spread_id(record).empty()) return !record.in_pieces;
     const uint64_t size = spread_size(record);
     return size > 0 && (!record.in_pieces || size <= kValueBytesMax);

@@ -16,7 +16,7 @@ enum class Level : uint8_t {
     // Effects name their commands, for waits and the feed; streams, scripts, and commands on bits.
     Feed = 4,
     // Sections of the catalogue: stored users, the certificate authority, recovery and scrubbing.
-    // Partitions, and transactions over groups.
+    // Partitions, transactions over groups, the keyspaces of facets, and fencing tokens.
     Sections = 5,
 };
 inline constexpr Level kNewestLevel = Level::Sections;

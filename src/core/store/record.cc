@@ -21,11 +21,13 @@ struct SpaceRow {
     Space space;
     By by;
 };
-constexpr SpaceRow kSpaces[] = {
-    {Space::Counts, By::Database},  {Space::Data, By::Database},    {Space::Elements, By::Database},
-    {Space::Garbage, By::Group},    {Space::History, By::Group},    {Space::KeySample, By::Group},
-    {Space::Order, By::Database},   {Space::Prepared, By::Group},   {Space::Requests, By::Keyspace},
-    {Space::Scripts, By::Keyspace}, {Space::Tracked, By::Keyspace}, {Space::Deadlines, By::Group}};
+constexpr SpaceRow kSpaces[] = {{Space::Counts, By::Database},   {Space::Data, By::Database},
+                                {Space::Elements, By::Database}, {Space::Fences, By::Keyspace},
+                                {Space::Garbage, By::Group},     {Space::History, By::Group},
+                                {Space::KeySample, By::Group},   {Space::Order, By::Database},
+                                {Space::Prepared, By::Group},    {Space::Requests, By::Keyspace},
+                                {Space::Scripts, By::Keyspace},  {Space::Tracked, By::Keyspace},
+                                {Space::Deadlines, By::Group}};
 
 Bytes make_key(Space space, uint64_t number, int number_bytes, std::string_view rest) {
     BytesBuilder out(1 + 8 + rest.size());

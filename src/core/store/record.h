@@ -21,6 +21,7 @@ enum class Space : uint8_t {
     Counts = 'c',     // how many elements lie between two places of a collection (order.h)
     Data = 'd',       // newest versions
     Elements = 'e',   // of collections that are too large for the record of their key
+    Fences = 'f',     // the highest token of each lock that a command has brought (fence.h)
     Garbage = 'g',    // collections whose key is gone: their elements are being deleted
     History = 'h',    // recent events, for the feed (core/feed/history.h)
     KeySample = 'k',  // a sample of the keys, to count them (key_counter.h)

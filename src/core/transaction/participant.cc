@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "core/store/fence.h"
 #include "core/store/items.h"
 
 namespace asterias::txn {
@@ -99,6 +100,7 @@ Result<kv::Evaluation> evaluate_step(const Ledger& ledger, const Step& step, Key
 std::vector<Bytes> keys_of(const kv::Command& command) {
     std::vector<Bytes> keys;
     command.for_each_key([&keys](const Bytes& key) { keys.push_back(key); });
+    if (!command.fence.empty()) keys.push_back(kv::locked_name_of(command.fence));
     std::ranges::sort(keys);
     keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
     return keys;

@@ -21,10 +21,13 @@ constexpr size_t kIdempotencyKeyMax = 256;  // idempotency-key-bytes-max
 
 int status_of(std::string_view error) {
     static constexpr std::pair<std::string_view, int> kStatus[] = {
-        {"NOPERM ", 403},    {"WRONGTYPE ", 409}, {"BUSYKEY ", 409},  {"UNBLOCKED ", 409},
-        {"COMPACTED ", 410}, {"REUSED ", 422},    {"TRYAGAIN ", 503}, {"CLUSTERDOWN ", 503},
-        {"LOADING ", 503},   {"UNKNOWN ", 504},   {"OOM ", 507},      {"ERR value is longer ", 413},
-        {"THROTTLED ", 429},
+        {"NOPERM ", 403},    {"WRONGTYPE ", 409},   {"BUSYKEY ", 409},
+        {"UNBLOCKED ", 409}, {"COMPACTED ", 410},   {"REUSED ", 422},
+        {"TRYAGAIN ", 503},  {"CLUSTERDOWN ", 503}, {"LOADING ", 503},
+        {"UNKNOWN ", 504},   {"OOM ", 507},         {"ERR value is longer ", 413},
+        {"THROTTLED ", 429}, {"FENCED ", 409},      {"WRONGMODE ", 409},
+        {"NOLEASE ", 410},   {"NOCLAIM ", 410},     {"NOMEMBER ", 410},
+        {"BACKLOG ", 429},
     };
     for (const auto& [start, status] : kStatus)
         if (error.starts_with(start)) return status;
@@ -65,6 +68,18 @@ std::string unquoted(std::string_view text) {
     return std::string(text);
 }
 
+// Asterias-Fence: LOCK TOKEN. The name of the lock may have blanks.
+std::string add_fence(edge::Call& call, std::string_view header) {
+    const size_t blank = header.rfind(' ');
+    if (blank == header.npos) return "ERR Asterias-Fence takes a lock, a blank and a token";
+    if (has_command(call, [](auto& spec) { return !edge::takes_fence(spec); }))
+        return std::string(edge::kTakesNoFence);
+    call.fence.push_back(Bytes::literal("ASTERIAS.FENCE"));
+    call.fence.push_back(Bytes::copy(header.substr(0, blank)));
+    call.fence.push_back(Bytes::copy(header.substr(blank + 1)));
+    return "";
+}
+
 // Returns the error, or an empty text.
 std::string complete(edge::Call& call, const Request& request) {
     call.peer = request.peer;
@@ -74,6 +89,8 @@ std::string complete(edge::Call& call, const Request& request) {
         if (!number) return "ERR db takes the number of a database, not '" + given->second + "'";
         call.database = static_cast<uint16_t>(std::min<uint64_t>(*number, UINT16_MAX));
     }
+    if (const auto fence = request.header("asterias-fence"))
+        if (std::string wrong = add_fence(call, *fence); !wrong.empty()) return wrong;
     const auto key = request.header("idempotency-key").transform(unquoted);
     if (!key || !writes(call)) return "";
     if (key->empty() || key->size() > kIdempotencyKeyMax)

@@ -131,7 +131,7 @@ void Session::resume(const resp::CommandSpec& spec, resp::Request&& request) {
 bool Session::shares_refusal(const resp::CommandSpec& spec) const {
     if (transaction_.open()) return spec.id == CommandId::Exec;
     return spec.by == CommandClass::Keyed || spec.by == CommandClass::Span ||
-           spec.id == CommandId::AsteriasRequest ||
+           spec.wraps_command() ||
            (spec.by == CommandClass::Message && !Subscriber::gives_notice(spec));
 }
 

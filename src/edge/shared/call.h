@@ -28,6 +28,8 @@ struct Call {
     User user;                       // the door has checked the password
     kv::ClientRequest once;          // as ASTERIAS.REQUEST; only if all commands are on keys
     Bytes trace;                     // as kv::Command::trace
+    // The words ASTERIAS.FENCE lock token, or none. Only if takes_fence() holds for all commands.
+    resp::Request fence;
     // For one command on one key. It runs only if the key has `if_version`, else its reply is null.
     bool wants_version = false;
     std::optional<int64_t> if_version;

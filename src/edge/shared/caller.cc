@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/store/fence.h"
 #include "edge/shared/commands/admin.h"
 #include "edge/shared/commands/messages.h"
 #include "edge/shared/gateway.h"
@@ -73,6 +74,12 @@ void Caller::take_turn(bool share_kept) {
         return gateway.turn_budget.call_next_turn(*this);
     }
     if (gateway.reply_budget.full()) return gateway.reply_budget.call_when_room(*this);
+    if (call_.fence.size() > 0) {
+        const resp::CommandSpec& fence = resp::command_spec(resp::CommandId::AsteriasFence);
+        auto error = refusal(fence, call_.fence);
+        if (!error) error = Queue::refusal(fence, call_.fence);
+        if (error) return refuse(*error);
+    }
     if (call_.transaction && !queue_all()) return;
     resp::Request request = call_.transaction ? request_of("EXEC") : std::move(call_.commands[0]);
     if (const auto error = check(spec_, request)) return refuse(*error);
@@ -203,6 +210,8 @@ void Caller::ask(uint32_t tag, kv::Command&& command, size_t held) {
     batch_replies_ = call_.wants_version ? 2 : command.batch.size();
     if (!call_.trace.empty()) command.trace = call_.trace;
     if (!call_.once.client.empty()) command.request = call_.once;
+    if (call_.fence.size() > 0)
+        command.fence = *kv::make_fence(call_.fence[1].view(), call_.fence[2].view());
     execute(tag, std::move(command), held);
 }
 

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include "core/store/fence.h"
 #include "edge/shared/commands/client_search.h"
 #include "edge/shared/feed/feed_command.h"
+#include "edge/shared/feed/lock_wait.h"
 #include "edge/shared/gateway.h"
 #include "edge/shared/users/acl.h"
 #include "edge/shared/users/permits.h"
@@ -13,6 +15,13 @@ namespace asterias::edge {
 namespace {
 
 constexpr Duration kInfoPatience = seconds(1);
+
+resp::Request wrapped_in(const resp::Request& request) {
+    resp::Request inner;
+    for (const Bytes& word : request.arguments().subspan(3))
+        inner.push_back(word);
+    return inner;
+}
 
 }  // namespace
 
@@ -57,7 +66,8 @@ port::Address Client::local_address() const {
 
 // The slots say where the keys of `default` are led, and nothing about those of other keyspaces.
 std::optional<std::string> Client::redirect(const kv::Command& command) const {
-    if (command.keys.empty() || (reads_anywhere && !command.is_write()) ||
+    if (command.keys.empty() || command.facet != kv::Facet::None ||
+        (reads_anywhere && !command.is_write()) ||
         !gateway.about.is_of_default(command.keys.front().view()))
         return std::nullopt;
     gateway.slots.refresh();
@@ -85,6 +95,8 @@ bool Client::start(const resp::CommandSpec& spec, const resp::Request& request) 
         run_span(*this, spec, request);
     else if (spec.id == resp::CommandId::AsteriasRequest)
         start_numbered(request);
+    else if (spec.id == resp::CommandId::AsteriasFence)
+        start_fenced(request, nullptr);
     else if (spec.id == resp::CommandId::AsteriasFeed)
         read_feed(*this, request);
     else if (awaits_users(spec))
@@ -101,23 +113,39 @@ bool Client::start(const resp::CommandSpec& spec, const resp::Request& request) 
 }
 
 void Client::start_on_keys(const resp::CommandSpec& spec, const resp::Request& request,
-                           kv::ClientRequest* identity) {
+                           kv::ClientRequest* identity, Bytes fence) {
     if (gateway.command_budget.refuses()) return refuse_busy();
     auto translated = kv::translate(spec, request, database, gateway.limits(user));
     if (auto* refused = std::get_if<Refused>(&translated)) return refuse(refused->text);
     auto& [command, show] = std::get<kv::Translated>(translated);
-    if (follows_slots && !identity) [[unlikely]]
+    if (follows_slots && !identity && fence.empty()) [[unlikely]]
         if (const auto moved = redirect(command)) return refuse(*moved);
     if ((spec.id == resp::CommandId::Restore || spec.id == resp::CommandId::AsteriasXMerge) &&
         !command.values.empty())
         spend(command.values[0].size());  // it was inflated here
     // The first reply to a numbered request is final, so such a request cannot wait.
-    if (identity)
-        command.request = std::move(*identity);
-    else if (spec.flags & resp::kBlocking && may_wait &&
-             (!spec.lists_streams() || kv::stream_timeout(command)))
-        return wait_for(*this, spec, std::move(command));
+    if (identity) command.request = std::move(*identity);
+    command.fence = std::move(fence);
+    if (!identity && spec.flags & resp::kBlocking && may_wait) {
+        if (command.facet == kv::Facet::Locks) return wait_for_lock(*this, std::move(command));
+        if (!spec.lists_streams() || kv::stream_timeout(command))
+            return wait_for(*this, spec, std::move(command));
+    }
     send(std::move(command), show);
+}
+
+// ASTERIAS.FENCE lock token command...
+void Client::start_fenced(const resp::Request& request, kv::ClientRequest* identity) {
+    auto fence = kv::make_fence(request[1].view(), request[2].view());
+    if (!fence) return refuse(fence.error().context);
+    if (request.size() == 3)
+        return refuse("ERR outside MULTI, ASTERIAS.FENCE needs a command behind its token");
+    const resp::Request inner = wrapped_in(request);
+    auto resolved = resp::resolve_command(inner);
+    if (auto* refused = std::get_if<resp::CommandRefused>(&resolved)) return refuse(refused->text);
+    const resp::CommandSpec& spec = *std::get<const resp::CommandSpec*>(resolved);
+    if (!takes_fence(spec)) return refuse(kTakesNoFence);
+    start_on_keys(spec, inner, identity, std::move(*fence));
 }
 
 // ASTERIAS.REQUEST client sequence command...: exactly once, over reconnects and nodes.
@@ -127,9 +155,7 @@ void Client::start_numbered(const resp::Request& request) {
     if (std::get<int64_t>(sequence) <= 0 || request[1].empty() || request[1].size() > 256)
         return refuse(
             "ERR ASTERIAS.REQUEST takes a client id of 1 to 256 bytes and a sequence above 0");
-    resp::Request inner;
-    for (size_t i = 3; i < request.size(); ++i)
-        inner.push_back(request[i]);
+    const resp::Request inner = wrapped_in(request);
     auto resolved = resp::resolve_command(inner);
     if (auto* refused = std::get_if<resp::CommandRefused>(&resolved)) return refuse(refused->text);
     kv::ClientRequest identity{request[1], static_cast<uint64_t>(std::get<int64_t>(sequence))};
@@ -139,7 +165,9 @@ void Client::start_numbered(const resp::Request& request) {
         identity.client = Bytes::copy(prefix + std::string(given));
     else if (user.restrictions() && (given.starts_with("user ") || given.starts_with("http:")))
         return refuse("NOPERM client ids that begin with 'user ' or 'http:' belong to other users");
-    start_on_keys(*std::get<const resp::CommandSpec*>(resolved), inner, &identity);
+    const resp::CommandSpec& spec = *std::get<const resp::CommandSpec*>(resolved);
+    if (spec.id == resp::CommandId::AsteriasFence) return start_fenced(inner, &identity);
+    start_on_keys(spec, inner, &identity);
 }
 
 // The completion has three words, so that it needs no allocation.

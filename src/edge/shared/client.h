@@ -141,7 +141,8 @@ public:
 
 private:
     void start_on_keys(const resp::CommandSpec& spec, const resp::Request& request,
-                       kv::ClientRequest* identity);
+                       kv::ClientRequest* identity, Bytes fence = {});
+    void start_fenced(const resp::Request& request, kv::ClientRequest* identity);
     std::optional<std::string> redirect(const kv::Command& command) const;
     void start_numbered(const resp::Request& request);
 };

@@ -13,6 +13,7 @@
 #include "edge/shared/cluster/slot_map.h"
 #include "edge/shared/commands/info.h"
 #include "edge/shared/commands/script_sources.h"
+#include "edge/shared/commands/stamps.h"
 #include "edge/shared/commands/waiting.h"
 #include "edge/shared/feed/notifications.h"
 #include "edge/shared/feed/readers.h"
@@ -54,6 +55,7 @@ public:
     Notifications notifications{*this};
     SlotMap slots{*this};
     Monitors monitors{*this};
+    Stamps stamps{shard};
     Cursors cursors{about.node, shard.id(), options.cursors_max, options.cursors_bytes_max};
     std::map<uint64_t, Client*> clients;  // by id
 

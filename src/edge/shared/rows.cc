@@ -11,7 +11,7 @@ using resp::CommandId;
 
 bool writes(const resp::CommandSpec& spec) {
     return spec.flags & resp::kWrite || spec.id == CommandId::Publish ||
-           spec.id == CommandId::SPublish || spec.id == CommandId::AsteriasRequest;
+           spec.id == CommandId::SPublish || spec.wraps_command();
 }
 
 // The script of a user who may only read runs as one that may only read.
@@ -32,10 +32,16 @@ bool awaits_users(const resp::CommandSpec& spec) {
 bool needs_connection(const resp::CommandSpec& spec) {
     if (spec.id == CommandId::Select || spec.id == CommandId::Monitor) return true;
     const bool stored = spec.by == resp::CommandClass::Keyed || spec.by == resp::CommandClass::Span;
-    if (stored || spec.id == CommandId::AsteriasRequest || spec.id == CommandId::AsteriasFeed ||
+    if (stored || spec.wraps_command() || spec.id == CommandId::AsteriasFeed ||
+        spec.id == CommandId::AsteriasId || spec.id == CommandId::AsteriasTime ||
         spec.container == CommandId::Acl)
         return false;
     return spec.flags & resp::kNoScript && !(spec.flags & resp::kAdmin);
+}
+
+bool takes_fence(const resp::CommandSpec& spec) {
+    return spec.by == resp::CommandClass::Keyed && spec.group != resp::CommandGroup::Lock &&
+           (spec.group != resp::CommandGroup::Scripting || spec.runs_script());
 }
 
 Durations::Durations(Registry& registry) {

@@ -18,6 +18,10 @@ bool changes_users(const resp::CommandSpec& spec);
 bool awaits_users(const resp::CommandSpec& spec);
 // It changes or uses the state of its connection, so it has no meaning in a Call.
 bool needs_connection(const resp::CommandSpec& spec);
+// A fencing token can guard it.
+bool takes_fence(const resp::CommandSpec& spec);
+inline constexpr std::string_view kTakesNoFence =
+    "ERR a fencing token works only for commands that name their keys";
 
 // The durations of the commands of all doors, by family. Threading: any shard.
 class Durations {

@@ -15,6 +15,7 @@ struct Store {
     uint64_t random = 1;
     int64_t now_ms = 1000;
     uint64_t index = 0;
+    uint64_t era = 1;
     size_t last_writes = 0;
 
     Reply run(const Command& c) {
@@ -33,6 +34,7 @@ struct Store {
         Context context{now_ms, HybridTime(1), revision_of(LogIndex(++index), 0)};
         context.view = &view;
         context.random = ++random;
+        context.era = era;
         auto e = evaluate(c, keys, found, context);
         for (auto& w : e.writes) {
             if (!w.until.empty())

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "facet/lock/requests.h"
 #include "proto/resp/errors.h"
 
 namespace asterias::kv {
@@ -52,6 +53,9 @@ Reply presented(Reply reply, Show show) {
         return Reply::error(reply.integer ? resp::kBusyKey : resp::kWrongDump);
     if (show == Show::Seconds && reply.kind == Integer && reply.integer > 0)
         reply.integer = reply.integer / 1000 + (reply.integer % 1000 >= 500);
+    if (show == Show::LeaseTime && reply.kind == Nil) return Reply::error(lock::kNoLease);
+    if (show == Show::LeaseTime && !reply.items.empty())
+        return Reply::number(reply.items[0].integer);
     if (show == Show::Map && reply.kind == Array) reply.kind = Map;
     return reply;
 }

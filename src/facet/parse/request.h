@@ -20,6 +20,7 @@ enum class Show : uint8_t {
     BusyKey,  // nil: RESTORE found the key
     Text,     // of RESP3, verbatim
     BusyOrWrong,  // 1: so it did; else its payload was wrong, which Redis looks at behind that
+    LeaseTime,    // the answer to a kv::LeaseStep: the time left, or an error
 };
 
 struct Translated {

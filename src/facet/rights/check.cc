@@ -92,7 +92,18 @@ Verdict check_feed(const Grant& grant, const Request& request) {
     return Denial{Reason::Key, text, 2};
 }
 
+// Each of its options has one argument.
+Verdict check_lock_list(const Grant& grant, const Request& request) {
+    for (size_t at = 1; at + 1 < request.size(); at += 2)
+        if (is(request[at], "prefix") &&
+            grant.covers(Space::Key, users::kRead, request[at + 1].view()))
+            return {};
+    return grant.covers(Space::Key, users::kRead) ? Verdict()
+                                                  : Denial{Reason::AllKeys, "lock.list"};
+}
+
 Verdict check_arguments(const Grant& grant, const CommandSpec& spec, const Request& request) {
+    if (spec.id == CommandId::LockList) return check_lock_list(grant, request);
     if (spec.by == resp::CommandClass::Keyed) return check_keys(grant, spec, request);
     const auto on_all_keys = [&](users::Access access) {
         return grant.covers(Space::Key, access) ? Verdict() : Denial{Reason::AllKeys, spec.name};
@@ -109,6 +120,9 @@ Verdict check_arguments(const Grant& grant, const CommandSpec& spec, const Reque
             return check_channels(grant, request, request.size(), spec.id == CommandId::PSubscribe);
         case CommandId::AsteriasFeed:
             return check_feed(grant, request);
+        case CommandId::AsteriasFence:  // it can shut the holder of the lock out
+            if (grant.allows(Space::Key, users::kWrite, request[1].view())) return {};
+            return Denial{Reason::Key, request[1].view(), 1};
         case CommandId::Monitor:
         case CommandId::SlowLogGet:
             if (auto denial = on_all_keys(users::kRead)) return denial;
@@ -123,17 +137,21 @@ Verdict check_arguments(const Grant& grant, const CommandSpec& spec, const Reque
     }
 }
 
-// The command inside ASTERIAS.REQUEST, which runs only those on keys.
-Verdict check_numbered(const users::Rights& rights, const Request& request) {
+// The command inside ASTERIAS.REQUEST or ASTERIAS.FENCE, which run only those on keys. The first
+// may hold the second.
+Verdict check_inner(const users::Rights& rights, const CommandSpec& outer, const Request& request) {
+    if (!outer.wraps_command() || request.size() < 4) return {};
     Request inner;
     for (const Bytes& argument : request.arguments().subspan(3))
         inner.push_back(argument);
     const auto resolved = resp::resolve_command(inner);
     const auto* spec = std::get_if<const CommandSpec*>(&resolved);
-    if (!spec || (*spec)->by != resp::CommandClass::Keyed) return {};
+    if (!spec) return {};
+    const bool is_fence = (*spec)->id == CommandId::AsteriasFence && outer.id != (*spec)->id;
+    if ((*spec)->by != resp::CommandClass::Keyed && !is_fence) return {};
     Verdict denial = check(rights, **spec, inner);
     if (denial && denial->reason == Reason::Key)
-        denial->object = request[denial->position + 3].view();
+        denial->object = request[denial->position += 3].view();
     return denial;
 }
 
@@ -146,8 +164,7 @@ Verdict check(const users::Rights& rights, const CommandSpec& spec, const Reques
     for (const Grant& grant : rights.grants()) {
         if (!grant.runs(static_cast<size_t>(spec.id), argument)) continue;
         const Verdict denial = check_arguments(grant, spec, request);
-        if (!denial)
-            return spec.id == CommandId::AsteriasRequest ? check_numbered(rights, request) : denial;
+        if (!denial) return check_inner(rights, spec, request);
         if (std::tie(denial->reason, denial->position) > std::tie(worst.reason, worst.position))
             worst = *denial;
     }

@@ -210,6 +210,7 @@ std::vector<std::string_view> categories(const CommandSpec& spec) {
         if (spec.group == CommandGroup::Geo) names.push_back("@geo");
         if (spec.group == CommandGroup::Hash) names.push_back("@hash");
         if (spec.group == CommandGroup::List) names.push_back("@list");
+        if (spec.group == CommandGroup::Lock) names.push_back("@lock");
         if (spec.group == CommandGroup::Set) names.push_back("@set");
         if (spec.group == CommandGroup::SortedSet) names.push_back("@sortedset");
         if (spec.group == CommandGroup::Stream) names.push_back("@stream");
@@ -241,6 +242,8 @@ std::string_view group_name(CommandGroup group) {
             return "hash";
         case CommandGroup::List:
             return "list";
+        case CommandGroup::Lock:
+            return "lock";
         case CommandGroup::PubSub:
             return "pubsub";
         case CommandGroup::Scripting:

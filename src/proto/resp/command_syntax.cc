@@ -26,6 +26,8 @@ constexpr Syntax kSyntaxes[] = {
     {CommandId::AsteriasBackup, "keyspace generation step view [cursor...]"},
     {CommandId::AsteriasFeed,
      "key-or-prefix-or-keyspace text [CURSOR cursor] [COUNT count] [BLOCK milliseconds]"},
+    {CommandId::AsteriasFence, "lock token [{command [argument...]}]"},
+    {CommandId::AsteriasTime, "[stamp]"},
     {CommandId::AsteriasRequest, "client sequence command [argument...]"},
     {CommandId::AsteriasRestore, "keyspace generation step..."},
     {CommandId::ClientKill, "address-or-filter [value...]"},

@@ -34,8 +34,11 @@ enum class CommandId : uint16_t {
     Asking,
     AsteriasBackup,
     AsteriasFeed,
+    AsteriasFence,
+    AsteriasId,
     AsteriasRequest,
     AsteriasRestore,
+    AsteriasTime,
     Auth,
     Client,
     ClientCaching,
@@ -160,9 +163,10 @@ enum CommandFlags : uint32_t {
     kDangerous = 1u << 11,  // a category only
     kPubSub = 1u << 12,
     kBlocking = 1u << 13,
-    kMovableKeys = 1u << 14,   // the positions of its keys follow from its arguments
-    kUnnamedKeys = 1u << 15,   // it reads keys that are not among its arguments
-    kWholeStrings = 1u << 20,  // it is given the whole record of a string, not just the beginning
+    kMovableKeys = 1u << 14,     // the positions of its keys follow from its arguments
+    kUnnamedKeys = 1u << 15,     // it reads keys that are not among its arguments
+    kWholeStrings = 1u << 20,    // it is given the whole record of a string, not just the beginning
+    kRefusesQuietly = 1u << 21,  // a write that needs no log entry if it changes nothing
 };
 
 enum class CommandGroup : uint8_t {
@@ -173,6 +177,7 @@ enum class CommandGroup : uint8_t {
     Hash,
     HyperLogLog,
     List,
+    Lock,
     PubSub,
     Scripting,
     Server,
@@ -211,6 +216,10 @@ struct CommandSpec {
     // Its keys are the first half of the arguments behind the word STREAMS.
     constexpr bool lists_streams() const {
         return group == CommandGroup::Stream && flags & kMovableKeys;
+    }
+    // Another command follows from its fourth word on.
+    constexpr bool wraps_command() const {
+        return id == CommandId::AsteriasRequest || id == CommandId::AsteriasFence;
     }
     constexpr bool is_subcommand() const { return container != id; }
     constexpr bool arity_fits(size_t arguments) const {

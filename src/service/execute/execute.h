@@ -21,7 +21,7 @@ enum class Bound : uint8_t { Linearizable };
 
 // The memory that the command holds. This is never less than its size in a frame.
 inline size_t bytes_of(const kv::Command& command) {
-    size_t bytes = sizeof(kv::Command) + command.request.client.size();
+    size_t bytes = sizeof(kv::Command) + command.request.client.size() + command.fence.size();
     for (const auto* list : {&command.keys, &command.values})
         for (const auto& piece : *list)
             bytes += sizeof(Bytes) + piece.size();

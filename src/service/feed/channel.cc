@@ -36,7 +36,8 @@ Subscription::Subscription(Channel& channel, Selection selection, Listener& list
     : channel_(channel),
       listener_(listener),
       selection_{{selection.filter.kind, selection.filter.text.compact()},
-                 std::move(selection.keyspace)},
+                 std::move(selection.keyspace),
+                 selection.facet},
       id_(++channel.last_id_),
       reach_(reach) {
     channel_.subscriptions_[id_] = this;

@@ -9,6 +9,8 @@ Layout::Layout(router::Catalogue routes, const catalogue::Catalogue& known)
     using enum catalogue::Tenure;
     for (const router::Keyspace& owner : routes_.keyspaces)
         parts_[owner.id];
+    for (const auto& [facet, own] : routes_.facets)
+        parts_[own.id];
     for (const catalogue::Keyspace& k : known.keyspaces) {
         const auto parts = parts_.find(k.owner_or_self());
         const bool is_coming = k.tenure == Filling || k.tenure == Taking;
@@ -21,6 +23,10 @@ Layout::Layout(router::Catalogue routes, const catalogue::Catalogue& known)
 }
 
 std::vector<Part> Layout::parts_of(const Selection& selection) const {
+    if (selection.facet != kv::Facet::None) {
+        const auto own = routes_.facets.find(selection.facet);
+        return own == routes_.facets.end() ? std::vector<Part>() : parts_.at(own->second.id);
+    }
     const std::string_view text = selection.filter.text.view();
     const bool is_key = selection.filter.kind == Filter::Kind::Key;
     const bool is_one = is_key || text.contains(':');
@@ -46,10 +52,13 @@ const Part* Layout::find(KeyspaceId part) const {
 const router::Keyspace* Layout::owner_of(KeyspaceId part) const {
     const auto owner = owners_.find(part);
     if (owner == owners_.end()) return nullptr;
-    return &*std::ranges::find(routes_.keyspaces, owner->second, &router::Keyspace::id);
+    const auto found = std::ranges::find(routes_.keyspaces, owner->second, &router::Keyspace::id);
+    return found == routes_.keyspaces.end() ? nullptr : &*found;
 }
 
 GroupId Layout::group_of(KeyspaceId part) const {
+    for (const auto& [facet, own] : routes_.facets)
+        if (own.id == part) return own.group;
     const router::Keyspace* owner = owner_of(part);
     return owner && owner->group ? catalogue::Keyspace{.id = part}.group() : GroupId();
 }

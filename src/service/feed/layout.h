@@ -14,7 +14,8 @@ namespace asterias::feed {
 
 struct Selection {
     Filter filter{};
-    std::string keyspace{};  // empty: all keyspaces that may hold a key of the filter
+    std::string keyspace{};             // empty: all keyspaces that may hold a key of the filter
+    kv::Facet facet = kv::Facet::None;  // if set: its keyspace, and no other
     auto operator<=>(const Selection&) const = default;
 };
 
@@ -49,7 +50,8 @@ public:
     // Only a newer catalogue can have it.
     bool is_future(KeyspaceId part) const { return part >= next_; }
     bool has_same_parts(const Layout& other) const {
-        return routes_.keyspaces == other.routes_.keyspaces && parts_ == other.parts_;
+        return routes_.keyspaces == other.routes_.keyspaces &&
+               routes_.facets == other.routes_.facets && parts_ == other.parts_;
     }
 
 private:

@@ -262,6 +262,10 @@ void Node::on_catalogue() {
     if (take_settings_) take_settings_(access_.catalogue()->settings);
 }
 
+void Node::on_keyspace_wanted(kv::Facet facet) {
+    if (started_ && !access_.closing()) cluster_->keyspaces().create_for(facet);
+}
+
 void Node::keep_catalogue(Bytes catalogue, std::function<void(Result<void>)> noted) {
     if (access_.closing()) return;
     identity_.edit().catalogue = std::move(catalogue);

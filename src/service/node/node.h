@@ -88,6 +88,7 @@ private:
     void keep_catalogue(Bytes catalogue, std::function<void(Result<void>)> noted) override;
     void on_catalogue() override;
     void on_claim(GroupId group) override;
+    void on_keyspace_wanted(kv::Facet facet) override;
 
     port::Task<Result<void>> fit_journals(kv::Level level);
     port::Task<Result<void>> check_indexes();

@@ -39,6 +39,7 @@ struct Catalogue {
     bool moving = false;              // nobody may speak of all keys now: see core/catalogue
     bool has_transactions = false;    // all nodes understand transactions over groups
     std::map<GroupId, uint64_t> entries_before{};  // as in core/catalogue, if not 0
+    std::map<kv::Facet, Partition> facets{};  // their keyspaces, which are not among the others
     bool operator==(const Catalogue&) const = default;
 
     // The key's keyspace, for every key, the empty one too; `keyspaces` is not empty. Linear in the

@@ -23,6 +23,12 @@ std::string shown(const Bytes& key) {
 
 Router::Wanted Router::look_at(const kv::Command& command) const {
     Wanted wanted;
+    if (command.facet != kv::Facet::None) {
+        const auto own = catalogue_->facets.find(command.facet);
+        if (own != catalogue_->facets.end()) wanted.to = own->second;
+        wanted.waits = !wanted.to || !wanted.to->group;
+        return wanted;
+    }
     const auto add = [&wanted](const Partition& holder) {
         wanted.crosses |= wanted.to && wanted.to->id != holder.id;
         wanted.waits |= !holder.group;
@@ -123,8 +129,14 @@ void Router::look_again(execute::StreamId stream) {
     wake();
 }
 
+void Router::ask_for_keyspace(const kv::Command& command) {
+    if (command.facet != kv::Facet::None && !catalogue_->facets.contains(command.facet))
+        outlet_.want_keyspace(command.facet);
+}
+
 void Router::park(uint64_t serial, Parked what) {
     if (parked_ >= options_.inflight_max) return fail_later(std::move(what.done), execute::kBusy);
+    ask_for_keyspace(what.command);
     const execute::StreamId stream = what.stream;
     Held& held = held_[stream];
     what.deadline -= held.served;
@@ -264,8 +276,11 @@ void Router::expire_parked(Instant now) {
         const std::string_view why = held.is_crossing ? execute::kOverdue : execute::kOnTheirWay;
         for (auto it = held.parked.begin(); it != held.parked.end();) {
             const auto here = it++;
+            if (here == held.parked.begin()) ask_for_keyspace(here->second.command);
             if (here->second.deadline + held.served > now) continue;
-            fail_later(std::move(held.parked.extract(here).mapped().done), why);
+            const bool is_of_facet = here->second.command.facet != kv::Facet::None;
+            fail_later(std::move(held.parked.extract(here).mapped().done),
+                       is_of_facet ? execute::kClusterDown : why);
             --parked_;
             look_again(stream);
         }

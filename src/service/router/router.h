@@ -65,6 +65,8 @@ public:
                          const std::vector<Departure>& commands) = 0;
     // Asks for run() at the end of this turn.
     virtual void wake_router() = 0;
+    // Commands wait for the keyspace of this facet, which does not exist. Repeated while they do.
+    virtual void want_keyspace(kv::Facet) {}
 };
 
 // Runs commands whose keys lie in several groups.
@@ -190,6 +192,7 @@ private:
     std::string why_it_crosses(const kv::Command& command) const;
     void list_keyspaces();
     bool must_wait(const Wanted& wanted, const Parked& what) const;
+    void ask_for_keyspace(const kv::Command& command);
     void park(uint64_t serial, Parked what);
     void park_moved(Group& group, size_t index, bool for_good);
     void mark_resolved(Flight& flight);

@@ -97,8 +97,10 @@ port::Task<Answers> Attempt::prepare(size_t parts) {
     const bool waits = in_order_ || parts == 1;
     const Step step{.what = What::Prepare, .id = id_, .anchor = anchor_, .waits = waits};
     std::vector<Question> questions;
-    for (const auto& [group, batch] : std::span(transaction_.plan.parts()).first(parts))
+    for (const auto& [group, batch] : std::span(transaction_.plan.parts()).first(parts)) {
         questions.push_back({group, command_of(step, batch), transaction_.stream});
+        questions.back().command.fence = transaction_.command.fence;
+    }
     Answers answers = co_await ask_in_waves(exchange_, std::move(questions), transaction_.deadline,
                                             waits ? 1 : kWave);
     for (size_t i = 0; i < answers.replies.size(); ++i)
@@ -145,6 +147,7 @@ port::Task<Attempt::Verdict> Attempt::commit_with_last_part(std::vector<kv::Repl
                     .forgotten = all_.resolver.take_forgotten(anchor_)};
     Question question{anchor_, command_of(step, transaction_.plan.parts().back().batch),
                       transaction_.stream};
+    question.command.fence = transaction_.command.fence;
     execute::Outcome outcome = co_await exchange_.ask(std::move(question), transaction_.deadline);
     if (outcome.reply.kind != kv::Reply::Kind::Array)
         co_return after_failed_commit(std::move(outcome.reply));

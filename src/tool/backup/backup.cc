@@ -11,6 +11,7 @@
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
+#include "core/store/facet.h"
 #include "core/store/request_result.h"
 #include "tool/archive/chunker.h"
 #include "tool/backup/backup_cut.h"
@@ -188,6 +189,8 @@ private:
                         "keyspace " + busy->settings.name + " is being created or dropped");
         for (const LiveKeyspace& live : all) {
             if (std::ranges::count(manifest_.left_out, live.settings.name)) continue;
+            const kv::Facet facet = kv::facet_of(live.settings.name);
+            if (facet != kv::Facet::None && !kv::row_of(facet).is_backed_up) continue;
             auto frozen = freeze(frozen_.emplace_back(live));
             if (frozen) continue;
             if (frozen.error().code == Errc::Cancelled) return frozen;

@@ -93,6 +93,12 @@ Result<std::string> BackupCluster::order(const std::string& path) {
     return answer.code == 200 ? "" : error_in(answer);
 }
 
+Result<uint64_t> BackupCluster::begin_era() {
+    const HttpAnswer answer = TRY(ask_http("POST", "/v1/keyspace?op=restored"));
+    if (answer.code != 200) return fail(Errc::Conflict, error_in(answer));
+    return TRY(json::parse(Bytes::copy(answer.body))).number("era");
+}
+
 Result<uint64_t> BackupCluster::nodes() {
     const json::Value status = TRY(get("/status"));
     if (status.string("cluster") != id())

@@ -67,6 +67,8 @@ public:
     Result<std::map<std::string, std::string>> settings();
     // A POST that may be repeated. Returns why it was refused, or an empty text.
     Result<std::string> order(const std::string& path);
+    // Ends all leases and fencing tokens, and returns the new era.
+    Result<uint64_t> begin_era();
 
     struct Slice {
         std::string next;  // empty at the end

@@ -12,6 +12,7 @@
 #include "client/console/version.h"
 #include "core/catalogue/catalogue.h"
 #include "core/catalogue/nodes.h"
+#include "core/store/fence.h"
 #include "core/store/request_result.h"
 #include "tool/backup/backup_cluster.h"
 #include "tool/backup/backup_directory.h"
@@ -76,10 +77,15 @@ struct Part {
     }
 };
 
+bool is_renamed(const BackupOptions& options) {
+    return !options.as.empty() && options.as != options.keyspace;
+}
+
 Result<std::vector<Part>> parts_of(const archive::Manifest& manifest,
                                    const BackupOptions& options) {
-    if (!options.as.empty() && options.as != options.keyspace)
-        TRY(catalogue::check_name(options.as));
+    if (is_renamed(options)) TRY(catalogue::check_name(options.as));
+    if (is_renamed(options) && kv::facet_of(options.keyspace) != kv::Facet::None)
+        return fail(Errc::InvalidArgument, options.keyspace + " can only be restored as itself");
     std::vector<Part> parts;
     std::vector<std::string> names;
     for (const archive::Keyspace& k : manifest.keyspaces) {
@@ -156,6 +162,8 @@ public:
                     return not_empty(part);
             }
         }
+        std::erase_if(others,
+                      [](const auto& one) { return kv::facet_of(one.first) != kv::Facet::None; });
         if (parts_.front().name != "default" || others.empty()) return {};
         for (std::span left = parts_.front().saved->chunks; !left.empty(); left = left.subspan(1)) {
             const auto items = TRY(directory_.read(left));
@@ -187,12 +195,13 @@ public:
                 TRY(load(parts_[i], progress));
             TRY(apply_settings(manifest));
         }
+        const Bytes era = TRY(begin_era());
         for (Part& part : std::views::reverse(parts_))
             for (Target& target : std::views::reverse(part.targets)) {
                 if (!target.state) continue;
                 TRY(seal(parts_.front(), parts_.front().targets.front()));
                 TRY(seal(part, target));
-                TRY(step(part, target, What::Finish));
+                TRY(step(part, target, What::Finish, era));
             }
         return {};
     }
@@ -202,6 +211,13 @@ public:
 
 private:
     void note(const std::string& text) { caller_.tell(notes_.emplace_back(text)); }
+
+    // Ends all leases, and returns a token of the new era. A copy under another name takes back
+    // nothing that a holder wrote, and a cluster that is not finalized has no tokens.
+    Result<Bytes> begin_era() {
+        if (is_renamed(options_) || !parts_.front().live->knows_cuts) return Bytes();
+        return Bytes::copy(kv::token_of(TRY(cluster_.begin_era()), 0));
+    }
 
     bool is_sealed() const {
         return parts_.front().live && parts_.front().targets.front().state.sealed;

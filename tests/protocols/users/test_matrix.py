@@ -16,6 +16,7 @@ EVERYBODY = {None, "reader", "other", "root"}
 USERS = {"reader", "other", "root"}
 READERS = {"reader", "root"}
 ADMIN = {"root"}
+WRITERS = {"other", "root"}
 
 # fmt: off
 COMMANDS = [
@@ -32,7 +33,8 @@ COMMANDS = [
         pubsub|channels pubsub|help pubsub|numpat pubsub|numsub pubsub|shardchannels
         pubsub|shardnumsub punsubscribe scan script|exists script|help script|kill script|load
         script|show select slowlog|help sunsubscribe time unsubscribe unwatch xgroup|help
-        xinfo|help"""),
+        xinfo|help asterias.id asterias.time lease.ttl"""),
+    (WRITERS, "lease.grant lease.renew lease.revoke"),
     # They read the keys or channels that they name, or all keys.
     (READERS, """
         asterias.backup asterias.expect asterias.feed bitcount bitfield_ro bitpos dbsize dump
@@ -45,7 +47,8 @@ COMMANDS = [
         subscribe substr sunion touch ttl type watch xinfo|consumers xinfo|groups xinfo|stream
         xlen xpending xrange xread xrevrange zcard zcount zdiff zinter zintercard zlexcount
         zmscore zrandmember zrange zrangebylex zrangebyscore zrank zrevrange zrevrangebylex
-        zrevrangebyscore zrevrank zscan zscore zunion"""),
+        zrevrangebyscore zrevrank zscan zscore zunion election.leader group.members group.read
+        lock.describe lock.list lock.token"""),
     # They change the keys that they name, or publish.
     (ADMIN, WRITES := """
         append asterias.request asterias.xmerge bitfield bitop blmove blmpop blpop brpop
@@ -59,7 +62,8 @@ COMMANDS = [
         xadd xautoclaim xclaim xdel xgroup|create xgroup|createconsumer xgroup|delconsumer
         xgroup|destroy xgroup|setid xreadgroup xsetid xtrim zadd zdiffstore zincrby
         zinterstore zmpop zpopmax zpopmin zrangestore zrem zremrangebylex zremrangebyrank
-        zremrangebyscore zunionstore"""),
+        zremrangebyscore zunionstore asterias.fence barrier.enter cl.throttle election.campaign
+        group.ack group.join group.leave group.send lock.acquire lock.release"""),
     (ADMIN, """
         acl|deluser acl|dryrun acl|getuser acl|list acl|load acl|log acl|save acl|setuser
         acl|users asterias.restore client|kill client|list client|no-evict client|pause
@@ -74,6 +78,8 @@ WHO_MAY = {name: who for who, names in COMMANDS for name in names.split()}
 # Where keys do not simply stand for all arguments. K is a key.
 ARGUMENTS = {
     "asterias.feed": "KEY K",
+    "asterias.fence": "K 1 SET K v",
+    "lock.list": "PREFIX K",
     "asterias.request": "client 1 SET K v",
     "blmpop": "0.01 1 K LEFT",
     "bzmpop": "0.01 1 K MIN",
@@ -101,6 +107,8 @@ ROUTES = {
     ("DELETE", "/v1/kv"): ADMIN,
     ("POST", "/v1/command"): ADMIN,
     ("POST", "/v1/transaction"): ADMIN,
+    ("GET", "/v1/lock"): USERS,
+    ("POST", "/v1/lock"): ADMIN,
     ("GET", "/v1/transactions"): USERS,
     ("GET", "/v1/transaction"): USERS,  # only under /v1/admin
 }

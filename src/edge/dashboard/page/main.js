@@ -5,6 +5,7 @@ import { h, patch, redraw } from "./dom.js";
 import { eventsPage } from "./events.js";
 import { clock, sentence } from "./format.js";
 import { keyspacesPage } from "./keyspaces.js";
+import { locksPage } from "./locks.js";
 import { linkTo, nodesPage } from "./nodes.js";
 import { overviewPage } from "./overview.js";
 import { actions, attempt, badge, button, field, heading, icon, input, notice } from "./parts.js";
@@ -16,6 +17,7 @@ const PAGES = {
   nodes: nodesPage,
   keyspaces: keyspacesPage,
   data: dataPage,
+  locks: locksPage,
   users: usersPage,
   events: eventsPage,
 };

@@ -139,6 +139,11 @@ kv::Reply run_local(Client& client, const resp::CommandSpec& spec, const resp::R
         }
         case CommandId::Time:
             return time_of(gateway.shard.clock().wall());
+        case CommandId::AsteriasId:
+            return gateway.stamps.unique_id();
+        case CommandId::AsteriasTime:
+            if (request.size() > 2) return error_of(resp::wrong_arity(spec));
+            return gateway.stamps.stamp_after(request.size() > 1 ? request[1].view() : "0");
         case CommandId::Info:
             return bulk_of(gateway.info.text(client, request));
         case CommandId::Lolwut:
@@ -173,6 +178,7 @@ kv::Reply run_local(Client& client, const resp::CommandSpec& spec, const resp::R
         case CommandId::XGroup:
         case CommandId::XInfo:
             return help_of(spec.container);
+        case CommandId::AsteriasFence:
         case CommandId::Unwatch:  // of a transaction, whose EXEC has done so
             return kv::Reply::ok();
         default:

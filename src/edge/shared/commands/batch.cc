@@ -1,5 +1,6 @@
 #include "edge/shared/commands/batch.h"
 
+#include "core/store/fence.h"
 #include "edge/shared/commands/admin.h"
 #include "edge/shared/commands/client_search.h"
 #include "edge/shared/commands/messages.h"
@@ -73,10 +74,17 @@ size_t content_bytes(const kv::Command& command) {
 std::optional<std::string> Queue::refusal(const resp::CommandSpec& spec,
                                           const resp::Request& request) {
     if (const auto wrong = check_names(spec, request); !wrong.empty()) return std::string(wrong);
+    if (spec.id == CommandId::AsteriasFence) {
+        if (request.size() > 3)
+            return "ERR inside MULTI, ASTERIAS.FENCE takes no command, and guards all of them";
+        const auto fence = kv::make_fence(request[1].view(), request[2].view());
+        return fence ? std::nullopt : std::optional(fence.error().context);
+    }
     const bool reads_all = spec.by == CommandClass::Span && !(spec.flags & resp::kWrite);
-    if (reads_all || awaits_users(spec) || spec.id == CommandId::AsteriasRequest ||
-        spec.id == CommandId::AsteriasRestore || spec.id == CommandId::AsteriasFeed ||
-        spec.id == CommandId::ClientReply || spec.id == CommandId::ClientTracking)
+    if (reads_all || awaits_users(spec) || spec.group == resp::CommandGroup::Lock ||
+        spec.id == CommandId::AsteriasRequest || spec.id == CommandId::AsteriasRestore ||
+        spec.id == CommandId::AsteriasFeed || spec.id == CommandId::ClientReply ||
+        spec.id == CommandId::ClientTracking)
         return "ERR '" + std::string(spec.name) + "' cannot be used inside MULTI";
     return std::nullopt;
 }
@@ -122,6 +130,11 @@ std::variant<Batch::Prepared, Refused> Batch::prepare(Client& client, std::vecto
                 const auto n = resp::database_argument(part.request[1], gateway.options.databases);
                 if (const auto* number = std::get_if<int64_t>(&n))
                     database = static_cast<uint16_t>(*number);
+            }
+            if (part.spec->id == CommandId::AsteriasFence) {
+                if (!command.fence.empty())
+                    return Refused{"ERR nothing was done: a transaction has one ASTERIAS.FENCE"};
+                command.fence = *kv::make_fence(part.request[1].view(), part.request[2].view());
             }
             batch.sleep_ = std::min(batch.sleep_ + sleep_of(*part.spec, part.request), kSleepMost);
             batch.local_bytes_ += part.bytes();

@@ -107,8 +107,7 @@ Shown shown_exec(const Client& client, const std::vector<Queued>& queued,
 bool may_while_monitoring(const resp::CommandSpec& spec, const std::vector<Queued>& queued) {
     const auto touches = [](const resp::CommandSpec& one) {
         return one.flags & (resp::CommandFlags::kWrite | resp::CommandFlags::kReadOnly) ||
-               one.id == CommandId::Publish || one.id == CommandId::SPublish ||
-               one.id == CommandId::AsteriasRequest;
+               one.id == CommandId::Publish || one.id == CommandId::SPublish || one.wraps_command();
     };
     if (spec.id != CommandId::Exec) return !touches(spec);
     return std::ranges::none_of(queued, [&](const Queued& one) { return touches(*one.spec); });

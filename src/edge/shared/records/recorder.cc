@@ -66,7 +66,7 @@ void Notes::begin(const resp::CommandSpec& spec, const resp::Request& request) {
     noted_.spec = &spec;
     noted_.began = client_.active;
     const bool here = spec.by == resp::CommandClass::Local && spec.id != CommandId::Debug &&
-                      spec.id != CommandId::AsteriasRequest;
+                      !spec.wraps_command();
     if (here || !recorder_.logs_slow()) return;
     const size_t before = notes_.size();
     append_note(notes_, spec, request);

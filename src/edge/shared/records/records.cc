@@ -58,7 +58,7 @@ Secrets::Secrets(const resp::CommandSpec& spec, const resp::Request& request) {
         from_ = 2;
     } else if (spec.id == CommandId::Hello) {
         look_at_hello(request);
-    } else if (spec.id == CommandId::AsteriasRequest && request.size() > 4) {
+    } else if (spec.wraps_command() && request.size() > 4) {
         for (const char* name : {"auth", "hello", "acl"})
             if (resp::equals_ignoring_case(name, request[3].view())) from_ = 4;
     }

@@ -5,6 +5,7 @@
 
 #include "service/cluster/calls.h"
 #include "service/cluster/health/causes.h"
+#include "service/cluster/keyspaces/locks.h"
 #include "service/cluster/repair/repairs.h"
 
 namespace asterias::node {
@@ -136,6 +137,11 @@ port::Task<Result<admin::Diagnosis>> Diagnoser::diagnose(std::string keyspace) {
         const auto copyless = co_await find_copyless(std::move(answering), keyspace);
         reported.insert(reported.end(), copyless.begin(), copyless.end());
         out.findings.insert(out.findings.end(), copyless.begin(), copyless.end());
+    }
+    if (silent.empty() && (keyspace.empty() || kv::facet_of(keyspace) == kv::Facet::Locks)) {
+        const auto stuck = co_await find_stuck_locks(access_);
+        reported.insert(reported.end(), stuck.begin(), stuck.end());
+        out.findings.insert(out.findings.end(), stuck.begin(), stuck.end());
     }
     for (Finding& finding : out.findings)
         finding.absence.reset();

@@ -4,6 +4,7 @@
 
 #include "base/mutant.h"
 #include "core/session/effects.h"
+#include "core/store/fence.h"
 #include "core/store/items.h"
 
 namespace asterias::node {
@@ -73,7 +74,7 @@ port::Task<bool> Filler::begin() {
     for (size_t s = 0; s < move_.sources.size(); ++s) {
         const catalogue::Move::Side side = move_.sources[s];
         catalogue::MoveCursor first{LogIndex((*tracked)[s].reply.integer)};
-        if (!move_.takes_keys) first.key = kv::request_key(catalogue::keyspace_of(side.group), "");
+        if (!move_.takes_keys) first.key = kv::marks_prefix(catalogue::keyspace_of(side.group));
         std::optional<catalogue::MoveCursor> least;
         for (size_t t = 0; t < targets->size(); ++t) {
             if (!attempts_[t] || !move_.targets[t].slots.meets(side.slots)) continue;

@@ -161,13 +161,33 @@ Result<Catalogue> KeyspaceChanger::wished(const KeyspaceChange& change,
                                                " nodes, but --copies asks for " +
                                                std::to_string(wish.copies) +
                                                ". List one node for each copy");
-    if (nodes.size() < wish.copies && wish.copies <= all)
+    // The first command of a facet must not fail because one node is away.
+    const kv::Facet facet = kv::facet_of(change.name);
+    const size_t needed = facet == kv::Facet::None ? wish.copies : wish.copies / 2 + 1;
+    if (nodes.size() < needed && wish.copies <= all)
         return fail(Errc::Unavailable,
                     std::to_string(wish.copies) + " copies need as many nodes, but only " +
                         std::to_string(nodes.size()) + " of " + std::to_string(all) +
                         " are connected. Start the others, or ask for fewer copies with --copies");
     wish.members = catalogue::choose(now, std::move(nodes), wish.copies);
-    return catalogue::with(now, wish);
+    Catalogue next = TRY(catalogue::with(now, wish));
+    // Its tokens are counted from 1, also if an earlier keyspace of locks was dropped.
+    if (facet != kv::Facet::Locks) return next;
+    return with_next_era(next, access_.shard().clock().wall().millis());
+}
+
+void KeyspaceChanger::create_for(kv::Facet facet) {
+    if (!access_.catalogue()->find(kv::row_of(facet).keyspace) && creating_.insert(facet).second)
+        access_.scope().spawn("node.facet_keyspace", create_in_background(facet));
+}
+
+port::Task<> KeyspaceChanger::create_in_background(kv::Facet facet) {
+    KeyspaceChange change;
+    change.name = kv::row_of(facet).keyspace;
+    const auto made = co_await apply(std::move(change));
+    // Another node may have been faster. If not, the commands that wait ask again.
+    if (!made) co_await access_.pause(milliseconds(200));
+    creating_.erase(facet);
 }
 
 port::Task<Result<admin::KeyspaceProgress>> KeyspaceChanger::apply(KeyspaceChange change) {

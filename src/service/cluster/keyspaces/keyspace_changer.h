@@ -4,6 +4,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -45,17 +46,21 @@ public:
                                                  MayRead may_read = {});
     // What apply() would do with a Set. Errors: its own.
     port::Task<Result<admin::KeyspacePlan>> plan(KeyspaceChange change);
+    // Creates the keyspace of a facet in the background, unless it exists.
+    void create_for(kv::Facet facet);
 
 private:
     Result<catalogue::Catalogue> wished(const KeyspaceChange& change,
                                         const catalogue::Catalogue& now) const;
     port::Task<Result<admin::KeyspaceProgress>> await_end(KeyspaceChange change, KeyspaceId id,
                                                           uint64_t generation);
+    port::Task<> create_in_background(kv::Facet facet);
 
     ClusterAccess& access_;
     ReplicaChanger& replicas_;
     UsageReader& usage_;
     Log log_;
+    std::set<kv::Facet> creating_;
 };
 
 }  // namespace asterias::node

@@ -209,9 +209,10 @@ Lifecycle::Next Lifecycle::next_of(const Case& c) {
                           .has_value();
             break;
         case State::Clearing:
-            // `default` never had keys of a keyspace that the cluster was born with.
-            is_done =
-                is_founding_group(access_.identity().founding, k.group()) || co_await clear(c);
+            // `default` never had keys of a facet, or of a keyspace that the cluster was born with.
+            is_done = k.is_of_facet() ||
+                      is_founding_group(access_.identity().founding, k.group()) ||
+                      co_await clear(c);
             break;
         case State::Closing:
             co_return co_await close(c);

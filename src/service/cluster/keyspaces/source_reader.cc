@@ -1,6 +1,7 @@
 #include "service/cluster/keyspaces/source_reader.h"
 
 #include "core/catalogue/changes.h"
+#include "core/store/fence.h"
 #include "core/store/items.h"
 
 namespace asterias::node {
@@ -21,6 +22,7 @@ public:
     Result<Slice> read() {
         TRY(read_elements());
         TRY(read_keys(kv::data_prefix(keyspace_)));
+        TRY(read_keys(kv::marks_prefix(keyspace_)));
         TRY(read_keys(kv::request_key(keyspace_, "")));
         if (is_full()) slice_.next = catalogue::encode(at_);
         return std::move(slice_);

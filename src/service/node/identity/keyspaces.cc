@@ -74,6 +74,10 @@ router::Catalogue routes_of(const catalogue::Catalogue& catalogue) {
         if (k.state == State::Founding || k.state == State::Fencing) continue;
         const bool serves =
             k.state == State::Serving || k.state == State::Clearing || k.state == State::Closing;
+        if (k.is_of_facet()) {
+            routes.facets[k.facet()] = {k.id, serves ? k.group() : GroupId()};
+            continue;
+        }
         routes.keyspaces.push_back({k.id, k.name, serves ? k.group() : GroupId()});
         if (k.holds() || !serves) continue;
         for (const catalogue::Keyspace* holder : catalogue.holders_of(k.id))

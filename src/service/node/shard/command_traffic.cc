@@ -160,6 +160,10 @@ void CommandTraffic::flush() {
     if (!for_siblings_.empty()) hand_to_siblings();
 }
 
+void CommandTraffic::want_keyspace(kv::Facet facet) {
+    shard_.submit(ShardId(0), [&node = context_.node, facet] { node.on_keyspace_wanted(facet); });
+}
+
 void CommandTraffic::receive_answers(NodeId from, const Bytes& body) {
     wire::Reader in(body);
     const GroupId group(in.varint());

@@ -20,6 +20,7 @@ public:
     bool forward(NodeId to, const replica::ForwardHead& head,
                  const std::vector<router::Departure>& commands) override;
     void wake_router() override { router_awake_ = true; }
+    void want_keyspace(kv::Facet facet) override;
     bool router_awake() const { return router_awake_; }
     void run_router() {
         if (std::exchange(router_awake_, false)) context_.router.run();

@@ -37,6 +37,8 @@ public:
     virtual void on_catalogue() = 0;
     // A partition that this node leads claims more of the size limit of its keyspace.
     virtual void on_claim(GroupId) {}
+    // Commands wait for the keyspace of this facet.
+    virtual void on_keyspace_wanted(kv::Facet facet) = 0;
 };
 
 // The node outlives its shards, and a shard outlives its parts.

@@ -18,7 +18,7 @@ constexpr size_t kKeyspaceEnd = 5;  // in an engine key
 
 bool is_record(std::string_view key) {
     const auto space = static_cast<kv::Space>(key[0]);
-    return space == kv::Space::Data || space == kv::Space::Requests;
+    return space == kv::Space::Data || space == kv::Space::Requests || space == kv::Space::Fences;
 }
 
 bool is_script(std::string_view key) { return key[0] == static_cast<char>(kv::Space::Scripts); }
@@ -128,7 +128,7 @@ void Overlay::clear() {
 RecordTable& Overlay::table_of(std::string_view key) {
     const bool is_data = key[0] == static_cast<char>(kv::Space::Data);
     const auto byte = [key](size_t i) { return uint32_t{static_cast<uint8_t>(key[i])}; };
-    const auto [it, is_new] = tables_.try_emplace(is_data ? byte(5) << 8 | byte(6) : 1U << 16);
+    const auto [it, is_new] = tables_.try_emplace(is_data ? byte(5) << 8 | byte(6) : byte(0) << 16);
     if (is_new)
         it->second.prefix =
             Bytes::copy(key.substr(0, is_data ? kv::kDataPrefixBytes : kKeyspaceEnd));

@@ -112,7 +112,7 @@ bool Replica::may_rest(Duration time) const {
     if (!group_->core->is_quiet() || group_->is_awake() || scope_.active() > 0) return false;
     if (stored_log_->is_writing() || !applier_->is_idle() || !outgoing_->is_idle()) return false;
     if (!group_->leading) return true;
-    if (!applier_->ledger().is_empty()) return false;
+    if (!applier_->ledger().is_empty() || !evaluator_->leases().may_rest(time)) return false;
     const int64_t until_ms = group_->parts.shard.clock().wall().millis() + time / milliseconds(1);
     return evaluator_->queue().size() == 0 && evaluator_->spans().is_idle() &&
            !evaluator_->removals().is_due() &&

@@ -5,6 +5,7 @@
 
 #include "base/mutant.h"
 #include "core/catalogue/restore.h"
+#include "core/store/calls.h"
 #include "core/store/cut.h"
 #include "facet/all/evaluate.h"
 #include "facet/script/call.h"
@@ -105,6 +106,12 @@ bool is_chance_needed(const kv::Command& command) {
     return command.op == kv::Op::Call || command.op == kv::Op::Batch;
 }
 
+// A late copy of such a write may still take effect, and its row says that this does no harm.
+bool refuses_quietly(const kv::Command& command) {
+    const kv::CallRow* row = command.op == kv::Op::Call ? kv::find_call(command.number) : nullptr;
+    return row && row->refuses_quietly && command.fence.empty();
+}
+
 size_t stored_records(const std::vector<kv::Write>& writes) {
     const auto stores = [](const kv::Write& write) { return !write.record.empty(); };
     return static_cast<size_t>(std::ranges::count_if(writes, stores));
@@ -186,6 +193,7 @@ void Evaluator::tick() {
     if (group_.core->ready_to_lead()) {
         locks_.tick();
         quota_.mind_share();
+        leases_.tick();
         recorder_.follow_catalogue();
         if (quota_.is_behind(bounds()) || (recorder_.is_due() && !space_.journal_full()))
             group_.wake();
@@ -204,6 +212,7 @@ void Evaluator::lose_leadership() {
     queue_.lose();
     lookups_.lose();
     locks_.lose();
+    leases_.lose();
     applier_.drop_overlay();
     quota_.lose();
     recorder_.lose();
@@ -258,6 +267,7 @@ Round Evaluator::begin_round() {
         deletions_.begin(last_revision(group_.core->last_index()));
     quota_.follow(bounds(), last);
     quota_.mind_share();
+    leases_.follow_catalogue();
     return round;
 }
 
@@ -518,6 +528,15 @@ Evaluator::Step Evaluator::evaluate_one(Incoming& request, Round& round) {
         ++request.spoiled;
     }
     if (answered) return settle(request, {std::move(*answered), {}}, depends_on, round);
+    std::optional<kv::Write> mark;
+    if (!command.fence.empty() && !lookups_.head().too_long) {
+        const kv::Marks marks = lookups_.marks_found();
+        if (auto refusal = kv::judge_fence(command.fence, marks, leases_.era())) {
+            request.work = nullptr;
+            return settle(request, {std::move(*refusal), {}}, depends_on, round);
+        }
+        mark = kv::raise_mark(command, marks);
+    }
     removals_.note_use(command, lookups_.head(), round.effects.commit_time);
     kv::Evaluation evaluation;
     try {
@@ -529,7 +548,7 @@ Evaluator::Step Evaluator::evaluate_one(Incoming& request, Round& round) {
         return evaluate_elsewhere(request, std::move(records), wait.is_long, round);
     }
     complete(request, pointers, evaluation, round);
-    const Step step = settle(request, std::move(evaluation), depends_on, round);
+    const Step step = settle(request, std::move(evaluation), depends_on, round, std::move(mark));
     evaluated_.add(step == Step::Done);
     return step;
 }
@@ -555,11 +574,11 @@ void Evaluator::complete(const Incoming& request, const std::vector<const kv::Re
 
 // Puts the evaluation into the round, if the quota, the disk and the log take it.
 Evaluator::Step Evaluator::settle(Incoming& request, kv::Evaluation evaluation, LogIndex depends_on,
-                                  Round& round) {
+                                  Round& round, std::optional<kv::Write> mark) {
     // A read needs no entry. A write that changed nothing does: a copy of it that is still on its
     // way could find another state at another leader, and take effect after its client was told
     // that it did not (sim/regressions/no_effect_not_logged.txt).
-    if (request.sequence == 0 && evaluation.writes.empty()) {
+    if (evaluation.writes.empty() && (request.sequence == 0 || refuses_quietly(request.command))) {
         // A later read of a connection must not be answered while this one may still be made again.
         queue_.gateway(request).stands_on = depends_on;
         round.read_bytes += evaluation.reply.content_bytes();
@@ -577,6 +596,7 @@ Evaluator::Step Evaluator::settle(Incoming& request, kv::Evaluation evaluation, 
     }
     const bool is_step = request.command.is_step();
     if (is_step) conclude_step(request.command, evaluation, weight);
+    if (mark) evaluation.writes.push_back(std::move(*mark));
     feed::Events events;
     if (recorder_.is_wanted()) events = events_of(request.command, evaluation);
     const size_t bytes = logged_bytes(evaluation) + recorder_.logged_bytes(events);
@@ -622,6 +642,7 @@ kv::Context Evaluator::context_of(const Incoming& request, const Round& round) c
     context.level = group_.parts.watched.empty() ? group_.parts.host.level() : kv::Level::Strings;
     // A stream may open before an intent is resolved.
     context.wants_notices = recorder_.is_wanted() || request.command.is_step();
+    context.era = leases_.era();
     return context;
 }
 
@@ -634,6 +655,8 @@ kv::Evaluation Evaluator::evaluate_head(Incoming& request,
     if (request.work) return request.work->take_evaluation();
     if (lookups_.head().too_long) return {kv::Reply::error(kv::kReplyTooLong), {}};
     kv::Context context = context_of(request, round);
+    if (kv::is_lease_step(command)) return leases_.evaluate(command, records[0], context);
+    if (leases_.is_outdated(command)) return {};
     LiveView view(overlay_, group_.parts.engine, {group_.id(), context.revision},
                   served_keys(command));
     context.view = &view;
@@ -725,6 +748,7 @@ void Evaluator::log_effects(std::vector<kv::Write>& writes, NewCollections fresh
         round.work += write.until.empty() ? kWriteWork : kFlushWork;
         if (space == kv::Space::Data) {
             removals_.touch(write);
+            leases_.note(write);
             if (!write.until.empty())
                 deletions_.note_flush(round.revision());
             else if (write.record.empty())

@@ -3,8 +3,10 @@
 // Each round becomes one Effects entry. All that it holds is void when the leadership is lost.
 #pragma once
 
+#include "core/store/fence.h"
 #include "service/replica/feed/recorder.h"
 #include "service/replica/leader/hot_keys.h"
+#include "service/replica/leader/leases.h"
 #include "service/replica/leader/locks.h"
 #include "service/replica/leader/offload.h"
 #include "service/replica/leader/queue.h"
@@ -24,6 +26,7 @@ public:
     Quota& quota() { return quota_; }
     Locks& locks() { return locks_; }
     const HotKeys& hot_keys() const { return hot_keys_; }
+    const Leases& leases() const { return leases_; }
 
     void submit(Incoming&& request);
     void evaluate_queue();
@@ -70,7 +73,9 @@ private:
                             Round& round);
     void complete(const Incoming& request, const std::vector<const kv::Record*>& records,
                   kv::Evaluation& evaluation, const Round& round);
-    Step settle(Incoming& request, kv::Evaluation evaluation, LogIndex depends_on, Round& round);
+    // `mark` is stored whatever becomes of the evaluation.
+    Step settle(Incoming& request, kv::Evaluation evaluation, LogIndex depends_on, Round& round,
+                std::optional<kv::Write> mark = {});
     void conclude_step(const kv::Command& command, kv::Evaluation& evaluation,
                        Weight& weight) const;
     bool window_takes(const session::SessionId& id, const kv::Evaluation& evaluation,
@@ -88,6 +93,7 @@ private:
     Queue queue_;
     Lookups lookups_;
     Locks locks_{group_, applier_};
+    Leases leases_{group_, applier_, queue_};
     Scripting scripting_;
     Offload offload_;
     Quota quota_;

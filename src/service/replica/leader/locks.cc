@@ -2,6 +2,7 @@
 
 #include "base/mutant.h"
 #include "core/store/cut.h"
+#include "core/store/fence.h"
 #include "core/transaction/participant.h"
 #include "facet/all/evaluate.h"
 #include "service/execute/execute.h"
@@ -54,6 +55,8 @@ Need Locks::need_of(Incoming& request, bool is_drained) const {
     command.for_each_key([&](const Bytes& key) {
         if (!locked && now.locks(key)) locked = &key;
     });
+    const Bytes fence = command.fence.empty() ? Bytes() : kv::locked_name_of(command.fence);
+    if (!locked && !fence.empty() && now.locks(fence)) locked = &fence;
     if (!locked && !now.locks_all() && !(is_drained && is_first_step(command)))
         return Need::Nothing;
     awaited().has_key = locked != nullptr;

@@ -37,9 +37,13 @@ struct Keeper {
     }
 };
 // The engine keys that the evaluation of a command looks up: those of its records, and behind them
-// the one of its client's last request.
+// those of its marks, and of its client's last request.
 std::vector<Bytes> wanted_keys(const kv::Command& command) {
     std::vector<Bytes> keys = kv::keys_read(command);
+    if (!command.fence.empty()) {
+        keys.push_back(kv::mark_key(command.keyspace, command.fence));
+        keys.push_back(kv::era_key(command.keyspace));
+    }
     const Bytes& client = command.request.client;
     if (!client.empty()) keys.push_back(kv::request_key(command.keyspace, client.view()));
     return keys;
@@ -53,10 +57,9 @@ std::vector<Bytes> wanted_keys(const kv::Command& command) {
 bool Lookups::look_up(const kv::Command& command, Round& round) {
     if (!std::exchange(head_.begun, true)) {
         head_.keys = wanted_keys(command);
-        if (!command.request.client.empty()) {
-            head_.request_key = std::move(head_.keys.back());
-            head_.keys.pop_back();
-        }
+        const auto others = std::ranges::find_if_not(head_.keys, is_data);
+        head_.other_keys.assign(others, head_.keys.end());
+        head_.keys.erase(others, head_.keys.end());
         head_.found.reserve(head_.size());
     }
     for (const size_t i : std::exchange(head_.fetched_next, {})) {
@@ -197,10 +200,18 @@ bool Lookups::records_found(std::vector<kv::Record>& records) {
     return true;
 }
 
+kv::Marks Lookups::marks_found() const {
+    const auto found = [this](size_t i) {
+        const auto& value = head_.found[head_.keys.size() + i].value;
+        return value ? value->bytes : Bytes();
+    };
+    return {found(0), found(1)};
+}
+
 void Lookups::advance() {
     head_.begun = head_.too_long = false;
     head_.keys.clear();
-    head_.request_key = {};
+    head_.other_keys.clear();
     head_.found.clear();
     head_.fetched_next.clear();
     head_.fetched.clear();

@@ -4,6 +4,7 @@
 #include <deque>
 #include <map>
 
+#include "core/store/fence.h"
 #include "service/replica/cache/overlay.h"
 #include "service/replica/driver/group.h"
 #include "service/replica/leader/round.h"
@@ -19,16 +20,18 @@ struct Lookup {
 // applied meanwhile moves from the overlay to the engine.
 struct Head {
     bool begun = false;
-    std::vector<Bytes> keys;  // of kv::keys_read()
-    Bytes request_key;        // looked up behind them; empty: none
+    std::vector<Bytes> keys;        // of kv::keys_read()
+    std::vector<Bytes> other_keys;  // looked up behind them: of marks, and of a stored result
     std::vector<Lookup> found;
     std::vector<size_t> fetched_next;  // of `found`: on their way from disk
     std::map<Bytes, std::optional<kv::Excerpt>> fetched;
     size_t bytes = 0;       // of the reply
     bool too_long = false;  // the values exceed kv::kReplyBytesMax: none was kept
 
-    size_t size() const { return keys.size() + (request_key.empty() ? 0 : 1); }
-    const Bytes& key(size_t i) const { return i < keys.size() ? keys[i] : request_key; }
+    size_t size() const { return keys.size() + other_keys.size(); }
+    const Bytes& key(size_t i) const {
+        return i < keys.size() ? keys[i] : other_keys[i - keys.size()];
+    }
 };
 
 class Lookups {
@@ -40,6 +43,7 @@ public:
     bool look_up(const kv::Command& command, Round& round);
     const Head& head() const { return head_; }
     bool records_found(std::vector<kv::Record>& records);
+    kv::Marks marks_found() const;  // requires a command with a fence
     bool is_fetching() const { return fetching_ > 0; }
     void look_ahead();
 

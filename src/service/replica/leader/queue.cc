@@ -12,7 +12,7 @@ namespace {
 // How long the queue waits for room for its head's answer, before that is turned away.
 constexpr Duration kRoomPatience = milliseconds(100);
 constexpr Duration kPruneInterval = milliseconds(100);
-// Hashes that wait for the expiry of their fields. Others are found again later.
+// Commands of the leader's own that wait, as for fields and leases. Others are found again later.
 constexpr size_t kExpiringMax = 4096;
 
 // Leads, and will evaluate: a witness has no state, and hands the lead over as soon as it can.
@@ -210,25 +210,41 @@ void Queue::answer_expired(Incoming request, const std::vector<Bytes>& expired, 
         gone.batch.back().keys.push_back(key.suffix(kv::kDataPrefixBytes));
     }
     gone.keyspace = request.command.keyspace;
-    request.command = std::move(gone);
+    add_concluded(std::move(request), std::move(gone), {now_ms, std::move(reply)});
+}
+
+void Queue::add_concluded(Incoming request, kv::Command command, Incoming::Concluded concluded) {
+    request.command = std::move(command);
     request.lane = nullptr;
     request.awaited = nullptr;
     ++expiring_;
-    request.concluded = {now_ms, std::move(reply)};
+    request.concluded = std::move(concluded);
     request.bytes = request.held();
     queue_bytes_ += request.bytes;
     queue_.push_back(std::move(request));
     group_.wake();
 }
 
-void Queue::expire_fields(const Bytes& data_key, int64_t due_ms) {
-    if (expiring_ >= kExpiringMax) return;
+Incoming Queue::own_request(const Bytes& key) const {
     Incoming request;
     request.origin.shard = group_.parts.shard.id();  // no router has the ticket 0
     request.deadline = group_.now() + seconds(10);
     request.command.keyspace = group_.keyspace;
-    request.stream = 1 + std::hash<Bytes>{}(data_key) / 2;
-    answer_expired(std::move(request), {data_key}, due_ms, kv::Reply::ok());
+    request.stream = 1 + std::hash<Bytes>{}(key) / 2;
+    return request;
+}
+
+void Queue::expire_fields(const Bytes& data_key, int64_t due_ms) {
+    if (expiring_ < kExpiringMax)
+        answer_expired(own_request(data_key), {data_key}, due_ms, kv::Reply::ok());
+}
+
+bool Queue::add_own(kv::Command command) {
+    if (expiring_ >= kExpiringMax) return false;
+    Incoming request = own_request(*command.first_key());
+    command.keyspace = group_.keyspace;
+    add_concluded(std::move(request), std::move(command), {0, kv::Reply::ok()});
+    return true;
 }
 
 void Queue::release(const Incoming& request) {

@@ -40,6 +40,8 @@ public:
                         kv::Reply reply);
     // Adds a command of the leader's own, which deletes the fields of a hash that are due.
     void expire_fields(const Bytes& data_key, int64_t due_ms);
+    // Adds any command of the leader's own, which may be dropped. False: there are too many.
+    bool add_own(kv::Command command);
 
     const std::deque<Incoming>& all() const { return queue_; }
     bool empty() const { return queue_.empty(); }
@@ -75,6 +77,8 @@ private:
     void refuse(const Incoming& request);
     bool known_already(Incoming& request, Round& round);
     void release(const Incoming& request);
+    Incoming own_request(const Bytes& key) const;
+    void add_concluded(Incoming request, kv::Command command, Incoming::Concluded concluded);
     Incoming take_head();
 
     Group& group_;

@@ -28,8 +28,12 @@ std::unique_ptr<kv::ScriptHost> Scripting::lend(const kv::Command& command,
     host->is_on_loop = on_loop;
     host->stores_sources = group_.keyspace == catalogue::kDefault;
     const auto known = group_.parts.host.known_catalogue();
+    const auto takes_no_keys = [](const catalogue::Keyspace& k) {
+        return k.id == catalogue::kDefault || k.is_of_facet();
+    };
     host->serves_all_keys = host->stores_sources && bounds.fenced.empty() &&
-                            bounds.tracked.empty() && (!known || known->keyspaces.size() == 1);
+                            bounds.tracked.empty() &&
+                            (!known || std::ranges::all_of(known->keyspaces, takes_no_keys));
     host->known_places = places_;
     if (!on_loop) {
         host->count_listeners = [counted = listeners_](const kv::Published& message) {

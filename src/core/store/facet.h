@@ -1,0 +1,44 @@
+// core/store/facet.h: the keyspaces that facets make for themselves
+// (docs/internals/adr/0041-locks.md).
+// 1. A command reaches one only by Command::facet, never by its keys. The first such command
+//    makes it.
+// 2. It has one group, evicts nothing, and is left out of all that users do to all keys.
+// 3. The facet keeps its data in one collection of Type::Internal, at kFacetKey.
+#pragma once
+
+#include "core/store/command.h"
+
+namespace asterias::kv {
+
+class Run;
+
+struct FacetRow {
+    Facet facet;
+    std::string_view keyspace;  // no other keyspace has a name with '@'
+    bool is_backed_up;
+    int64_t revoke_call;  // the leader runs it with the id of a lease whose time is up
+};
+inline constexpr FacetRow kFacetRows[] = {
+    {Facet::Locks, "@locks", false, 371},
+    {Facet::Etcd, "@etcd", true, 400},
+};
+constexpr const FacetRow& row_of(Facet facet) { return kFacetRows[static_cast<size_t>(facet) - 1]; }
+// Facet::None for any other keyspace.
+constexpr Facet facet_of(std::string_view keyspace) {
+    for (const FacetRow& row : kFacetRows)
+        if (row.keyspace == keyspace) return row.facet;
+    return Facet::None;
+}
+
+// The databases of such a keyspace.
+inline constexpr uint16_t kFacetDatabase = 0, kLeaseDatabase = 1, kBellDatabase = 2;
+inline const Bytes kFacetKey = Bytes::literal("store");
+
+// A row of facet/all/commands.def, on the collection of the facet.
+Command facet_call(Facet facet, int64_t number, std::vector<Bytes> values);
+// Sends an event to those who have subscribed to the key `bell`. It stores nothing.
+void ring(Run& run, std::string_view bell);
+// The same for all subscribers.
+void ring_all(Run& run);
+
+}  // namespace asterias::kv

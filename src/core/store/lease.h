@@ -1,0 +1,40 @@
+// core/store/lease.h: the timers of leases, in the keyspace of a facet. The facet knows what a
+// lease owns, and the leader knows when it ends (service/replica/leader/leases.h).
+// 1. A timer is a key of kLeaseDatabase, whose name is the id of the lease.
+// 2. A lease lasts at least for its time to live, counted from when its grant or its last renewal
+//    was sent.
+// 3. When its time is up, the leader runs FacetRow::revoke_call until that has ended the timer.
+#pragma once
+
+#include "core/store/facet.h"
+
+namespace asterias::kv {
+
+// Longer leases write down what is left of them, so that changes of leader do not keep them alive.
+inline constexpr int64_t kShortLeaseMs = 10'000;
+inline constexpr int64_t kLeaseMsMost = int64_t{100} * 365 * 24 * 3600 * 1000;
+
+struct LeaseTimer {
+    int64_t ttl_ms = 0;
+    int64_t left_ms = 0;  // if not 0, a new leader gives it this instead of ttl_ms
+    uint64_t era = 0;     // if not 0, it ends when a later era begins (fence.h)
+    bool operator==(const LeaseTimer&) const = default;
+};
+Bytes encode(const LeaseTimer& timer);
+// Errors: Corrupt.
+Result<LeaseTimer> decode_lease_timer(const Bytes& bytes);
+
+// Neither reads the timer. To begin a lease again starts its time anew.
+void begin_lease(Run& run, std::string_view id, int64_t ttl_ms, uint64_t era = 0);
+void end_lease(Run& run, std::string_view id);
+
+// The leader evaluates these itself, so their numbers have no rows. The reply is [milliseconds
+// left, time to live], or nil if there is no such lease or its time is up.
+enum class LeaseStep : int16_t { Renew = 509, Look = 510, Note = 511 };
+Command lease_command(Facet facet, LeaseStep step, Bytes id);
+inline bool is_lease_step(const Command& command) {
+    return command.op == Op::Call && command.number >= static_cast<int64_t>(LeaseStep::Renew) &&
+           command.number <= static_cast<int64_t>(LeaseStep::Note) && command.keys.size() == 1;
+}
+
+}  // namespace asterias::kv

@@ -1,0 +1,142 @@
+#include "facet/lock/store.h"
+
+#include "base/check.h"
+
+namespace asterias::lock {
+
+std::string key_of(Kind kind, const Bytes& name) { return static_cast<char>(kind) + name.str(); }
+
+std::string key_of(Kind kind, const Bytes& name, uint64_t number) {
+    BytesBuilder out(11 + name.size());
+    out.push_back(static_cast<uint8_t>(kind));
+    kv::append_big_endian(out, name.size(), 2);
+    out.append(name.view());
+    kv::append_big_endian(out, number, 8);
+    return out.take().str();
+}
+
+std::string owned_key(const Bytes& lease, Kind what, const Bytes& name) {
+    return key_of(Kind::Owned, lease) + key_of(what, name);
+}
+
+Store::Store(kv::Run& run) : run_(run) {
+    CHECK(run.keys.size() == 1, "a command on locks names their collection");
+    const kv::Collection& stored = collection_.emplace(run, 0, kv::Type::Internal);
+    CHECK(!stored.is_other_type(), "nothing else is stored at the key of the locks");
+    wire::Reader head = stored.content();
+    leases_ = head.varint();
+    era_ = head.varint();
+    last_number_ = head.varint();
+    if (era_ < run.context.era) {
+        era_ = run.context.era;
+        leases_ = last_number_ = 0;
+    } else if (stored.is_spread()) {
+        prefix_ = stored.prefix(kv::Space::Elements);
+    }
+}
+
+void Store::change() {
+    ++changes_;
+    if (!prefix_.empty()) return;
+    if (collection_->is_spread()) kv::ring_all(run_);
+    collection_.emplace(
+        kv::Collection::replacing(run_, 0, kv::Type::Internal, kv::Collection::Deadline::Dropped));
+    collection_->spread();
+    prefix_ = collection_->prefix(kv::Space::Elements);
+}
+
+void Store::finish() {
+    if (changes_ == 0) return;
+    wire::Writer head(32);
+    collection_->store(head.varint(leases_).varint(era_).varint(last_number_).take().view());
+}
+
+uint64_t Store::next_number() {
+    change();
+    return ++last_number_;
+}
+
+std::optional<Bytes> Store::get(std::string_view key) {
+    if (prefix_.empty()) return std::nullopt;
+    return run_.elements.get(kv::element_key(prefix_, key));
+}
+
+std::vector<kv::Pair> Store::range(std::string_view from, std::string_view to, size_t limit) {
+    if (prefix_.empty() || from >= to || limit == 0) return {};
+    auto found = run_.elements.range(kv::element_key(prefix_, from), kv::element_key(prefix_, to),
+                                     limit, kv::Direction::Up);
+    for (kv::Pair& pair : found)
+        pair.key = pair.key.suffix(prefix_.size());
+    return found;
+}
+
+std::vector<kv::Pair> Store::with_prefix(std::string_view prefix, size_t limit,
+                                         std::string_view from) {
+    const Bytes end = kv::after_prefix(Bytes::copy(prefix));
+    return range(std::max(prefix, from), end.view(), limit);
+}
+
+void Store::put(std::string_view key, Bytes value) {
+    change();
+    run_.elements.put(kv::element_key(prefix_, key), std::move(value));
+}
+
+void Store::remove(std::string_view key) {
+    change();
+    run_.elements.remove(kv::element_key(prefix_, key));
+}
+
+std::optional<Lease> Store::lease(const Bytes& id) {
+    const auto stored = get(key_of(Kind::Lease, id));
+    if (!stored) return std::nullopt;
+    wire::Reader in(*stored);
+    return Lease{in.varint(), in.u8() != 0, in.bytes()};
+}
+
+void Store::put_lease(const Bytes& id, const Lease& lease) {
+    wire::Writer out(16 + lease.label.size());
+    put(key_of(Kind::Lease, id),
+        out.varint(lease.owned).u8(lease.is_ending).bytes(lease.label).take());
+}
+
+std::optional<kv::Reply> Store::check_room(const Bytes& id) {
+    const auto found = lease(id);
+    if (!found || found->is_ending) return kv::Reply::error(kNoLease);
+    if (found->owned < kLeaseClaimsMax) return std::nullopt;
+    return kv::Reply::error(
+        "ERR this lease has 10000 locks, places in queues and memberships (lease-claims-max)");
+}
+
+void Store::own(const Bytes& id, Kind what, const Bytes& name, uint64_t number) {
+    Lease owner = lease(id).value();
+    ++owner.owned;
+    put_lease(id, owner);
+    wire::Writer out(10);
+    put(owned_key(id, what, name), out.varint(number).take());
+}
+
+void Store::disown(const Bytes& id, Kind what, const Bytes& name) {
+    Lease owner = lease(id).value();
+    --owner.owned;
+    put_lease(id, owner);
+    remove(owned_key(id, what, name));
+}
+
+std::optional<uint64_t> Store::owned(const Bytes& id, Kind what, const Bytes& name) {
+    return get(owned_key(id, what, name)).transform([](const Bytes& stored) {
+        return wire::Reader(stored).varint();
+    });
+}
+
+kv::Reply number_of(uint64_t number) { return kv::Reply::number(static_cast<int64_t>(number)); }
+
+kv::Reply map_of(std::vector<std::pair<std::string_view, kv::Reply>> fields) {
+    kv::Reply map = kv::Reply::list(kv::Reply::Kind::Map);
+    for (auto& [name, value] : fields) {
+        map.items.push_back(kv::Reply::bulk(Bytes::literal(name)));
+        map.items.push_back(std::move(value));
+    }
+    return map;
+}
+
+}  // namespace asterias::lock

@@ -1,0 +1,94 @@
+// facet/lock/store.h: the collection of the keyspace @locks during one command, and its leases
+// (docs/internals/formats/locks.md). What an earlier era has left counts as absent, and the first
+// write drops it.
+#pragma once
+
+#include "core/collection/collection.h"
+#include "facet/lock/requests.h"
+
+namespace asterias::lock {
+
+// The first byte of an element's own key.
+enum class Kind : char {
+    Event = 'e',
+    Group = 'g',
+    Holder = 'h',
+    Lease = 'l',
+    Member = 'm',
+    Lock = 'n',
+    Owned = 'o',  // by a lease: its claim of a lock, or its membership of a group
+    Waiter = 'w',
+};
+std::string key_of(Kind kind, const Bytes& name);
+// Those of one name lie together, in the order of their numbers.
+std::string key_of(Kind kind, const Bytes& name, uint64_t number);
+// `what` is Lock or Group.
+std::string owned_key(const Bytes& lease, Kind what, const Bytes& name);
+
+struct Lease {
+    uint64_t owned = 0;
+    bool is_ending = false;  // what it owns is being given up, a part with each command
+    Bytes label{};
+};
+
+class Store {
+public:
+    explicit Store(kv::Run& run);
+    // Behind the last change.
+    void finish();
+
+    kv::Run& run() const { return run_; }
+    uint64_t era() const { return era_; }
+    // Above all earlier numbers of this era.
+    uint64_t next_number();
+    size_t changes() const { return changes_; }
+
+    std::optional<Bytes> get(std::string_view key);
+    // The keys of the pairs are own keys.
+    std::vector<kv::Pair> range(std::string_view from, std::string_view to, size_t limit);
+    std::vector<kv::Pair> with_prefix(std::string_view prefix, size_t limit,
+                                      std::string_view from = {});
+    void put(std::string_view key, Bytes value);
+    void remove(std::string_view key);
+    void ring(const Bytes& bell) { kv::ring(run_, bell.view()); }
+
+    std::optional<Lease> lease(const Bytes& id);
+    void put_lease(const Bytes& id, const Lease& lease);
+    void count_leases(int change) { leases_ += change; }
+    // The error, if the lease cannot own one more thing.
+    std::optional<kv::Reply> check_room(const Bytes& lease);
+    void own(const Bytes& lease, Kind what, const Bytes& name, uint64_t number);
+    void disown(const Bytes& lease, Kind what, const Bytes& name);
+    std::optional<uint64_t> owned(const Bytes& lease, Kind what, const Bytes& name);
+
+private:
+    void change();
+
+    kv::Run& run_;
+    std::optional<kv::Collection> collection_;
+    Bytes prefix_;  // empty until this era has elements
+    uint64_t leases_ = 0, era_ = 0, last_number_ = 0;
+    size_t changes_ = 0;
+};
+
+// The reply of `evaluate(store, request)`, or the error in the words of the command.
+template <typename Evaluate>
+kv::Reply with_store(kv::Run& run, Evaluate evaluate) {
+    const auto request = read_request(run.c);
+    if (!request) return kv::error_of(request.error().context);
+    Store store(run);
+    kv::Reply reply = evaluate(store, *request);
+    store.finish();
+    return reply;
+}
+
+kv::Reply number_of(uint64_t number);
+kv::Reply map_of(std::vector<std::pair<std::string_view, kv::Reply>> fields);  // names are literals
+
+// What the end of a lease does. Both require that it owns the thing.
+void release_lock(Store& store, const Bytes& name, const Bytes& lease);
+void leave_group(Store& store, const Bytes& name, const Bytes& lease);
+// False if there is no such lease.
+bool revoke_lease(Store& store, const Bytes& id);
+
+}  // namespace asterias::lock

@@ -1,0 +1,1 @@
+module(DEPS base core/store TEST_DEPS facet/all)

@@ -1,0 +1,23 @@
+// service/cluster/keyspaces/locks.h: what operators see of the locks and do to them. None of these
+// creates the keyspace of locks. Threading: shard 0; `access` outlives each task.
+#pragma once
+
+#include "service/cluster/access.h"
+#include "wire/admin/findings.h"
+#include "wire/admin/locks.h"
+
+namespace asterias::node {
+
+// Errors of all: InvalidArgument, Unavailable, Closed.
+port::Task<Result<admin::LockList>> list_locks(ClusterAccess& access, std::string prefix,
+                                               std::string after);
+// Errors: also NotFound.
+port::Task<Result<admin::Lock>> describe_lock(ClusterAccess& access, std::string name);
+// Ends the leases of its holders, and returns their number. Errors: also Timeout.
+port::Task<Result<uint64_t>> revoke_holders(ClusterAccess& access, std::string name);
+// Ends all leases and tokens, and returns the new era. Errors: also Conflict.
+port::Task<Result<uint64_t>> begin_era(ClusterAccess& access);
+// Locks that one holder keeps from others for long, among the first that are listed.
+port::Task<std::vector<admin::Finding>> find_stuck_locks(ClusterAccess& access);
+
+}  // namespace asterias::node

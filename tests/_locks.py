@@ -1,0 +1,56 @@
+"""What the tests of locks share."""
+import time
+
+from _cluster import run
+from _resp import Error, encode
+from _tap import poll
+
+LONG = 600_000  # a lease that no test outlasts
+
+
+def surely(node, *words):
+    """The reply, or a lasting error, of a command that may be repeated."""
+    deadline = time.monotonic() + 60
+    while True:
+        with node.resp_client(30) as client:
+            client.send(encode(*words))
+            reply = client.reply()
+        passes = isinstance(reply, Error) and reply.code in ("TRYAGAIN", "CLUSTERDOWN", "UNKNOWN")
+        if not passes or time.monotonic() > deadline:
+            return reply
+
+
+def code_of(reply):
+    return reply.code if isinstance(reply, Error) else reply
+
+
+def fields(reply):
+    return dict(zip(map(bytes.decode, reply[::2]), reply[1::2]))
+
+
+def lease(node, time_to_live=LONG, label=""):
+    granted = surely(node, "LEASE.GRANT", time_to_live, "LABEL", label)
+    assert isinstance(granted, bytes), granted
+    return granted
+
+
+def next_token(node, name):
+    """The token of a holder that has come and gone."""
+    holder = lease(node)
+    token = surely(node, "LOCK.ACQUIRE", name, holder)
+    surely(node, "LEASE.REVOKE", holder)
+    assert isinstance(token, bytes), token
+    return token
+
+
+def await_queue(node, name, length):
+    def waiting():
+        return fields(surely(node, "LOCK.DESCRIBE", name) or []).get("waiting")
+
+    poll(lambda: waiting() == length, 60, f"{length} wait for {name}")
+
+
+def asterias(node, *words):
+    done = run(*words, "--node", "%s:%d" % node.resp)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout

@@ -1,0 +1,139 @@
+"""Leases, locks, elections and process groups, over nodes and changes of leader."""
+import json
+import uuid
+
+import pytest
+from _http import Http
+from _locks import LONG, asterias, await_queue, code_of, fields, lease, surely
+from _resp import encode
+from _tap import poll
+
+
+def waiting(node, *words):
+    """A connection that has sent the command."""
+    client = node.resp_client(60)
+    client.send(encode(*words))
+    return client
+
+
+def test_the_queue_outlives_its_leader_and_is_served_in_order(cluster):
+    holder = lease(cluster.nodes[0])
+    tokens = [surely(cluster.nodes[0], "LOCK.ACQUIRE", "job", holder)]
+    leader, others = cluster.leader("@locks"), cluster.followers("@locks")
+    queue = []
+    for i in range(4):
+        own = lease(others[0])
+        queue.append((own, waiting(others[i % 2], "LOCK.ACQUIRE", "job", own, "WAIT", 0)))
+        await_queue(others[0], "job", i + 1)
+    leader.kill()
+    for own, client in queue:
+        assert surely(others[0], "LOCK.TOKEN", "job", own) is None
+        surely(others[0], "LOCK.RELEASE", "job", holder)
+        with client:
+            tokens.append(client.reply())
+        holder = own
+    assert tokens == sorted(set(tokens)) and {len(token) for token in tokens} == {26}
+
+
+def test_a_new_leader_ends_a_lease_that_nobody_asks_about(cluster):
+    patient = lease(cluster.nodes[0])
+    leader, other = cluster.leader("@locks"), cluster.followers("@locks")[0]
+    poll(lambda: isinstance(surely(other, "LOCK.ACQUIRE", "j", lease(other, 1500)), bytes), 60, "j")
+    leader.kill()
+    assert isinstance(surely(other, "LOCK.ACQUIRE", "j", patient, "WAIT", 0, "STAY"), bytes)
+    assert surely(other, "LEASE.RENEW", patient) == LONG
+
+
+def test_locks_are_made_at_first_use_also_with_a_node_away_and_stay_out_of_sight(cluster):
+    node = cluster.nodes[0]
+    assert json.loads(asterias(node, "lock", "list", "--json"))["locks"] == []
+    assert "@locks" not in asterias(node, "keyspace", "list")
+    cluster.nodes[2].kill()
+    holder = lease(node, label="me")
+    token = surely(node, "LOCK.ACQUIRE", "job", holder)
+    assert (surely(node, "DBSIZE"), surely(node, "KEYS", "*")) == (0, [])
+    for key in ("store", "job", "@locks:store"):
+        assert surely(node, "SET", key, 1) == "OK"
+    assert (surely(node, "DBSIZE"), surely(node, "FLUSHALL")) == (3, "OK")
+    assert code_of(surely(node, "ASTERIAS.FEED", "KEYSPACE", "@locks")) == "ERR"
+    for setting in (["--partitions", 2], ["--bytes-max", "1MiB", "--evict"]):
+        with pytest.raises(AssertionError, match="@locks can"):
+            asterias(node, "keyspace", "set", "@locks", *setting)
+    [first] = json.loads(asterias(node, "lock", "describe", "job", "--json"))["holders"]
+    assert (first["label"], first["token"]) == ("me", token.decode())
+    cluster.nodes[2].start()
+    poll(lambda: surely(node, "PING") and has_copy(cluster.nodes[2]), 90, "a third copy")
+
+
+def has_copy(node):
+    return any(group["keyspace"] == "@locks" for group in (node.status() or {}).get("groups", []))
+
+
+@pytest.mark.cluster(nodes=1, shards=2)
+def test_a_wait_ends_by_time_by_the_end_of_its_lease_or_by_an_operator(cluster):
+    node = cluster.nodes[0]
+    holder, other = lease(node), lease(node)
+    surely(node, "LOCK.ACQUIRE", "job", holder)
+    assert surely(node, "LOCK.ACQUIRE", "job", other, "WAIT", 20) is None
+    assert code_of(surely(node, "LOCK.TOKEN", "job", other)) == "NOCLAIM"
+    assert Http(node).call("LOCK.ACQUIRE", "job", other.decode(), "WAIT", 20, "STAY") is None
+    await_queue(node, "job", 1)
+    assert code_of(surely(node, "LOCK.ACQUIRE", "job", lease(node, 200), "WAIT", 0)) == "NOLEASE"
+    with waiting(node, "LOCK.ACQUIRE", "job", other, "WAIT", 0) as client:
+        assert asterias(node, "lock", "revoke", "job") == "Ended 1 lease.\n"
+        assert isinstance(client.reply(), bytes)
+    assert code_of(surely(node, "LEASE.RENEW", holder)) == "NOLEASE"
+    assert node.metric("asterias_leases") == 1
+
+
+@pytest.mark.cluster(nodes=1)
+def test_barriers_elections_and_groups_wake_those_who_wait(cluster):
+    node = cluster.nodes[0]
+    a, b = lease(node), lease(node)
+    with waiting(node, "BARRIER.ENTER", "start", a, 2, "WAIT", 0) as early:
+        await_queue(node, "start", 1)
+        assert surely(node, "BARRIER.ENTER", "start", b, 2) == early.reply()
+
+    first = surely(node, "ELECTION.CAMPAIGN", "boss", a, "at a")
+    assert surely(node, "ELECTION.CAMPAIGN", "boss", b, "at b", "STAY") is None
+    surely(node, "GROUP.JOIN", "team", a)
+    joined = surely(node, "GROUP.JOIN", "team", b)
+    observer = waiting(node, "ELECTION.LEADER", "boss", "AFTER", first, "WAIT", 0)
+    with observer, waiting(node, "GROUP.READ", "team", b, "AFTER", joined, "WAIT", 0) as member:
+        poll(lambda: node.metric("asterias_resp_blocked_clients") == 2, 60, "both wait")
+        surely(node, "LEASE.REVOKE", a)
+        assert fields(observer.reply())["value"] == b"at b"
+        view = fields(member.reply()[0])
+        assert (view["event"], view["view"]) == (b"leave", [joined])
+
+
+@pytest.mark.cluster(nodes=1)
+def test_a_long_lease_keeps_what_is_left_over_a_restart_until_it_is_renewed(cluster):
+    node = cluster.nodes[0]
+    lease(node)
+    silent, renewed = lease(node, 10_001), lease(node, 10_001)
+
+    def left(one):
+        reply = surely(node, "LEASE.TTL", one)
+        return reply if isinstance(reply, int) else 0
+
+    poll(lambda: left(renewed) < 5_500, 60, "the leases have aged")
+    was_renewed = surely(node, "LEASE.RENEW", renewed) == 10_001
+    node.kill()
+    node.start()
+    cluster.wait_ready()
+    # The first is read first, and has its time from the same moment on.
+    shorter, longer = left(silent), left(renewed)
+    assert shorter <= 6_001
+    assert longer > shorter or not (was_renewed and longer)
+
+
+@pytest.mark.cluster(nodes=1)
+def test_ids_and_stamps_rise(cluster):
+    with cluster.nodes[0].resp_client() as client:
+        client.send(5000 * encode("ASTERIAS.ID"))
+        ids = [uuid.UUID(client.reply().decode()) for _ in range(5000)]
+        assert ids == sorted(set(ids)) and {one.version for one in ids} == {7}
+        ahead = int(client.call("ASTERIAS.TIME")) + (30_000_000 << 12)
+        assert ahead < int(client.call("ASTERIAS.TIME", ahead)) < int(client.call("ASTERIAS.TIME"))
+    assert "60 s ahead" in str(surely(cluster.nodes[0], "ASTERIAS.TIME", 2**63 - 1))
