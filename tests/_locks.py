@@ -43,6 +43,11 @@ def next_token(node, name):
     return token
 
 
+def leader_first(cluster, keyspace):
+    leader = cluster.leader(keyspace)
+    return sorted(cluster.nodes, key=lambda node: node is not leader)
+
+
 def await_queue(node, name, length):
     def waiting():
         return fields(surely(node, "LOCK.DESCRIBE", name) or []).get("waiting")

@@ -54,6 +54,7 @@ UNTIL_SECONDS_MAX = 30
 PORTS = (*range(6379, 6384), *range(8079, 8085), *range(7400, 7405))
 SESSIONS = (
     ("README.md", "docs/guide/quickstart.md"),
+    ("README.md", "docs/guide/locks.md"),
     ("README.md", "docs/guide/clients.md", "docs/guide/http.md", "docs/guide/feed.md"),
     ("docs/operate/deploy.md", "docs/operate/scale.md", "docs/operate/recover.md"),
 )
@@ -80,6 +81,7 @@ case "$1" in
     why | status | node | verify) names --node "$@" || flags=(--node 127.0.0.1:%(http)s) ;;
     replica | keyspace)
         names --node-address "$@" || flags=(--node-address 127.0.0.1:%(http)s) ;;
+    lock | elect) set -- "$1" "$2" --node 127.0.0.1:%(resp)s "${@:3}" ;;  # before the program
     user | audit) [[ "$2" == hash || "$2" == reset ]] || flags=(--node 127.0.0.1:%(http)s) ;;
 esac
 names --help "$@" && flags=()

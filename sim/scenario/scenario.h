@@ -57,11 +57,11 @@ struct WorldSpec {
     // all nodes new addresses, and recovers the cluster from a lost majority;
     // growing: three nodes found the cluster, and the others join while the faults happen
     std::string roster = "fixed";
-    Counts consumers{0, 0};  // of the feed (sim/world/consumer.h); per seed
+    Counts consumers{0, 0};  // of the feed (sim/world/talkers/consumer.h); per seed
     // Of `default`, before clients and faults begin; per seed. With more than one, the other
     // keyspaces are there from birth.
     Counts partitions{1, 1};
-    Counts holders{0, 0};    // of locks (sim/world/holder.h); per seed
+    Counts holders{0, 0};    // of locks (sim/world/talkers/holder.h); per seed
 
     bool operator==(const WorldSpec&) const = default;
 };

@@ -12,7 +12,7 @@
 #include "sim/scenario/params.h"
 #include "sim/world/cluster.h"
 #include "sim/world/raft_process.h"
-#include "sim/world/talker.h"
+#include "sim/world/talkers/talker.h"
 
 namespace asterias::sim {
 namespace {

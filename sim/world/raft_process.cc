@@ -7,7 +7,7 @@
 #include "base/crc32c.h"
 #include "base/mutant.h"
 #include "core/catalogue/boundary.h"
-#include "core/store/key_counter.h"
+#include "core/store/indexes/key_counter.h"
 #include "core/store/record.h"
 #include "service/cluster/membership/leader_change.h"
 #include "service/replica/apply/state.h"

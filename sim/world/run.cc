@@ -8,10 +8,10 @@
 #include "sim/check/checks.h"
 #include "sim/scenario/params.h"
 #include "sim/world/client.h"
-#include "sim/world/consumer.h"
-#include "sim/world/holder.h"
 #include "sim/world/node_operator.h"
 #include "sim/world/raft_process.h"
+#include "sim/world/talkers/consumer.h"
+#include "sim/world/talkers/holder.h"
 
 namespace asterias::sim {
 namespace {

@@ -89,6 +89,7 @@ std::vector<const Keyspace*> Catalogue::holders_of(KeyspaceId owner) const {
 bool Catalogue::belongs_to(KeyspaceId id, std::string_view key) const {
     const Keyspace* own = find(id);
     if (!own || !own->slots.has_key(key)) return false;
+    if (own->is_of_facet()) return true;
     const auto name = prefix_of(key);
     const Keyspace* named = name ? find(*name) : nullptr;
     if (named && named->id == own->owner_or_self()) return true;

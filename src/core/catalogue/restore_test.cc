@@ -220,6 +220,7 @@ TEST(Items, EverySpaceOfAGroupIsBackedUpOrFollowsFromTheOthers) {
     known.insert(known.end(), {Data, Requests, Scripts, Tracked, Garbage, KeySample, Deadlines});
     known.push_back(Prepared);  // a backup waits until there is no intent
     known.push_back(History);   // its cursors mean nothing after a restore
+    known.push_back(Fences);    // a restore refuses all earlier tokens
     for (const Bytes& prefix : kv::content_prefixes(kPlace.group, kPlace.keyspace))
         EXPECT_EQ(std::ranges::count(known, static_cast<kv::Space>(prefix[0])), 1) << prefix[0];
 }

@@ -2,6 +2,8 @@
 
 #include <array>
 
+#include "core/store/facet.h"
+
 namespace asterias::kv {
 
 namespace {
@@ -46,6 +48,15 @@ const CallRow* find_call(int64_t number) {
     if (number < 0 || number >= kCallNumbersMax || !kRows[static_cast<size_t>(number)].number)
         return nullptr;
     return &kRows[static_cast<size_t>(number)];
+}
+
+Command facet_call(Facet facet, int64_t number, std::vector<Bytes> values) {
+    return {.op = Op::Call,
+            .facet = facet,
+            .database = kFacetDatabase,
+            .number = number,
+            .keys = {kFacetKey},
+            .values = std::move(values)};
 }
 
 }  // namespace asterias::kv

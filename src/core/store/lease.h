@@ -1,5 +1,5 @@
 // core/store/lease.h: the timers of leases, in the keyspace of a facet. The facet knows what a
-// lease owns, and the leader knows when it ends (service/replica/leader/leases.h).
+// lease owns, and the leader knows when it ends (service/replica/cleanup/leases.h).
 // 1. A timer is a key of kLeaseDatabase, whose name is the id of the lease.
 // 2. A lease lasts at least for its time to live, counted from when its grant or its last renewal
 //    was sent.

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "base/mutant.h"
+#include "core/store/facet.h"
 
 namespace asterias::kv {
 
@@ -80,6 +81,15 @@ void Run::note_garbage() {
         if (named.contains(id) && !MUTANT(kv_renamed_as_garbage)) continue;
         elements.put(garbage_key(context.group, keys[i], id), kPresent);
     }
+}
+
+void ring(Run& run, std::string_view bell) {
+    run.writes.push_back({data_key(run.keyspace(), kBellDatabase, bell), {}});
+}
+
+void ring_all(Run& run) {
+    const Bytes all = database_prefix(run.keyspace(), kBellDatabase);
+    run.remove_range(all, after_prefix(all));
 }
 
 }  // namespace asterias::kv

@@ -48,7 +48,7 @@ struct Model {
         return std::min(claims.size(), std::max<size_t>(1, writer - claims.begin()));
     }
     bool has(const std::string& lease) const {
-        return std::ranges::contains(claims, lease, &Claim::lease);
+        return std::ranges::count(claims, lease, &Claim::lease) > 0;
     }
     void drop(const std::string& lease) {
         std::erase_if(claims, [&](const Claim& claim) { return claim.lease == lease; });

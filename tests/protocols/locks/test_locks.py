@@ -1,10 +1,14 @@
 """Leases, locks, elections and process groups, over nodes and changes of leader."""
 import json
+import socket
+import time
 import uuid
 
 import pytest
+from _clock import WallClock
+from _cluster import Cluster, run
 from _http import Http
-from _locks import LONG, asterias, await_queue, code_of, fields, lease, surely
+from _locks import LONG, asterias, await_queue, code_of, fields, leader_first, lease, surely
 from _resp import encode
 from _tap import poll
 
@@ -19,7 +23,7 @@ def waiting(node, *words):
 def test_the_queue_outlives_its_leader_and_is_served_in_order(cluster):
     holder = lease(cluster.nodes[0])
     tokens = [surely(cluster.nodes[0], "LOCK.ACQUIRE", "job", holder)]
-    leader, others = cluster.leader("@locks"), cluster.followers("@locks")
+    leader, *others = leader_first(cluster, "@locks")
     queue = []
     for i in range(4):
         own = lease(others[0])
@@ -37,7 +41,7 @@ def test_the_queue_outlives_its_leader_and_is_served_in_order(cluster):
 
 def test_a_new_leader_ends_a_lease_that_nobody_asks_about(cluster):
     patient = lease(cluster.nodes[0])
-    leader, other = cluster.leader("@locks"), cluster.followers("@locks")[0]
+    leader, other, _ = leader_first(cluster, "@locks")
     poll(lambda: isinstance(surely(other, "LOCK.ACQUIRE", "j", lease(other, 1500)), bytes), 60, "j")
     leader.kill()
     assert isinstance(surely(other, "LOCK.ACQUIRE", "j", patient, "WAIT", 0, "STAY"), bytes)
@@ -77,7 +81,10 @@ def test_a_wait_ends_by_time_by_the_end_of_its_lease_or_by_an_operator(cluster):
     assert surely(node, "LOCK.ACQUIRE", "job", other, "WAIT", 20) is None
     assert code_of(surely(node, "LOCK.TOKEN", "job", other)) == "NOCLAIM"
     assert Http(node).call("LOCK.ACQUIRE", "job", other.decode(), "WAIT", 20, "STAY") is None
-    await_queue(node, "job", 1)
+    with waiting(node, "LOCK.ACQUIRE", "job", other, "WAIT", 0) as client:
+        client.socket.shutdown(socket.SHUT_WR)
+        assert client.socket.recv(8) in (b"", b"-UNKNOWN")
+    await_queue(node, "job", 1)  # neither has cost the lease its place
     assert code_of(surely(node, "LOCK.ACQUIRE", "job", lease(node, 200), "WAIT", 0)) == "NOLEASE"
     with waiting(node, "LOCK.ACQUIRE", "job", other, "WAIT", 0) as client:
         assert asterias(node, "lock", "revoke", "job") == "Ended 1 lease.\n"
@@ -126,6 +133,22 @@ def test_a_long_lease_keeps_what_is_left_over_a_restart_until_it_is_renewed(clus
     shorter, longer = left(silent), left(renewed)
     assert shorter <= 6_001
     assert longer > shorter or not (was_renewed and longer)
+
+
+def test_the_wall_clock_ends_no_lease_and_why_names_a_lock_that_is_stuck():
+    cluster = Cluster(nodes=1)
+    node, clock = cluster.nodes[0], WallClock(cluster.directory)
+    node.prefix = clock.prefix()
+    with cluster:
+        holder, other = lease(node), lease(node)
+        for one in (holder, other):
+            surely(node, "LOCK.ACQUIRE", "job", one, "STAY")
+            surely(node, "ELECTION.CAMPAIGN", "boss", one, "me", "STAY")
+        assert "lock '" not in run("why", "--node", "%s:%d" % node.http).stdout
+        clock.set(time.time() + 3600)
+        told = run("why", "--node", "%s:%d" % node.http).stdout
+        assert "lock 'job' has had the same holder" in told and "boss" not in told
+        assert surely(node, "LEASE.RENEW", holder) == LONG
 
 
 @pytest.mark.cluster(nodes=1)

@@ -1,5 +1,5 @@
 """CL.THROTTLE is one limit for the whole cluster."""
-from _locks import surely
+from _locks import leader_first, surely
 from _resp import encode
 
 LIMIT = ["CL.THROTTLE", "api", 29, 1, 86400]  # 30 at once, and then one a day
@@ -17,7 +17,7 @@ def passed(nodes, tries):
 
 def test_three_gateways_and_a_new_leader_let_one_burst_through_and_refusals_write_nothing(cluster):
     count = passed(cluster.nodes, 6)
-    leader, others = cluster.leader(), cluster.followers()
+    leader, *others = leader_first(cluster, "default")
     leader.kill()
     count += passed(others, 20)
     while surely(others[0], *LIMIT)[0] == 0:
@@ -29,4 +29,4 @@ def test_three_gateways_and_a_new_leader_let_one_burst_through_and_refusals_writ
 
     before = entries()
     assert {surely(others[i % 2], *LIMIT)[0] for i in range(60)} == {1}
-    assert entries() - before < 10  # a leader has some of its own
+    assert before > 0 and entries() - before < 10  # a leader has some of its own

@@ -9,6 +9,10 @@ namespace {
 
 constexpr Duration kLookAgain = milliseconds(100);  // after a look that found no leader
 
+constexpr std::string_view kStillQueued =
+    "UNKNOWN the wait has ended, but the lease keeps its place in the queue. "
+    "Send the command again, or LOCK.RELEASE";
+
 bool is_passing(const kv::Reply& reply) {
     const std::string_view text = reply.text.view();
     return reply.kind == kv::Reply::Kind::Error &&
@@ -71,9 +75,14 @@ bool LockWait::take(kv::Reply& reply, const execute::Listing*) {
     const State was = std::exchange(state_, State::Resting);
     const bool failed = was != State::First && was != State::GivingUp && is_passing(reply);
     const bool is_nil = reply.kind == kv::Reply::Kind::Nil;
-    if (client_.ending && !ended_by_) ended_by_ = kv::Reply::nil();
-    if ((!is_nil && !failed) || was == State::GivingUp || (ended_by_ && !waiting_.give_up)) {
+    const bool is_over =
+        was == State::GivingUp || client_.ending || (ended_by_ && !waiting_.give_up);
+    if ((!is_nil && !failed) || is_over) {
         if (is_nil && ended_by_) reply = *ended_by_;
+        if ((is_nil || failed) && waiting_.give_up && was != State::GivingUp)
+            reply = kv::Reply::error(kStillQueued);
+        // A give-up that has failed leaves the claim, which "nothing was done" would hide.
+        if (was == State::GivingUp && is_passing(reply)) reply = kv::Reply::error(kStillQueued);
         if (was == State::Resting) restarted = gateway_.now();
         leave();
         return true;

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "core/store/deadlines.h"
+#include "core/store/indexes/deadlines.h"
 #include "port/sync.h"
 #include "service/replica/apply/scan_pace.h"
 #include "service/replica/apply/state.h"

@@ -1,6 +1,7 @@
 // service/replica/apply/indexes.h: what every replica derives from the records of its group, in the
-// engine batch that has them: the keys in the order of their deadlines (core/store/deadlines.h),
-// and a key count (core/store/key_counter.h). Nothing of it stands in the log.
+// engine batch that has them: the keys in the order of their deadlines
+// (core/store/indexes/deadlines.h), and a key count (core/store/indexes/key_counter.h). Nothing of
+// it stands in the log.
 //
 // Data of a61f4af has neither: a walk over all keys makes both, once, while the group serves.
 // Threading: one shard.
@@ -8,7 +9,7 @@
 
 #include <functional>
 
-#include "core/store/key_counter.h"
+#include "core/store/indexes/key_counter.h"
 #include "port/engine.h"
 #include "port/scope.h"
 #include "port/shard.h"

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "core/store/deadlines.h"
+#include "core/store/indexes/deadlines.h"
 #include "service/replica/apply/state.h"
 #include "service/replica/cleanup/sample.h"
 

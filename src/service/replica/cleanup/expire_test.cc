@@ -1,7 +1,7 @@
 // What lies beside the records of a group, in each space of the engine, and the deletion of keys
 // that no client reads any more.
-#include "core/store/deadlines.h"
-#include "core/store/key_counter.h"
+#include "core/store/indexes/deadlines.h"
+#include "core/store/indexes/key_counter.h"
 #include "service/replica/snapshot/snapshot_test_bench.h"
 
 namespace asterias::replica::expire_test {
@@ -50,6 +50,7 @@ TEST(Spaces, EachGoesAlongWithSnapshotsFlushesAndTheEndOfAGroup) {
         if (prefix[0] != static_cast<uint8_t>(kv::Space::Garbage) &&
             prefix[0] != static_cast<uint8_t>(kv::Space::Scripts) &&   // test_scripts.py has those
             prefix[0] != static_cast<uint8_t>(kv::Space::History) &&   // the scenario `feed`, these
+            prefix[0] != static_cast<uint8_t>(kv::Space::Fences) &&    // `locks`, these
             prefix[0] != static_cast<uint8_t>(kv::Space::Prepared) &&  // `transactions`, these
             prefix[0] != static_cast<uint8_t>(kv::Space::Tracked))
             EXPECT_GT(count_under(a, prefix), 0u) << "space " << prefix.view()[0];

@@ -1,7 +1,7 @@
 // service/replica/cleanup/expiry_scanner.h: finds what is past its deadline, for a leader, which
-// puts the deletions into the log. It reads the index by deadline (core/store/deadlines.h) from the
-// earliest entry on, and then the records that the entries name, all off the shard; the records
-// decide.
+// puts the deletions into the log. It reads the index by deadline (core/store/indexes/deadlines.h)
+// from the earliest entry on, and then the records that the entries name, all off the shard; the
+// records decide.
 //
 // One pass: begin() says where to scan; take() gets what was found, and says which records to read;
 // judge() gets their heads; front() and pop() hand out the deletions, a few for each round of
@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "base/time.h"
-#include "core/store/deadlines.h"
+#include "core/store/indexes/deadlines.h"
 #include "port/engine.h"
 
 namespace asterias::replica {

@@ -1,5 +1,6 @@
 // service/replica/cleanup/sample.h: what a sample of its keys says of a keyspace. The sample is
-// that of the key count (core/store/key_counter.h). Threading: a thread that may wait for files.
+// that of the key count (core/store/indexes/key_counter.h). Threading: a thread that may wait for
+// files.
 #pragma once
 
 #include "base/prng.h"

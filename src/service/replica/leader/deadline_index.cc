@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "core/store/deadlines.h"
+#include "core/store/indexes/deadlines.h"
 
 namespace asterias::replica {
 namespace {

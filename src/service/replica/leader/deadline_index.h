@@ -1,5 +1,5 @@
-// service/replica/leader/deadline_index.h: keeps the index by deadline (core/store/deadlines.h)
-// free of entries that have lost their meaning.
+// service/replica/leader/deadline_index.h: keeps the index by deadline
+// (core/store/indexes/deadlines.h) free of entries that have lost their meaning.
 #pragma once
 
 #include "service/replica/cache/overlay.h"

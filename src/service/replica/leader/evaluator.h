@@ -4,9 +4,9 @@
 #pragma once
 
 #include "core/store/fence.h"
+#include "service/replica/cleanup/leases.h"
 #include "service/replica/feed/recorder.h"
 #include "service/replica/leader/hot_keys.h"
-#include "service/replica/leader/leases.h"
 #include "service/replica/leader/locks.h"
 #include "service/replica/leader/offload.h"
 #include "service/replica/leader/queue.h"

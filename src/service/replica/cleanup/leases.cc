@@ -1,4 +1,4 @@
-#include "service/replica/leader/leases.h"
+#include "service/replica/cleanup/leases.h"
 
 #include "base/mutant.h"
 #include "service/execute/execute.h"

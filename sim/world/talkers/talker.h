@@ -1,5 +1,5 @@
-// sim/world/talker.h: a client that talks RESP to one node at a time, and goes to another one when
-// its connection breaks or stays silent.
+// sim/world/talkers/talker.h: a client that talks RESP to one node at a time, and goes to another
+// one when its connection breaks or stays silent.
 #pragma once
 
 #include <vector>

@@ -1,6 +1,6 @@
-// sim/world/holder.h: a client that takes a lock and writes under it (`world holders=N`), and the
-// judge of all of them. A holder now and then stops renewing and goes on writing, as a program does
-// that was paused.
+// sim/world/talkers/holder.h: a client that takes a lock and writes under it (`world holders=N`),
+// and the judge of all of them. A holder now and then stops renewing and goes on writing, as a
+// program does that was paused.
 // 1. The tokens that a list has received never fall, whichever group it lies in.
 // 2. No two leases get the same token.
 // 3. A lease is not reported as ended while its time lasts, with a margin for clocks.
@@ -9,7 +9,7 @@
 #include <map>
 
 #include "sim/world/client.h"
-#include "sim/world/talker.h"
+#include "sim/world/talkers/talker.h"
 
 namespace asterias::sim {
 

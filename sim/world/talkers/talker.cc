@@ -1,4 +1,4 @@
-#include "sim/world/talker.h"
+#include "sim/world/talkers/talker.h"
 
 #include "port/sync.h"
 

@@ -1,4 +1,4 @@
-#include "sim/world/consumer.h"
+#include "sim/world/talkers/consumer.h"
 
 namespace asterias::sim {
 namespace {

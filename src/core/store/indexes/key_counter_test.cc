@@ -1,11 +1,11 @@
-#include "core/store/key_counter.h"
+#include "core/store/indexes/key_counter.h"
 
 #include <cmath>
 #include <set>
 
 #include <gtest/gtest.h>
 
-#include "core/store/deadlines.h"
+#include "core/store/indexes/deadlines.h"
 
 namespace asterias::kv {
 namespace {

@@ -1,4 +1,4 @@
-// service/replica/leader/leases.h: times the leases of a facet while this replica leads
+// service/replica/cleanup/leases.h: times the leases of a facet while this replica leads
 // (core/store/lease.h).
 // 1. Deadlines are in memory, by the monotonic clock. A renewal is a read: its round of heartbeats
 //    proves that no later leader had begun to count.

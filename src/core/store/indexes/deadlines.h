@@ -1,8 +1,8 @@
-// core/store/deadlines.h: the keys of a group in the order of their deadlines, so that the next one
-// is one seek away. Replicas write an entry with each record that has a deadline (apply.cc of
-// service/replica). A command that replaces or deletes a record and knows its deadline deletes the
-// entry with it. Otherwise the entry is stale: it names a key whose record is gone or has another
-// deadline, and goes when its own time comes.
+// core/store/indexes/deadlines.h: the keys of a group in the order of their deadlines, so that the
+// next one is one seek away. Replicas write an entry with each record that has a deadline (apply.cc
+// of service/replica). A command that replaces or deletes a record and knows its deadline deletes
+// the entry with it. Otherwise the entry is stale: it names a key whose record is gone or has
+// another deadline, and goes when its own time comes.
 //
 //     key = {'x'}{group u64}{deadline u64 ms}{kind u8}{database u16}{user key}, value empty
 #pragma once

@@ -1,5 +1,5 @@
-// core/store/key_counter.h: how many keys each database of a keyspace has, known without reading
-// them.
+// core/store/indexes/key_counter.h: how many keys each database of a keyspace has, known without
+// reading them.
 //
 // Of each database it holds the hashes of a sample of the keys: those whose hash begins with
 // `shift` zero bits. While a database has at most kSampleMax keys, shift is 0, the sample is

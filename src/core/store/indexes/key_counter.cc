@@ -1,4 +1,4 @@
-#include "core/store/key_counter.h"
+#include "core/store/indexes/key_counter.h"
 
 #include <algorithm>
 #include <bit>

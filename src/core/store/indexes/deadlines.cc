@@ -1,4 +1,4 @@
-#include "core/store/deadlines.h"
+#include "core/store/indexes/deadlines.h"
 
 #include "base/check.h"
 

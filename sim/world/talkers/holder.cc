@@ -1,4 +1,4 @@
-#include "sim/world/holder.h"
+#include "sim/world/talkers/holder.h"
 
 namespace asterias::sim {
 namespace {

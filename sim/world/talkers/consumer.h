@@ -1,5 +1,5 @@
-// sim/world/consumer.h: a reader of the feed of all keys (`world consumers=N`), which goes to
-// another node at random and continues there with its cursor. It judges the counters of the
+// sim/world/talkers/consumer.h: a reader of the feed of all keys (`world consumers=N`), which goes
+// to another node at random and continues there with its cursor. It judges the counters of the
 // workload `counter`: their values must rise from event to event, and none may be missing.
 #pragma once
 
@@ -7,7 +7,7 @@
 #include <set>
 
 #include "sim/world/client.h"
-#include "sim/world/talker.h"
+#include "sim/world/talkers/talker.h"
 
 namespace asterias::sim {
 
