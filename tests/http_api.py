@@ -74,6 +74,8 @@ def arguments_of(parts):
             yield part["token"]
         if "arguments" in part:
             yield from arguments_of(part["arguments"][: 1 if part["type"] == "oneof" else None])
+        elif part["name"] == "lease":
+            yield 24 * "0"
         elif part["type"] != "pure-token":
             is_time = "seconds" in part["name"]
             yield "k" if part["type"] == "key" else "99999" if is_time else "1"
