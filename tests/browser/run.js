@@ -10,6 +10,7 @@ for (const name of [
   "access",
   "faults",
   "joining",
+  "locks",
 ])
   await import(`./${name}.js`);
 await browser.close();
