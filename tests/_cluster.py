@@ -66,6 +66,7 @@ class Node:
         self.resp = (host, ports[0])
         self.http = (host, ports[1])
         self.peer = (host, ports[2])
+        self.etcd = ()  # the address of its etcd port, if it has one
         self.join = None  # the node that introduces it
         self.options = options
         self.program = ASTERIAS
@@ -98,6 +99,7 @@ class Node:
             str(self.peer[1]),
             "--name",
             f"n{self.index + 1}",
+            *(["--etcd-port", str(self.etcd[1])] if self.etcd else []),
             *join,
             *shards,
             *self.options,
@@ -181,12 +183,22 @@ def fetch_json(address, path, timeout):
 
 
 class Cluster:
-    def __init__(self, nodes=3, shards=1, keyspaces=(), options=(), hosts=7 * (HOST,), slots=False):
-        """`slots`: the nodes have a port for cluster clients, at Node.slots_address()."""
+    def __init__(
+        self,
+        nodes=3,
+        shards=1,
+        keyspaces=(),
+        options=(),
+        hosts=7 * (HOST,),
+        slots=False,
+        etcd=False,
+    ):
+        """`slots`: the nodes have a port for cluster clients, at Node.slots_address().
+        `etcd`: they have an etcd port, at Node.etcd."""
         self.directory = tempfile.mkdtemp(prefix="asterias-test-")
         self.keyspaces = list(keyspaces)
         self.when_ended = []  # called between the nodes' end and that of the directory
-        ports = free_ports(3 * nodes * (2 if slots else 1))
+        ports = free_ports(3 * nodes * (2 if slots else 1) + (nodes if etcd else 0))
         extra = ["--shards", str(shards), *options]
         extra += ["--cluster-port-offset", str(3 * nodes)] if slots else []
         self.shards = shards
@@ -196,6 +208,8 @@ class Cluster:
         ]
         for node in self.nodes[1:]:
             node.join = self.nodes[0]
+        for node in self.nodes if etcd else []:
+            node.etcd = (node.host, ports[node.index - nodes])
 
     def found(self):
         """Makes the first node's directory."""

@@ -105,6 +105,9 @@ private:
         ports("resp-port", s.resp_port, "http-port", s.http_port);
         ports("resp-port", s.resp_port, "peer-port", s.peer_port);
         ports("http-port", s.http_port, "peer-port", s.peer_port);
+        ports("etcd-port", s.etcd_port, "resp-port", s.resp_port);
+        ports("etcd-port", s.etcd_port, "http-port", s.http_port);
+        ports("etcd-port", s.etcd_port, "peer-port", s.peer_port);
         if (s.gateway.cluster_port_offset) cluster_port();
     }
 
@@ -115,6 +118,7 @@ private:
                           : port > UINT16_MAX   ? "which is above 65535"
                           : port == s.http_port ? "which is http-port"
                           : port == s.peer_port ? "which is peer-port"
+                          : port == s.etcd_port ? "which is etcd-port"
                                                 : nullptr;
         if (!why) return;
         find({"cluster-port-offset", "resp-port"},

@@ -42,6 +42,7 @@ const Row kRows[] = {
     {"Node", "resp-port", Kind::Number, 0, 65535, "", kStart, "Port for the Redis protocol", AT(resp_port)},
     {"Node", "http-port", Kind::Number, 0, 65535, "", kStart, "Port for the HTTP API, metrics, status, health checks and the commands of operators", AT(http_port)},
     {"Node", "peer-port", Kind::Number, 0, 65535, "", kStart, "Port for other nodes", AT(peer_port)},
+    {"Node", "etcd-port", Kind::Number, 0, 65535, "", kStart, "Port for the API of etcd, usually 2379, or 0 for none", AT(etcd_port)},
     {"Node", "advertise", Kind::Text, 0, 0, "", kStart, "Host name or address at which other nodes reach this one, if not host; they resolve a name for each new connection", AT(advertise)},
     {"Node", "join", Kind::Text, 0, 0, "", kStart, "Nodes of the cluster to join, or to find again after addresses have changed, separated by commas: HOST, or HOST:PEER_PORT if the port is not 7400", AT(join)},
     {"Node", "join-token", Kind::Text, 0, 0, "", kStart, "Token of asterias init --secure or asterias secure token, with which an empty directory joins a secure cluster; it is never shown", AT(node.join_token), checked_token},

@@ -31,9 +31,10 @@ struct Settings : edge::DoorSettings {
     uint16_t resp_port = 6379;
     uint16_t http_port = 8080;
     uint16_t peer_port = kUsualPeerPort;
-    std::string advertise;  // the host for other nodes, or empty for `host`
-    std::string join;       // HOST:PORT of the peer ports of nodes, with commas
-    uint16_t replace = 0;   // joining in the place of this node
+    uint16_t etcd_port = 0;  // 0: it is closed
+    std::string advertise;   // the host for other nodes, or empty for `host`
+    std::string join;        // HOST:PORT of the peer ports of nodes, with commas
+    uint16_t replace = 0;    // joining in the place of this node
     uint32_t shards = 1;
     std::string name;  // stands in log lines
     std::string log_level = "info";

@@ -7,6 +7,7 @@
 #include "app/config/nearest.h"
 #include "app/parser/tree.h"
 #include "client/login.h"
+#include "tool/etcd/import.h"
 
 namespace asterias::app {
 namespace {
@@ -223,7 +224,7 @@ void declare_link(CLI::App& command, TransferOptions& options) {
 }
 
 void declare_source(CLI::App& command, SourceOptions& source) {
-    const char* const group = "Redis that runs";
+    const char* const group = "Server that runs";
     AccessOptions& access = source.access;
     command
         .add_flag("--follow", source.follows,
@@ -234,14 +235,15 @@ void declare_source(CLI::App& command, SourceOptions& source) {
         command.add_option(name, value, help)->group(group);
     };
     add("--source-password-file", access.password_file,
-        "File whose first line is the password of Redis; by default, ASTERIAS_SOURCE_PASSWORD is "
-        "used");
-    add("--source-tls-ca", access.tls_ca, "As --tls-ca, for Redis");
-    add("--source-tls-name", access.tls_name, "As --tls-name, for Redis");
-    add("--source-tls-cert", access.tls_cert, "As --tls-cert, for Redis");
-    add("--source-tls-key", access.tls_key, "As --tls-key, for Redis");
+        "File whose first line is the password of the source; by default, "
+        "ASTERIAS_SOURCE_PASSWORD is used");
+    add("--source-tls-ca", access.tls_ca, "As --tls-ca, for the source");
+    add("--source-tls-name", access.tls_name, "As --tls-name, for the source");
+    add("--source-tls-cert", access.tls_cert, "As --tls-cert, for the source");
+    add("--source-tls-key", access.tls_key, "As --tls-key, for the source");
     command
-        .add_flag("--source-tls-no-verify", access.tls_no_verify, "As --tls-no-verify, for Redis")
+        .add_flag("--source-tls-no-verify", access.tls_no_verify,
+                  "As --tls-no-verify, for the source")
         ->group(group);
 }
 
@@ -264,9 +266,10 @@ void UserCommands::declare_transfers(CLI::App& app) {
         return command;
     };
     auto* command =
-        add("import", "Write the keys of a Redis or Valkey, or of its RDB file, into the cluster");
+        add("import", "Write the keys of a Redis, Valkey, RDB file or etcd into the cluster");
     command->get_option("file")->description(
-        "RDB file, or a Redis that runs: redis://[USER@]HOST[:PORT], or rediss:// for TLS");
+        "RDB file, or a server that runs: redis://[USER@]HOST[:PORT] or "
+        "etcd://[USER@]HOST[:PORT]; rediss:// and etcds:// use TLS");
     declare_source(*command, source_);
     command->add_flag("--replace", transfer_.replace,
                       "Overwrite keys that exist; by default, they are kept. With --follow, "
@@ -279,7 +282,8 @@ void UserCommands::declare_transfers(CLI::App& app) {
         "With --follow: it was stopped before it had caught up.\n"
         "Exit code 5: --strict has found such keys, or the cluster refuses to write.\n"
         "Example: asterias import dump.rdb --node 10.0.0.1:6379,10.0.0.2:6379\n"
-        "Example: asterias import redis://10.0.0.9:6379 --follow");
+        "Example: asterias import redis://10.0.0.9:6379 --follow\n"
+        "Example: asterias import etcd://10.0.0.9:2379");
     command = add("export", "Write all keys of the cluster into an RDB file, while it serves");
     command->add_flag("--replace", transfer_.replace,
                       "If the file exists, replace it when the new one is complete");
@@ -475,6 +479,8 @@ int UserCommands::run_help(const CLI::App& app) const {
 std::optional<int> UserCommands::run(const CLI::App& app) const {
     if (asked_ == "kv") return run_kv(kv_);
     if (asked_ == "lock") return run_under_lock(lock_);
+    if (asked_ == "import" && is_etcd_url(transfer_.file))
+        return run_import_from_etcd(transfer_, source_.access, source_.follows);
     if (asked_ == "import" && (source_.follows || is_redis_url(transfer_.file)))
         return run_import_from_redis(transfer_, source_);
     if (asked_ == "import") return run_import(transfer_);

@@ -157,6 +157,10 @@ CLI::App* add_dev(CLI::App& app, DevOptions& dev) {
         ->capture_default_str();
     command->add_option("--peer-port", dev.peer_port, "Peer port of the first node")
         ->capture_default_str();
+    command->add_option("--etcd-port", dev.etcd_port,
+                        "etcd port of the first node; by default, the nodes have none");
+    command->add_flag("--all-ports", dev.all_ports,
+                      "Also open the optional ports at their usual numbers, if those are free");
     command->add_option("--dashboard-port", dev.dashboard_port,
                         "Port of the dashboard; by default 8079, or a free one if that is taken");
     command->add_option("--keyspace", dev.keyspaces,

@@ -147,6 +147,9 @@ edge::DoorHost Gateways::host(ShardId shard) {
         return parts_.settings.tls_cert.empty() ? edge_http::Plain::All
                                                 : edge_http::Plain::Loopback;
     };
+    host.settings.etcd.needs_tls = [plain = host.settings.http.plain] {
+        return plain() != edge_http::Plain::All;
+    };
     return host;
 }
 
@@ -155,6 +158,7 @@ Result<std::unique_ptr<port::Listener>> Gateways::listen(ShardId shard,
                                                          edge::Acceptor acceptor,
                                                          std::function<size_t()> spare) {
     runtime::Listening how{parts_.tls, acceptor.connections_max, std::move(acceptor.refuse)};
+    how.offers_http2 = acceptor.offers_http2;
     if (acceptor.connections_max == 0)
         how.connections_now_max = [spare = std::move(spare), closing = parts_.limits.closing] {
             return spare() + closing;

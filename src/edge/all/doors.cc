@@ -1,5 +1,6 @@
 #include "edge/all/doors.h"
 
+#include "edge/etcd/door.h"
 #include "edge/http/api.h"
 #include "edge/resp/door.h"
 #include "edge/shared/gateway.h"
@@ -10,6 +11,7 @@ namespace {
 struct Row {
     std::string_view name;
     std::unique_ptr<Door> (*make)(Gateway&, DoorOptions, const DoorSettings&);
+    bool is_optional = false;  // it is not made while its port is 0
 };
 
 // For a door without settings of its own.
@@ -29,6 +31,7 @@ std::unique_ptr<Door> with(Gateway& gateway, DoorOptions options, const DoorSett
 constexpr Row kDoors[] = {
     {"http", with<edge_http::make_door, &DoorSettings::http>},
     {"resp", plain<edge_resp::make_door>},
+    {"etcd", with<edge_etcd::make_door, &DoorSettings::etcd>, true},
 };
 
 }  // namespace
@@ -36,7 +39,8 @@ constexpr Row kDoors[] = {
 Doors::Doors(Gateway& gateway, DoorHost host)
     : gateway_(gateway), host_(std::move(host)), scope_(gateway.shard) {
     for (const Row& row : kDoors)
-        doors_.push_back({row.name, row.make(gateway, options_of(row.name), host_.settings)});
+        if (!row.is_optional || host_.address(row.name).port != 0)
+            doors_.push_back({row.name, row.make(gateway, options_of(row.name), host_.settings)});
     gateway.on_tuned = [this] {
         for (const Entry& entry : doors_)
             entry.door->tune();

@@ -80,7 +80,9 @@ private:
         const size_t most = net_.shard().common().options.tls_handshakes_max;
         if (Socket* least = net_.least_handshake_beyond(most))
             least->give_up_handshake("too many handshakes under way (tls_handshakes_max)");
-        auto begun = Socket::open_tls(net_, std::move(fd), remote, std::move(tls), or_plain(),
+        auto session = std::make_unique<TlsSession>(std::move(tls));
+        if (how_.offers_http2) session->offer_http2();
+        auto begun = Socket::open_tls(net_, std::move(fd), remote, std::move(session), or_plain(),
                                       [self = weak_from_this()](Socket* socket) {
                                           const auto here = self.lock();
                                           if (!here || !here->fd_.valid())

@@ -109,7 +109,8 @@ struct Listening {
     // With `plain`: what a plain connection receives instead, once `tls` is closed. Until then, a
     // connection that sends nothing counts as plain.
     std::string_view plain_refusal{};
-    bool of_clients = false;  // Runtime::end_plain_clients() ends its plain connections
+    bool of_clients = false;    // Runtime::end_plain_clients() ends its plain connections
+    bool offers_http2 = false;  // by ALPN (RFC 7301)
 };
 
 class Runtime {

@@ -34,7 +34,7 @@ public:
     enum class OrPlain : unsigned char { Never, ByFirstByte, AlsoIfSilent };
     using Ready = std::move_only_function<void(Socket*)>;
     static Result<void> open_tls(EpollNet& net, Fd fd, const SocketAddress& remote,
-                                 std::shared_ptr<TlsContext> context, OrPlain or_plain,
+                                 std::unique_ptr<TlsSession> session, OrPlain or_plain,
                                  Ready ready);
     bool encrypted() const { return tls_ != nullptr; }
     // For the listener and the deadline.

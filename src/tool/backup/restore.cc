@@ -106,6 +106,13 @@ Result<std::vector<Part>> parts_of(const archive::Manifest& manifest,
 }
 
 std::unexpected<Error> not_empty(const Part& part) {
+    if (kv::facet_of(part.name) != kv::Facet::None)
+        return fail(
+            Errc::Conflict,
+            "keyspace " + part.name +
+                " is in use, and a restore overwrites nothing. Use a new cluster, or stop its "
+                "clients and run asterias keyspace drop --force " +
+                part.name);
     return fail(
         Errc::Conflict,
         "keyspace " + part.name +

@@ -41,6 +41,9 @@ void print_card(const LocalCluster& cluster, const DevOptions& options,
     if (nodes > 1)
         std::printf("             redis-cli -p %u get hello        # any node, same answer\n",
                     cluster.resp(last).port);
+    if (const auto etcd = cluster.etcd(first))
+        std::printf("  etcd       etcdctl --endpoints %s put hello world\n",
+                    etcd->describe().c_str());
     std::printf("  Metrics    curl http://%s/metrics\n", cluster.http(first).describe().c_str());
     std::printf("  Status     %s status --node %s\n", options.program.c_str(),
                 cluster.http(first).describe().c_str());
@@ -70,6 +73,7 @@ void print_summary_json(const LocalCluster& cluster, const DevOptions& options,
                           .add("directory", cluster.directory(i))
                           .add("redis", cluster.resp(i).describe())
                           .add("http", cluster.http(i).describe())
+                          .add("etcd", cluster.etcd(i).transform(&port::Address::describe))
                           .add("pid", cluster.pid(i)));
     print_json(json::Object()
                    .add("ready_seconds", json::Fixed{seconds_taken, 3})
@@ -86,6 +90,14 @@ Result<uint16_t> dashboard_port(uint16_t wanted) {
                                            std::strerror(trouble) +
                                            "; choose another one with --dashboard-port PORT");
     return wanted;
+}
+
+uint16_t etcd_port(const DevOptions& options) {
+    constexpr uint16_t kUsualEtcdPort = 2379;
+    if (options.etcd_port || !options.all_ports) return options.etcd_port;
+    for (uint32_t node = 0; node < options.nodes; ++node)
+        if (port_trouble(static_cast<uint16_t>(kUsualEtcdPort + node)) != 0) return 0;
+    return kUsualEtcdPort;
 }
 
 // Under nohup. The runtime reads a signal even then.
@@ -136,7 +148,8 @@ Result<int> supervise(LocalCluster& cluster, const DevOptions& options, double s
 int run_dev(const DevOptions& options) {
     LocalCluster cluster({options.data, options.nodes, options.shards, options.resp_port,
                           options.http_port, options.peer_port, options.keyspaces,
-                          options.log_level, options.cache, SIGTERM, /*cuttable=*/true});
+                          options.log_level, options.cache, SIGTERM, /*cuttable=*/true,
+                          etcd_port(options)});
     const Caller caller{"dev", "", options.json};
     if (const auto free = dashboard_port(options.dashboard_port); !free)
         return caller.fail(kFailed, free.error().context);

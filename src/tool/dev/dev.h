@@ -15,6 +15,8 @@ struct DevOptions {
     uint16_t resp_port = 6379;  // of the first node; the others follow
     uint16_t http_port = 8080;
     uint16_t peer_port = 7400;
+    uint16_t etcd_port = 0;       // 0: none, unless all_ports opens it
+    bool all_ports = false;       // opens the optional ports whose usual numbers are free
     uint16_t dashboard_port = 0;  // 0: the usual one, or any if that is taken
     std::vector<std::string> keyspaces;
     std::string cache;  // of each node, as `serve` takes it; empty: a part of its default

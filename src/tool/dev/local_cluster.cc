@@ -161,9 +161,15 @@ std::string LocalCluster::directory(size_t node) const {
     return options_.data + "/node-" + std::to_string(node + 1);
 }
 
+std::optional<port::Address> LocalCluster::etcd(size_t node) const {
+    if (!options_.etcd_port) return std::nullopt;
+    return port::Address{"127.0.0.1", port_of(options_.etcd_port, node)};
+}
+
 Result<void> LocalCluster::check_ports() const {
-    const std::vector<config::PortRange> doors = {
+    std::vector<config::PortRange> doors = {
         {"--resp-port", resp_port_}, {"--http-port", http_port_}, {"--peer-port", peer_port_}};
+    if (options_.etcd_port) doors.push_back({"--etcd-port", options_.etcd_port});
     for (const auto& door : doors)
         if (door.first == 0)
             return fail(Errc::Limit, "there are no " + std::to_string(pids_.size()) +
@@ -309,6 +315,8 @@ std::vector<std::string> LocalCluster::arguments(size_t node) const {
                                     "--shards",       std::to_string(options_.shards),
                                     "--log-level",    options_.log_level,
                                     "--name",         "n" + std::to_string(node + 1)};
+    if (const auto door = etcd(node))
+        all.insert(all.end(), {"--etcd-port", std::to_string(door->port)});
     std::string cache = options_.cache;
     if (cache.empty() && !::getenv("ASTERIAS_CACHE"))
         cache = std::to_string(default_cache(memory_allowed(), options_.nodes) >> 20) + "MiB";

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <signal.h>
 #include <string>
 #include <sys/types.h>
@@ -30,7 +31,8 @@ struct LocalClusterOptions {
     // What the nodes get when this process dies. Whoever stops nodes (SIGSTOP) wants SIGKILL: any
     // other signal waits for a SIGCONT that nobody sends any more.
     int death_signal = SIGTERM;
-    bool cuttable = false;  // the nodes obey cut_links_file()
+    bool cuttable = false;   // the nodes obey cut_links_file()
+    uint16_t etcd_port = 0;  // of the first node; 0: the nodes have none
 };
 
 class LocalCluster {
@@ -65,6 +67,7 @@ public:
     port::Address resp(size_t node) const { return {"127.0.0.1", port_of(resp_port_, node)}; }
     port::Address http(size_t node) const { return {"127.0.0.1", port_of(http_port_, node)}; }
     port::Address peer(size_t node) const { return {"127.0.0.1", port_of(peer_port_, node)}; }
+    std::optional<port::Address> etcd(size_t node) const;
     std::string directory(size_t node) const;
     std::string cut_links_file(size_t node) const { return directory(node) + ".cut"; }
     // The number that the cluster knows it by, once it has one. That of its directory, unless the

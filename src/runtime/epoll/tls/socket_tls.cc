@@ -16,10 +16,10 @@ constexpr size_t kSealedMost = 256 * 1024;     // ahead of the network
 }  // namespace
 
 Result<void> Socket::open_tls(EpollNet& net, Fd fd, const SocketAddress& remote,
-                              std::shared_ptr<TlsContext> context, OrPlain or_plain, Ready ready) {
+                              std::unique_ptr<TlsSession> session, OrPlain or_plain, Ready ready) {
     Socket* socket = TRY(make(net, std::move(fd), remote));
     socket->stage_ = Stage::Handshaking;
-    socket->tls_ = std::make_unique<TlsSession>(std::move(context));
+    socket->tls_ = std::move(session);
     socket->or_plain_ = or_plain;
     socket->ready_ = std::move(ready);
     net.add_handshaking(*socket);

@@ -36,8 +36,22 @@ SSL_CTX* new_context(const SSL_METHOD* method) {
     return c;
 }
 
+// All ports share a context, so a session says by its application data whether it offers HTTP/2.
+int choose_protocol(SSL* ssl, const unsigned char** chosen, unsigned char* length,
+                    const unsigned char* asked, unsigned int size, void*) {
+    if (!SSL_get_app_data(ssl)) return SSL_TLSEXT_ERR_NOACK;
+    for (unsigned int at = 0; at + 2 < size; at += 1u + asked[at]) {
+        if (std::string_view(reinterpret_cast<const char*>(asked + at), 3) != "\2h2") continue;
+        *chosen = asked + at + 1;
+        *length = 2;
+        return SSL_TLSEXT_ERR_OK;
+    }
+    return SSL_TLSEXT_ERR_NOACK;
+}
+
 SSL_CTX* new_context_for_clients() {
     SSL_CTX* c = new_context(TLS_server_method());
+    SSL_CTX_set_alpn_select_cb(c, choose_protocol, nullptr);
     SSL_CTX_set_min_proto_version(c, TLS1_2_VERSION);
     SSL_CTX_set_num_tickets(c, 0);
     SSL_CTX_set_session_cache_mode(c, SSL_SESS_CACHE_OFF);
@@ -223,6 +237,8 @@ TlsSession::TlsSession(std::shared_ptr<TlsContext> context)
             ++*static_cast<uint64_t*>(key_updates);
     });
 }
+
+void TlsSession::offer_http2() { SSL_set_app_data(impl_->ssl, this); }
 
 std::unique_ptr<TlsSession> TlsSession::dial(std::shared_ptr<TlsContext> context,
                                              std::string address) {

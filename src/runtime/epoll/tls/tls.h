@@ -46,6 +46,8 @@ public:
     static std::unique_ptr<TlsSession> dial(std::shared_ptr<TlsContext> context,
                                             std::string address);
     ~TlsSession();
+    // Before the handshake: a client that asks for HTTP/2 by ALPN gets it.
+    void offer_http2();
 
     enum class Step : unsigned char { Done, More, Failed };
     Step handshake();

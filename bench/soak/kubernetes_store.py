@@ -1,0 +1,151 @@
+#!/usr/bin/python3
+"""kubernetes_store.py KUBE_APISERVER [OBJECTS]: kube-apiserver keeps its objects in three nodes. It
+creates, lists, watches and deletes them, and the leader of the store is killed in the middle of the
+creations, and again in the middle of the deletions."""
+import collections
+import concurrent.futures
+import contextlib
+import http.client
+import json
+import pathlib
+import ssl
+import subprocess
+import sys
+import threading
+from collections.abc import Iterator
+from typing import Any
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests"))
+from _cluster import HOST, Cluster, free_ports  # noqa: E402
+from _etcd import prefix, serving  # noqa: E402
+from _tap import equal, poll  # noqa: E402
+
+PATIENCE_SECONDS = 180
+TOKEN = "soak"
+OBJECTS = "/api/v1/namespaces/default/configmaps"
+OURS = "labelSelector=soak"
+HEADERS = {"Authorization": f"Bearer {TOKEN}", "Content-Type": "application/json"}
+
+
+class Api:
+    def __init__(self, port: int, certificates: pathlib.Path) -> None:
+        self.port, self.certificates = port, certificates
+        self.links = threading.local()
+
+    def connect(self) -> http.client.HTTPSConnection:
+        tls = ssl.create_default_context(cafile=self.certificates / "apiserver.crt")
+        return http.client.HTTPSConnection(HOST, self.port, timeout=PATIENCE_SECONDS, context=tls)
+
+    def once(self, method: str, path: str, body: object = None) -> tuple[int, bytes]:
+        try:
+            if not getattr(self.links, "link", None):
+                self.links.link = self.connect()
+            self.links.link.request(method, path, json.dumps(body) if body else None, HEADERS)
+            response = self.links.link.getresponse()
+            return response.status, response.read()
+        except (OSError, http.client.HTTPException):
+            self.links.link = None
+            return 0, b""
+
+    def ask(self, method: str, path: str, body: object = None, fine: int = 200) -> Any:
+        """Asks until it succeeds. `fine` is the status that an earlier success would cause."""
+
+        def answer() -> bytes | None:
+            status, text = self.once(method, path, body)
+            return text if 200 <= status < 300 or status == fine else None
+
+        return json.loads(poll(answer, PATIENCE_SECONDS, f"{method} {path}"))
+
+    def names(self) -> list[str]:
+        names: list[str] = []
+        rest = ""
+        while True:
+            page = self.ask("GET", f"{OBJECTS}?{OURS}&limit=500&continue={rest}")
+            names += [item["metadata"]["name"] for item in page["items"]]
+            if not (rest := page["metadata"].get("continue")):
+                return names
+
+    def watch(self, version: str, seen: collections.Counter[tuple[str, str]], count: int) -> None:
+        """Resumes behind its last event if the server ends the watch. A gap is a failure."""
+        while seen.total() < count:
+            link = self.connect()
+            path = f"{OBJECTS}?{OURS}&watch=1&resourceVersion={version}"
+            link.request("GET", path, None, HEADERS)
+            response = link.getresponse()
+            while seen.total() < count and (line := response.readline()):
+                event = json.loads(line)
+                equal(event["type"] == "ERROR", False, f"the watch has failed with {event}")
+                version = event["object"]["metadata"]["resourceVersion"]
+                seen[event["type"], event["object"]["metadata"]["name"]] += 1
+
+
+@contextlib.contextmanager
+def api_server(program: str, cluster: Cluster) -> Iterator[Api]:
+    home, (port,) = pathlib.Path(cluster.directory), free_ports(1)
+    subprocess.run(["openssl", "genrsa", "-out", home / "accounts.key", "2048"], check=True)
+    (home / "tokens.csv").write_text(f"{TOKEN},soak,1,system:masters\n")
+    settings = {
+        "etcd-servers": ",".join("http://{}:{}".format(*node.etcd) for node in cluster.nodes),
+        "etcd-compaction-interval": "20s",
+        "bind-address": HOST,
+        "advertise-address": HOST,
+        "secure-port": port,
+        "cert-dir": home / "certificates",
+        "token-auth-file": home / "tokens.csv",
+        "service-account-key-file": home / "accounts.key",
+        "service-account-signing-key-file": home / "accounts.key",
+        "service-account-issuer": f"https://{HOST}:{port}",
+        "service-cluster-ip-range": "10.96.0.0/24",
+        "endpoint-reconciler-type": "none",
+    }
+    with open(home / "apiserver.log", "wb") as log:
+        command = [program, *(f"--{name}={value}" for name, value in settings.items())]
+        process = subprocess.Popen(command, stdout=log, stderr=log)
+    try:
+        api = Api(port, home / "certificates")
+        poll(lambda: api.once("GET", "/readyz")[0] == 200, PATIENCE_SECONDS, "kube-apiserver")
+        yield api
+    finally:
+        process.kill()
+        process.wait()
+
+
+def main() -> None:
+    names = [f"object-{i:06}" for i in range(int(sys.argv[2]) if sys.argv[2:] else 5000)]
+    with Cluster(etcd=True) as cluster, api_server(sys.argv[1], cluster) as api:
+
+        def create(name: str) -> None:
+            body = {"metadata": {"name": name, "labels": {"soak": "1"}}, "data": {"x": 1000 * "x"}}
+            api.ask("POST", OBJECTS, body, fine=409)
+
+        def delete(name: str) -> None:
+            api.ask("DELETE", f"{OBJECTS}/{name}", fine=404)
+
+        def stored() -> int:
+            ours = prefix("/registry/configmaps/default/object-") | {"count_only": True}
+            return int(serving(cluster.running()[0].etcd).ask("kv/range", ours).get("count", 0))
+
+        seen: collections.Counter[tuple[str, str]] = collections.Counter()
+        version = api.ask("GET", f"{OBJECTS}?{OURS}")["metadata"]["resourceVersion"]
+        watcher = threading.Thread(target=api.watch, args=(version, seen, 2 * len(names)))
+        watcher.daemon = True
+        watcher.start()
+        for action, wanted in (create, names), (delete, list[str]()):
+            leader = cluster.leader("@etcd")
+            with concurrent.futures.ThreadPoolExecutor(8) as pool:
+                for number, _ in enumerate(pool.map(action, names)):
+                    if number == len(names) // 2:
+                        leader.kill()
+            equal(api.names(), wanted, "the listed objects")
+            equal(stored(), len(wanted), "the stored objects")
+            leader.start()
+            cluster.wait_ready(PATIENCE_SECONDS)
+        watcher.join(PATIENCE_SECONDS)
+        once = {(kind, name): 1 for kind in ("ADDED", "DELETED") for name in names}
+        equal(dict(seen), once, "the events of the watch")
+        cluster.expect_alive()
+    print(f"figure: {len(names)} objects and {seen.total()} events, with two leaders killed")
+
+
+if __name__ == "__main__":
+    main()

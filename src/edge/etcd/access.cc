@@ -1,0 +1,158 @@
+#include "edge/etcd/access.h"
+
+#include <algorithm>
+
+#include "edge/shared/gateway.h"
+#include "proto/http/request.h"
+#include "wire/json/json.h"
+
+namespace asterias::edge_etcd {
+namespace {
+
+// What Authenticate returns in a cluster without users. It counts as no token.
+constexpr std::string_view kGuestToken = "guest";
+// The secret is made anew if its keyspace is dropped. Wrong tokens make the door ask for it no more
+// often than this.
+constexpr Duration kSecretReadInterval = seconds(1);
+
+size_t command_for(etcd::Use use) {
+    return static_cast<size_t>(use == etcd::Use::Read  ? resp::CommandId::Get
+                               : use == etcd::Use::Put ? resp::CommandId::Set
+                                                       : resp::CommandId::Del);
+}
+
+// Its time does not show where the two differ.
+bool is_same_secret(std::string_view a, std::string_view b) {
+    if (a.size() != b.size()) return false;
+    int difference = 0;
+    for (size_t i = 0; i < a.size(); ++i)
+        difference |= a[i] ^ b[i];
+    return difference == 0;
+}
+
+}  // namespace
+
+bool may(const edge::User& user, etcd::Use use, const etcd::KeyRange& range) {
+    if (user.reads_only && use != etcd::Use::Read) return false;
+    const users::Rights* rights = user.restrictions();
+    const users::Access access = use == etcd::Use::Read ? users::kRead : users::kWrite;
+    return !rights || std::ranges::any_of(rights->grants(), [&](const users::Grant& grant) {
+        if (!grant.runs(command_for(use))) return false;
+        return range.is_one_key() ? grant.allows(users::Space::Key, access, range.first.view())
+                                  : grant.covers(users::Space::Key, access, range.common_prefix());
+    });
+}
+
+bool may_hold_leases(const edge::User& user) {
+    const users::Rights* rights = user.restrictions();
+    return !user.reads_only && (!rights || rights->runs(command_for(etcd::Use::Put)));
+}
+
+Access::Access(edge::Gateway& gateway, Backend& backend)
+    : gateway_(gateway),
+      backend_(backend),
+      logins_(gateway.shard, gateway.options.guard, "etcd"),
+      wrong_passwords_(gateway.log.named("etcd")) {}
+
+bool Access::has_users() const {
+    const edge::DirectoryPtr known = logins_.directory();
+    return known && (gateway_.options.guard->required() || !known->table().users.empty());
+}
+
+int64_t Access::second() const { return gateway_.shard.clock().wall().millis() / 1000; }
+
+// NAME.EXPIRES.SIGNATURE, with the name in base64. Empty if it cannot be signed.
+std::string Access::signed_token(const std::string& name, int64_t expires) const {
+    const edge::AccountPtr account = logins_.directory()->find(name);
+    const std::string secret = backend_.directory().secret.str();
+    if (!account || secret.empty()) return {};
+    const std::string claim = json::to_base64(name) + "." + std::to_string(expires) + ".";
+    std::string covered = secret + claim + std::to_string(account->user.serial);
+    for (const std::string& hash : account->user.passwords)
+        covered += " " + hash;
+    if (account->user.no_password) covered += " nopass";
+    const edge::Guard& guard = *gateway_.options.guard;
+    return claim + guard.digest(secret + guard.digest(covered));
+}
+
+Answered<edge::User> Access::user_of(const std::string& token, bool is_known) const {
+    const size_t first = token.find('.'), last = token.rfind('.');
+    if (first == last) return etcd::kInvalidToken();
+    const auto name = json::from_base64(token.substr(0, first));
+    const auto number = http::number_of(token.substr(first + 1, last - first - 1));
+    const auto expires = static_cast<int64_t>(number.value_or(0));
+    if (!name || (expires <= second() && !is_known) ||
+        !is_same_secret(token, signed_token(*name, expires)))
+        return etcd::kInvalidToken();
+    auto user = logins_.directory()->by_name(*name);
+    if (!user) return etcd::kInvalidToken();
+    return std::move(*user);
+}
+
+void Access::identify(const port::PeerIdentity& peer, std::string token, bool is_known,
+                      Done<edge::User> done) {
+    const auto found = [&done](std::optional<edge::User> user, const etcd::KnownError& error) {
+        user ? done(std::move(*user)) : done(error());
+    };
+    if (token.empty() || token == kGuestToken || !has_users())
+        return found(logins_.without_password(peer),
+                     token.empty() ? etcd::kUserEmpty : etcd::kInvalidToken);
+    if (!edge::token_id_of(token).empty())
+        return found(logins_.admit(peer, edge::kDefaultUser, token), etcd::kInvalidToken);
+    auto user = user_of(token, is_known);
+    if (user || (secret_read_ && gateway_.now() - *secret_read_ < kSecretReadInterval))
+        return done(std::move(user));
+    backend_.read_directory([this, token, is_known, then = std::move(done)](auto read) mutable {
+        if (!read) return then(std::unexpected(std::move(read.error())));
+        secret_read_ = gateway_.now();
+        then(user_of(token, is_known));
+    });
+}
+
+void Access::log_in(const port::PeerIdentity& peer, std::string name, std::string password,
+                    Done<std::string> done) {
+    if (!has_users()) return done(std::string(kGuestToken));
+    logins_.check(peer, name, password,
+                  [self = anchor_.weak(), peer, name, password,
+                   then = std::move(done)](edge::Guard::Verdict verdict) mutable {
+                      if (self.get())
+                          self.get()->conclude_login(peer, name, password, verdict,
+                                                     std::move(then));
+                  });
+}
+
+void Access::conclude_login(const port::PeerIdentity& peer, const std::string& name,
+                            const std::string& password, edge::Guard::Verdict verdict,
+                            Done<std::string> done) {
+    using Verdict = edge::Guard::Verdict;
+    if (verdict == Verdict::Busy) return done(etcd::kTooManyRequests());
+    if (verdict == Verdict::Wrong) {
+        wrong_passwords_.add(peer.address, gateway_.now());
+        logins_.record_wrong_password(peer, name);
+        gateway_.shard.timers().after(edge::wait_after_wrong_password(1),
+                                      [self = anchor_.weak(), then = std::move(done)]() mutable {
+                                          if (self.get()) then(etcd::kLoginFailed());
+                                      });
+        return;
+    }
+    // The password may change while the secret is on its way, so the login is admitted behind that.
+    backend_.read_directory([this, peer, name, password,
+                             then = std::move(done)](auto read) mutable {
+        if (!read) return then(std::unexpected(std::move(read.error())));
+        const auto user = logins_.admit(peer, name, password);
+        if (!user) return then(etcd::kLoginFailed());
+        then(user->token.empty() ? signed_token(user->name, second() + kTokenSeconds) : password);
+    });
+}
+
+Answered<> Access::spend(const edge::User& user, const port::PeerIdentity& peer) const {
+    if (!user.has_rate()) return {};
+    if (user.account->backlog(gateway_.now()) > Duration::zero()) {
+        logins_.record_limit(user, peer, "commands-per-second");
+        return etcd::kTooManyRequests();
+    }
+    user.account->spend(1, gateway_.now());
+    return {};
+}
+
+}  // namespace asterias::edge_etcd

@@ -1,0 +1,135 @@
+#include "edge/etcd/backend.h"
+
+#include <algorithm>
+
+#include "base/crc32c.h"
+#include "edge/shared/gateway.h"
+
+namespace asterias::edge_etcd {
+namespace {
+
+constexpr Duration kRoomLook = milliseconds(2), kAnnounceAgain = seconds(1);
+constexpr size_t kSecretDigits = 64;
+
+// Clients decide by code and text whether they send a request again.
+Status status_of(std::string_view error) {
+    if (error.starts_with("UNKNOWN")) return etcd::kTimedOut.status();
+    if (error.starts_with("CLUSTERDOWN")) return etcd::kNoLeader.status();
+    if (error.starts_with("OOM") || error == execute::kDiskFull) return etcd::kNoSpace.status();
+    if (error == execute::kBusy || error == execute::kBusyMemory || error == execute::kBusyLeader)
+        return etcd::kTooManyRequests.status();
+    if (error == execute::kTryAgain) return etcd::kLeaderChanged.status();
+    const Code code = error.starts_with("TRYAGAIN") ? Code::Unavailable : Code::FailedPrecondition;
+    return {code, "asterias: " + std::string(error.substr(error.find(' ') + 1))};
+}
+
+}  // namespace
+
+Backend::Backend(edge::Gateway& gateway)
+    : gateway_(gateway),
+      cluster_id_(crc32c(gateway.about.cluster)),
+      room_timer_(gateway.shard),
+      announce_timer_(gateway.shard) {}
+
+void Backend::open(uint16_t port) {
+    port_ = port;
+    if (gateway_.shard.id() == ShardId(0)) announce();
+}
+
+void Backend::announce() {
+    read_directory([this](const Answered<etcd::Directory>& read) {
+        if (!read) announce_timer_.start(kAnnounceAgain, [this] { announce(); });
+    });
+}
+
+etcd::ResponseHeader Backend::header(int64_t revision) const {
+    return {cluster_id_, gateway_.about.node, revision, evidence_.term.value};
+}
+
+void Backend::run(kv::Command command, Done<kv::Reply> done) {
+    if (gateway_.command_budget.refuses()) return done(etcd::kTooManyRequests());
+    const size_t bytes = execute::bytes_of(command);
+    gateway_.command_budget.charge(bytes);
+    waiting_.push_back({std::move(command), std::move(done), bytes,
+                        gateway_.now() + gateway_.options.command_timeout});
+    send_waiting();
+}
+
+void Backend::send_waiting() {
+    while (!waiting_.empty()) {
+        const bool is_late = waiting_.front().deadline <= gateway_.now();
+        if (!is_late && gateway_.reply_budget.full()) {
+            if (!room_timer_.running()) room_timer_.start(kRoomLook, [this] { send_waiting(); });
+            return;
+        }
+        Waiting first = std::move(waiting_.front());
+        waiting_.pop_front();
+        if (is_late) {
+            gateway_.command_budget.release(first.bytes);
+            first.done(etcd::kTooManyRequests());
+        } else {
+            send(std::move(first));
+        }
+    }
+}
+
+// The calls of gRPC have no order, so each command is a stream of its own.
+void Backend::send(Waiting waiting) {
+    gateway_.reply_budget.asked();
+    const bool is_of_store = waiting.command.facet == kv::Facet::Etcd;
+    gateway_.strategy.execute(
+        {std::move(waiting.command), execute::Bound::Linearizable,
+         waiting.deadline - gateway_.now(), execute::StreamId(gateway_.new_client_id())},
+        [owner = gateway_.anchor.weak(), self = anchor_.weak(), bytes = waiting.bytes, is_of_store,
+         done = std::move(waiting.done)](execute::Outcome outcome) mutable {
+            if (!owner.get()) return;
+            owner.get()->command_budget.release(bytes);
+            owner.get()->reply_budget.answered(outcome.reply.content_bytes());
+            if (!self.get()) return;
+            if (is_of_store && outcome.evidence.leader) self.get()->evidence_ = outcome.evidence;
+            self.get()->send_waiting();
+            const kv::Reply& reply = outcome.reply;
+            if (reply.kind == kv::Reply::Kind::Error && !etcd::stepped_in(reply))
+                return done(std::unexpected(status_of(reply.text.view())));
+            done(std::move(outcome.reply));
+        });
+}
+
+void Backend::step(etcd::Step step, etcd::Effect effect, Bytes message, Done<etcd::Stepped> done) {
+    run(etcd::command_of(step, effect, std::move(message)),
+        [this, then = std::move(done)](Answered<kv::Reply> reply) mutable {
+            if (!reply) return then(std::unexpected(std::move(reply.error())));
+            auto stepped = etcd::stepped_in(*reply).value_or(
+                grpc::refused(Code::Internal, "asterias: the reply of the leader is malformed"));
+            if (stepped && stepped->revision > 0) revision_ = stepped->revision;
+            then(std::move(stepped));
+        });
+}
+
+void Backend::read_directory(Done<etcd::Directory> done) {
+    step(etcd::Step::Directory, etcd::Effect::Reads, {},
+         [this, then = std::move(done)](Answered<etcd::Stepped> stepped) mutable {
+             take_directory(std::move(stepped), true, std::move(then));
+         });
+}
+
+void Backend::take_directory(Answered<etcd::Stepped> stepped, bool may_announce,
+                             Done<etcd::Directory> done) {
+    if (!stepped) return done(std::unexpected(std::move(stepped.error())));
+    const Bytes message = Bytes::copy(stepped->message.view());
+    directory_ = etcd::decode<etcd::Directory>(message).value_or(etcd::Directory());
+    const bool is_known = std::ranges::any_of(directory_.nodes, [this](const auto& one) {
+        return one.node == gateway_.about.node && one.port == port_;
+    });
+    if (is_known || !may_announce) return done(directory_);
+    const edge::Guard* guard = gateway_.options.guard;
+    const etcd::Announcement own{gateway_.about.node, port_,
+                                 Bytes::copy(guard ? guard->random_digits(kSecretDigits) : "")};
+    // It is small, and clients have to log in before they can make room on a full disk.
+    step(etcd::Step::Announce, etcd::Effect::Frees, etcd::encode(own),
+         [this, then = std::move(done)](Answered<etcd::Stepped> announced) mutable {
+             take_directory(std::move(announced), false, std::move(then));
+         });
+}
+
+}  // namespace asterias::edge_etcd

@@ -1,0 +1,66 @@
+// edge/etcd/backend.h: runs the commands of an etcd door within the budgets of the gateway, and
+// turns the errors of the cluster into those of etcd. Threading: one shard.
+#pragma once
+
+#include <deque>
+
+#include "edge/shared/lifetime.h"
+#include "facet/etcd/steps.h"
+#include "service/execute/execute.h"
+
+namespace asterias::edge {
+class Gateway;
+}  // namespace asterias::edge
+
+namespace asterias::edge_etcd {
+
+using etcd::Answered, etcd::Code, etcd::Status;
+
+// Called once, perhaps inside the call that takes it, unless the door is destroyed first.
+template <typename T>
+using Done = std::move_only_function<void(Answered<T>)>;
+
+class Backend {
+public:
+    explicit Backend(edge::Gateway& gateway);
+
+    // The door listens at this port. The first shard stores that, for the member list.
+    void open(uint16_t port);
+    void run(kv::Command command, Done<kv::Reply> done);
+    void step(etcd::Step step, etcd::Effect effect, Bytes message, Done<etcd::Stepped> done);
+    // Stores the port of this node and a secret first, if the directory lacks them.
+    void read_directory(Done<etcd::Directory> done);
+
+    // From the latest answers. The evidence is that of the store.
+    const etcd::Directory& directory() const { return directory_; }
+    const execute::Evidence& evidence() const { return evidence_; }
+    int64_t revision() const { return revision_; }
+    etcd::ResponseHeader header(int64_t revision) const;
+    uint16_t port() const { return port_; }
+
+private:
+    struct Waiting {
+        kv::Command command;
+        Done<kv::Reply> done;
+        size_t bytes;
+        Instant deadline;
+    };
+
+    void send_waiting();
+    void send(Waiting waiting);
+    void take_directory(Answered<etcd::Stepped> stepped, bool may_announce,
+                        Done<etcd::Directory> done);
+    void announce();
+
+    edge::Gateway& gateway_;
+    const uint64_t cluster_id_;
+    uint16_t port_ = 0;
+    std::deque<Waiting> waiting_;  // for room in the budget of replies
+    etcd::Directory directory_;
+    execute::Evidence evidence_;
+    int64_t revision_ = 1;
+    edge::Timer room_timer_, announce_timer_;
+    edge::Anchor<Backend> anchor_{*this};
+};
+
+}  // namespace asterias::edge_etcd

@@ -1,0 +1,267 @@
+#include "edge/etcd/call.h"
+
+#include "edge/etcd/connection.h"
+#include "edge/etcd/watch_stream.h"
+#include "edge/shared/gateway.h"
+#include "wire/json/writer.h"
+
+namespace asterias::edge_etcd {
+namespace {
+
+constexpr std::string_view kJsonType = "application/json", kGrpcType = "application/grpc";
+
+http::Pairs content_type(std::string_view type) { return {{"content-type", std::string(type)}}; }
+
+// The two forms of etcd's gateway.
+std::string error_page(const Status& status) {
+    return json::Object()
+        .add("error", status.message)
+        .add("message", status.message)
+        .add("code", static_cast<int>(status.code))
+        .text();
+}
+
+std::string error_line(const Status& status) {
+    const int code = grpc::http_status_of(status.code);
+    const auto error = json::Object()
+                           .add("grpc_code", static_cast<int>(status.code))
+                           .add("http_code", code)
+                           .add("message", status.message)
+                           .add("http_status", http::reason_of(code));
+    return json::Object().add("error", error).text() + "\n";
+}
+
+}  // namespace
+
+Call::Call(Connection& connection, grpc::StreamId stream, const http::Head& head)
+    : connection_(connection),
+      parts_(connection.parts()),
+      stream_(stream),
+      // Only HTTP/1.1 has a target, and it cannot carry gRPC.
+      is_json_(!head.target.empty() ||
+               !head.header("content-type").value_or("").starts_with(kGrpcType)),
+      reader_(is_json_ ? grpc::Encoding::Json : grpc::Encoding::Protobuf,
+              is_json_ ? kJsonBytesMax : kMessageBytesMax) {
+    ++parts_.calls;
+    route(head);
+    std::string_view token =
+        head.header("token").value_or(head.header("authorization").value_or(""));
+    if (constexpr std::string_view kBearer = "Bearer "; token.starts_with(kBearer))
+        token.remove_prefix(kBearer.size());
+    token_ = token;
+    needs_leader_ = head.header(is_json_ ? "grpc-metadata-hasleader" : "hasleader") == "true";
+    if (!is_stream()) owed_since_ = parts_.gateway.now();
+}
+
+Call::~Call() {
+    --parts_.calls;
+    connection_.hold(held_, 0);
+}
+
+// Any web page could send a POST to a port on loopback, and browsers add Origin to each.
+void Call::route(const http::Head& head) {
+    auto found = find_method(head.method, head.path, is_json_);
+    if (head.header("origin"))
+        found = grpc::refused(Code::PermissionDenied, "asterias: a web page may not use this port");
+    if (found)
+        method_ = *found;
+    else
+        refusal_ = std::move(found.error());
+}
+
+const port::PeerIdentity& Call::peer() const { return connection_.peer(); }
+bool Call::is_full() { return connection_.is_full(stream_); }
+bool Call::may_send(size_t bytes) const { return connection_.may_send(bytes); }
+
+WatchStream& Call::watches() {
+    if (!watches_) watches_ = std::make_unique<WatchStream>(*this);
+    return *watches_;
+}
+
+Status Call::denial(std::string_view key) const {
+    constexpr size_t kShownBytes = 256;
+    parts_.access.logins().record_refusal(
+        peer(), {key.empty() ? "command" : "key", "toplevel",
+                 std::string(key.empty() ? method_->name : key.substr(0, kShownBytes)),
+                 std::string(user_.shown_name())});
+    return etcd::kPermissionDenied.status();
+}
+
+// --- requests ------------------------------------------------------------------------------------
+
+void Call::hold() {
+    if (!connection_.hold(std::exchange(held_, reader_.held_bytes()), reader_.held_bytes()))
+        fail(etcd::kTooManyRequests.status());
+}
+
+void Call::on_data(const Bytes& data) {
+    if (is_finished_ || (!is_stream() && started_ > 0)) return;
+    reader_.add(data.view());
+    unconsumed_ += data.size();
+    pump();
+}
+
+void Call::on_end() {
+    has_input_ended_ = true;
+    pump();
+}
+
+void Call::on_room() {
+    if (watches_) watches_->on_room();
+    pump();
+}
+
+// It is not called for the head: HTTP/1.1 would have to close after a refusal before the body.
+void Call::pump() {
+    if (is_finished_ || std::exchange(is_pumping_, true)) return;
+    if (!method_) fail(refusal_);
+    if (method_ && method_->needs_login && login_ == Login::None) {
+        login_ = Login::Asked;
+        connection_.identify(token_, then<edge::User>([](Call& call, edge::User user) {
+                                 call.user_ = std::move(user);
+                                 call.login_ = Login::Done;
+                                 call.pump();
+                             }));
+    }
+    while (!is_finished_ && login_ != Login::Asked && take_request()) {
+    }
+    is_pumping_ = false;
+    hold();
+}
+
+// Returns false if the call has to wait.
+bool Call::take_request() {
+    if (is_stream() ? running_ >= method_->at_once || is_full() : started_ > 0) return false;
+    const auto message = reader_.next();
+    if (!message) {
+        fail(message.error());
+    } else if (*message) {
+        start(**message);
+    } else if (has_input_ended_) {
+        conclude_input();
+    } else {
+        connection_.transport().consume(stream_, std::exchange(unconsumed_, 0));
+        connection_.on_output();
+        if (!owed_since_ && reader_.held_bytes() > 0) owed_since_ = parts_.gateway.now();
+    }
+    return message && *message;
+}
+
+// Watches go on after the last request of their stream.
+void Call::conclude_input() {
+    if (reader_.held_bytes() > 0 || (started_ == 0 && !is_stream() && !is_json_))
+        return fail({Code::InvalidArgument, "the request is incomplete"});
+    if (started_ == 0 && !is_stream()) return start(Bytes::literal("{}"));
+    if (running_ == 0 && !watches_) finish({});
+}
+
+void Call::start(const Bytes& message) {
+    ++started_;
+    ++running_;
+    owed_since_.reset();
+    parts_.metrics.requests.add();
+    if (const auto spent = parts_.access.spend(user_, peer()); !spent) return fail(spent.error());
+    const Result<Bytes> request = is_json_ ? method_->request_from_json(message) : message;
+    if (!request) return fail({Code::InvalidArgument, request.error().context});
+    if (request->size() > etcd::kRequestBytesMax) return fail(etcd::kRequestTooLarge.status());
+    method_->run(*this, *request);
+}
+
+void Call::tick(Instant now) {
+    if (owed_since_ && login_ != Login::Asked && now - *owed_since_ > kRequestTimeout)
+        fail({Code::DeadlineExceeded, "the request did not arrive within etcd-request-timeout"});
+}
+
+void Call::review_user() {
+    if (login_ != Login::Done || (!is_stream() && started_ > 0)) return;
+    auto user = parts_.access.logins().renewed(user_);
+    if (!user) return fail(etcd::kInvalidToken.status());
+    user_ = std::move(*user);
+    if (watches_) watches_->review_rights();
+}
+
+void Call::wind_up() {
+    if (watches_ || (!has_input_ended_ && (is_stream() || started_ == 0)))
+        fail(etcd::kStopped.status());
+}
+
+// --- responses -----------------------------------------------------------------------------------
+
+// The header is the first field of every response, and protobuf is a row of fields.
+void Call::send(int64_t revision, const Bytes& message) {
+    write(etcd::encode(etcd::HeaderResponse{parts_.backend.header(revision)}).view(),
+          message.view());
+}
+
+void Call::send_bare(const Bytes& message) { write({}, message.view()); }
+
+void Call::write(std::string_view header, std::string_view body) {
+    if (is_finished_) return;
+    BytesBuilder message(grpc::kPrefixBytes + header.size() + body.size());
+    if (!is_json_) grpc::append_prefix(message, header.size() + body.size());
+    message.append(header);
+    message.append(body);
+    if (is_json_) return write_json(message.take());
+    grpc::Transport& transport = connection_.transport();
+    if (!std::exchange(has_begun_, true)) transport.begin(stream_, content_type(kGrpcType));
+    transport.send(stream_, message.take());
+    connection_.on_output();
+}
+
+void Call::write_json(const Bytes& message) {
+    const auto text = method_->response_to_json(message);
+    if (!text) return fail({Code::Internal, text.error().context});
+    if (!is_stream()) return answer_page(200, kJsonType, *text);
+    grpc::Transport& transport = connection_.transport();
+    if (!std::exchange(has_begun_, true)) transport.begin(stream_, content_type(kJsonType));
+    transport.send(stream_,
+                   Bytes::copy(json::Object().add("result", json::Raw{*text}).text() + "\n"));
+    connection_.on_output();
+}
+
+void Call::done() {
+    --running_;
+    is_stream() ? pump() : finish({});
+}
+
+void Call::answer(int64_t revision, const Bytes& message) {
+    send(revision, message);
+    done();
+}
+
+void Call::answer_page(int status, std::string_view type, std::string_view text) {
+    if (is_finished_) return;
+    connection_.transport().answer(stream_, status, content_type(type), Bytes::copy(text));
+    abandon();
+}
+
+void Call::fail(const Status& status) {
+    parts_.metrics.errors.add(!is_finished_);
+    finish(status);
+}
+
+void Call::finish(const Status& status) {
+    if (is_finished_) return;
+    grpc::Transport& transport = connection_.transport();
+    const bool is_ok = status.code == Code::Ok;
+    if (is_json_ && !has_begun_)
+        return answer_page(grpc::http_status_of(status.code), kJsonType,
+                           is_ok ? "" : error_page(status));
+    if (is_json_) {
+        if (!is_ok) transport.send(stream_, Bytes::copy(error_line(status)));
+        transport.finish(stream_, {});
+    } else if (has_begun_) {
+        transport.finish(stream_, grpc::trailers_of(status));
+    } else {
+        http::Pairs fields = content_type(kGrpcType);
+        std::ranges::move(grpc::trailers_of(status), std::back_inserter(fields));
+        transport.answer(stream_, 200, fields, {});
+    }
+    abandon();
+}
+
+void Call::abandon() {
+    if (!std::exchange(is_finished_, true)) connection_.on_finished(stream_);
+}
+
+}  // namespace asterias::edge_etcd

@@ -1,0 +1,106 @@
+// edge/etcd/call.h: one call of a method, over gRPC or as JSON. It finds the user, gives each
+// request to the method as protobuf, and sends the responses in the encoding of the client.
+// A stream takes no further requests while too many are unanswered, or its responses are unread.
+// Threading: one shard.
+#pragma once
+
+#include "edge/etcd/methods.h"
+#include "edge/etcd/parts.h"
+#include "proto/grpc/framing.h"
+#include "proto/grpc/transport.h"
+
+namespace asterias::edge_etcd {
+
+// Up to here etcd reads a request, and then says that it is too large.
+inline constexpr size_t kMessageBytesMax = etcd::kRequestBytesMax + 512 * 1024;
+inline constexpr size_t kJsonBytesMax = 3 * 1024 * 1024;  // etcd-json-bytes-max
+
+class Connection;
+class WatchStream;
+
+class Call {
+public:
+    Call(Connection& connection, grpc::StreamId stream, const http::Head& head);
+    Call(const Call&) = delete;
+    ~Call();
+
+    // For the connection.
+    void on_data(const Bytes& data);
+    void on_end();
+    void on_room();
+    // The client has given it up.
+    void abandon();
+    // The connection is about to close: only a request that is under way is still answered.
+    void wind_up();
+    void review_user();
+    void tick(Instant now);
+    bool has_watches() const { return watches_ != nullptr; }
+
+    // For methods.
+    Parts& parts() const { return parts_; }
+    const port::PeerIdentity& peer() const;
+    const edge::User& user() const { return user_; }
+    // The client wants an error if the cluster has no leader.
+    bool needs_leader() const { return needs_leader_; }
+    WatchStream& watches();
+    // Records the refusal in the audit log.
+    Status denial(std::string_view key) const;
+    bool is_full();
+    bool may_send(size_t bytes) const;
+
+    // `message` is a response without its header.
+    void send(int64_t revision, const Bytes& message);
+    void send_bare(const Bytes& message);
+    // Once for each request, behind its responses.
+    void done();
+    void answer(int64_t revision, const Bytes& message);
+    void answer_page(int status, std::string_view type, std::string_view text);
+    // Ends the call, unless it has ended.
+    void fail(const Status& status);
+
+    // A callback that calls `action(call, value)`, or fails the call with the error. It does
+    // nothing once the call has ended.
+    template <typename T, typename Action>
+    Done<T> then(Action action) {
+        return [self = anchor_.weak(), action = std::move(action)](Answered<T> result) mutable {
+            Call* call = self.get();
+            if (!call || call->is_finished_) return;
+            result ? action(*call, std::move(*result)) : call->fail(result.error());
+        };
+    }
+    edge::Weak<Call> weak() const { return anchor_.weak(); }
+
+private:
+    enum class Login : uint8_t { None, Asked, Done };
+
+    bool is_stream() const { return method_ && method_->at_once > 0; }
+    void route(const http::Head& head);
+    void pump();
+    bool take_request();
+    void start(const Bytes& message);
+    void conclude_input();
+    void write(std::string_view header, std::string_view body);
+    void write_json(const Bytes& message);
+    void finish(const Status& status);
+    void hold();
+
+    Connection& connection_;
+    Parts& parts_;
+    const grpc::StreamId stream_;
+    const bool is_json_;
+    const Method* method_ = nullptr;
+    Status refusal_;  // why there is no method
+    std::string token_;
+    edge::User user_;
+    grpc::MessageReader reader_;
+    size_t held_ = 0, unconsumed_ = 0;   // bytes of requests
+    size_t started_ = 0, running_ = 0;   // requests
+    std::optional<Instant> owed_since_;  // the client owes the rest of a request
+    Login login_ = Login::None;
+    bool needs_leader_ = false, has_input_ended_ = false, has_begun_ = false;
+    bool is_pumping_ = false, is_finished_ = false;
+    std::unique_ptr<WatchStream> watches_;
+    edge::Anchor<Call> anchor_{*this};
+};
+
+}  // namespace asterias::edge_etcd

@@ -1,0 +1,63 @@
+// The services KV and Watch.
+#include "edge/etcd/services.h"
+#include "edge/etcd/watch_stream.h"
+
+namespace asterias::edge_etcd {
+namespace {
+
+// The store receives the bytes that were checked here.
+template <etcd::Message Request>
+void serve_keys(Call& call, etcd::Step step, const Bytes& bytes) {
+    const auto request = read_request<Request>(call, bytes);
+    if (!request) return;
+    if (const auto checked = etcd::check(*request); !checked) return call.fail(checked.error());
+    etcd::Effect effect = etcd::Effect::Reads;
+    std::optional<Bytes> denied;
+    etcd::for_each_use(*request, [&](etcd::Use use, const etcd::KeyRange& range) {
+        if (!denied && !may(call.user(), use, range)) denied = range.first;
+        if (use == etcd::Use::Put) effect = etcd::Effect::Grows;
+        if (use == etcd::Use::Delete) effect = std::max(effect, etcd::Effect::Frees);
+    });
+    denied ? call.fail(call.denial(denied->view())) : pass_on(call, step, effect, bytes);
+}
+
+}  // namespace
+
+void pass_on(Call& call, etcd::Step step, etcd::Effect effect, Bytes message) {
+    call.parts().backend.step(
+        step, effect, std::move(message),
+        call.then<etcd::Stepped>([effect](Call& same, const etcd::Stepped& stepped) {
+            if (same.may_send(stepped.message.size()))
+                return same.answer(stepped.revision, stepped.message);
+            const bool is_read = effect == etcd::Effect::Reads;
+            same.fail((is_read ? etcd::kTooManyRequests : etcd::kTimedOut).status());
+        }));
+}
+
+void serve_range(Call& call, const Bytes& bytes) {
+    serve_keys<etcd::RangeRequest>(call, etcd::Step::Range, bytes);
+}
+
+void serve_put(Call& call, const Bytes& bytes) {
+    serve_keys<etcd::PutRequest>(call, etcd::Step::Put, bytes);
+}
+
+void serve_delete(Call& call, const Bytes& bytes) {
+    serve_keys<etcd::DeleteRangeRequest>(call, etcd::Step::DeleteRange, bytes);
+}
+
+void serve_txn(Call& call, const Bytes& bytes) {
+    serve_keys<etcd::TxnRequest>(call, etcd::Step::Txn, bytes);
+}
+
+void serve_compact(Call& call, const Bytes& bytes) {
+    if (!may(call.user(), etcd::Use::Delete, {})) return call.fail(call.denial({}));
+    pass_on(call, etcd::Step::Compact, etcd::Effect::Frees, bytes);
+}
+
+void serve_watch(Call& call, const Bytes& bytes) {
+    if (const auto request = read_request<etcd::WatchRequest>(call, bytes))
+        call.watches().take(*request);
+}
+
+}  // namespace asterias::edge_etcd

@@ -1,0 +1,79 @@
+// The service Lease. The leader renews a lease, and knows what is left of it.
+#include "core/store/lease.h"
+#include "edge/etcd/services.h"
+
+namespace asterias::edge_etcd {
+namespace {
+
+etcd::LeaseOrder order_of(const Call& call, int64_t id, etcd::Use use) {
+    return {.id = id,
+            .user = Bytes::copy(call.user().shown_name()),
+            .is_only_own = !may(call.user(), use, {})};
+}
+
+// `action` receives the milliseconds that are left, or nullopt if the lease has ended.
+template <typename Action>
+void ask_timer(Call& call, kv::LeaseStep step, int64_t id, Action action) {
+    call.parts().backend.run(
+        kv::lease_command(kv::Facet::Etcd, step, etcd::timer_name(id)),
+        call.then<kv::Reply>([action](Call& same, const kv::Reply& reply) mutable {
+            // The timer of a lease that is being revoked in steps runs for a millisecond.
+            const bool lasts = reply.items.size() == 2 && reply.items[1].integer >= 1000;
+            action(same, lasts ? std::optional(reply.items[0].integer) : std::nullopt);
+        }));
+}
+
+}  // namespace
+
+void serve_grant(Call& call, const Bytes& bytes) {
+    const auto request = read_request<etcd::LeaseGrantRequest>(call, bytes);
+    if (!request) return;
+    if (!may_hold_leases(call.user())) return call.fail(call.denial({}));
+    etcd::LeaseOrder order = order_of(call, request->id, etcd::Use::Put);
+    order.ttl = request->ttl;
+    pass_on(call, etcd::Step::Grant, etcd::Effect::Grows, etcd::encode(order));
+}
+
+void serve_revoke(Call& call, const Bytes& bytes) {
+    const auto request = read_request<etcd::LeaseName>(call, bytes);
+    if (!request) return;
+    if (!may_hold_leases(call.user())) return call.fail(call.denial({}));
+    pass_on(call, etcd::Step::Revoke, etcd::Effect::Frees,
+            etcd::encode(order_of(call, request->id, etcd::Use::Delete)));
+}
+
+void serve_keep_alive(Call& call, const Bytes& bytes) {
+    const auto request = read_request<etcd::LeaseName>(call, bytes);
+    if (!request) return;
+    if (!may_hold_leases(call.user())) return call.fail(call.denial({}));
+    ask_timer(call, kv::LeaseStep::Renew, request->id,
+              [id = request->id](Call& same, std::optional<int64_t> left_ms) {
+                  const etcd::LeaseResponse response{.id = id, .ttl = left_ms.value_or(0) / 1000};
+                  same.answer(same.parts().backend.revision(), etcd::encode(response));
+              });
+}
+
+void serve_time_to_live(Call& call, const Bytes& bytes) {
+    const auto request = read_request<etcd::LeaseTimeToLiveRequest>(call, bytes);
+    if (!request) return;
+    etcd::LeaseOrder order = order_of(call, request->id, etcd::Use::Read);
+    order.wants_keys = request->keys;
+    ask_timer(call, kv::LeaseStep::Look, order.id,
+              [order](Call& same, std::optional<int64_t> left_ms) {
+                  const auto answer = [left_ms](Call& still, const etcd::Stepped& stepped) {
+                      auto response =
+                          etcd::decode<etcd::LeaseTimeToLiveResponse>(stepped.message, SIZE_MAX);
+                      if (!response) return still.fail({Code::Internal, response.error().context});
+                      response->ttl = response->granted_ttl == 0 ? -1 : left_ms.value_or(0) / 1000;
+                      still.answer(stepped.revision, etcd::encode(*response));
+                  };
+                  same.parts().backend.step(etcd::Step::LeaseInfo, etcd::Effect::Reads,
+                                            etcd::encode(order), same.then<etcd::Stepped>(answer));
+              });
+}
+
+void serve_leases(Call& call, const Bytes&) {
+    pass_on(call, etcd::Step::Leases, etcd::Effect::Reads, {});
+}
+
+}  // namespace asterias::edge_etcd

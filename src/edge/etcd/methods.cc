@@ -1,0 +1,120 @@
+#include "edge/etcd/methods.h"
+
+#include <algorithm>
+
+#include "edge/etcd/services.h"
+
+namespace asterias::edge_etcd {
+namespace {
+
+template <etcd::Message Request, etcd::Message Response>
+constexpr Method row(std::string_view name, std::string_view route,
+                     void (*run)(Call&, const Bytes&), size_t at_once = 0) {
+    return {name,
+            route,
+            run,
+            [](const Bytes& text) -> Result<Bytes> {
+                return etcd::encode(TRY(etcd::from_json<Request>(text)));
+            },
+            [](const Bytes& message) -> Result<std::string> {
+                return etcd::to_json(TRY(etcd::decode<Response>(message, SIZE_MAX)));
+            },
+            true,
+            at_once};
+}
+
+constexpr Method open_to_all(Method method) {
+    method.needs_login = false;
+    return method;
+}
+
+constexpr Method page(std::string_view path, void (*run)(Call&, const Bytes&)) {
+    return open_to_all(row<etcd::Empty, etcd::Empty>("", path, run));
+}
+
+constexpr size_t kRenewalsAtOnce = 256;
+
+// clang-format off
+constexpr Method kMethods[] = {
+    row<etcd::RangeRequest, etcd::RangeResponse>("/etcdserverpb.KV/Range", "kv/range", serve_range),
+    row<etcd::PutRequest, etcd::PutResponse>("/etcdserverpb.KV/Put", "kv/put", serve_put),
+    row<etcd::DeleteRangeRequest, etcd::DeleteRangeResponse>("/etcdserverpb.KV/DeleteRange", "kv/deleterange", serve_delete),
+    row<etcd::TxnRequest, etcd::TxnResponse>("/etcdserverpb.KV/Txn", "kv/txn", serve_txn),
+    row<etcd::CompactionRequest, etcd::HeaderResponse>("/etcdserverpb.KV/Compact", "kv/compaction", serve_compact),
+    row<etcd::WatchRequest, etcd::WatchResponse>("/etcdserverpb.Watch/Watch", "watch", serve_watch, 1),
+    row<etcd::LeaseGrantRequest, etcd::LeaseResponse>("/etcdserverpb.Lease/LeaseGrant", "lease/grant", serve_grant),
+    row<etcd::LeaseName, etcd::HeaderResponse>("/etcdserverpb.Lease/LeaseRevoke", "lease/revoke", serve_revoke),
+    row<etcd::LeaseName, etcd::LeaseResponse>("/etcdserverpb.Lease/LeaseKeepAlive", "lease/keepalive", serve_keep_alive, kRenewalsAtOnce),
+    row<etcd::LeaseTimeToLiveRequest, etcd::LeaseTimeToLiveResponse>("/etcdserverpb.Lease/LeaseTimeToLive", "lease/timetolive", serve_time_to_live),
+    row<etcd::Empty, etcd::LeaseLeasesResponse>("/etcdserverpb.Lease/LeaseLeases", "lease/leases", serve_leases),
+    row<etcd::Empty, etcd::StatusResponse>("/etcdserverpb.Maintenance/Status", "maintenance/status", serve_status),
+    row<etcd::AlarmRequest, etcd::HeaderResponse>("/etcdserverpb.Maintenance/Alarm", "maintenance/alarm", serve_alarm),
+    // Patroni asks for the members before it logs in.
+    open_to_all(row<etcd::Empty, etcd::MemberListResponse>("/etcdserverpb.Cluster/MemberList", "cluster/member/list", serve_members)),
+    open_to_all(row<etcd::AuthenticateRequest, etcd::AuthenticateResponse>("/etcdserverpb.Auth/Authenticate", "auth/authenticate", serve_authenticate)),
+    open_to_all(row<etcd::Empty, etcd::HealthCheckResponse>("/grpc.health.v1.Health/Check", "", serve_health_check)),
+    page("/health", serve_health_page),
+    page("/readyz", serve_health_page),
+    page("/livez", serve_live_page),
+    page("/version", serve_version_page),
+};
+// clang-format on
+
+// By the beginnings of the two paths. The first row that fits counts.
+struct Unsupported {
+    std::string_view name, route, instead;
+};
+constexpr Unsupported kUnsupported[] = {
+    {"/etcdserverpb.Auth/Role", "auth/role", "run asterias user role"},
+    {"/etcdserverpb.Auth/", "auth/", "run asterias user; logins are needed once users exist"},
+    {"/etcdserverpb.Cluster/MemberAdd", "cluster/member/add", "run asterias serve --join"},
+    {"/etcdserverpb.Cluster/", "cluster/", "run asterias node"},
+    {"/etcdserverpb.Maintenance/Snapshot", "maintenance/snapshot", "run asterias backup"},
+    {"/etcdserverpb.Maintenance/Hash", "maintenance/hash", "run asterias verify"},
+    {"/etcdserverpb.Maintenance/MoveLeader", "maintenance/transfer-leadership",
+     "run asterias replica"},
+    {"/etcdserverpb.Maintenance/Defragment", "maintenance/defragment",
+     "the space of compacted revisions is freed without it"},
+    {"/etcdserverpb.Maintenance/Downgrade", "maintenance/downgrade", "run asterias upgrade"},
+    {"/v3lockpb.", "lock/", "run etcdctl lock, or asterias lock run"},
+    {"/v3electionpb.", "election/", "run etcdctl elect, or asterias elect run"},
+};
+
+// Empty if the path is no route.
+std::string_view route_in(std::string_view path) {
+    for (const std::string_view start : {"/v3/", "/v3beta/", "/v3alpha/"}) {
+        if (!path.starts_with(start)) continue;
+        path.remove_prefix(start.size());
+        return path.starts_with("kv/lease/") ? path.substr(path.find('/') + 1) : path;
+    }
+    return {};
+}
+
+Status refusal_of(std::string_view path, bool is_json) {
+    constexpr size_t kShownBytes = 100;
+    const std::string start = "asterias does not serve " + std::string(path.substr(0, kShownBytes));
+    for (const Unsupported& known : kUnsupported)
+        if (is_json ? route_in(path).starts_with(known.route) : path.starts_with(known.name))
+            return {Code::Unimplemented, start + ": " + std::string(known.instead)};
+    if (!is_json) return {Code::Unimplemented, start};
+    return {Code::NotFound, start +
+                                " on its etcd port, which has /v3/, /health and /version. "
+                                "The metrics are on its HTTP port"};
+}
+
+}  // namespace
+
+Answered<const Method*> find_method(std::string_view verb, std::string_view path, bool is_json) {
+    const std::string_view route = route_in(path);
+    const auto found = std::ranges::find_if(kMethods, [&](const Method& method) {
+        if (!is_json) return method.name == path;
+        return method.route == (method.name.empty() ? path : route) && !method.route.empty();
+    });
+    if (found == std::end(kMethods)) return std::unexpected(refusal_of(path, is_json));
+    if (found->name.empty() ? verb != "GET" && verb != "HEAD" : verb != "POST")
+        return grpc::refused(Code::Unimplemented,
+                             found->name.empty() ? "this path takes GET" : "this path takes POST");
+    return found;
+}
+
+}  // namespace asterias::edge_etcd

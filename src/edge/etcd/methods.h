@@ -1,0 +1,26 @@
+// edge/etcd/methods.h: the methods of the etcd port, one row for each. Threading: immutable.
+#pragma once
+
+#include "base/bytes.h"
+#include "base/result.h"
+#include "proto/etcd/errors.h"
+
+namespace asterias::edge_etcd {
+
+class Call;
+
+struct Method {
+    std::string_view name;   // the path of gRPC, or empty for a page
+    std::string_view route;  // as JSON, behind /v3/; or the path of a page; or empty
+    void (*run)(Call& call, const Bytes& request);
+    Result<Bytes> (*request_from_json)(const Bytes& text);
+    Result<std::string> (*response_to_json)(const Bytes& message);
+    bool needs_login = true;
+    size_t at_once = 0;  // how many requests of a stream run at a time; 0 if it is no stream
+};
+
+// Errors: Unimplemented, which names the command of Asterias if there is one; NotFound.
+etcd::Answered<const Method*> find_method(std::string_view verb, std::string_view path,
+                                          bool is_json);
+
+}  // namespace asterias::edge_etcd

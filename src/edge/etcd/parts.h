@@ -1,0 +1,37 @@
+// edge/etcd/parts.h: what the connections of one etcd door share. Threading: one shard.
+#pragma once
+
+#include "edge/etcd/access.h"
+#include "edge/etcd/options.h"
+#include "edge/etcd/watches.h"
+
+namespace asterias::edge_etcd {
+
+// Of one shard.
+inline constexpr size_t kConnectionsMax = 16'384;  // etcd-connections-max
+inline constexpr size_t kCallsMax = 65'536;        // etcd-calls-max
+// Of unfinished requests, of unread responses, and of the keys of watches, each.
+inline constexpr size_t kBuffersBytesMax = 256 * 1024 * 1024;  // etcd-buffers-bytes-max
+// A connection may hold so much in any case, so that large messages never keep out small ones.
+inline constexpr size_t kSmallBytes = 64 * 1024;
+inline constexpr int64_t kRequestTimeoutMs = 10'000;  // etcd-request-timeout
+inline constexpr Duration kRequestTimeout = milliseconds(kRequestTimeoutMs);
+
+struct Metrics {
+    explicit Metrics(Registry& registry);
+
+    Counter &requests, &errors, &events;
+    Gauge &connections, &watches;
+};
+
+struct Parts {
+    edge::Gateway& gateway;
+    const Options options;
+    Metrics metrics;
+    Backend backend{gateway};
+    Access access{gateway, backend};
+    Watches watches{gateway, backend};
+    size_t calls = 0, request_bytes = 0, unread_bytes = 0, watched_bytes = 0;
+};
+
+}  // namespace asterias::edge_etcd

@@ -1,0 +1,46 @@
+// edge/etcd/services.h: the functions behind the rows of methods.cc. Each takes one request, and
+// ends with Call::done(), Call::answer() or Call::fail(), at once or later.
+#pragma once
+
+#include "edge/etcd/call.h"
+
+namespace asterias::edge_etcd {
+
+// Fails the call if the bytes are no such message.
+template <etcd::Message Request>
+std::optional<Request> read_request(Call& call, const Bytes& bytes) {
+    auto request = etcd::decode<Request>(bytes);
+    if (request) return std::move(*request);
+    call.fail({Code::InvalidArgument, request.error().context});
+    return std::nullopt;
+}
+
+// Answers the call with what the store answers.
+void pass_on(Call& call, etcd::Step step, etcd::Effect effect, Bytes message);
+
+// keys.cc
+void serve_range(Call& call, const Bytes& bytes);
+void serve_put(Call& call, const Bytes& bytes);
+void serve_delete(Call& call, const Bytes& bytes);
+void serve_txn(Call& call, const Bytes& bytes);
+void serve_compact(Call& call, const Bytes& bytes);
+void serve_watch(Call& call, const Bytes& bytes);
+
+// leases.cc
+void serve_grant(Call& call, const Bytes& bytes);
+void serve_revoke(Call& call, const Bytes& bytes);
+void serve_keep_alive(Call& call, const Bytes& bytes);
+void serve_time_to_live(Call& call, const Bytes& bytes);
+void serve_leases(Call& call, const Bytes& bytes);
+
+// cluster.cc
+void serve_members(Call& call, const Bytes& bytes);
+void serve_status(Call& call, const Bytes& bytes);
+void serve_alarm(Call& call, const Bytes& bytes);
+void serve_authenticate(Call& call, const Bytes& bytes);
+void serve_health_check(Call& call, const Bytes& bytes);
+void serve_health_page(Call& call, const Bytes& bytes);
+void serve_live_page(Call& call, const Bytes& bytes);
+void serve_version_page(Call& call, const Bytes& bytes);
+
+}  // namespace asterias::edge_etcd

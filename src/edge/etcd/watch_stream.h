@@ -1,0 +1,48 @@
+// edge/etcd/watch_stream.h: the watches of one call of Watch: their requests and their responses.
+// A request for progress is answered once every watch of the stream has reached the revision that
+// the store had when the request came. Threading: one shard.
+#pragma once
+
+#include "edge/etcd/call.h"
+
+namespace asterias::edge_etcd {
+
+class WatchStream {
+public:
+    explicit WatchStream(Call& call) : call_(call), all_(call.parts().watches) {}
+    WatchStream(const WatchStream&) = delete;
+    ~WatchStream();
+
+    // For the call.
+    void take(const etcd::WatchRequest& request);
+    void on_room();
+    void review_rights();
+
+    // For Watches. Only end_compacted() removes a watch.
+    // Returns false, and sends nothing, if the client has to read first.
+    bool send_events(const Watch& watch, std::span<const etcd::Change* const> changes,
+                     int64_t revision);
+    void send_progress(const Watch& watch, int64_t revision);
+    void end_compacted(Watch& watch, int64_t compacted);
+    void on_no_leader();
+    // Returns false if a watch is still behind.
+    bool try_progress();
+
+private:
+    void create(const etcd::WatchCreateRequest& request, int64_t revision);
+    std::string_view obstacle(const Watch& watch, int64_t wanted_id) const;
+    void cancel(int64_t id);
+    void erase(Watch& watch);
+    void send(int64_t revision, const etcd::WatchResponse& response);
+
+    Call& call_;
+    Watches& all_;
+    std::map<int64_t, Watch> watches_;
+    std::vector<int64_t> blocked_;
+    int64_t next_id_ = 0;
+    int64_t told_ = 0;  // the highest revision of an event or a notice of progress
+    std::optional<int64_t> progress_wanted_;
+    edge::Anchor<WatchStream> anchor_{*this};
+};
+
+}  // namespace asterias::edge_etcd

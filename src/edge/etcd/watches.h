@@ -1,0 +1,103 @@
+// edge/etcd/watches.h: brings the changes of the store to the watches of one shard. A watch is a
+// position in the store's log, so nothing is queued for a client that is slow.
+// 1. A watch receives each change of its range once and in order, or it is cancelled as compacted.
+// 2. All watches that are up to date share one read, the tail. An event of the subscription channel
+//    only starts that read. While the channel is not open, the tail asks every 100 ms.
+// 3. A watch that begins in the past, or whose client did not read, catches up by reads of its own,
+//    and then joins the tail.
+// Threading: one shard.
+#pragma once
+
+#include <set>
+
+#include "edge/etcd/backend.h"
+#include "service/feed/channel.h"
+
+namespace asterias::edge_etcd {
+
+inline constexpr size_t kWatchesMax = 262'144;  // etcd-watches-max
+
+class WatchStream;
+
+struct Watch {
+    enum class State : uint8_t {
+        Behind,    // it waits for a read of its own, or has one under way
+        Blocked,   // its client has to read first
+        Joining,   // it waits for the next read of the tail
+        Boarding,  // that read is under way
+        Live,      // it has received all changes before the position of the tail
+    };
+
+    WatchStream* stream = nullptr;
+    int64_t id = 0;  // within its stream
+    etcd::KeyRange range{};
+    bool wants_puts = true, wants_deletions = true, wants_previous = false;
+    bool wants_progress = false, takes_fragments = false;
+    etcd::Position next = 0;  // it wants no change before this one
+    // Set by Watches.
+    uint64_t serial = 0;
+    State state = State::Behind;
+    bool was_idle = true;  // since the last notice of progress
+};
+
+class Watches final : private feed::Listener {
+public:
+    Watches(edge::Gateway& gateway, Backend& backend);
+
+    size_t size() const { return all_.size(); }
+    // The watch stays where it is until remove(). `revision` is the present one.
+    void add(Watch& watch, int64_t revision);
+    void remove(Watch& watch);
+    // Requires: it is blocked.
+    void resume(Watch& watch);
+    // The watch has received all of its changes up to this revision.
+    int64_t reached(const Watch& watch) const;
+    // Calls WatchStream::try_progress() after each read, until that returns true.
+    void await_progress(edge::Weak<WatchStream> stream);
+    void tick(bool notifies_progress);
+
+private:
+    using Batch = std::vector<const etcd::Change*>;
+
+    void on_event(KeyspaceId, const feed::Event&) override { wake(); }
+    void on_open(KeyspaceId) override { wake(); }
+    void on_lost(KeyspaceId) override { wake(); }
+    void on_moved() override { wake(); }
+    void on_regrouped() override { wake(); }
+
+    Watch* find(uint64_t serial) const;
+    void enter(Watch& watch, Watch::State state);
+    void index(Watch& watch, bool is_in_tail);
+    bool deliver(Watch& watch, Batch batch, int64_t revision);
+    void conclude_read(const Status& status);
+
+    void wake();
+    void read_tail();
+    std::vector<etcd::KeyRange> tail_ranges() const;
+    void take_tail(const Answered<etcd::Stepped>& stepped, bool had_live);
+    void spread(const etcd::Changes& changes, int64_t revision);
+    void leave_tail(bool with_live);
+
+    void read_behind();
+    void take_behind(uint64_t serial, const Answered<etcd::Stepped>& stepped);
+
+    edge::Gateway& gateway_;
+    Backend& backend_;
+    std::map<uint64_t, Watch*> all_;  // by serial, as the sets below
+    uint64_t last_serial_ = 0;
+    std::deque<uint64_t> behind_;
+    std::vector<uint64_t> joining_, boarding_;
+    // Those that are boarding or live.
+    std::set<std::pair<Bytes, uint64_t>> on_keys_;
+    std::set<uint64_t> on_ranges_;
+    size_t wanting_previous_ = 0;
+
+    etcd::Position tail_ = 0;
+    bool is_reading_tail_ = false, is_tail_due_ = false;
+    size_t reads_behind_ = 0;
+    std::vector<edge::Weak<WatchStream>> awaiting_progress_;
+    std::optional<feed::Subscription> subscription_;
+    edge::Timer tail_timer_, behind_timer_;
+};
+
+}  // namespace asterias::edge_etcd

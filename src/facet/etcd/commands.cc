@@ -1,0 +1,104 @@
+// The rows of commands.def: each decodes a step, and runs it on the store.
+#include "core/store/lease.h"
+#include "facet/etcd/directory.h"
+#include "facet/etcd/leases.h"
+#include "facet/etcd/operations.h"
+
+namespace asterias::etcd {
+namespace {
+
+// Gives the decoded message to `run`, and encodes what that returns.
+template <Message Request, typename Function>
+Answered<Bytes> with(const Bytes& message, Function run) {
+    const auto request = decode<Request>(message);
+    if (!request) return grpc::refused(Code::InvalidArgument, request.error().context);
+    if constexpr (requires { check(*request); }) TRY(check(*request));
+    return encode(TRY(run(*request)));
+}
+
+Answered<Bytes> run_step(kv::Run& run, Store& store, Step step, const Bytes& message) {
+    const auto operate = [&store](const auto& request) { return Operations(store).run(request); };
+    switch (step) {
+        case Step::Range:
+            return with<RangeRequest>(message, operate);
+        case Step::Put:
+            return with<PutRequest>(message, operate);
+        case Step::DeleteRange:
+            return with<DeleteRangeRequest>(message, operate);
+        case Step::Txn:
+            return with<TxnRequest>(message, operate);
+        case Step::Compact:
+            return with<CompactionRequest>(message, operate);
+        case Step::Grant:
+            return with<LeaseOrder>(message, [&](auto& order) { return grant(run, store, order); });
+        case Step::Revoke:
+            return with<LeaseOrder>(message,
+                                    [&](auto& order) { return revoke(run, store, order); });
+        case Step::LeaseInfo:
+            return with<LeaseOrder>(message,
+                                    [&](auto& order) { return describe_lease(store, order); });
+        case Step::Leases:
+            return encode(TRY(list_leases(store)));
+        case Step::Revision:
+            return Bytes();
+        case Step::Size:
+            return encode(Size{store.head().bytes});
+        case Step::Directory:
+        case Step::Announce:
+            break;
+        case Step::Changes:
+            return with<ChangesRequest>(
+                message, [&](auto& request) { return Answered<Changes>(store.changes(request)); });
+    }
+    return grpc::refused(Code::Unimplemented,
+                         "the leader runs a version that does not know this; upgrade all nodes");
+}
+
+Answered<Stepped> take_step(kv::Run& run, Step step, const Bytes& message) {
+    if (step == Step::Directory) return Stepped{0, encode(read_directory(run))};
+    if (step == Step::Announce) {
+        const auto add = [&run](auto& own) { return Answered<Directory>(announce(run, own)); };
+        return Stepped{0, TRY(with<Announcement>(message, add))};
+    }
+    Store store(run);
+    Bytes response = TRY(run_step(run, store, step, message));
+    store.commit();
+    return Stepped{store.revision(), std::move(response)};
+}
+
+kv::Reply evaluate_step(kv::Run& run, Effect effect) {
+    const Bytes& step = run.c.values[0];
+    auto stepped = take_step(run, static_cast<Step>(step.empty() ? 0 : step[0]), run.c.values[1]);
+    if (stepped && effect == Effect::Reads && !run.writes.empty())
+        stepped = grpc::refused(Code::Internal, "a write was sent as a read");
+    if (!stepped) run.writes.clear();
+    return reply_of(std::move(stepped));
+}
+
+kv::Reply evaluate_timer(kv::Run& run) {
+    Store store(run);
+    const Bytes& name = run.c.values[0];
+    if (name.view() == kSweepTimer) {
+        store.sweep();
+    } else {
+        uint64_t id = 0;
+        for (const uint8_t byte : name.span())
+            id = id << 8 | byte;
+        const auto lease = static_cast<int64_t>(id);
+        timer_name(lease) == name ? expire(run, store, lease) : kv::end_lease(run, name.view());
+    }
+    store.commit();
+    return kv::Reply::ok();
+}
+
+}  // namespace
+}  // namespace asterias::etcd
+
+namespace asterias::kv {
+
+Reply etcd_expire(Run& run) { return etcd::evaluate_timer(run); }
+Reply etcd_read(Run& run) { return etcd::evaluate_step(run, etcd::Effect::Reads); }
+Reply etcd_put(Run& run) { return etcd::evaluate_step(run, etcd::Effect::Grows); }
+Reply etcd_delete(Run& run) { return etcd::evaluate_step(run, etcd::Effect::Frees); }
+
+}  // namespace asterias::kv

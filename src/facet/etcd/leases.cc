@@ -1,0 +1,104 @@
+#include "facet/etcd/leases.h"
+
+#include "base/check.h"
+#include "base/prng.h"
+#include "core/store/lease.h"
+#include "facet/etcd/operations.h"
+
+namespace asterias::etcd {
+namespace {
+
+// In seconds, as in etcd with its usual time-out of elections.
+constexpr int64_t kTtlLeast = 2, kTtlMost = 9'000'000'000;
+constexpr size_t kRevokedBytesMost = 4 * 1024 * 1024;  // of the keys of one revision
+constexpr size_t kListedItemBytes = 16;
+
+bool is_denied(const Lease& lease, const LeaseOrder& order) {
+    return order.is_only_own && lease.user != order.user;
+}
+
+std::unexpected<Status> list_too_long() {
+    return grpc::refused(Code::ResourceExhausted,
+                         "the response would exceed 30 MiB (etcd-response-bytes-max)");
+}
+
+// If keys are left, the timer of the lease goes on with them.
+void delete_keys(kv::Run& run, Store& store, int64_t id) {
+    std::vector<Bytes> keys;
+    size_t bytes = 0;
+    bool has_more = false;
+    store.visit_keys_of(id, [&](const Bytes& key) {
+        has_more = keys.size() == kRevokedTogetherMax || bytes >= kRevokedBytesMost;
+        if (!has_more) keys.push_back(key);
+        bytes += key.size();
+        return !has_more;
+    });
+    for (const Bytes& key : keys) {
+        const auto version = store.find(key);
+        CHECK(version && version->lease == id, "the keys of a lease exist, and name it");
+        store.remove(key, *version);
+    }
+    if (has_more) {
+        store.put_lease(id, {});
+        return kv::begin_lease(run, timer_name(id).view(), 1);
+    }
+    store.remove_lease(id);
+    kv::end_lease(run, timer_name(id).view());
+}
+
+}  // namespace
+
+Answered<LeaseResponse> grant(kv::Run& run, Store& store, const LeaseOrder& order) {
+    if (order.ttl > kTtlMost) return kLeaseTooLong();
+    if (order.id != 0 && store.find_lease(order.id)) return kLeaseExists();
+    LeaseResponse granted{.id = order.id, .ttl = std::max(order.ttl, kTtlLeast)};
+    for (Prng random(run.context.random); granted.id == 0;) {
+        const auto id = static_cast<int64_t>(random.next() >> 1);
+        if (!store.find_lease(id)) granted.id = id;
+    }
+    store.put_lease(granted.id, {granted.ttl, order.user});
+    kv::begin_lease(run, timer_name(granted.id).view(), granted.ttl * 1000);
+    return granted;
+}
+
+Answered<Empty> revoke(kv::Run& run, Store& store, const LeaseOrder& order) {
+    const auto lease = store.find_lease(order.id);
+    if (!lease || lease->ttl == 0) return kLeaseNotFound();
+    if (is_denied(*lease, order)) return kPermissionDenied();
+    delete_keys(run, store, order.id);
+    return {};
+}
+
+void expire(kv::Run& run, Store& store, int64_t id) {
+    if (!store.find_lease(id)) return kv::end_lease(run, timer_name(id).view());
+    delete_keys(run, store, id);
+}
+
+Answered<LeaseTimeToLiveResponse> describe_lease(const Store& store, const LeaseOrder& order) {
+    const Lease lease = store.find_lease(order.id).value_or(Lease());
+    LeaseTimeToLiveResponse response{.id = order.id, .granted_ttl = lease.ttl};
+    if (lease.ttl == 0 || !order.wants_keys) return response;
+    if (is_denied(lease, order)) return kPermissionDenied();
+    size_t bytes = 0;
+    store.visit_keys_of(order.id, [&](const Bytes& key) {
+        response.keys.push_back(key);
+        return (bytes += key.size() + kListedItemBytes) <= kResponseBytesMax;
+    });
+    if (bytes > kResponseBytesMax) return list_too_long();
+    return response;
+}
+
+Answered<LeaseLeasesResponse> list_leases(const Store& store) {
+    LeaseLeasesResponse response;
+    const auto fits = [&] {
+        return response.leases.size() * kListedItemBytes <= kResponseBytesMax;
+    };
+    store.visit_leases([&](int64_t id) {
+        response.leases.push_back({id});
+        return fits();
+    });
+    if (!fits()) return list_too_long();
+    return response;
+}
+
+}  // namespace asterias::etcd

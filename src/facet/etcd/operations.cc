@@ -1,0 +1,278 @@
+#include "facet/etcd/operations.h"
+
+#include <algorithm>
+
+namespace asterias::etcd {
+namespace {
+
+constexpr size_t kKeyValueBytes = 56;  // beside key and value, at most
+
+struct Found {
+    Bytes key;
+    Version version;
+    Bytes value{};  // only for a sort by value
+};
+
+bool has_filter(const RangeRequest& r) {
+    return r.min_mod_revision || r.max_mod_revision || r.min_create_revision ||
+           r.max_create_revision;
+}
+
+bool passes(const RangeRequest& r, const Version& version) {
+    const auto within = [](int64_t number, int64_t least, int64_t most) {
+        return number >= least && (most == 0 || number <= most);
+    };
+    return within(version.mod_revision(), r.min_mod_revision, r.max_mod_revision) &&
+           within(version.create_revision, r.min_create_revision, r.max_create_revision);
+}
+
+std::strong_ordering order_by(RangeRequest::Target target, const Found& a, const Found& b) {
+    switch (target) {
+        case RangeRequest::Target::Version:
+            return a.version.number <=> b.version.number;
+        case RangeRequest::Target::Create:
+            return a.version.create_revision <=> b.version.create_revision;
+        case RangeRequest::Target::Mod:
+            return a.version.mod_revision() <=> b.version.mod_revision();
+        case RangeRequest::Target::Value:
+            return a.value <=> b.value;
+        case RangeRequest::Target::Key:
+            break;
+    }
+    return a.key <=> b.key;
+}
+
+// Equal ones stay in the order of their keys. Keeps the first `most`.
+void sort_and_cut(const RangeRequest& request, std::vector<Found>& found, size_t most) {
+    const bool descends = request.sort_order == RangeRequest::Order::Descend;
+    if (descends || request.sort_target != RangeRequest::Target::Key)
+        std::ranges::sort(found, [&](const Found& a, const Found& b) {
+            const auto order = order_by(request.sort_target, a, b);
+            if (order == 0) return a.key < b.key;
+            return descends ? order > 0 : order < 0;
+        });
+    if (found.size() > most) found.resize(most);
+}
+
+size_t bytes_of(const Found& one) { return kKeyValueBytes + one.key.size() + one.value.size(); }
+
+bool is_related(Compare::Relation relation, std::strong_ordering order) {
+    switch (relation) {
+        case Compare::Relation::Greater:
+            return order > 0;
+        case Compare::Relation::Less:
+            return order < 0;
+        case Compare::Relation::NotEqual:
+            return order != 0;
+        case Compare::Relation::Equal:
+            break;
+    }
+    return order == 0;
+}
+
+std::unexpected<Status> response_too_long() {
+    return grpc::refused(Code::ResourceExhausted,
+                         "the response would exceed 30 MiB (etcd-response-bytes-max); set a limit, "
+                         "or name a smaller range");
+}
+
+// The keys that a range may return, in their order: one more than its limit, if there are more.
+// With a limit it holds few of them at a time, however many it sorts.
+Answered<std::vector<Found>> search(const Store& store, const RangeRequest& request,
+                                    int64_t& count) {
+    constexpr size_t kSortedTogether = 1024;
+    const size_t most = request.limit > 0 ? static_cast<size_t>(request.limit) + 1 : SIZE_MAX;
+    // As etcd does, a sort without an order sees only the first keys.
+    const bool sees_all = request.sort_order != RangeRequest::Order::None || has_filter(request);
+    std::vector<Found> found;
+    size_t bytes = 0;
+    const auto take = [&](const Bytes& key, const Version& version) {
+        ++count;
+        if (request.count_only || (!sees_all && found.size() == most) || !passes(request, version))
+            return true;
+        const bool by_value = request.sort_target == RangeRequest::Target::Value;
+        found.push_back({key, version, by_value ? store.value_of(version) : Bytes()});
+        bytes += bytes_of(found.back());
+        if (found.size() > most &&
+            (found.size() / 2 > std::max(most, kSortedTogether) || bytes > kResponseBytesMax)) {
+            sort_and_cut(request, found, most);
+            bytes = 0;
+            for (const Found& one : found)
+                bytes += bytes_of(one);
+            if (bytes > kResponseBytesMax / 2) bytes = SIZE_MAX;  // or each key would sort again
+        }
+        return bytes <= kResponseBytesMax;
+    };
+    store.visit(KeyRange::of(request.key, request.range_end),
+                request.revision > 0 ? request.revision : store.revision(), take);
+    if (bytes > kResponseBytesMax) return response_too_long();
+    sort_and_cut(request, found, most);
+    return found;
+}
+
+}  // namespace
+
+Answered<> Operations::spend(size_t bytes) {
+    response_bytes_ += bytes;
+    return response_bytes_ > kResponseBytesMax ? response_too_long() : Answered<>();
+}
+
+Answered<KeyValue> Operations::load(const Bytes& key, const Version& version, bool with_value) {
+    TRY(spend(kKeyValueBytes + (with_value ? static_cast<size_t>(version.bytes) : key.size())));
+    return KeyValue{key,
+                    version.create_revision,
+                    version.mod_revision(),
+                    version.number,
+                    with_value ? store_.value_of(version) : Bytes(),
+                    version.lease};
+}
+
+Answered<> Operations::check_revision(int64_t revision) const {
+    if (revision > store_.head().revision) return kFutureRevision();
+    if (revision > 0 && revision < store_.head().compacted) return kCompacted();
+    return {};
+}
+
+Answered<> Operations::check_lease(int64_t id) const {
+    if (id == 0) return {};
+    const auto lease = store_.find_lease(id);
+    return lease && lease->ttl > 0 ? Answered<>() : kLeaseNotFound();
+}
+
+Answered<RangeResponse> Operations::run(const RangeRequest& request) {
+    TRY(check_revision(request.revision));
+    RangeResponse response;
+    std::vector<Found> found = TRY(search(store_, request, response.count));
+    response.more = request.limit > 0 && std::cmp_greater(found.size(), request.limit);
+    if (response.more) found.pop_back();
+    response.kvs.reserve(found.size());
+    for (const Found& one : found)
+        response.kvs.push_back(TRY(load(one.key, one.version, !request.keys_only)));
+    return response;
+}
+
+Answered<PutResponse> Operations::run(const PutRequest& request) {
+    TRY(check_lease(request.lease));
+    const auto before = store_.find(request.key);
+    if (!before && (request.ignore_value || request.ignore_lease)) return kKeyNotFound();
+    PutResponse response;
+    if (before && request.prev_kv) response.prev_kv = TRY(load(request.key, *before));
+    store_.put(request.key, request.ignore_value ? store_.value_of(*before) : request.value,
+               request.ignore_lease ? before->lease : request.lease, before);
+    return response;
+}
+
+Answered<DeleteRangeResponse> Operations::run(const DeleteRangeRequest& request) {
+    std::vector<Found> found;
+    size_t bytes = 0;
+    const auto fits = [&] { return deleted_ <= kDeletedKeysMax && bytes <= kResponseBytesMax; };
+    store_.visit(KeyRange::of(request.key, request.range_end), store_.revision(),
+                 [&](const Bytes& key, const Version& version) {
+                     found.push_back({key, version});
+                     ++deleted_;
+                     bytes += key.size();
+                     return fits();
+                 });
+    if (!fits())
+        return grpc::refused(Code::InvalidArgument,
+                             "a request may delete at most 65536 keys (etcd-deleted-keys-max), "
+                             "fewer if they are long; name a smaller range");
+    DeleteRangeResponse response{.deleted = std::ssize(found)};
+    for (const Found& one : found) {
+        if (request.prev_kv) response.prev_kvs.push_back(TRY(load(one.key, one.version)));
+        store_.remove(one.key, one.version);
+    }
+    return response;
+}
+
+// Every key of the range has to fulfil it. An absent key has zeros, and no value.
+bool Operations::holds(const Compare& compare) const {
+    const auto fulfils = [&](const Version& version) {
+        const auto order = [&] {
+            switch (compare.target) {
+                case Compare::Target::Create:
+                    return version.create_revision <=> compare.create_revision;
+                case Compare::Target::Mod:
+                    return version.mod_revision() <=> compare.mod_revision;
+                case Compare::Target::Value:
+                    return store_.value_of(version) <=> compare.value;
+                case Compare::Target::Lease:
+                    return version.lease <=> compare.lease;
+                case Compare::Target::Version:
+                    break;
+            }
+            return version.number <=> compare.version;
+        };
+        return is_related(compare.result, order());
+    };
+    std::optional<bool> all;
+    store_.visit(KeyRange::of(compare.key, compare.range_end), store_.revision(),
+                 [&](const Bytes&, const Version& version) { return *(all = fulfils(version)); });
+    return all ? *all : compare.target != Compare::Target::Value && fulfils({});
+}
+
+Operations::Path Operations::path_of(const TxnRequest& request) const {
+    Path path{std::ranges::all_of(request.compare, [this](const Compare& c) { return holds(c); })};
+    for (const RequestOp& op : path.succeeded ? request.success : request.failure)
+        if (op.request_txn) path.nested.push_back(path_of(*op.request_txn));
+    return path;
+}
+
+template <typename Check>
+Answered<> Operations::check_each(const TxnRequest& request, const Path& path,
+                                  Check check_one) const {
+    auto nested = path.nested.begin();
+    for (const RequestOp& op : path.succeeded ? request.success : request.failure)
+        TRY(op.request_txn ? check_each(*op.request_txn, *nested++, check_one) : check_one(op));
+    return {};
+}
+
+Answered<TxnResponse> Operations::follow(const TxnRequest& request, const Path& path) {
+    const auto answer = [this]<typename Response>(Response response) {
+        response.header = ResponseHeader{.revision = store_.revision()};
+        return std::make_unique<Response>(std::move(response));
+    };
+    TxnResponse response;
+    response.succeeded = path.succeeded;
+    auto nested = path.nested.begin();
+    for (const RequestOp& op : path.succeeded ? request.success : request.failure) {
+        TRY(spend(kKeyValueBytes));
+        ResponseOp& one = response.responses.emplace_back();
+        if (op.request_range) {
+            one.response_range = answer(TRY(run(*op.request_range)));
+        } else if (op.request_put) {
+            one.response_put = answer(TRY(run(*op.request_put)));
+        } else if (op.request_delete_range) {
+            one.response_delete_range = answer(TRY(run(*op.request_delete_range)));
+        } else {
+            one.response_txn = answer(TRY(follow(*op.request_txn, *nested++)));
+            one.response_txn->header = ResponseHeader();
+        }
+    }
+    return response;
+}
+
+// All comparisons and checks see the store as it was before the transaction.
+Answered<TxnResponse> Operations::run(const TxnRequest& request) {
+    const Path path = path_of(request);
+    TRY(check_each(request, path, [this](const RequestOp& op) -> Answered<> {
+        const PutRequest* put = op.request_put.get();
+        if (!put) return {};
+        if ((put->ignore_value || put->ignore_lease) && !store_.find(put->key))
+            return kKeyNotFound();
+        return check_lease(put->lease);
+    }));
+    TRY(check_each(request, path, [this](const RequestOp& op) {
+        return check_revision(op.request_range ? op.request_range->revision : 0);
+    }));
+    return follow(request, path);
+}
+
+Answered<Empty> Operations::run(const CompactionRequest& request) {
+    if (request.revision <= store_.head().compacted) return kCompacted();
+    if (request.revision > store_.head().revision) return kFutureRevision();
+    store_.compact(request.revision);
+    return {};
+}
+
+}  // namespace asterias::etcd

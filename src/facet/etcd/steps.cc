@@ -1,0 +1,69 @@
+#include "facet/etcd/steps.h"
+
+#include "core/store/facet.h"
+#include "core/store/record.h"
+#include "proto/etcd/field.h"
+
+namespace asterias::etcd {
+
+ETCD_TABLE(LeaseOrder, ETCD_FIELD(1, id), ETCD_FIELD(2, ttl), ETCD_FIELD(3, wants_keys),
+           ETCD_FIELD(4, user), ETCD_FIELD(5, is_only_own));
+ETCD_TABLE(Announcement, ETCD_FIELD(1, node), ETCD_FIELD(2, port), ETCD_FIELD(3, secret));
+ETCD_TABLE(Size, ETCD_FIELD(1, bytes));
+ETCD_TABLE(Directory, ETCD_FIELD(1, nodes), ETCD_FIELD(2, secret));
+ETCD_TABLE(ChangesRequest, ETCD_FIELD(1, from), ETCD_FIELD(2, ranges),
+           ETCD_FIELD(3, wants_previous), ETCD_FIELD(4, is_live));
+ETCD_TABLE(Change, ETCD_FIELD(1, position), ETCD_FIELD(2, event));
+ETCD_TABLE(Changes, ETCD_FIELD(1, changes), ETCD_FIELD(2, until), ETCD_FIELD(3, compacted));
+
+namespace {
+
+constexpr int64_t kReadCall = 401, kPutCall = 402, kDeleteCall = 403;  // commands.def
+// An error is this, a letter for its code, a space and its text.
+constexpr std::string_view kErrorStart = "ETCD ";
+constexpr char kFirstCode = 'A';
+
+}  // namespace
+
+kv::Command command_of(Step step, Effect effect, Bytes message) {
+    const int64_t number = effect == Effect::Reads   ? kReadCall
+                           : effect == Effect::Grows ? kPutCall
+                                                     : kDeleteCall;
+    const auto byte = static_cast<char>(step);
+    kv::Command command =
+        kv::facet_call(kv::Facet::Etcd, number, {Bytes::copy({&byte, 1}), std::move(message)});
+    if (step == Step::Directory || step == Step::Announce) {
+        command.facet = kv::Facet::Locks;
+        command.keys = {Bytes::literal("etcd ports")};
+    }
+    return command;
+}
+
+Bytes timer_name(int64_t lease) {
+    BytesBuilder name(sizeof lease);
+    kv::append_big_endian(name, static_cast<uint64_t>(lease), sizeof lease);
+    return name.take();
+}
+
+kv::Reply reply_of(Answered<Stepped> stepped) {
+    if (!stepped) {
+        const auto code = static_cast<char>(kFirstCode + static_cast<int>(stepped.error().code));
+        const std::string text = std::string(kErrorStart) + code + ' ' + stepped.error().message;
+        return {kv::Reply::Kind::Error, 0, Bytes::copy(text), {}};
+    }
+    kv::Reply reply = kv::Reply::list();
+    reply.items = {kv::Reply::number(stepped->revision),
+                   kv::Reply::bulk(std::move(stepped->message))};
+    return reply;
+}
+
+std::optional<Answered<Stepped>> stepped_in(const kv::Reply& reply) {
+    if (reply.kind == kv::Reply::Kind::Array && reply.items.size() == 2)
+        return Stepped{reply.items[0].integer, reply.items[1].text};
+    const std::string_view text = reply.text.view();
+    if (!text.starts_with(kErrorStart) || text.size() < kErrorStart.size() + 2) return std::nullopt;
+    return grpc::refused(static_cast<Code>(text[kErrorStart.size()] - kFirstCode),
+                         std::string(text.substr(kErrorStart.size() + 2)));
+}
+
+}  // namespace asterias::etcd

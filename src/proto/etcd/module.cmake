@@ -1,0 +1,2 @@
+# protozero has only headers.
+module(DEPS base wire/json proto/grpc)

@@ -1,0 +1,83 @@
+// proto/etcd/table.h: one table of fields for each message, from which its two encodings follow:
+// protobuf, and the JSON of etcd's gateway. A message is a struct with a static member kTable.
+// 1. A member is a scalar, a message, or an optional, unique_ptr or vector of one of these. A plain
+//    member is written unless it is zero or empty; the others are written if they are present.
+// 2. Fields that the table does not have are skipped, as protobuf asks.
+// 3. Decoded Bytes are slices of the input.
+// Threading: pure functions.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/result.h"
+
+namespace asterias::etcd {
+
+inline constexpr size_t kNestingMax = 32;  // etcd-nesting-max
+// Of one request. An empty message takes two bytes there, and a hundred when it is decoded.
+inline constexpr size_t kPartsMax = 65'536;  // etcd-request-parts-max
+
+// Bytes that JSON shows as a string, and not in base64.
+struct Text : Bytes {};
+
+struct Field;
+using Table = std::span<const Field>;
+
+struct Field {
+    enum class Kind : uint8_t { Signed, Unsigned, Boolean, Enum, Data, Text, Message };
+    using Names = std::span<const std::string_view>;
+
+    uint32_t number;
+    std::string_view name;
+    Kind kind;
+    bool is_plain, is_repeated;
+    Names names;          // of the values of an Enum, from 0 on
+    const Table* nested;  // of a Message
+    // How many values the message has in this field, one of them, and the place for a further one.
+    size_t (*count)(const void* message);
+    const void* (*at)(const void* message, size_t index);
+    void* (*add)(void* message);
+};
+
+template <typename T>
+concept Message = requires { T::kTable; };
+
+// The functions behind the templates below.
+void write_protobuf(Table table, const void* message, std::string& out);
+Result<> read_protobuf(Table table, void* message, const Bytes& bytes, size_t parts_max);
+void write_json(Table table, const void* message, std::string& out);
+Result<> read_json(Table table, void* message, const Bytes& text);
+
+template <Message M>
+Bytes encode(const M& message) {
+    std::string out;
+    write_protobuf(M::kTable, &message, out);
+    return Bytes::copy(out);
+}
+// Errors: InvalidArgument.
+template <Message M>
+Result<M> decode(const Bytes& bytes, size_t parts_max = kPartsMax) {
+    M message;
+    TRY(read_protobuf(M::kTable, &message, bytes, parts_max));
+    return message;
+}
+
+template <Message M>
+std::string to_json(const M& message) {
+    std::string out;
+    write_json(M::kTable, &message, out);
+    return out;
+}
+// Errors: InvalidArgument, which names the field.
+template <Message M>
+Result<M> from_json(const Bytes& text) {
+    M message;
+    TRY(read_json(M::kTable, &message, text));
+    return message;
+}
+
+}  // namespace asterias::etcd

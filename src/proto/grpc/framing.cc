@@ -1,0 +1,76 @@
+#include "proto/grpc/framing.h"
+
+#include <algorithm>
+
+namespace asterias::grpc {
+namespace {
+
+std::unexpected<Status> too_long(size_t bytes_max) {
+    return refused(Code::ResourceExhausted,
+                   "a message is longer than " + std::to_string(bytes_max) + " bytes");
+}
+
+}  // namespace
+
+void append_prefix(BytesBuilder& out, size_t message_bytes) {
+    out.push_back(0);
+    for (int shift = 24; shift >= 0; shift -= 8)
+        out.push_back(static_cast<uint8_t>(message_bytes >> shift));
+}
+
+void MessageReader::add(std::string_view piece) {
+    if (at_ > held_bytes()) buffer_.erase(0, std::exchange(at_, 0));
+    buffer_.append(piece);
+}
+
+Answered<std::optional<Bytes>> MessageReader::next() {
+    return encoding_ == Encoding::Json ? next_object() : next_prefixed();
+}
+
+Bytes MessageReader::take(size_t skipped, size_t count) {
+    Bytes message = Bytes::copy(std::string_view(buffer_).substr(at_ + skipped, count));
+    at_ += skipped + count;
+    if (held_bytes() == 0) {
+        std::string().swap(buffer_);
+        at_ = 0;
+    }
+    return message;
+}
+
+Answered<std::optional<Bytes>> MessageReader::next_prefixed() {
+    if (held_bytes() < kPrefixBytes) return std::nullopt;
+    if (buffer_[at_] != 0)
+        return refused(Code::Unimplemented, "messages cannot be compressed; turn compression off");
+    size_t length = 0;
+    for (size_t i = 1; i < kPrefixBytes; ++i)
+        length = length << 8 | static_cast<uint8_t>(buffer_[at_ + i]);
+    if (length > bytes_max_) return too_long(bytes_max_);
+    if (held_bytes() < kPrefixBytes + length) return std::nullopt;
+    return take(kPrefixBytes, length);
+}
+
+// This finds only the end of an object. The parser judges what lies before it.
+Answered<std::optional<Bytes>> MessageReader::next_object() {
+    if (scanned_ == 0) {
+        at_ = std::min(buffer_.find_first_not_of(" \t\r\n", at_), buffer_.size());
+        if (held_bytes() > 0 && buffer_[at_] != '{')
+            return refused(Code::InvalidArgument, "a request is a JSON object");
+    }
+    while (scanned_ < held_bytes()) {
+        if (scanned_ == bytes_max_) return too_long(bytes_max_);
+        const char c = buffer_[at_ + scanned_++];
+        if (is_in_string_) {
+            is_in_string_ = is_escaped_ || c != '"';
+            is_escaped_ = !is_escaped_ && c == '\\';
+        } else if (c == '"') {
+            is_in_string_ = true;
+        } else if (c == '{') {
+            ++depth_;
+        } else if (c == '}' && --depth_ == 0) {
+            return take(0, std::exchange(scanned_, 0));
+        }
+    }
+    return std::nullopt;
+}
+
+}  // namespace asterias::grpc

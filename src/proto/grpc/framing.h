@@ -1,0 +1,44 @@
+// proto/grpc/framing.h: the messages in the body of a call. gRPC puts a flag and a length before
+// each, and its JSON gateway takes one object after the other.
+// 1. The result does not depend on how the body was cut into pieces.
+// 2. Memory grows with the bytes received, never with a length that was announced.
+// Threading: one owner.
+#pragma once
+
+#include "proto/grpc/status.h"
+
+namespace asterias::grpc {
+
+enum class Encoding : uint8_t { Protobuf, Json };
+
+// The prefix of a message of gRPC with so many bytes.
+inline constexpr size_t kPrefixBytes = 5;
+void append_prefix(BytesBuilder& out, size_t message_bytes);
+
+class MessageReader {
+public:
+    MessageReader(Encoding encoding, size_t bytes_max)
+        : encoding_(encoding), bytes_max_(bytes_max) {}
+
+    void add(std::string_view piece);
+    // The next message in memory of its own, or nullopt if more bytes are needed.
+    // Errors: ResourceExhausted (too long), Unimplemented (compressed), InvalidArgument.
+    Answered<std::optional<Bytes>> next();
+    // After next() has returned nullopt, these are the beginning of a message.
+    size_t held_bytes() const { return buffer_.size() - at_; }
+
+private:
+    Answered<std::optional<Bytes>> next_prefixed();
+    Answered<std::optional<Bytes>> next_object();
+    Bytes take(size_t skipped, size_t count);
+
+    const Encoding encoding_;
+    const size_t bytes_max_;
+    std::string buffer_;
+    size_t at_ = 0;
+    // Of the object that begins at at_.
+    size_t scanned_ = 0, depth_ = 0;
+    bool is_in_string_ = false, is_escaped_ = false;
+};
+
+}  // namespace asterias::grpc

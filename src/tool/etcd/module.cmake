@@ -1,0 +1,1 @@
+module(COLD DEPS base wire/json port proto/grpc proto/etcd client client/console tool/transfer)

@@ -1,0 +1,73 @@
+#include "tool/etcd/port.h"
+
+#include <thread>
+
+#include "client/console/text.h"
+#include "client/http_exchange.h"
+#include "wire/json/json.h"
+
+namespace asterias::app {
+namespace {
+
+constexpr Duration kRequestTime = seconds(30), kAskAgain = milliseconds(200);
+
+std::string message_in(const HttpAnswer& answer) {
+    return json::parse_or_null(answer.body).string("message");
+}
+
+}  // namespace
+
+Result<HttpAnswer> EtcdPort::post(std::string_view route, const std::string& body) const {
+    HttpRequest request{.address = address_,
+                        .method = "POST",
+                        .path = "/v3/" + std::string(route),
+                        .headers = {"Host: " + name(), "Content-Type: application/json"},
+                        .tls = access_.tls,
+                        .timeout = kRequestTime,
+                        .body = body};
+    if (!token_.empty()) request.headers.push_back("Authorization: " + token_);
+    return http_exchange(request);
+}
+
+// It logs in when the server asks for that, also after a token has expired.
+Result<HttpAnswer> EtcdPort::post_as_user(std::string_view route, const std::string& body) {
+    HttpAnswer answer = TRY(post(route, body));
+    if (answer.code == 200 || access_.password.empty()) return answer;
+    const std::string error = message_in(answer);
+    const bool is_denied = token_.empty() && error == etcd::kPermissionDenied.text;
+    if (error != etcd::kUserEmpty.text && error != etcd::kInvalidToken.text && !is_denied)
+        return answer;
+    token_.clear();
+    const etcd::AuthenticateRequest login{{Bytes::copy(access_.user)},
+                                          {Bytes::copy(access_.password)}};
+    HttpAnswer welcome = TRY(post("auth/authenticate", etcd::to_json(login)));
+    if (welcome.code != 200) return welcome;
+    token_ = json::parse_or_null(welcome.body).string("token");
+    if (token_.find_first_of("\r\n") != std::string::npos)
+        return fail(Errc::Corrupt, name() + " has sent a malformed token");
+    return post(route, body);
+}
+
+Result<std::string> EtcdPort::ask_json(std::string_view route, const std::string& body) {
+    const auto end = std::chrono::steady_clock::now() + patience_;
+    for (;; std::this_thread::sleep_for(kAskAgain)) {
+        HttpAnswer answer = TRY(post_as_user(route, body));
+        if (answer.code == 200) return std::move(answer.body);
+        const std::string error = message_in(answer);
+        if (error.empty())
+            return fail(Errc::Corrupt, name() +
+                                           " does not have the JSON routes of etcd 3.4 or later "
+                                           "(status " +
+                                           std::to_string(answer.code) + ")");
+        const bool may_pass = answer.code == 503 || error == etcd::kTooManyRequests.text;
+        if (may_pass && std::chrono::steady_clock::now() < end) continue;
+        const Errc code = may_pass                                    ? Errc::Unavailable
+                          : error == etcd::kLeaseNotFound.text        ? Errc::NotFound
+                          : error == etcd::kLeaseExists.text          ? Errc::AlreadyExists
+                          : error.contains("etcd-response-bytes-max") ? Errc::Limit
+                                                                      : Errc::Conflict;
+        return fail(code, name() + " refused: " + shown(error));
+    }
+}
+
+}  // namespace asterias::app

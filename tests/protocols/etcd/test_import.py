@@ -1,0 +1,36 @@
+"""asterias import etcd://HOST:PORT"""
+import json
+
+import pytest
+from _cluster import run
+from _etcd import Routes, b64, real_etcd, serving
+
+
+@pytest.mark.cluster(nodes=1, etcd=True)
+def test_an_import_brings_keys_and_leases(cluster, start_cluster):
+    ours = serving(cluster.nodes[0].etcd)
+    ours.put("k7", "mine")
+    with real_etcd() as address:
+        theirs, url = Routes(address), "etcd://%s:%d" % address
+        for first in range(0, 300, 100):
+            numbers = range(first, first + 100)
+            puts = [{"request_put": {"key": b64(f"k{i}"), "value": b64(str(i))}} for i in numbers]
+            theirs.ask("kv/txn", {"success": puts})
+        theirs.put("large", "x" * 100_000)
+        theirs.put("leased", lease=theirs.ask("lease/grant", {"TTL": 600, "ID": 42})["ID"])
+
+        def imported(*options):
+            done = run("import", url, "--node", cluster.endpoints(), "--json", *options)
+            assert done.returncode == 0, done.stderr
+            return json.loads(done.stdout)
+
+        assert imported() == {"revision": 6, "imported": 301, "kept": 1, "expired": 0, "leases": 1}
+        assert ours.keys() == theirs.keys() | {"k7": "mine"}
+        assert imported("--replace")["imported"] == 302
+        assert ours.keys() == theirs.keys()
+        lease = ours.ask("lease/timetolive", {"ID": 42, "keys": True})
+        assert (lease["grantedTTL"], lease["keys"]) == ("600", [b64("leased")])
+
+        refused = run("import", url, "--node", start_cluster(nodes=1).endpoints())
+        assert refused.returncode == 5 and "--etcd-port" in refused.stderr
+    assert run("import", url, "--node", cluster.endpoints()).returncode == 3

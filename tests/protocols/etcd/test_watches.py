@@ -1,0 +1,133 @@
+"""Watches and leases over lost leaders, slow clients and restores."""
+import contextlib
+import itertools
+
+import pytest
+from _cluster import run
+from _etcd import ALL_KEYS, PATIENCE, Refused, Routes, b64, plain, prefix, serving
+from _tap import poll
+
+one_node = pytest.mark.cluster(nodes=1, etcd=True)
+
+
+def revisions(events):
+    return [int(event["kv"]["mod_revision"]) for event in events]
+
+
+def put_surely(routes, key):
+    """A put that has timed out may have taken effect, so it may take two revisions."""
+
+    def once():
+        with contextlib.suppress(Refused):
+            return routes.put(key)
+
+    return poll(once, PATIENCE, f"the put of {key}")
+
+
+@pytest.mark.cluster(etcd=True)
+def test_a_watch_misses_nothing_and_leases_go_on_when_the_leader_is_killed(cluster):
+    serving(cluster.nodes[0].etcd)
+    leader = cluster.leader("@etcd")
+    watching, writing = (serving(n.etcd) for n in cluster.nodes if n is not leader)
+    stream = watching.watch({"create_request": ALL_KEYS})
+    assert stream.next()["created"]
+    long, short = (writing.ask("lease/grant", {"TTL": ttl})["ID"] for ttl in (600, 2))
+    writing.put("long", lease=long)
+    with contextlib.suppress(Refused):  # on a slow machine the lease has ended already
+        writing.put("short", lease=short)
+    for number in range(40):
+        if number == 20:
+            leader.kill()
+        put_surely(writing, f"k{number}")
+    poll(lambda: "short" not in serving(writing.address).keys(), PATIENCE, "the end of the lease")
+    last = put_surely(writing, "last")
+    assert revisions(stream.events_until(last)) == list(range(2, last + 1))
+    assert writing.ask("lease/keepalive", {"ID": long})["result"]["TTL"] == "600"
+    assert "long" in watching.keys()
+
+
+@one_node
+def test_a_client_that_reads_late_receives_everything_and_holds_up_no_other(cluster):
+    routes = serving(cluster.nodes[0].etcd)
+    slow = routes.watch({"create_request": prefix("k") | {"prev_kv": True}})
+    quick = routes.watch({"create_request": {"key": b64("last")}})
+    assert slow.next()["created"] and quick.next()["created"]
+    routes.put("k", "x" * 500_000)
+    for _ in range(24):
+        last = routes.put("k", ignore_value=True)
+    assert revisions(quick.events_until(routes.put("last"))) == [last + 1]
+    assert cluster.nodes[0].metric("asterias_etcd_events_total") < 25
+    assert revisions(slow.events_until(last)) == list(range(2, last + 1))
+
+
+@one_node
+def test_progress_comes_behind_the_events_of_all_watches(cluster):
+    routes = serving(cluster.nodes[0].etcd)
+    for batch in range(12):
+        puts = [{"request_put": {"key": b64(f"k{batch}/{i}")}} for i in range(100)]
+        routes.ask("kv/txn", {"success": puts})
+    last = routes.put("other")
+    stream = routes.watch(
+        {"create_request": prefix("k") | {"start_revision": 1}},
+        {"create_request": prefix("k") | {"start_revision": 1, "filters": ["NOPUT"]}},
+        {"progress_request": {}},
+    )
+    events = 0
+    while (response := stream.next()).get("watch_id") != "-1":
+        events += len(response.get("events", []))
+    assert (events, response["header"]["revision"]) == (1200, str(last))
+
+
+@one_node
+def test_a_large_revision_comes_in_fragments(cluster):
+    routes = serving(cluster.nodes[0].etcd)
+    for key in "ab":
+        routes.put(key, "x" * 1_000_000)
+    stream = routes.watch({"create_request": ALL_KEYS | {"prev_kv": True, "fragment": True}})
+    assert stream.next()["created"]
+    routes.ask("kv/deleterange", ALL_KEYS)
+    parts = [stream.next(), stream.next()]
+    assert [(plain(p["events"][0]["kv"]["key"]), p.get("fragment")) for p in parts] == [
+        ("a", True),
+        ("b", None),
+    ]
+
+
+@one_node
+def test_a_compaction_frees_the_space_by_itself(cluster):
+    routes = serving(cluster.nodes[0].etcd)
+    for _ in range(20):
+        last = routes.put("k", "x" * 999)
+    assert routes.ask("maintenance/status")["dbSize"] == "20000"
+    routes.ask("kv/compaction", {"revision": last})
+    poll(lambda: routes.ask("maintenance/status")["dbSize"] == "1000", PATIENCE, "the sweep")
+
+
+@one_node
+def test_a_backup_has_the_keys_with_their_history(cluster, start_cluster, tmp_path):
+    routes = serving(cluster.nodes[0].etcd)
+    lease = routes.ask("lease/grant", {"TTL": 600})["ID"]
+    for key, value in itertools.product("ab", "12"):
+        routes.put(key, value)
+    routes.put("leased", lease=lease)
+    made = run("backup", tmp_path / "b", "--node", cluster.endpoints())
+    assert made.returncode == 0, made.stderr
+    other = start_cluster(nodes=1, etcd=True)
+    assert Routes(other.nodes[0].etcd).ask("cluster/member/list")["members"]
+    done = run("restore", tmp_path / "b", "--node", other.endpoints())
+    assert done.returncode == 0, done.stderr
+    restored = serving(other.nodes[0].etcd)
+    assert restored.keys(revision=4) == {"a": "2", "b": "1"}
+    assert restored.put("c") == 7
+    assert restored.ask("lease/keepalive", {"ID": lease})["result"]["TTL"] == "600"
+
+    # Over a store that is in use, revisions go back, and a watch must learn of that.
+    stream = routes.watch({"create_request": {"key": b64("c")}})
+    assert stream.next()["created"] and stream.events_until(routes.put("c"))
+    refused = run("restore", tmp_path / "b", "--node", cluster.endpoints())
+    assert refused.returncode == 5 and "drop --force @etcd" in refused.stderr
+    cluster.keyspace("drop", "@etcd", "--force")
+    assert stream.next()["canceled"]
+    done = run("restore", tmp_path / "b", "--node", cluster.endpoints())
+    assert done.returncode == 0, done.stderr
+    assert routes.keys() == {"a": "2", "b": "2", "leased": ""}
