@@ -61,7 +61,7 @@ struct WorldSpec {
     // Of `default`, before clients and faults begin; per seed. With more than one, the other
     // keyspaces are there from birth.
     Counts partitions{1, 1};
-    Counts holders{0, 0};    // of locks (sim/world/talkers/holder.h); per seed
+    Counts holders{0, 0};  // of locks (sim/world/talkers/holder.h); per seed
 
     bool operator==(const WorldSpec&) const = default;
 };

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <map>
 
-#include "core/store/slot.h"
 #include "core/store/indexes/key_counter.h"
+#include "core/store/slot.h"
 #include "service/replica/apply/state.h"
 
 namespace asterias::replica {
