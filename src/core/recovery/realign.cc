@@ -55,6 +55,37 @@ void realign_partition(Keyspace& k, const Boundary& own, const catalogue::Catalo
         k.retired_at = LogIndex(1);
 }
 
+// A move was handed over, but the survivor of a target has missed a part of the copy. If all the
+// sources still have their keys, and take no more writes, they hold again and the move goes on.
+void resume_move(const Aftermath& groups, const Keyspace& target, catalogue::Catalogue& next) {
+    using catalogue::Tenure;
+    const KeyspaceId owner = target.owner;
+    if (has_tenure(next, owner, Tenure::Taking)) return;
+    const auto is_intact = [&groups](const Keyspace& k) {
+        const auto own = groups.boundaries.find(k.group());
+        return (k.tenure == Tenure::Retiring || k.tenure == Tenure::Retired) &&
+               own != groups.boundaries.end() && own->second.retired_at &&
+               std::ranges::count(own->second.tracked, catalogue::kAllKeys) > 0;
+    };
+    kv::Slots moved = target.slots;
+    for (kv::Slots before{0, 0}; std::exchange(before, moved) != moved;)
+        for (const Keyspace* k : next.parts_of(owner))
+            if ((k->holds() || is_intact(*k)) && k->slots.meets(moved))
+                moved = {std::min(moved.first, k->slots.first), std::max(moved.end, k->slots.end)};
+    catalogue::Catalogue resumed = next;
+    call_off(resumed, owner);
+    for (Keyspace& k : resumed.keyspaces) {
+        if (k.owner_or_self() != owner || !k.slots.meets(moved)) continue;
+        if (k.holds()) {
+            k.tenure = Tenure::Taking;
+        } else if (is_intact(k)) {
+            k.tenure = Tenure::Holds;
+            k.retired_at = {};
+        }
+    }
+    if (has_each_slot_once(resumed)) next.keyspaces = std::move(resumed.keyspaces);
+}
+
 // A name that belongs to no keyspace gets one that is being dropped.
 void lift_leftovers(const std::vector<std::string>& names, catalogue::Birth spare,
                     catalogue::Catalogue& next) {
@@ -76,6 +107,12 @@ void realign(const Aftermath& groups, catalogue::Catalogue& next) {
         const auto found = groups.boundaries.find(k.group());
         return found == groups.boundaries.end() ? nullptr : &found->second;
     };
+    for (size_t i = 0; i < next.keyspaces.size(); ++i) {
+        const Keyspace k = next.keyspaces[i];
+        const Boundary* own = boundary_of(k);
+        if (k.owner && k.holds() && own && !own->filled_at && !own->filling.complete)
+            resume_move(groups, k, next);
+    }
     std::vector<const Boundary*> of_default;
     for (const Keyspace* holder : next.holders_of(catalogue::kDefault))
         if (const Boundary* known = boundary_of(*holder)) of_default.push_back(known);
