@@ -4,7 +4,18 @@ import socket
 import subprocess
 
 import pytest
-from _etcd import ALL_KEYS, NO_PROXY, PATIENCE, Refused, Routes, b64, etcdctl, prefix, serving
+from _etcd import (
+    ALL_KEYS,
+    NO_PROXY,
+    PATIENCE,
+    WITH_PORT,
+    Refused,
+    Routes,
+    b64,
+    etcdctl,
+    prefix,
+    serving,
+)
 from _secure import SecureCluster
 from _tap import poll
 from _users import ROOT_PASSWORD, add_user, close, order, password_of
@@ -26,7 +37,7 @@ def logged_in(node, name, at=None):
     return Routes((at or node).etcd, Routes(node.etcd).login(name, password_of(name)))
 
 
-@pytest.mark.cluster(etcd=True)
+@pytest.mark.cluster(**WITH_PORT)
 def test_a_token_holds_on_every_node_with_the_rights_of_its_user(cluster):
     first, second, third = cluster.nodes
     assert Routes(first.etcd, serving(first.etcd).login("any", "thing")).put("other") == 2
@@ -69,7 +80,7 @@ def test_a_token_holds_on_every_node_with_the_rights_of_its_user(cluster):
 
 
 def test_a_secure_cluster_serves_grpc_and_json_only_over_tls(tmp_path):
-    with SecureCluster(nodes=1, etcd=True) as cluster:
+    with SecureCluster(nodes=1, **WITH_PORT) as cluster:
         (host, port), authority = cluster.nodes[0].etcd, tmp_path / "ca.pem"
         authority.write_text(cluster.operator.does("profile", "authority"))
         password = cluster.login.password
@@ -100,7 +111,7 @@ def post(route, body, more=""):
     return f"POST /v3/{route} HTTP/1.0\r\n{more}Content-Length: {len(body)}\r\n\r\n{body}".encode()
 
 
-@pytest.mark.cluster(nodes=1, etcd=True)
+@pytest.mark.cluster(nodes=1, **WITH_PORT)
 def test_bad_input_is_refused_by_name_and_harms_no_other_client(cluster):
     address = cluster.nodes[0].etcd
     routes = serving(address)

@@ -5,7 +5,7 @@ import signal
 
 import pytest
 from _cluster import fetch
-from _etcd import NO_PROXY, PATIENCE, Running, etcdctl, etcdctl_command, serving
+from _etcd import NO_PROXY, PATIENCE, WITH_PORT, Running, etcdctl, etcdctl_command, serving
 from _tap import poll
 
 # isort: split
@@ -16,7 +16,7 @@ def ports_of(cluster):
     return [serving(node.etcd).address for node in cluster.nodes]
 
 
-@pytest.mark.cluster(etcd=True)
+@pytest.mark.cluster(**WITH_PORT)
 def test_etcdctl_reads_writes_and_watches(cluster):
     ports = ports_of(cluster)
     first, second, third = ([port] for port in ports)
@@ -58,7 +58,7 @@ def test_etcdctl_reads_writes_and_watches(cluster):
     assert "run asterias user" in etcdctl(first, "user", "list")
 
 
-@pytest.mark.cluster(etcd=True)
+@pytest.mark.cluster(**WITH_PORT)
 def test_etcdctl_locks_and_elects(cluster):
     ports = ports_of(cluster)
     routes = serving(ports[0])
@@ -85,7 +85,7 @@ def test_etcdctl_locks_and_elects(cluster):
 
 # The library's thread of watches raises when its client is closed.
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")
-@pytest.mark.cluster(nodes=1, shards=2, etcd=True)
+@pytest.mark.cluster(nodes=1, shards=2, **WITH_PORT)
 def test_python_etcd3(cluster):
     host, port = ports_of(cluster)[0]
     with etcd3.client(host, port, timeout=PATIENCE, grpc_options=NO_PROXY) as client:

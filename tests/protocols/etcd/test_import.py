@@ -3,10 +3,10 @@ import json
 
 import pytest
 from _cluster import run
-from _etcd import Routes, b64, real_etcd, serving
+from _etcd import WITH_PORT, Routes, b64, real_etcd, serving
 
 
-@pytest.mark.cluster(nodes=1, etcd=True)
+@pytest.mark.cluster(nodes=1, **WITH_PORT)
 def test_an_import_brings_keys_and_leases(cluster, start_cluster):
     ours = serving(cluster.nodes[0].etcd)
     ours.put("k7", "mine")

@@ -1,10 +1,10 @@
 """The etcd port answers as Debian's etcd does. `./dev soak etcd` is the long form."""
 import pytest
-from _etcd import ALL_KEYS, Refused, Routes, b64, real_etcd, serving
+from _etcd import ALL_KEYS, WITH_PORT, Refused, Routes, b64, real_etcd, serving
 from _etcd_compare import compare
 
 
-@pytest.mark.cluster(nodes=1, etcd=True)
+@pytest.mark.cluster(nodes=1, **WITH_PORT)
 def test_random_requests_get_the_same_answers_and_revisions(cluster, seed):
     serving(cluster.nodes[0].etcd)
     with real_etcd() as theirs:
@@ -42,7 +42,7 @@ def edge_cases(routes):
         yield response | {"header": response["header"].get("revision")}
 
 
-@pytest.mark.cluster(nodes=1, etcd=True)
+@pytest.mark.cluster(nodes=1, **WITH_PORT)
 def test_limits_and_refused_watches_are_the_same(cluster):
     with real_etcd() as theirs:
         assert list(edge_cases(serving(cluster.nodes[0].etcd))) == list(edge_cases(Routes(theirs)))

@@ -4,10 +4,10 @@ import itertools
 
 import pytest
 from _cluster import run
-from _etcd import ALL_KEYS, PATIENCE, Refused, Routes, b64, plain, prefix, serving
+from _etcd import ALL_KEYS, PATIENCE, WITH_PORT, Refused, Routes, b64, plain, prefix, serving
 from _tap import poll
 
-one_node = pytest.mark.cluster(nodes=1, etcd=True)
+one_node = pytest.mark.cluster(nodes=1, **WITH_PORT)
 
 
 def revisions(events):
@@ -24,7 +24,7 @@ def put_surely(routes, key):
     return poll(once, PATIENCE, f"the put of {key}")
 
 
-@pytest.mark.cluster(etcd=True)
+@pytest.mark.cluster(**WITH_PORT)
 def test_a_watch_misses_nothing_and_leases_go_on_when_the_leader_is_killed(cluster):
     serving(cluster.nodes[0].etcd)
     leader = cluster.leader("@etcd")
@@ -112,7 +112,7 @@ def test_a_backup_has_the_keys_with_their_history(cluster, start_cluster, tmp_pa
     routes.put("leased", lease=lease)
     made = run("backup", tmp_path / "b", "--node", cluster.endpoints())
     assert made.returncode == 0, made.stderr
-    other = start_cluster(nodes=1, etcd=True)
+    other = start_cluster(nodes=1, **WITH_PORT)
     assert Routes(other.nodes[0].etcd).ask("cluster/member/list")["members"]
     done = run("restore", tmp_path / "b", "--node", other.endpoints())
     assert done.returncode == 0, done.stderr
@@ -131,3 +131,19 @@ def test_a_backup_has_the_keys_with_their_history(cluster, start_cluster, tmp_pa
     done = run("restore", tmp_path / "b", "--node", cluster.endpoints())
     assert done.returncode == 0, done.stderr
     assert routes.keys() == {"a": "2", "b": "2", "leased": ""}
+
+
+@pytest.mark.cluster(etcd=True)
+def test_watches_end_with_their_node_and_if_asked_with_the_majority(cluster):
+    last, stopped, killed = (serving(node.etcd) for node in cluster.nodes)
+    last.headers["Grpc-Metadata-Hasleader"] = "true"
+    streams = [routes.watch({"create_request": ALL_KEYS}) for routes in (last, stopped)]
+    assert all(stream.next()["created"] for stream in streams)
+    revision = put_surely(killed, "k")
+    assert all(stream.events_until(revision) for stream in streams)
+    assert cluster.nodes[1].terminate(PATIENCE) == 0
+    with pytest.raises(Refused, match="server stopped"):
+        streams[1].next()
+    cluster.nodes[2].kill()
+    with pytest.raises(Refused, match="no leader"):
+        streams[0].next()
