@@ -5,7 +5,7 @@
 
 #include <CLI/CLI.hpp>
 
-#include "app/admin/secure_options.h"
+#include "app/admin/secure/options.h"
 #include "app/cli/commands.h"
 #include "app/config/settings.h"
 #include "app/parser/admin_options.h"

@@ -3,7 +3,7 @@
 #include <cstdio>
 #include <unistd.h>
 
-#include "app/admin/secure_options.h"
+#include "app/admin/secure/options.h"
 #include "app/config/contradictions.h"
 #include "app/server/key_files.h"
 #include "core/trust/trust.h"

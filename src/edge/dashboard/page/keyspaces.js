@@ -187,6 +187,7 @@ function copy({ node, role, witness, heard }, leader) {
 
 function purposeOf(name) {
   if (name === "system") return "The cluster's own records. Clients do not use it.";
+  if (name.startsWith("@")) return "The cluster made it for this service. It has no keys of users.";
   return name === "default"
     ? "All keys that belong to no other keyspace."
     : `All keys that begin with ${name}:`;
@@ -224,7 +225,7 @@ function keyspaceCard(keyspace) {
     actions(
       !divided &&
         button("Transfer lead", () => transfer(keyspace), { off: !leader || nodes.length < 2 }),
-      entry && button("Partitions", () => divide(entry)),
+      entry && !name.startsWith("@") && button("Partitions", () => divide(entry)),
       entry && button("Limit", () => limit(entry)),
       entry && name !== "default" && button("Drop", () => drop(entry)),
     ),

@@ -19,9 +19,9 @@ TEST(HotKeys, FindsAKeyAndATagAmongManyOthers) {
     const auto list = hot.list(now);
     ASSERT_GE(list.size(), 2U);
     EXPECT_EQ(std::pair(list[0].name, list[0].is_tag), std::pair(std::string("tag"), true));
-    EXPECT_NEAR(list[0].percent, 50, 5);
+    EXPECT_NEAR(static_cast<double>(list[0].percent), 50, 5);
     EXPECT_EQ(list[1].name, "hot");
-    EXPECT_NEAR(list[1].percent, 30, 5);
+    EXPECT_NEAR(static_cast<double>(list[1].percent), 30, 5);
     EXPECT_EQ(hot.highest_percent(now), list[0].percent);
 }
 

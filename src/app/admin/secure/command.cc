@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <cstdio>
 
-#include "app/admin/secure_options.h"
-#include "app/admin/secure_steps.h"
+#include "app/admin/secure/options.h"
+#include "app/admin/secure/steps.h"
 #include "app/config/load.h"
 #include "core/users/section.h"
 #include "edge/shared/guard.h"

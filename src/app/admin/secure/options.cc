@@ -1,4 +1,4 @@
-#include "app/admin/secure_options.h"
+#include "app/admin/secure/options.h"
 
 #include "app/config/settings.h"
 #include "client/console/private_file.h"

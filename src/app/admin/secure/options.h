@@ -1,4 +1,4 @@
-// app/admin/secure_options.h: the options that `asterias init --secure` and `asterias secure`
+// app/admin/secure/options.h: the options that `asterias init --secure` and `asterias secure`
 // share.
 // Errors: InvalidArgument. Threading: any thread.
 #pragma once

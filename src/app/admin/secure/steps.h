@@ -1,4 +1,4 @@
-// app/admin/secure_steps.h: what the command line does for `asterias secure`. Each step may be
+// app/admin/secure/steps.h: what the command line does for `asterias secure`. Each step may be
 // repeated, so a run that was interrupted is continued by the same command. A secret leaves this
 // machine only over TLS. Each function returns the exit code. Threading: one thread.
 #pragma once

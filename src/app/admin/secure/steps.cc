@@ -1,11 +1,11 @@
-#include "app/admin/secure_steps.h"
+#include "app/admin/secure/steps.h"
 
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
 #include <thread>
 
-#include "app/admin/secure_options.h"
+#include "app/admin/secure/options.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/login.h"
