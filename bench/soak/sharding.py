@@ -15,11 +15,12 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests"))
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path[:0] = [str(ROOT / "tests"), str(ROOT / "bench")]
 from _cluster import Cluster, Node  # noqa: E402
 from _resp import Error, Resp, encode  # noqa: E402
 from _tap import expect, poll  # noqa: E402
-from detector import groups_of, processor_seconds  # noqa: E402
+from soak.detector import groups_of, processor_seconds  # noqa: E402
 
 OPTIONS = ["--log-level", "warn", "--balance-after", "1s", "--scrub-interval", "0"]
 VALUE = 100 * "v"
