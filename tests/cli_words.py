@@ -288,7 +288,7 @@ def the_map(_):
     expect(f"Not there yet, {128 - len(there)} of 128" in text, text[-300:])
     one = run("map", "65").stdout
     expect(one.startswith(" 65  Raft\n"), one)
-    expect("expected: " in run("map", "shard").stdout, "what is expected of a row that is missing")
+    expect("expected: " in run("map", "DNS").stdout, "what is expected of a row that is missing")
 
 
 # -------------------------------------------------------------------------------------- completion

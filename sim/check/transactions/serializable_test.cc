@@ -28,7 +28,7 @@ std::string judged(const std::vector<std::string>& lines) {
 // The name with which a violation begins, or else the whole line.
 std::string anomaly(const std::vector<std::string>& lines) {
     constexpr std::string_view kHead = "VIOLATION of serializable: ";
-    const std::string line = judged(lines);
+    std::string line = judged(lines);
     if (!line.starts_with(kHead)) return line;
     return line.substr(kHead.size(), line.find(':', kHead.size()) - kHead.size());
 }

@@ -58,7 +58,7 @@ TEST(AdminOpenApi, AMethodHasTheParametersOfAllItsOperations) {
         return all;
     };
     EXPECT_EQ(names("get"), "op keyspace ");
-    EXPECT_EQ(names("post"), "op! keyspace! force node witness from ");
+    EXPECT_EQ(names("post"), "op! keyspace! force node witness own_group from ");
     EXPECT_FALSE(json::parse_or_null(openapi_path(row("why")).text()).has("post"));
 }
 

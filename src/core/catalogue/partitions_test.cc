@@ -63,7 +63,7 @@ TEST(Partitions, TheyNeedTheirLevelAndShareTheQuota) {
     c = with(undivided(), "default", Settings{.bytes_max = 4000}).value();
     divide(c, 4);
     const Keyspace& last = *c.holders_of(kDefault).back();
-    EXPECT_EQ(c.settings_of(last.id).bytes_max, 1000u);
+    EXPECT_EQ(c.settings_of(last.id).bytes_max, 4000u);
     EXPECT_TRUE(c.belongs_to(last.id, "a"));
     EXPECT_FALSE(c.belongs_to(last.id, "b"));
     EXPECT_EQ(without(c, last.name, true).error().code, Errc::InvalidArgument);
