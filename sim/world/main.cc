@@ -32,6 +32,7 @@ public:
         : profile_(profile_of(nodes, keyspaces)),
           workload_(std::move(workload)),
           cluster_(profile_, RaftProcess::make, {}),
+          keyspaces_(cluster_.keyspaces()),
           all_(nodes) {
         std::iota(all_.begin(), all_.end(), 0u);
         seen_.now = [this] { return cluster_.now(); };
@@ -49,9 +50,11 @@ public:
               "all nodes have joined, and all copies are made");
     }
 
+    // From now on the clients use only `default`.
     void divide(uint32_t partitions) {
+        keyspaces_.clear();
         cluster_.process(0)->divide_keyspace("default", partitions, [](const std::string&) {});
-        cluster_.world().run_for(kSettle);
+        cluster_.world().run_for(kSettle / 3);
         const auto known = cluster_.process(0)->catalogue();
         CHECK(!known.unsettled && known.groups.size() > partitions, "it is divided");
     }
@@ -98,7 +101,7 @@ private:
         for (const uint32_t i : all_)
             plan.doors.push_back({i, cluster_.machines()[i]->door});
         Prng& prng = cluster_.prng();
-        plan.source.emplace(workload_, 0, plan.id, cluster_.keyspaces(), false, prng.split());
+        plan.source.emplace(workload_, 0, plan.id, keyspaces_, false, prng.split());
         World& world = cluster_.world();
         clients_.push_back(world.add_node("c" + std::to_string(plan.id), {}));
         world.boot(clients_.back(), [&](const std::vector<port::Shard*>& shards) {
@@ -131,6 +134,7 @@ private:
     std::map<NodeIndex, Traffic> by_node_;
     std::map<std::pair<uint64_t, NodeIndex>, std::string> unread_;  // by connection and sender
     Cluster cluster_;
+    std::vector<std::string> keyspaces_;  // that the clients use beside `default`
     std::vector<uint32_t> all_;
     std::vector<NodeIndex> clients_;
 };
@@ -150,7 +154,7 @@ void print_row(uint32_t nodes) {
 void print_scale() {
     std::puts("| nodes | messages of the busiest node for each write | bytes |\n|---|---|---|");
     for (const uint32_t nodes : {3, 6, 9, 16, 32, 64}) {
-        Measurement measurement(nodes, 0,
+        Measurement measurement(nodes, 1,
                                 {.kind = "counter", .keys = {8192, 8192}, .reads = {0, 0}});
         measurement.divide(128);
         measurement.writing(1, milliseconds(16), seconds(5), {});
