@@ -16,7 +16,7 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests"))
 from _cluster import Cluster, Node  # noqa: E402
@@ -178,16 +178,16 @@ def overload(seconds: int = 600) -> list[str]:
     return ["elections on overloaded cores"] if elections[0] > elections[1] else []
 
 
-def main() -> None:
-    parts = {"idle": idle, "silent": silent, "overload": overload}
+def run_parts(parts: dict[str, Callable[..., list[str]]], usage: str | None) -> None:
+    """Runs the parts that the arguments name, or all. Each returns the aims that it has missed."""
     missed = []
     for word in sys.argv[1:] or parts:
         name, *size = word.split("=")
         if name not in parts or not all(number.isdigit() for number in size):
-            sys.exit(__doc__)
+            sys.exit(usage)
         missed += parts[name](*map(int, size))
     expect(not missed, "beyond its aim: " + ", ".join(missed))
 
 
 if __name__ == "__main__":
-    main()
+    run_parts({"idle": idle, "silent": silent, "overload": overload}, __doc__)

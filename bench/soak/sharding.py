@@ -20,7 +20,7 @@ sys.path[:0] = [str(ROOT / "tests"), str(ROOT / "bench")]
 from _cluster import Cluster, Node  # noqa: E402
 from _resp import Error, Resp, encode  # noqa: E402
 from _tap import expect, poll  # noqa: E402
-from soak.detector import groups_of, processor_seconds  # noqa: E402
+from soak.detector import groups_of, processor_seconds, run_parts  # noqa: E402
 
 OPTIONS = ["--log-level", "warn", "--balance-after", "1s", "--scrub-interval", "0"]
 VALUE = 100 * "v"
@@ -221,20 +221,5 @@ def transactions(seconds: int = 10) -> list[str]:
     )
 
 
-def main() -> None:
-    parts: dict[str, Callable[..., list[str]]] = {
-        "split": split,
-        "scale": scale,
-        "transactions": transactions,
-    }
-    missed = []
-    for word in sys.argv[1:] or parts:
-        name, *size = word.split("=")
-        if name not in parts or not all(number.isdigit() for number in size):
-            sys.exit(__doc__)
-        missed += parts[name](*map(int, size))
-    expect(not missed, "beyond its aim: " + ", ".join(missed))
-
-
 if __name__ == "__main__":
-    main()
+    run_parts({"split": split, "scale": scale, "transactions": transactions}, __doc__)

@@ -154,7 +154,7 @@ private:
         if (!list.unseen.empty()) found(key + " has no final read", {}, Verdict::Undecided);
     }
 
-    // Of the list, before and behind a step.
+    // The length of the list before and after a step.
     struct Length {
         size_t before = 0, behind = 0;
     };

@@ -531,7 +531,7 @@ Meaning meaning_of_one(const Op& op, const resp::Value& reply) {
     return strange;
 }
 
-// Of the reply of UNWATCH or EXEC.
+// What the reply to UNWATCH or EXEC means.
 Meaning meaning_after_watch(const resp::Value& reply) {
     if (reply.kind == ValueKind::Simple) return CertainlyNot{};
     if (reply.is_null()) return Answered{{"0"}};

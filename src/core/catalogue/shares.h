@@ -36,7 +36,7 @@ struct ShareOrder {
     uint64_t claim = 0;  // that this answers; 0: the order only lowers the allowance
     int64_t allowed = 0;
     bool evicts = false;
-    // Of an answer.
+    // Only an order that answers a claim has the following.
     int64_t spare = 0;                   // how much more than it needs the next claim may name
     std::optional<int64_t> elsewhere{};  // the size of all other partitions, if it is known
     int64_t prepared_elsewhere = 0;

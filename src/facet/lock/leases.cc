@@ -8,7 +8,7 @@ namespace {
 
 constexpr size_t kRevocationChangesMost = 2048;  // of one command, and those of one more lock
 
-// Whoever knows an ID can end the lease, so it is not to be guessed.
+// Any client with the ID can end the lease, so the ID must be hard to guess.
 Bytes draw_lease_id(Store& store) {
     Prng prng(store.run().context.random);
     while (true) {
@@ -32,7 +32,7 @@ kv::Reply grant(Store& store, const Request& request) {
 
 }  // namespace
 
-// Of a lease that owns much, the rest is left to the leader: its time is up at once.
+// If the lease owns too much for one command, it expires at once, and the leader ends the rest.
 bool revoke_lease(Store& store, const Bytes& id) {
     auto lease = store.lease(id);
     const bool was_alive = lease && !lease->is_ending;

@@ -65,8 +65,8 @@ struct Request {
 Result<Request> read_request(const kv::Command& command);
 Result<> check_lease(const Bytes& id);
 
-// What is rung when a lease gets a lock, loses a place or ends; when a lock gets a new token; and
-// when a group has news.
+// These names get an event when a lease gets a lock, loses a place or ends; when a lock gets a new
+// token; and when a group has news.
 Bytes bell_of_lease(const Bytes& id);
 Bytes bell_of_lock(const Bytes& name);
 Bytes bell_of_group(const Bytes& name);

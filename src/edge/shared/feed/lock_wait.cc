@@ -120,7 +120,7 @@ void LockWait::leave() {
     gateway_.metrics.blocked.add(-1);
 }
 
-// What is on its way may still bring the lock. Then that is the reply.
+// If a request that is under way still gets the lock, the client receives that reply.
 bool LockWait::unblock(std::optional<kv::Reply> reply) {
     if (state_ == State::First || ended_by_) return false;
     ended_by_ = std::move(reply).value_or(kv::Reply::nil());
