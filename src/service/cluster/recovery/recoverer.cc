@@ -175,8 +175,11 @@ port::Task<Result<Recoverer::Census>> Recoverer::take_census() {
         auto census = co_await ask_all();
         if (!census) co_return census;
         const std::string unrest = unrest_of(*census->catalogue, census->survivors);
-        if (unrest.empty()) co_return census;
-        if (access_.now() >= deadline) co_return fail(Errc::Unavailable, unrest);
+        // A node that lags may still apply a change of the catalogue while it is being asked.
+        const bool is_present = access_.catalogue()->generation == census->catalogue->generation;
+        const bool is_late = access_.now() >= deadline;
+        if (unrest.empty() && (is_present || is_late)) co_return census;
+        if (is_late) co_return fail(Errc::Unavailable, unrest);
         co_await share_catalogue(*census);
         co_await access_.pause(kCensusPause);
     }
