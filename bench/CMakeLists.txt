@@ -2,9 +2,9 @@
 
 # Load generator for RESP and etcd servers: bench/run.py starts it, `--help` explains it.
 add_executable(asterias-load EXCLUDE_FROM_ALL load/main.cc load/etcd_session.cc
-               load/pattern_session.cc)
+               load/grpc_session.cc load/lock_session.cc load/pattern_session.cc)
 target_include_directories(asterias-load PRIVATE .)
-target_link_libraries(asterias-load PRIVATE asterias_tool_load asterias_wire_json)
+target_link_libraries(asterias-load PRIVATE asterias_tool_load asterias_wire_json fmt::fmt)
 
 find_package(benchmark QUIET)
 if(benchmark_FOUND)

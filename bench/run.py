@@ -28,6 +28,7 @@ import time
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path[:0] = [os.path.join(ROOT, "bench"), os.path.join(ROOT, "tests")]
 import changes  # noqa: E402
+import coordination  # noqa: E402
 import data_types  # noqa: E402
 import default_tests  # noqa: E402
 import doors  # noqa: E402
@@ -288,6 +289,9 @@ class Groups(Bench):
     def group_changes(self):
         changes.changes(self)
 
+    def group_coordination(self):
+        coordination.coordination(self)
+
     def group_large(self):
         data_types.large(self)
 
@@ -309,7 +313,7 @@ class Groups(Bench):
 
 GROUPS = (
     "etcd replicated pipeline hotkey single leader failover idle floor sim build test"
-    " tls connections http sizes cold habits types large changes redis-benchmark"
+    " tls connections http sizes cold habits types large changes coordination redis-benchmark"
 ).split()
 ON_REQUEST = ["run-tests"]
 

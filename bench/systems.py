@@ -53,6 +53,7 @@ def resp(port, *words, tls=None):
 
 
 class System:
+    name = ""
     protocol = "resp"
     ports = []  # of the nodes' doors
     tls = None  # the context of a client, if the doors speak TLS

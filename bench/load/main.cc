@@ -8,6 +8,7 @@
 #include <sys/resource.h>
 
 #include "load/etcd_session.h"
+#include "load/lock_session.h"
 #include "load/pattern_session.h"
 #include "tool/load/generator.h"
 #include "wire/json/writer.h"
@@ -26,6 +27,8 @@ constexpr const char* kHelp =
     "      set-wait               SET and WAIT 1\n"
     "      count                  INCR and EXPIRE: rate limiting\n"
     "      prolong                GET and EXPIRE: a session; wants filled keys\n"
+    "      lock                   takes and releases a lock; of etcd, by its service v3lock\n"
+    "      watch                  from a put until its event; of etcd, with one connection\n"
     "  --commands PATTERN     sent instead of SET by set and fill, such as 'SADD s {n}; SPOP s'.\n"
     "                         {n} is the key's number, {r} is drawn for each operation, {value}\n"
     "                         is the value; {n+9}, {n/100} and {r%100} calculate\n"
@@ -57,6 +60,8 @@ Mode mode_of(const std::string& name) {
         {"set-wait", Mode::SetWait},
         {"count", Mode::Count},
         {"prolong", Mode::Prolong},
+        {"lock", Mode::Set},
+        {"watch", Mode::Set},
         {"fill", Mode::Fill},
         {"fill-counters", Mode::FillCounters},
     };
@@ -75,6 +80,7 @@ double number(const std::string& text) {
 struct Asked : Options {
     bool etcd = false;
     bool secure = false;
+    std::string mode_name;
     std::optional<std::string> commands;
 };
 
@@ -122,6 +128,7 @@ void set_option(Asked& o, const std::string& name, const std::string& value) {
         o.secure = value == "yes";
     } else if (name == "--mode") {
         o.mode = mode_of(value);
+        o.mode_name = value;
     } else if (name == "--commands") {
         o.commands = value;
     } else if (name == "--connections") {
@@ -141,6 +148,23 @@ void set_option(Asked& o, const std::string& name, const std::string& value) {
     }
 }
 
+MakeSession sessions_of(const Asked& o) {
+    const bool locks = o.mode_name == "lock", watches = o.mode_name == "watch";
+    if ((locks || watches) && (o.pipeline > 1 || o.commands))
+        usage("this mode takes neither --pipeline nor --commands");
+    if (watches && (!o.etcd || o.connections > 1 || o.keys > 1))
+        usage("the mode watch needs --protocol etcd, one connection and --keys 1");
+    if (watches) return make_etcd_watch_session;
+    if (!o.etcd)
+        return [locks](const std::string&) {
+            return locks ? make_lock_session() : make_resp_session();
+        };
+    if (!locks) return make_etcd_session;
+    return [lease = o.seed << 32](const std::string& endpoint) mutable {
+        return make_etcd_lock_session(endpoint, ++lease);
+    };
+}
+
 Options parse(int argc, char** argv) {
     Asked o;
     for (int i = 1; i < argc; i += 2) {
@@ -155,14 +179,12 @@ Options parse(int argc, char** argv) {
     if (o.connections == 0 || o.pipeline == 0 || o.keys == 0)
         usage("connections, pipeline and keys are at least 1");
     if (o.etcd && o.mode != Mode::Set && o.mode != Mode::Get && o.mode != Mode::Fill)
-        usage("etcd has the modes set, get and fill only");
+        usage("etcd has the modes set, get, fill, lock and watch only");
     if (o.etcd && o.deadline_ms_least) usage("etcd has leases, not deadlines of keys");
     if ((o.mode == Mode::Count || o.mode == Mode::Prolong) && !o.deadline_ms_least)
         usage("this mode needs --deadline-ms");
     if (o.etcd && o.value_bytes > 16'000) usage("etcd values: at most 16000 bytes here");
-    o.session = [etcd = o.etcd](const std::string& endpoint) {
-        return etcd ? make_etcd_session(endpoint) : make_resp_session();
-    };
+    o.session = sessions_of(o);
     if (o.commands) {
         if (o.etcd || (o.mode != Mode::Set && o.mode != Mode::Fill))
             usage("--commands needs the protocol resp and the mode set or fill");

@@ -1,6 +1,7 @@
 """Checks that the cost of a command follows what lives, and not what was deleted before."""
 import argparse
 import concurrent.futures
+import functools
 import pathlib
 import time
 
@@ -51,7 +52,8 @@ def leaderboard(claims: Claims, chosen: argparse.Namespace) -> None:
         members = " ".join(f"{n} {n}" for n in range(1, 501))
         equal(send(cluster.nodes[0], [f"ZADD z {members}"], True), [], "ZADD")
         before = terms(cluster)
-        rounds = Rounds(cluster.nodes[0], True, chosen.seconds or SECONDS)
+        pipe = functools.partial(send, cluster.nodes[0], pipelined=True)
+        rounds = Rounds(pipe, chosen.seconds or SECONDS)
         while rounds.elapsed() < rounds.seconds:
             rounds.send(1000 * ["ZINCRBY z 1 500", "ZREVRANGE z 0 9"])
         rounds.report("leaderboard")
@@ -64,11 +66,11 @@ def leaderboard(claims: Claims, chosen: argparse.Namespace) -> None:
 class Churn:
     """The commands of one client, for a collection of each size."""
 
-    def __init__(self, kind: str, pipelined: bool) -> None:
+    def __init__(self, kind: str, steps: str, pipelined: bool) -> None:
         self.name = f"{kind}, {'pipelined' if pipelined else 'not pipelined'}"
         self.key = f"{kind.replace(' ', '-')}-{int(pipelined)}"
         self.pipelined, self.setup = pipelined, SETUP.get(kind, [])
-        self.patterns = [each.strip() for each in STEPS[kind].replace("\n", ";").split(";")]
+        self.patterns = [each.strip() for each in steps.replace("\n", ";").split(";")]
         self.next = 1_000_000  # all numbers have the same length
 
     def step(self, size: int, new: int) -> list[str]:
@@ -77,6 +79,10 @@ class Churn:
         numbers = {"new": new, "old": old, "oldest": old + 1, "middle": new - size // 2}
         fields = {**words, **numbers, "size": size, "beyond": size + 1, "turn": new % 3}
         return [pattern.format_map(fields) for pattern in self.patterns]
+
+    def send(self, node: Node, commands: list[str]) -> list[str]:
+        """Returns the errors."""
+        return send(node, commands, self.pipelined)
 
     def filling(self) -> list[str]:
         adds = [self.step(size, self.next - n)[0] for size in SIZES for n in range(size, 0, -1)]
@@ -110,7 +116,7 @@ def disk_mib(node: Node) -> float:
     return total / 2**20
 
 
-def watch(cluster: Cluster, seconds: float, heir: Node) -> dict[str, list[float]]:
+def watch(cluster: Cluster, seconds: float, keyspace: str, heir: Node) -> dict[str, list[float]]:
     """Hands the lead over in the middle. Returns the peaks of disk and memory in each part."""
     pids, begin = [node.process.pid for node in cluster.nodes if node.process], time.monotonic()
     peaks = {"disk": PARTS * [0.0], "memory": PARTS * [0.0]}
@@ -118,7 +124,7 @@ def watch(cluster: Cluster, seconds: float, heir: Node) -> dict[str, list[float]
     for part in range(PARTS):
         while (elapsed := time.monotonic() - begin) < seconds * (part + 1) / PARTS:
             if elapsed >= seconds / 2 and not handed_over:
-                order(cluster, "transfer", heir)
+                order(cluster, "transfer", heir, keyspace=keyspace)
                 handed_over = True
             peaks["disk"][part] = max(peaks["disk"][part], *map(disk_mib, cluster.nodes))
             peaks["memory"][part] = max(peaks["memory"][part], *(pss_mib([pid]) for pid in pids))
@@ -129,42 +135,51 @@ def watch(cluster: Cluster, seconds: float, heir: Node) -> dict[str, list[float]
     return peaks
 
 
+def age(
+    claims: Claims,
+    cluster: Cluster,
+    keyspace: str,
+    churns: list[Churn],
+    rate: float,
+    seconds: float,
+) -> None:
+    """Runs the churns side by side, at `rate` commands a second for each that is pipelined."""
+    gateway, heir = cluster.followers(keyspace)  # the gateway never leads
+    for churn in churns:
+        equal(churn.send(gateway, churn.filling()), [], churn.name)
+    before = terms(cluster)
+    clients = {churn: Rounds(functools.partial(churn.send, gateway), seconds) for churn in churns}
+    with concurrent.futures.ThreadPoolExecutor(len(churns)) as pool:
+        # The rounds begin in turn, so that the time of a round is mostly its own.
+        running = [
+            pool.submit(churn.run, rounds, rate, ROUND_SECONDS * i / len(churns))
+            for i, (churn, rounds) in enumerate(clients.items())
+        ]
+        peaks: dict[str, list[float]] = {}
+        with claims.claim("ageing: the lead is handed over under load"):
+            peaks = watch(cluster, seconds, keyspace, heir)
+        for client in running:
+            client.result()
+    for churn, rounds in clients.items():
+        rounds.report(churn.name)
+        with claims.claim(f"{churn.name}: no command fails"):
+            rounds.expect_no_error()
+        with claims.claim(f"{churn.name}: the last fifth costs at most 1.5 times the first"):
+            rounds.expect_steady(COST_RATIO_MAX)
+    with claims.claim("ageing: there is no election but that of the transfer"):
+        equal(terms(cluster) - before, 1, "new terms")
+    for what, mib in peaks.items():
+        shown = " ".join(f"{each:.0f}" for each in mib)
+        print(f"  {what} of a node at most, MiB, by fifth of the run: {shown}")
+        with claims.claim(f"ageing: the {what} of a node stays bounded"):
+            most = GROWTH_RATIO_MAX * max(mib[:3]) + GROWTH_ALLOWED_MIB
+            expect(mib[-1] <= most, f"it has grown to {mib[-1]:.0f} MiB")
+
+
 def ageing(claims: Claims, chosen: argparse.Namespace) -> None:
-    seconds = chosen.seconds or SECONDS
-    churns = [Churn(kind, pipelined) for kind in STEPS for pipelined in (True, False)]
+    churns = [Churn(*kind, pipelined) for kind in STEPS.items() for pipelined in (True, False)]
     with start_cluster(chosen) as cluster:
-        gateway, heir = cluster.followers()  # the gateway never leads, so both halves are alike
-        for churn in churns:
-            equal(send(gateway, churn.filling(), True), [], churn.name)
-        before = terms(cluster)
-        clients = {churn: Rounds(gateway, churn.pipelined, seconds) for churn in churns}
-        with concurrent.futures.ThreadPoolExecutor(len(churns)) as pool:
-            # The rounds begin in turn, so that the time of a round is mostly its own.
-            running = [
-                pool.submit(
-                    churn.run, rounds, chosen.rate / len(STEPS), ROUND_SECONDS * i / len(churns)
-                )
-                for i, (churn, rounds) in enumerate(clients.items())
-            ]
-            peaks: dict[str, list[float]] = {}
-            with claims.claim("ageing: the lead is handed over under load"):
-                peaks = watch(cluster, seconds, heir)
-            for client in running:
-                client.result()
-        for churn, rounds in clients.items():
-            rounds.report(churn.name)
-            with claims.claim(f"{churn.name}: no command fails"):
-                rounds.expect_no_error()
-            with claims.claim(f"{churn.name}: the last fifth costs at most 1.5 times the first"):
-                rounds.expect_steady(COST_RATIO_MAX)
-        with claims.claim("ageing: there is no election but that of the transfer"):
-            equal(terms(cluster) - before, 1, "new terms")
-        for what, mib in peaks.items():
-            shown = " ".join(f"{each:.0f}" for each in mib)
-            print(f"  {what} of a node at most, MiB, by fifth of the run: {shown}")
-            with claims.claim(f"ageing: the {what} of a node stays bounded"):
-                most = GROWTH_RATIO_MAX * max(mib[:3]) + GROWTH_ALLOWED_MIB
-                expect(mib[-1] <= most, f"it has grown to {mib[-1]:.0f} MiB")
+        age(claims, cluster, "default", churns, chosen.rate / len(STEPS), chosen.seconds or SECONDS)
 
 
 CHECKS = {

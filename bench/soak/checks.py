@@ -158,11 +158,11 @@ def expiry(claims: Claims, chosen: argparse.Namespace) -> None:
             expiring(claims, about, cluster, chosen, deadlines, seconds)
 
 
-def order(cluster: Cluster, what: str, node: Node, *more: str) -> None:
+def order(cluster: Cluster, what: str, node: Node, *more: str, keyspace: str = "default") -> None:
     """`asterias replica ...` about this node."""
     door = "{}:{}".format(*cluster.nodes[0].http)
     number = node.status()["node"]
-    words = ["--keyspace", "default", "--node", number, "--node-address", door, *more]
+    words = ["--keyspace", keyspace, "--node", number, "--node-address", door, *more]
     told = run("replica", what, *words, timeout=600)
     expect(told.returncode == 0, f"replica {what}: {told.stderr.strip() or told.stdout.strip()}")
 

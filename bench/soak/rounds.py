@@ -1,8 +1,9 @@
-"""Rounds of commands that redis-cli sends to a cluster, and what they cost as time goes by."""
+"""Rounds of commands that a client sends to a cluster, and what they cost as time goes by."""
 import dataclasses
 import re
 import subprocess
 import time
+from collections.abc import Callable
 
 from _cluster import Cluster, Node
 from _tap import expect
@@ -20,8 +21,9 @@ class Part:
 class Rounds:
     """The rounds of one client, in a run that begins now and lasts `seconds`."""
 
-    def __init__(self, node: Node, pipelined: bool, seconds: float) -> None:
-        self.node, self.pipelined, self.seconds = node, pipelined, seconds
+    def __init__(self, client: Callable[[list[str]], list[str]], seconds: float) -> None:
+        """`client` sends commands, and returns the errors."""
+        self.client, self.seconds = client, seconds
         self.begin = time.monotonic()
         self.parts = [Part() for _ in range(PARTS)]
         self.errors: list[str] = []
@@ -31,7 +33,7 @@ class Rounds:
 
     def send(self, commands: list[str]) -> None:
         begun = self.elapsed()
-        errors = send(self.node, commands, self.pipelined)
+        errors = self.client(commands)
         self.errors += [f"after {begun:.0f} s: {error}" for error in errors]
         part = self.parts[min(int(begun / self.seconds * PARTS), PARTS - 1)]
         part.commands += len(commands)
@@ -83,7 +85,7 @@ def send(node: Node, commands: list[str], pipelined: bool) -> list[str]:
 def terms(cluster: Cluster) -> int:
     """The sum of the terms of all groups. Each election adds at least one."""
     highest: dict[str, int] = {}
-    for node in cluster.nodes:
+    for node in cluster.running():
         status = node.status(30)
         expect(status, f"{node} does not report its status")
         for group in status["groups"]:

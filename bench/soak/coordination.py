@@ -1,0 +1,149 @@
+"""Checks of locks, leases and etcd's store: after churn, in great number, and at a great size."""
+import argparse
+import time
+import typing
+
+from _cluster import Cluster, Node
+from _etcd import ALL_KEYS, Address, Refused, Routes, b64, prefix, serving
+from _resp import Error, Resp, encode
+from _tap import Claims, equal, expect, poll
+from processes import cpu_seconds
+from soak.ageing import SECONDS, Churn, age, disk_mib
+from soak.checks import FILL_SECONDS_MAX, Check, load, start_cluster
+from soak.memory import BESIDE_CACHE_MIB, expect_within
+from soak.rounds import terms
+
+RATE = 3000  # of a pipelined client, each second
+LEASE_SECONDS = 30
+VALUE_BYTES = 16_000
+
+# The lease always holds {size} locks. Other leases are granted, and expire.
+LOCK_STEPS = """LOCK.ACQUIRE {key}:{new} $lease; LOCK.RELEASE {key}:{old} $lease
+    LOCK.ACQUIRE {key} $lease SHARED; LOCK.RELEASE {key} $lease; LOCK.DESCRIBE {key}:{oldest}
+    LOCK.LIST PREFIX {key}: COUNT 10; LOCK.LIST PREFIX {key}: AFTER {key}:{middle} COUNT 10
+    LEASE.GRANT 1000; LEASE.RENEW $lease; CL.THROTTLE {brief} 10 10 1"""
+ETCD_STEPS = """put {key}/{new} {value}; delete {key}/{old}; put {key}/{middle} {value}
+    first {key}/; last {key}/; lease {brief}/{new} {value}"""
+
+
+class EtcdChurn(Churn):
+    """It sends one request at a time, and compacts the history after each round."""
+
+    def __init__(self) -> None:
+        super().__init__("etcd", ETCD_STEPS, False)
+
+    def ask(self, routes: Routes, verb: str, key: str, value: str = "") -> None:
+        if verb == "put":
+            routes.put(key, value)
+        elif verb == "delete":
+            routes.ask("kv/deleterange", {"key": b64(key)})
+        elif verb == "lease":
+            routes.put(key, value, lease=routes.ask("lease/grant", {"TTL": 2})["ID"])
+        else:
+            order = "ASCEND" if verb == "first" else "DESCEND"
+            routes.ask("kv/range", prefix(key) | {"limit": 10, "sort_order": order})
+
+    def send(self, node: Node, commands: list[str]) -> list[str]:
+        routes = Routes(typing.cast(Address, node.etcd))
+        try:
+            for command in commands:
+                self.ask(routes, *command.split())
+            routes.ask("kv/compaction", {"revision": routes.put("round")})
+        except Refused as refusal:
+            return [refusal.message]
+        return []
+
+
+def locks_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
+    with start_cluster(chosen) as cluster, cluster.nodes[0].resp_client() as client:
+        steps = LOCK_STEPS.replace("$lease", client.call("LEASE.GRANT", 600_000).decode())
+        churns = [Churn("locks", steps, pipelined) for pipelined in (True, False)]
+        age(claims, cluster, "@locks", churns, RATE, chosen.seconds or SECONDS)
+
+
+def etcd_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
+    with Cluster(etcd=True, options=chosen.serve.split()) as cluster:
+        serving(cluster.nodes[0].etcd)
+        age(claims, cluster, "@etcd", [EtcdChurn()], RATE, chosen.seconds or SECONDS)
+
+
+def for_each(client: Resp, command: str, arguments: list[bytes]) -> list[object]:
+    replies: list[object] = []
+    for first in range(0, len(arguments), 1000):
+        some = arguments[first : first + 1000]
+        client.send(b"".join(encode(command, argument) for argument in some))
+        replies += [client.reply() for _ in some]
+    return replies
+
+
+def count_ended(client: Resp, command: str, leases: list[bytes]) -> int:
+    errors = [one for one in for_each(client, command, leases) if isinstance(one, Error)]
+    equal({error.code for error in errors} - {"NOLEASE"}, set(), "errors")
+    return len(errors)
+
+
+def leases(claims: Claims, chosen: argparse.Namespace) -> None:
+    count = chosen.size // 10
+    with start_cluster(chosen) as cluster:
+        cluster.nodes[0].resp_client().call("LEASE.GRANT", 100)
+        leader, gateway = cluster.leader("@locks"), cluster.followers("@locks")[0]
+        client, begin = gateway.resp_client(60), time.monotonic()
+        granted = for_each(client, "LEASE.GRANT", count * [b"%d" % (1000 * LEASE_SECONDS)])
+        held = [lease for lease in granted if isinstance(lease, bytes)]
+        equal(len(held), count, "leases")
+        print(f"  {count} leases granted in {time.monotonic() - begin:.1f} s", flush=True)
+        with claims.claim("no lease that is renewed ends, although the leader is killed"):
+            for turn in range(6):
+                if turn == 2:
+                    leader.kill()
+                pids = [node.process.pid for node in cluster.running()]
+                begin, before = time.monotonic(), cpu_seconds(pids)
+                equal(count_ended(client, "LEASE.RENEW", held), 0, "ended leases")
+                renewed = time.monotonic()
+                time.sleep(max(0, begin + LEASE_SECONDS / 3 - renewed))
+                used = cpu_seconds(pids) - before
+                print(f"  renewed in {renewed - begin:.1f} s, with {used:.1f} s of processor")
+        with claims.claim("all leases end once they are left alone, without an election"):
+            elections = terms(cluster)
+            client.call("LOCK.ACQUIRE", "last", held[-1])
+            heir = client.call("LEASE.GRANT", 600_000)
+            client.call("LOCK.ACQUIRE", "last", heir, "WAIT", 0)
+            late = time.monotonic() - renewed - LEASE_SECONDS
+            print(f"  the lock of the last lease was free {late:.1f} s after its time")
+            equal(count_ended(client, "LEASE.TTL", held), count, "ended leases")
+            equal(terms(cluster), elections, "terms")
+        expect_within(cluster, chosen.cache_mib + BESIDE_CACHE_MIB)
+
+
+def etcd_size(claims: Claims, chosen: argparse.Namespace) -> None:
+    keys = (8 << 30) * chosen.size // 1_000_000 // VALUE_BYTES + 1
+    most = chosen.cache_mib + BESIDE_CACHE_MIB
+    options = ["--cache", f"{chosen.cache_mib}MiB", *chosen.serve.split()]
+    with Cluster(nodes=1, etcd=True, options=options) as cluster:
+        (node,) = cluster.nodes
+        routes = serving(node.etcd)
+        words = ["--protocol", "etcd", "--endpoints", "%s:%d" % node.etcd, "--keys", keys]
+        words += ["--value-bytes", VALUE_BYTES, "--connections", 64]
+        for mode, seconds in (("fill", FILL_SECONDS_MAX), ("get", 10)):
+            with claims.claim(f"{mode} of {keys} keys: the node stays within {most} MiB"):
+                figures = load(cluster, chosen, *words, "--mode", mode, seconds=seconds)
+                print(f"  {mode}: {figures['per_second']:.0f}/s; disk: {disk_mib(node):.0f} MiB")
+                expect(not figures["failed"], f"{figures['failed']}: {figures['first_failure']}")
+                expect_within(cluster, most)
+        with claims.claim("the disk is given back after a compaction, without a defragmentation"):
+            equal(routes.ask("kv/range", ALL_KEYS | {"count_only": True})["count"], str(keys))
+            full, begin = disk_mib(node), time.monotonic()
+            for first in range(0, keys, 10_000):
+                routes.ask("kv/deleterange", prefix(f"key:{first // 10_000:08}"))
+            routes.ask("kv/compaction", {"revision": routes.put("last")})
+            poll(lambda: disk_mib(node) < full / 10 + 256, 900, "nine tenths of the disk are free")
+            print(f"  {disk_mib(node):.0f} MiB of disk after {time.monotonic() - begin:.0f} s")
+            expect_within(cluster, most)
+
+
+CHECKS = {
+    "locks-ageing": Check("churn on locks and leases: no cost grows", "5 min", locks_ageing),
+    "etcd-ageing": Check("churn on etcd's keys and leases: no cost grows", "5 min", etcd_ageing),
+    "leases": Check("100,000 leases outlive their leader, and then end", "2 min", leases),
+    "etcd-size": Check("8 GiB in etcd's store within the usual memory", "10 min", etcd_size),
+}
