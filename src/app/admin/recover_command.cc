@@ -172,34 +172,26 @@ private:
     }
 
     static std::string still_lacking(const Recovery& plan) {
-        std::string text = "a keyspace still lacks its majority";
+        std::vector<std::string> names;
         for (const Recovery::Keyspace& one : plan.keyspaces)
-            if (one.action != "keep")
-                text += "; " + one.keyspace + " has " + std::to_string(one.surviving) + " of " +
-                        std::to_string(one.copies) + " copies, of which " +
-                        std::to_string(one.stopped.size()) + " are stopped";
-        return text + ". Run asterias why, and then this command again";
+            if (one.action != "keep") names.push_back(one.keyspace);
+        return "these keyspaces still lack their majority: " + with_commas(names) +
+               ". Run asterias why, and then this command again";
     }
 
     // Only asks: an order could begin a second recovery that the operator has not seen.
     std::optional<int> wait() {
         using Clock = std::chrono::steady_clock;
         const auto deadline = Clock::now() + seconds(call_.arguments.number("timeout").value_or(0));
-        // Moves go on meanwhile, and create and delete groups. So one look does not decide.
-        constexpr Duration kSettling = seconds(10);
-        for (auto last_sound = Clock::now();; std::this_thread::sleep_for(kRecoveryLook)) {
+        for (;; std::this_thread::sleep_for(kRecoveryLook)) {
             const auto state = ask(true);
             if (!state) {
                 caller_.tell("the recovery goes on by itself. Run the command again to follow it");
                 return state.error();
             }
-            const bool lacks = state->outcome == "planned";
-            if (!lacks && state->outcome != "under way") return std::nullopt;
-            if (!lacks) last_sound = Clock::now();
-            const bool is_late = Clock::now() > deadline;
-            if (lacks && (is_late || !state->lost.empty() || Clock::now() > last_sound + kSettling))
-                return caller_.fail(kFailed, still_lacking(*state));
-            if (is_late)
+            if (state->outcome == "planned") return caller_.fail(kFailed, still_lacking(*state));
+            if (state->outcome != "under way") return std::nullopt;
+            if (Clock::now() > deadline)
                 return caller_.fail(kFailed, "not done within --timeout. Run asterias why");
         }
     }

@@ -111,7 +111,8 @@ port::Task<Result<void>> Replica::adopt_log(const std::vector<wire::Entry>& entr
 std::optional<journal::RecoveredGroup> Replica::stop_for_recovery() {
     if (group_->stopped() || applier_->is_installing()) return std::nullopt;
     drain();  // so that the journal has the whole log
-    if (group_->stopped()) return std::nullopt;
+    // The core may have unloaded entries that are applied, and so the engine must have those.
+    if (group_->stopped() || !applier_->write_to_engine()) return std::nullopt;
     journal::RecoveredGroup log;
     log.entries = group_->core->entries();
     group_->halt("it is being recovered");
