@@ -1,5 +1,7 @@
 #include "core/catalogue/restore.h"
 
+#include <algorithm>
+
 #include "core/catalogue/catalogue.h"
 #include "core/store/fence.h"
 #include "core/store/items.h"
@@ -55,7 +57,8 @@ struct Restorer {
         if (state.position == 0 && (step.what == What::Load || completes)) TRY(forget_results());
         if (completes && kv::is_token(step.items.view()) && context.level >= kv::Level::Sections &&
             !boundary.retired_at)
-            writes.push_back({kv::era_key(place.keyspace), step.items});
+            std::ranges::move(kv::begin_marks(place.keyspace, kv::era_of(step.items.view())),
+                              std::back_inserter(writes));
         if (step.what == What::Seal) state.sealed = true;
         if (step.what == What::Finish) state = {};
         return step.what == What::Load ? load(step.items) : Result<>();

@@ -58,8 +58,14 @@ Bytes marks_prefix(KeyspaceId keyspace) {
     return out.take();
 }
 
-Bytes mark_key(KeyspaceId keyspace, const Bytes& fence) {
-    return Bytes::copy((marks_prefix(keyspace).str() + 'l').append(lock_in(fence)));
+Bytes lock_marks_prefix(KeyspaceId keyspace) {
+    return Bytes::copy(marks_prefix(keyspace).str() + 'l');
+}
+
+Bytes mark_key(const Command& command) {
+    std::string key = lock_marks_prefix(command.keyspace).str().append(lock_in(command.fence));
+    if (MUTANT(kv_mark_for_each_key) && command.first_key()) key += command.first_key()->view();
+    return Bytes::copy(key);
 }
 
 Bytes era_key(KeyspaceId keyspace) { return Bytes::copy(marks_prefix(keyspace).str() + 'e'); }
@@ -74,9 +80,32 @@ std::optional<Reply> judge_fence(const Bytes& fence, const Marks& marks, uint64_
     return std::nullopt;
 }
 
-std::optional<Write> raise_mark(const Command& command, const Marks& marks) {
-    if (token_in(command.fence) <= marks.of_lock.view()) return std::nullopt;
-    return Write{mark_key(command.keyspace, command.fence), Bytes::copy(token_in(command.fence))};
+MarkWrites raise_mark(const Command& command, const Marks& marks) {
+    const std::string_view token = token_in(command.fence);
+    const uint64_t era = era_of(token);
+    MarkWrites raised;
+    raised.drops_all = is_token(marks.of_era.view()) && era_of(marks.of_era.view()) < era;
+    if (raised.drops_all) raised.writes = begin_marks(command.keyspace, era);
+    if (is_era_notice(command) || token <= marks.of_lock.view()) return raised;
+    if (marks.of_era.empty())
+        raised.writes.push_back({era_key(command.keyspace), Bytes::copy(token_of(era, 0))});
+    const Write& mark = raised.writes.emplace_back(mark_key(command), Bytes::copy(token));
+    if (raised.drops_all || marks.of_lock.empty())
+        raised.added_bytes = static_cast<int64_t>(mark.key.size() + mark.record.size());
+    return raised;
+}
+
+std::vector<Write> begin_marks(KeyspaceId keyspace, uint64_t era) {
+    const Bytes all = marks_prefix(keyspace);
+    return {{all, {}, after_prefix(all)}, {era_key(keyspace), Bytes::copy(token_of(era, 0))}};
+}
+
+Command era_notice(uint64_t era) {
+    Command notice;
+    notice.op = Op::Exists;
+    notice.keys = {Bytes::literal("(era)")};
+    notice.fence = Bytes::copy(token_of(era, 0));
+    return notice;
 }
 
 }  // namespace asterias::kv

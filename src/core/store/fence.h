@@ -6,6 +6,7 @@
 //    lower tokens, and those of any era but the present one.
 // 3. The catalogue names the era. A restored group also stores it, since its leader may not have
 //    heard of the newest catalogue, and the marks are not in a backup.
+// 4. A group with marks stores their era, too. When it stores a later one, it deletes all marks.
 #pragma once
 
 #include <optional>
@@ -32,7 +33,10 @@ Bytes locked_name_of(const Bytes& fence);
 
 // What the keys of all marks of a keyspace begin with. The value of each is a token.
 Bytes marks_prefix(KeyspaceId keyspace);
-Bytes mark_key(KeyspaceId keyspace, const Bytes& fence);
+// The same without era_key().
+Bytes lock_marks_prefix(KeyspaceId keyspace);
+// Requires: the command has a fence.
+Bytes mark_key(const Command& command);
 Bytes era_key(KeyspaceId keyspace);
 
 struct Marks {
@@ -40,8 +44,20 @@ struct Marks {
 };
 // The error for a command with this fence, if it may not run.
 std::optional<Reply> judge_fence(const Bytes& fence, const Marks& marks, uint64_t era);
-// For a command that may run: the write that raises the mark, unless that has its token already.
-std::optional<Write> raise_mark(const Command& command, const Marks& marks);
+
+struct MarkWrites {
+    std::vector<Write> writes{};
+    bool drops_all = false;   // first, because they are of an earlier era
+    int64_t added_bytes = 0;  // by a mark for a lock that had none
+};
+// For a command that may run. There are no writes if the mark has its token already.
+MarkWrites raise_mark(const Command& command, const Marks& marks);
+// Deletes all marks, and stores the era in their place.
+std::vector<Write> begin_marks(KeyspaceId keyspace, uint64_t era);
+
+// A leader's own command, which only deletes the marks of earlier eras. Its fence names no lock.
+Command era_notice(uint64_t era);
+inline bool is_era_notice(const Command& command) { return command.fence.size() == kTokenBytes; }
 
 inline constexpr std::string_view kFenced =
     "FENCED nothing was done: a later holder of this lock has used its token here";

@@ -8,8 +8,8 @@ from _resp import encode
 from _tap import poll
 
 
-def fenced(node, token, *words):
-    return code_of(surely(node, "ASTERIAS.FENCE", "job", token, *words))
+def fenced(node, token, *words, lock="job"):
+    return code_of(surely(node, "ASTERIAS.FENCE", lock, token, *words))
 
 
 def transaction(node, token, *commands):
@@ -67,6 +67,44 @@ def test_marks_follow_the_keys_over_a_split_a_merge_and_a_move(cluster):
     assert fenced(node, third, "SET", "cart:a", 1) == "OK"
 
 
+@pytest.mark.cluster(nodes=1)
+def test_marks_count_for_the_quota_until_their_era_ends(cluster):
+    node = cluster.nodes[0]
+    token = next_token(node, "job")
+    names = [f"{number:0468}" for number in range(2200)]  # a mark takes 32 bytes more
+
+    def await_size(wanted):
+        def size():
+            groups = (node.status() or {}).get("groups", [])
+            return [group.get("bytes") for group in groups if group["keyspace"] == "default"]
+
+        poll(lambda: size() == [wanted], 60, f"a size of {wanted}")
+
+    assert fenced(node, token, "GET", "k", lock=names[0]) is None
+    cluster.keyspace("set", "default", "--bytes-max", "1MiB")
+    await_size(500)
+    with node.resp_client(60) as client:
+        client.send(b"".join(encode("ASTERIAS.FENCE", n, token, "GET", "k") for n in names))
+        assert [code_of(client.reply()) for _ in names] == 2097 * [None] + 103 * ["OOM"]
+    assert fenced(node, next_token(node, "job"), "DEL", "k", lock=names[0]) == 0
+    assert fenced(node, token, "GET", "k", lock=names[0]) == "FENCED"
+    surely(node, "FLUSHALL")
+    await_size(2097 * 500)
+    node.kill()
+    node.start()
+    cluster.wait_ready()
+    await_size(2097 * 500)
+
+    asterias(node, "lock", "reset")
+    await_size(0)
+    assert fenced(node, token, "GET", "k", lock=names[0]) == "FENCED"
+    assert fenced(node, next_token(node, "job"), "GET", "k", lock=names[1]) is None
+    for limit in "0", "1MiB":  # the leader counts again
+        cluster.keyspace("set", "default", "--bytes-max", limit)
+        surely(node, "DEL", "k")
+    await_size(500)
+
+
 def assert_all_has_ended(node, holder, token):
     assert fenced(node, token, "SET", "k", "old") == "FENCED"
     poll(lambda: code_of(surely(node, "LEASE.RENEW", holder)) == "NOLEASE", 60, "the lease ends")
@@ -88,6 +126,21 @@ def test_a_restore_ends_all_leases_and_tokens(cluster, start_cluster, tmp_path):
         asterias(target, "restore", tmp_path / "b")
         assert surely(target, "GET", "k") == b"saved"
         assert_all_has_ended(target, holder, token)
+
+
+@pytest.mark.cluster(nodes=1)
+def test_every_partition_refuses_the_holders_from_before_its_restore(cluster, tmp_path):
+    node = cluster.nodes[0]
+    asterias(node, "backup", tmp_path / "b")
+    first, second = next_token(node, "job"), next_token(node, "job")
+    assert fenced(node, second, "DEL", "a") == 0  # the backup has no such mark
+    cluster.divide(4)
+    asterias(node, "restore", tmp_path / "b")
+    for partitions in 4, 2:
+        cluster.divide(partitions)
+        for old in first, second:
+            assert {fenced(node, old, "SET", key, 1) for key in "abcdefgh"} == {"FENCED"}
+    assert surely(node, "DBSIZE") == 0
 
 
 def test_a_recovery_ends_all_leases_and_tokens(cluster):

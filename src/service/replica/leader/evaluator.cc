@@ -194,12 +194,21 @@ void Evaluator::tick() {
         locks_.tick();
         quota_.mind_share();
         leases_.tick();
+        follow_era();
         recorder_.follow_catalogue();
         if (quota_.is_behind(bounds()) || (recorder_.is_due() && !space_.journal_full()))
             group_.wake();
     }
     spans_.start();
     spans_.backup_views().expire();
+}
+
+// If the notice is dropped, the first command with a token of the new era does its work.
+void Evaluator::follow_era() {
+    if (leases_.era() <= noticed_era_ || !group_.keyspace || bounds().closed ||
+        bounds().is_at_rest())
+        return;
+    if (queue_.add_own(kv::era_notice(leases_.era()))) noticed_era_ = leases_.era();
 }
 
 void Evaluator::lose_leadership() {
@@ -218,6 +227,7 @@ void Evaluator::lose_leadership() {
     recorder_.lose();
     hot_keys_ = {};
     last_label_ = {};
+    noticed_era_ = 0;
     next_revision_ = {};
     full_at_ = 0;
     bounds_since_ = {};
@@ -528,14 +538,16 @@ Evaluator::Step Evaluator::evaluate_one(Incoming& request, Round& round) {
         ++request.spoiled;
     }
     if (answered) return settle(request, {std::move(*answered), {}}, depends_on, round);
-    std::optional<kv::Write> mark;
+    kv::MarkWrites raised;
     if (!command.fence.empty() && !lookups_.head().too_long) {
         const kv::Marks marks = lookups_.marks_found();
         if (auto refusal = kv::judge_fence(command.fence, marks, leases_.era())) {
             request.work = nullptr;
             return settle(request, {std::move(*refusal), {}}, depends_on, round);
         }
-        mark = kv::raise_mark(command, marks);
+        raised = kv::raise_mark(command, marks);
+        if (kv::is_era_notice(command))
+            return settle(request, {}, depends_on, round, std::move(raised));
     }
     removals_.note_use(command, lookups_.head(), round.effects.commit_time);
     kv::Evaluation evaluation;
@@ -548,7 +560,7 @@ Evaluator::Step Evaluator::evaluate_one(Incoming& request, Round& round) {
         return evaluate_elsewhere(request, std::move(records), wait.is_long, round);
     }
     complete(request, pointers, evaluation, round);
-    const Step step = settle(request, std::move(evaluation), depends_on, round, std::move(mark));
+    const Step step = settle(request, std::move(evaluation), depends_on, round, std::move(raised));
     evaluated_.add(step == Step::Done);
     return step;
 }
@@ -574,11 +586,12 @@ void Evaluator::complete(const Incoming& request, const std::vector<const kv::Re
 
 // Puts the evaluation into the round, if the quota, the disk and the log take it.
 Evaluator::Step Evaluator::settle(Incoming& request, kv::Evaluation evaluation, LogIndex depends_on,
-                                  Round& round, std::optional<kv::Write> mark) {
+                                  Round& round, kv::MarkWrites marks) {
     // A read needs no entry. A write that changed nothing does: a copy of it that is still on its
     // way could find another state at another leader, and take effect after its client was told
     // that it did not (sim/regressions/no_effect_not_logged.txt).
-    if (evaluation.writes.empty() && (request.sequence == 0 || refuses_quietly(request.command))) {
+    if (evaluation.writes.empty() && marks.writes.empty() &&
+        (request.sequence == 0 || refuses_quietly(request.command))) {
         // A later read of a connection must not be answered while this one may still be made again.
         queue_.gateway(request).stands_on = depends_on;
         round.read_bytes += evaluation.reply.content_bytes();
@@ -589,14 +602,22 @@ Evaluator::Step Evaluator::settle(Incoming& request, kv::Evaluation evaluation, 
     const NewCollections fresh(group_.id(),
                                request.work ? request.work->context.revision : round.revision());
     Weight weight = quota_.weigh(evaluation.writes, fresh, round.work);
-    const Quota::Verdict verdict = quota_.judge(request, evaluation, weight);
+    const bool adds_mark = marks.added_bytes > 0 && !marks.drops_all;
+    const Quota::Verdict verdict = adds_mark
+                                       ? quota_.judge_with_mark(request, weight, marks.added_bytes)
+                                       : quota_.judge(request, evaluation, weight);
     if (verdict > Quota::Verdict::Waits) {
         evaluation = {refusal_of(verdict, group_), {}};
         weight = {};
+        if (adds_mark) marks = {};
     }
     const bool is_step = request.command.is_step();
     if (is_step) conclude_step(request.command, evaluation, weight);
-    if (mark) evaluation.writes.push_back(std::move(*mark));
+    const auto own_writes = std::ssize(evaluation.writes);
+    if (!marks.writes.empty()) {
+        weigh_marks(marks, group_.keyspace, weight);
+        std::ranges::move(marks.writes, std::back_inserter(evaluation.writes));
+    }
     feed::Events events;
     if (recorder_.is_wanted()) events = events_of(request.command, evaluation);
     const size_t bytes = logged_bytes(evaluation) + recorder_.logged_bytes(events);
@@ -607,6 +628,7 @@ Evaluator::Step Evaluator::settle(Incoming& request, kv::Evaluation evaluation, 
     round.full = !has_room(bytes, round);
     if (round.full || verdict == Quota::Verdict::Waits) {
         if (is_step) request.work = nullptr;  // its evaluation has become an intent
+        evaluation.writes.erase(evaluation.writes.begin() + own_writes, evaluation.writes.end());
         if (request.work) request.work->evaluation = std::move(evaluation);
         if (round.full) return Step::GoesOn;
         if (kv::reads_unnamed_keys(request.command)) request.work = nullptr;

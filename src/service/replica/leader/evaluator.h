@@ -73,9 +73,10 @@ private:
                             Round& round);
     void complete(const Incoming& request, const std::vector<const kv::Record*>& records,
                   kv::Evaluation& evaluation, const Round& round);
-    // `mark` is stored whatever becomes of the evaluation.
+    // `marks` are stored whatever becomes of the evaluation, unless the quota has no room for them.
     Step settle(Incoming& request, kv::Evaluation evaluation, LogIndex depends_on, Round& round,
-                std::optional<kv::Write> mark = {});
+                kv::MarkWrites marks = {});
+    void follow_era();
     void conclude_step(const kv::Command& command, kv::Evaluation& evaluation,
                        Weight& weight) const;
     bool window_takes(const session::SessionId& id, const kv::Evaluation& evaluation,
@@ -107,9 +108,10 @@ private:
     // key is removed, or it could write back a record whose elements have become garbage.
     std::weak_ptr<Work> unnamed_writer_;
     kv::Deletions deletions_;
-    Term deletions_of_;      // the leadership that they were begun in
-    size_t full_at_ = 0;     // if not 0, the head waits until fewer bytes are proposed
-    HybridTime last_label_;  // of this leadership
+    Term deletions_of_;         // the leadership that they were begun in
+    size_t full_at_ = 0;        // if not 0, the head waits until fewer bytes are proposed
+    HybridTime last_label_;     // of this leadership
+    uint64_t noticed_era_ = 0;  // this leadership has ordered the earlier marks to be deleted
     // Evaluations on other threads have taken the revisions before this one, which no entry shows.
     kv::Revision next_revision_;
     Counter& evaluated_ = group_.counter("asterias_group_commands_total",

@@ -41,7 +41,7 @@ struct Keeper {
 std::vector<Bytes> wanted_keys(const kv::Command& command) {
     std::vector<Bytes> keys = kv::keys_read(command);
     if (!command.fence.empty()) {
-        keys.push_back(kv::mark_key(command.keyspace, command.fence));
+        keys.push_back(kv::mark_key(command));
         keys.push_back(kv::era_key(command.keyspace));
     }
     const Bytes& client = command.request.client;

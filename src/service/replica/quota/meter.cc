@@ -11,6 +11,7 @@ constexpr size_t kRecordBytesMax = 2048;  // some 200 databases; a full journal 
 constexpr size_t kStepRecords = 512;      // of one read
 constexpr size_t kVisitSteps = 64;        // between two reports to the shard
 constexpr size_t kMeasuredTogetherMax = 256;
+constexpr uint16_t kMarksDatabase = UINT16_MAX;
 
 bool is_data_key(const Bytes& key) { return key[0] == static_cast<uint8_t>(kv::Space::Data); }
 
@@ -20,7 +21,8 @@ int64_t counted(const Bytes& key, const Bytes& value) {
 
 bool covers(const std::vector<port::Span>& flushed, KeyspaceId keyspace, uint16_t database) {
     if (flushed.empty()) return false;
-    const Bytes prefix = kv::database_prefix(keyspace, database);
+    const Bytes prefix = database == kMarksDatabase ? kv::marks_prefix(keyspace)
+                                                    : kv::database_prefix(keyspace, database);
     return std::ranges::any_of(flushed,
                                [&](const auto& s) { return s.from <= prefix && prefix < s.to; });
 }
@@ -160,6 +162,17 @@ std::optional<Sizes> decode_sizes(const Bytes& record, HybridTime label) {
 
 }  // namespace
 
+void weigh_marks(const kv::MarkWrites& marks, KeyspaceId keyspace, Weight& weight) {
+    if (marks.drops_all) {
+        const Bytes all = kv::marks_prefix(keyspace);
+        weight.flushed.push_back({all, kv::after_prefix(all)});
+    }
+    if (marks.added_bytes == 0) return;
+    weight.change[kMarksDatabase] += marks.added_bytes;
+    weight.growth += marks.added_bytes;
+    weight.stored += marks.added_bytes;
+}
+
 // Sums up the records of some spans, and the collections that these name, a part at a time.
 struct Meter::Tally {
     // Another thread uses these during a visit.
@@ -182,7 +195,10 @@ struct Meter::Tally {
                 spans.back().from = reading.from;
                 if (reading.from >= reading.to) spans.pop_back();
                 for (const auto& [key, value] : reading.found) {
-                    found[kv::database_of(key)] += counted(key, value);
+                    if (key[0] == static_cast<uint8_t>(kv::Space::Fences))
+                        found[kMarksDatabase] += static_cast<int64_t>(key.size() + value.size());
+                    else
+                        found[kv::database_of(key)] += counted(key, value);
                     if (is_data_key(key)) append_elements(key, value, named, spans);
                 }
             }
@@ -207,7 +223,9 @@ void Meter::start(HybridTime last_label) {
     stop();
     started_ = counting_ = true;
     const Bytes keys = kv::data_prefix(group_.keyspace);
-    count_ = tally_of(overlay_.freeze_all({}, false), {{keys, kv::after_prefix(keys)}});
+    const Bytes marks = kv::lock_marks_prefix(group_.keyspace);
+    count_ = tally_of(overlay_.freeze_all({}, false),
+                      {{keys, kv::after_prefix(keys)}, {marks, kv::after_prefix(marks)}});
     group_.scope.spawn("replica.count", count(count_, last_label));
 }
 

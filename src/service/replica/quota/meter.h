@@ -1,5 +1,6 @@
 // service/replica/quota/meter.h: the exact size of a keyspace, at its leader: the sum of
-// kv::counted_bytes() over the records of its keys, and over the elements of their collections.
+// kv::counted_bytes() over the records of its keys, and over the elements of their collections,
+// and of its marks of fencing, which count as a database of their own.
 //
 // 1. A write adds what it stores, and takes off what it replaces. If that is not in memory, or is a
 //    large collection, it is measured off the shard, in a view from before the write. Until then
@@ -14,6 +15,7 @@
 #include <deque>
 #include <map>
 
+#include "core/store/fence.h"
 #include "service/replica/driver/group.h"
 #include "service/replica/leader/views.h"
 
@@ -23,7 +25,7 @@ using Sizes = std::map<uint16_t, int64_t>;  // bytes by database
 
 // What the writes of one command do to the size.
 struct Weight {
-    std::vector<port::Span> flushed;  // of data keys
+    std::vector<port::Span> flushed;  // of data keys, or of marks
     Sizes change;                     // of what is there behind the flushes
     int64_t growth = 0;               // in all, at most
     int64_t stored = 0;               // what the writes themselves hold
@@ -32,6 +34,9 @@ struct Weight {
     std::vector<port::Span> unknown;
     std::vector<std::string> named;  // ids, ascending
 };
+
+// Meter::weigh() passes over marks, since their writer knows what they replace.
+void weigh_marks(const kv::MarkWrites& marks, KeyspaceId keyspace, Weight& weight);
 
 class Meter {
 public:

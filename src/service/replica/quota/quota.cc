@@ -113,6 +113,14 @@ Quota::Verdict Quota::judge(const Incoming& request, const kv::Evaluation& evalu
     return Verdict::Waits;
 }
 
+Quota::Verdict Quota::judge_with_mark(const Incoming& request, Weight weight, int64_t mark_bytes) {
+    weight.growth += mark_bytes;
+    weight.stored += mark_bytes;
+    kv::Evaluation growing;
+    growing.grows = true;
+    return judge(request, growing, weight);
+}
+
 Quota::Verdict Quota::verdict_of(const Weight& weight, const Incoming& request) {
     if (weight.stored > whole()) return Verdict::Refused;  // it would evict all keys, and itself
     const bool may_grow =

@@ -48,6 +48,8 @@ public:
     // Undecided: the other partitions have not told their sizes in time.
     enum class Verdict : uint8_t { Taken, Waits, Contended, Undecided, Refused };
     Verdict judge(const Incoming& request, const kv::Evaluation& evaluation, const Weight& weight);
+    // Any command grows if it brings the first token of a lock. `weight` is without that mark.
+    Verdict judge_with_mark(const Incoming& request, Weight weight, int64_t mark_bytes);
     // A command that was told to wait may get another verdict now.
     bool has_changed() const { return state() != waited_in_ || group_.now() >= retry_at_; }
     // A key is to be evicted now.
