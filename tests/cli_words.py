@@ -84,6 +84,7 @@ def ways(cluster):
         ("lock", "describe"): ([["job", "--node", http]], USAGE),
         ("lock", "revoke"): ([["job", "--node", http]], DONE),
         ("lock", "reset"): ([["--node", http]], DONE),
+        ("etcd", "status"): ([["--node", http]], DONE),
         ("upgrade", "finalize"): ([["--node-address", http]], DONE),
         ("recover",): ([["--node", http], ["--node", http, "--dry-run"]], DONE),
         ("verify", "cancel"): ([["--node", http]], DONE),

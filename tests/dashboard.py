@@ -37,8 +37,9 @@ def port_flags(ports):
 
 def main():
     with tempfile.TemporaryDirectory(prefix="asterias-test-") as directory:
-        ports = free_ports(10)[::3]
+        etcd, *ports = free_ports(13)[::3]
         command = [ASTERIAS, "dev", "--nodes=3", f"--data={directory}/dev", *port_flags(ports)]
+        command.append(f"--etcd-port={etcd}")
         steady = {**os.environ, "ASTERIAS_BALANCE": "repair"}  # only the claims move leaders
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=steady) as dev:
             try:
@@ -51,6 +52,7 @@ def main():
                         "join": [ASTERIAS, "serve", f"--data={directory}/joined", "--zone=east",
                                  f"--join=127.0.0.1:{ports[2]}", *port_flags(free_ports(3))],
                         "password": PASSWORD,
+                        "etcd": f"http://127.0.0.1:{etcd}/v3/",
                     }
                     script = ROOT / "tests/browser/run.js"
                     code = subprocess.call(["node", script, json.dumps(places), *sys.argv[1:]])

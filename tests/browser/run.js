@@ -11,6 +11,7 @@ for (const name of [
   "faults",
   "joining",
   "locks",
+  "etcd",
 ])
   await import(`./${name}.js`);
 await browser.close();

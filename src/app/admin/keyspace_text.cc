@@ -72,7 +72,7 @@ std::string usage_text(const Usage& usage) {
     return text;
 }
 
-std::string size_text(const admin::KeyspaceList::Keyspace& k) {
+std::string content_text(const admin::KeyspaceList::Keyspace& k) {
     if (!k.usage) {
         const bool is_known = k.partitions == 1 && k.now && *k.now && (*k.now)->bytes;
         return is_known ? fmt::format("  It holds {} bytes.\n", (*k.now)->bytes.value_or(0)) : "";
@@ -121,7 +121,7 @@ std::string text_of(const admin::KeyspaceList::Keyspace& k) {
         text +=
             fmt::format("  The feed keeps its changes for {}, and {} of them at most.\n",
                         config::text_of_time(k.history_ms), config::text_of_bytes(k.history_bytes));
-    return text + size_text(k) + promise_text(k) + (k.usage ? usage_text(*k.usage) : "");
+    return text + content_text(k) + promise_text(k) + (k.usage ? usage_text(*k.usage) : "");
 }
 
 std::string text_of(const admin::KeyspacePlan& plan) {

@@ -324,6 +324,8 @@ Catalogue refused(const Catalogue& catalogue, KeyspaceId id, std::string why) {
 Catalogue gone(const Catalogue& catalogue, KeyspaceId id) {
     Catalogue next = changed(catalogue);
     CHECK(in(next, id).state == State::Lifting, "a keyspace goes when its prefix was given back");
+    // The next keyspace of locks counts its tokens from 1 again.
+    if (in(next, id).facet() == kv::Facet::Locks) set_era(next, era_of(next) + 1);
     std::erase_if(next.keyspaces, [id](const auto& k) { return k.owner_or_self() == id; });
     return next;
 }

@@ -4,6 +4,7 @@
 
 #include "edge/etcd/connection.h"
 #include "edge/shared/gateway.h"
+#include "facet/etcd/status.h"
 #include "port/sync.h"
 
 namespace asterias::edge_etcd {
@@ -15,8 +16,8 @@ Metrics::Metrics(Registry& registry)
                               "Calls on the etcd port that ended with an error.")),
       events(registry.counter("asterias_etcd_events_total",
                               "Events sent to watches on the etcd port.")),
-      connections(registry.gauge("asterias_etcd_connections", "Connections to the etcd port.")),
-      watches(registry.gauge("asterias_etcd_watches", "Watches on the etcd port.")) {}
+      connections(etcd::connections_gauge(registry)),
+      watches(etcd::watches_gauge(registry)) {}
 
 namespace {
 

@@ -16,6 +16,15 @@ Answered<Bytes> with(const Bytes& message, Function run) {
     return encode(TRY(run(*request)));
 }
 
+Size size_of(const Head& head) {
+    return {head.bytes,
+            head.present_bytes,
+            head.keys,
+            head.leases,
+            std::max<int64_t>(head.compacted, 0),
+            head.compacted > head.cleared};
+}
+
 Answered<Bytes> run_step(kv::Run& run, Store& store, Step step, const Bytes& message) {
     const auto operate = [&store](const auto& request) { return Operations(store).run(request); };
     switch (step) {
@@ -42,7 +51,7 @@ Answered<Bytes> run_step(kv::Run& run, Store& store, Step step, const Bytes& mes
         case Step::Revision:
             return Bytes();
         case Step::Size:
-            return encode(Size{store.head().bytes});
+            return encode(size_of(store.head()));
         case Step::Directory:
         case Step::Announce:
             break;

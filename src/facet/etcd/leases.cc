@@ -56,8 +56,8 @@ Answered<LeaseResponse> grant(kv::Run& run, Store& store, const LeaseOrder& orde
         const auto id = static_cast<int64_t>(random.next() >> 1);
         if (!store.find_lease(id)) granted.id = id;
     }
-    store.put_lease(granted.id, {granted.ttl, order.user});
-    kv::begin_lease(run, timer_name(granted.id).view(), granted.ttl * 1000);
+    store.add_lease(granted.id, {granted.ttl, order.user});
+    kv::begin_lease(run, timer_name(granted.id).view(), granted.ttl * 1000, run.context.era);
     return granted;
 }
 

@@ -1,1 +1,2 @@
-module(DEPS base wire core/store core/collection proto/grpc proto/etcd TEST_DEPS facet/all)
+module(DEPS base wire wire/admin core/store core/collection core/recovery proto/grpc proto/etcd
+       TEST_DEPS facet/all)

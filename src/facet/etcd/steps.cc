@@ -9,7 +9,8 @@ namespace asterias::etcd {
 ETCD_TABLE(LeaseOrder, ETCD_FIELD(1, id), ETCD_FIELD(2, ttl), ETCD_FIELD(3, wants_keys),
            ETCD_FIELD(4, user), ETCD_FIELD(5, is_only_own));
 ETCD_TABLE(Announcement, ETCD_FIELD(1, node), ETCD_FIELD(2, port), ETCD_FIELD(3, secret));
-ETCD_TABLE(Size, ETCD_FIELD(1, bytes));
+ETCD_TABLE(Size, ETCD_FIELD(1, bytes), ETCD_FIELD(2, present_bytes), ETCD_FIELD(3, keys),
+           ETCD_FIELD(4, leases), ETCD_FIELD(5, compacted), ETCD_FIELD(6, is_sweeping));
 ETCD_TABLE(Directory, ETCD_FIELD(1, nodes), ETCD_FIELD(2, secret));
 ETCD_TABLE(ChangesRequest, ETCD_FIELD(1, from), ETCD_FIELD(2, ranges),
            ETCD_FIELD(3, wants_previous), ETCD_FIELD(4, is_live));

@@ -58,7 +58,11 @@ struct Announcement {
 
 struct Size {
     static const Table kTable;
-    int64_t bytes = 0;  // of the keys and values that are kept
+    int64_t bytes = 0;          // of the keys and values that are kept
+    int64_t present_bytes = 0;  // without earlier versions
+    int64_t keys = 0, leases = 0;
+    int64_t compacted = 0;     // or 0 for never
+    bool is_sweeping = false;  // a compaction has yet to free some of the bytes
 };
 
 struct Directory {

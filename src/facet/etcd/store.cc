@@ -116,24 +116,25 @@ bool is_among(const std::vector<KeyRange>& ranges, const Bytes& key) {
 Store::Store(kv::Run& run)
     : run_(run), collection_(run, 0, kv::Type::Internal), records_(run.elements) {
     CHECK(!collection_.is_other_type(), "the key of a facet has the type of facets");
-    if (!collection_.is_spread()) return;
-    elements_ = collection_.prefix(kv::Space::Elements);
-    log_ = collection_.prefix(kv::Space::Order);
-    wire::Reader in = collection_.content();
-    head_ = {read_number(in),     read_number(in) - 1, read_number(in) - 1, read_number(in) - 1,
-             read_number(in) - 1, read_number(in),     read_number(in)};
-    CHECK(in.ok() && head_.revision > 0 && head_.revision < kRevisionMost &&
-              std::max(head_.compacted, head_.target) <= head_.revision,
-          "the head of etcd's store can be decoded");
+    if (collection_.is_spread()) {
+        elements_ = collection_.prefix(kv::Space::Elements);
+        log_ = collection_.prefix(kv::Space::Order);
+        const auto stored = read_head(collection_.content());
+        CHECK(stored.has_value(), "the head of etcd's store can be decoded");
+        head_ = *stored;
+    }
+    const kv::Record* record = run.stored(0);
+    follow_recoveries(head_, record ? record->version : kv::Revision(), run.context.revision);
 }
 
 void Store::commit() {
     if (!has_changed_) return;
+    // A jump has moved the mark, and could not start the sweep.
+    if (head_.compacted > head_.cleared) compact(head_.compacted);
+    Head next = head_;
+    next.revision = revision();
     wire::Writer out;
-    out.varint(raw(revision()));
-    for (const int64_t mark : {head_.compacted, head_.target, head_.horizon, head_.cleared})
-        out.varint(raw(mark + 1));
-    out.varint(raw(head_.swept)).varint(raw(head_.bytes));
+    write_head(out, next);
     collection_.store(out.view());
 }
 
@@ -257,6 +258,8 @@ void Store::put(const Bytes& key, const Bytes& value, int64_t lease,
     wire::Writer out;
     records_.put(key_in(Section::Keys, key.view()), write_version(out, version).take());
     head_.bytes += version.bytes;
+    head_.present_bytes += version.bytes - old.bytes;
+    head_.keys += !before;
     if (before) supersede(key, old);
     if (old.lease == lease) return;
     if (old.lease) records_.remove(key_in(Section::Attached, big_endian(old.lease), key.view()));
@@ -270,6 +273,8 @@ void Store::remove(const Bytes& key, const Version& before) {
     records_.remove(key_in(Section::Keys, key.view()));
     records_.put(key_in(Section::Deleted, key.view()), Bytes::copy(big_endian(deletion.position)));
     head_.bytes += deletion.bytes;
+    head_.present_bytes -= before.bytes;
+    --head_.keys;
     supersede(key, before);
     if (before.lease)
         records_.remove(key_in(Section::Attached, big_endian(before.lease), key.view()));
@@ -278,7 +283,8 @@ void Store::remove(const Bytes& key, const Version& before) {
 // --- history -------------------------------------------------------------------------------------
 
 Changes Store::changes(const ChangesRequest& request) const {
-    const int64_t oldest = request.is_live ? head_.horizon : head_.compacted;
+    const int64_t oldest =
+        request.is_live ? std::max(head_.horizon, head_.jumped_to) : head_.compacted;
     if (oldest > 0 && revision_at(request.from) < oldest) return {.compacted = head_.compacted};
     Changes found{.until = position_of(head_.revision + 1)};
     if (log_.empty() || request.from >= found.until) return found;
@@ -370,6 +376,11 @@ std::optional<Lease> Store::find_lease(int64_t id) const {
     });
 }
 
+void Store::add_lease(int64_t id, const Lease& lease) {
+    ++head_.leases;
+    put_lease(id, lease);
+}
+
 void Store::put_lease(int64_t id, const Lease& lease) {
     prepare_change();
     records_.put(key_in(Section::Leases, big_endian(id)),
@@ -378,6 +389,7 @@ void Store::put_lease(int64_t id, const Lease& lease) {
 
 void Store::remove_lease(int64_t id) {
     prepare_change();
+    --head_.leases;
     records_.remove(key_in(Section::Leases, big_endian(id)));
 }
 

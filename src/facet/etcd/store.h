@@ -7,7 +7,7 @@
 #pragma once
 
 #include "core/collection/collection.h"
-#include "facet/etcd/steps.h"
+#include "facet/etcd/head.h"
 
 namespace asterias::etcd {
 
@@ -27,16 +27,6 @@ struct Lease {
 
 class Store {
 public:
-    struct Head {
-        int64_t revision = 1;
-        int64_t compacted = -1;  // clients can read no revision before it
-        // The records follow a compaction later, in steps (sweep()).
-        int64_t target = -1;   // of the sweep that waits or runs
-        int64_t horizon = -1;  // of the last sweep that has begun
-        int64_t cleared = -1;  // of the last sweep that has ended
-        Position swept = 0;    // where the next step begins
-        int64_t bytes = 0;
-    };
     // Returns false to end the visit.
     using KeyVisitor = std::function<bool(const Bytes& key, const Version& version)>;
 
@@ -64,6 +54,8 @@ public:
     void sweep();
 
     std::optional<Lease> find_lease(int64_t id) const;
+    void add_lease(int64_t id, const Lease& lease);
+    // Both require that the lease exists.
     void put_lease(int64_t id, const Lease& lease);
     void remove_lease(int64_t id);
     void visit_leases(const std::function<bool(int64_t id)>& visitor) const;

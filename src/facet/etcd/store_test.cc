@@ -1,6 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "base/prng.h"
+#include "core/recovery/plan.h"
 #include "core/store/facet.h"
 #include "facet/all/kv_test_store.h"
 #include "facet/etcd/leases.h"
@@ -47,6 +48,9 @@ protected:
     void sweep() {
         while (has_timer(Bytes::literal(kSweepTimer)))
             ring(Bytes::literal(kSweepTimer));
+    }
+    void recover() {
+        state_.index = (state_.index / recovery::kIndexJump + 2) * recovery::kIndexJump;
     }
     size_t records() const { return state_.state.size(); }
     int64_t revision() const { return revision_; }
@@ -168,6 +172,24 @@ TEST_F(EtcdStore, ARefusedStepWritesNothing) {
     EXPECT_EQ(ask(Step::Put, PutRequest{kAll}, Effect::Reads).error().code, Code::Internal);
     EXPECT_EQ(ask(Step::Put, PutRequest{}).error(), kEmptyKey.status());
     EXPECT_EQ(records(), 0u);
+}
+
+TEST_F(EtcdStore, EachRecoveryJumpsOnceAndCancelsEvenAWatchThatIsUpToDate) {
+    put("k", "1");
+    put("k", "2");
+    const int64_t before = revision();
+    recover();
+    EXPECT_EQ(changes_from(position_of(before + 1), true).compacted, before + kRevisionJump);
+    recover();  // it may have lost what was written after the first
+    EXPECT_EQ(keys_at(0), "k=2 ");
+    EXPECT_EQ(revision(), before + 2 * kRevisionJump);
+    put("k", "3");
+    EXPECT_EQ(keys_at(before), kCompacted.status().message);
+    EXPECT_EQ(keys_at(before + 2 * kRevisionJump), "k=2 ");
+    EXPECT_EQ(revision(), before + 2 * kRevisionJump + 1);
+    EXPECT_EQ(changes_from(position_of(revision())).changes.size(), 1u);
+    sweep();
+    EXPECT_EQ(ask<Size>(Step::Size, Empty(), Effect::Reads)->bytes, 4);
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 #include "service/cluster/services.h"
 
+#include "service/cluster/health/etcd.h"
 #include "wire/writer.h"
 
 namespace asterias::node {
@@ -41,6 +42,7 @@ ClusterServices::ClusterServices(ClusterAccess& access, IdentityStore& identity,
       diagnoser_(access, surveyor_, balancer_, balance_, clocks_.clocks(), repairs_),
       trust_(access, log) {
     add_calls(calls);
+    calls.add(kEtcd, [&access, &registry](const Bytes&) { return answer_etcd(access, registry); });
     diagnoser_.add_source([this] { return usage_.findings(); });
     diagnoser_.add_source([this] { return mover_.findings(); });
 }

@@ -14,6 +14,7 @@
 #include "core/catalogue/nodes.h"
 #include "core/store/fence.h"
 #include "core/store/request_result.h"
+#include "facet/etcd/head.h"
 #include "tool/backup/backup_cluster.h"
 #include "tool/backup/backup_directory.h"
 #include "tool/transfer/transfer_report.h"
@@ -191,6 +192,7 @@ public:
     }
 
     Result<> run(const archive::Manifest& manifest) {
+        age_ms_ = cluster_.link().now_ms() - static_cast<int64_t>(manifest.began_ms);
         if (!is_sealed()) {
             uint64_t items = 0;
             for (Part& part : parts_) {
@@ -317,8 +319,9 @@ private:
     Result<> load_chunk(Part& part, const std::vector<kv::Item>& items,
                         std::vector<size_t>& takers) {
         std::map<size_t, std::vector<kv::Item>> shares;
+        const bool is_etcd = kv::facet_of(part.name) == kv::Facet::Etcd;
         for (const kv::Item& saved : items) {
-            const kv::Item item = part.renamed(saved);
+            const kv::Item item = is_etcd ? etcd::restored(saved, age_ms_) : part.renamed(saved);
             if (!std::ranges::count(kv::element_spaces(), item.space)) {
                 const auto slot = slot_of_item(item);
                 takers.clear();
@@ -404,6 +407,7 @@ private:
     BackupCluster& cluster_;
     BackupDirectory& directory_;
     std::vector<Part> parts_;
+    int64_t age_ms_ = 0;  // of the backup
     Pace pace_{options_.restore_rate};
     uint64_t items_done_ = 0, keys_done_ = 0;
     std::vector<std::string> notes_;

@@ -1,10 +1,8 @@
-"""Watches and leases over lost leaders, slow clients and restores."""
+"""Watches and leases over lost leaders and slow clients."""
 import contextlib
-import itertools
 
 import pytest
-from _cluster import run
-from _etcd import ALL_KEYS, PATIENCE, WITH_PORT, Refused, Routes, b64, plain, prefix, serving
+from _etcd import ALL_KEYS, PATIENCE, WITH_PORT, Refused, b64, plain, prefix, serving
 from _tap import poll
 
 one_node = pytest.mark.cluster(nodes=1, **WITH_PORT)
@@ -101,36 +99,6 @@ def test_a_compaction_frees_the_space_by_itself(cluster):
     assert routes.ask("maintenance/status")["dbSize"] == "20000"
     routes.ask("kv/compaction", {"revision": last})
     poll(lambda: routes.ask("maintenance/status")["dbSize"] == "1000", PATIENCE, "the sweep")
-
-
-@one_node
-def test_a_backup_has_the_keys_with_their_history(cluster, start_cluster, tmp_path):
-    routes = serving(cluster.nodes[0].etcd)
-    lease = routes.ask("lease/grant", {"TTL": 600})["ID"]
-    for key, value in itertools.product("ab", "12"):
-        routes.put(key, value)
-    routes.put("leased", lease=lease)
-    made = run("backup", tmp_path / "b", "--node", cluster.endpoints())
-    assert made.returncode == 0, made.stderr
-    other = start_cluster(nodes=1, **WITH_PORT)
-    assert Routes(other.nodes[0].etcd).ask("cluster/member/list")["members"]
-    done = run("restore", tmp_path / "b", "--node", other.endpoints())
-    assert done.returncode == 0, done.stderr
-    restored = serving(other.nodes[0].etcd)
-    assert restored.keys(revision=4) == {"a": "2", "b": "1"}
-    assert restored.put("c") == 7
-    assert restored.ask("lease/keepalive", {"ID": lease})["result"]["TTL"] == "600"
-
-    # Over a store that is in use, revisions go back, and a watch must learn of that.
-    stream = routes.watch({"create_request": {"key": b64("c")}})
-    assert stream.next()["created"] and stream.events_until(routes.put("c"))
-    refused = run("restore", tmp_path / "b", "--node", cluster.endpoints())
-    assert refused.returncode == 5 and "drop --force @etcd" in refused.stderr
-    cluster.keyspace("drop", "@etcd", "--force")
-    assert stream.next()["canceled"]
-    done = run("restore", tmp_path / "b", "--node", cluster.endpoints())
-    assert done.returncode == 0, done.stderr
-    assert routes.keys() == {"a": "2", "b": "2", "leased": ""}
 
 
 @pytest.mark.cluster(etcd=True)

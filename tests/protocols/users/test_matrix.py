@@ -109,6 +109,7 @@ ROUTES = {
     ("POST", "/v1/transaction"): ADMIN,
     ("GET", "/v1/lock"): USERS,
     ("POST", "/v1/lock"): ADMIN,
+    ("GET", "/v1/etcd"): USERS,
     ("GET", "/v1/transactions"): USERS,
     ("GET", "/v1/transaction"): USERS,  # only under /v1/admin
 }

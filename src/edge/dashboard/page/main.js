@@ -2,6 +2,7 @@
 import { refusal, useCredentials } from "./api.js";
 import { dataPage, search } from "./data.js";
 import { h, patch, redraw } from "./dom.js";
+import { etcdPage } from "./etcd.js";
 import { eventsPage } from "./events.js";
 import { clock, sentence } from "./format.js";
 import { keyspacesPage } from "./keyspaces.js";
@@ -18,9 +19,11 @@ const PAGES = {
   keyspaces: keyspacesPage,
   data: dataPage,
   locks: locksPage,
+  etcd: etcdPage,
   users: usersPage,
   events: eventsPage,
 };
+const titleOf = (name) => (name === "etcd" ? name : sentence(name));
 const main = document.querySelector("main");
 const root = document.documentElement;
 
@@ -39,7 +42,7 @@ function frame(current) {
       "a",
       { href: `#${name}`, "aria-current": name === current && "page" },
       icon(name),
-      sentence(name),
+      titleOf(name),
     );
   const open = live.connection === "open" && live.sample;
   return [
@@ -113,7 +116,7 @@ function draw() {
   if (page !== drawn) {
     drawn = page;
     main.replaceChildren();
-    document.title = `${sentence(name)} · Asterias`;
+    document.title = `${titleOf(name)} · Asterias`;
     if (page === dataPage) attempt(() => search())();
   }
   patch(document.getElementById("frame"), frame(name));

@@ -5,6 +5,7 @@
 
 #include "service/cluster/calls.h"
 #include "service/cluster/health/causes.h"
+#include "service/cluster/health/etcd.h"
 #include "service/cluster/keyspaces/locks.h"
 #include "service/cluster/repair/repairs.h"
 
@@ -142,6 +143,11 @@ port::Task<Result<admin::Diagnosis>> Diagnoser::diagnose(std::string keyspace) {
         const auto stuck = co_await find_stuck_locks(access_);
         reported.insert(reported.end(), stuck.begin(), stuck.end());
         out.findings.insert(out.findings.end(), stuck.begin(), stuck.end());
+    }
+    if (silent.empty() && (keyspace.empty() || kv::facet_of(keyspace) == kv::Facet::Etcd)) {
+        const auto troubles = co_await find_etcd_troubles(access_);
+        reported.insert(reported.end(), troubles.begin(), troubles.end());
+        out.findings.insert(out.findings.end(), troubles.begin(), troubles.end());
     }
     for (Finding& finding : out.findings)
         finding.absence.reset();

@@ -171,8 +171,8 @@ Result<Catalogue> KeyspaceChanger::wished(const KeyspaceChange& change,
                         " are connected. Start the others, or ask for fewer copies with --copies");
     wish.members = catalogue::choose(now, std::move(nodes), wish.copies);
     Catalogue next = TRY(catalogue::with(now, wish));
-    // Its tokens are counted from 1, also if an earlier keyspace of locks was dropped.
-    if (facet != kv::Facet::Locks) return next;
+    // Every lease belongs to an era.
+    if (facet == kv::Facet::None || era_of(next) != 0) return next;
     return with_next_era(next, access_.shard().clock().wall().millis());
 }
 

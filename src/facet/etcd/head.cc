@@ -1,0 +1,65 @@
+#include "facet/etcd/head.h"
+
+#include <algorithm>
+
+#include "core/recovery/plan.h"
+#include "core/store/lease.h"
+
+namespace asterias::etcd {
+namespace {
+
+// A wrong clock must not use up the revisions, so a jump takes at most this part of what is left.
+constexpr int64_t kJumpShare = 4;
+
+void jump(Head& head, int64_t revisions) {
+    head.revision += std::min(revisions, (kRevisionMost - head.revision) / kJumpShare);
+    head.compacted = head.jumped_to = head.revision;
+}
+
+}  // namespace
+
+void write_head(wire::Writer& out, const Head& head) {
+    for (const int64_t number :
+         {head.revision, head.compacted + 1, head.target + 1, head.horizon + 1, head.cleared + 1,
+          head.swept, head.bytes, head.present_bytes, head.keys, head.leases, head.jumped_to})
+        out.varint(static_cast<uint64_t>(number));
+}
+
+std::optional<Head> read_head(wire::Reader in) {
+    const auto next = [&in](uint64_t less = 0) { return static_cast<int64_t>(in.varint() - less); };
+    const Head head{next(), next(1), next(1), next(1), next(1), next(),
+                    next(), next(),  next(),  next(),  next()};
+    const bool is_sound = in.ok() && head.revision > 0 && head.revision < kRevisionMost &&
+                          std::max({head.compacted, head.target, head.jumped_to}) <= head.revision;
+    return is_sound ? std::optional(head) : std::nullopt;
+}
+
+// A recovery moves the index over two multiples of kIndexJump at least. Writes pass one at a time.
+void follow_recoveries(Head& head, kv::Revision stored, kv::Revision now) {
+    const auto multiples = [](kv::Revision revision) {
+        return static_cast<int64_t>((revision.value >> kv::kRevisionBits) / recovery::kIndexJump);
+    };
+    if (const int64_t passed = multiples(now) - multiples(stored); passed >= 2)
+        jump(head, passed * (kRevisionJump / 2));
+}
+
+kv::Item restored(kv::Item item, int64_t age_ms) {
+    if (item.space != kv::Space::Data || item.key.size() < 2) return item;
+    auto record = kv::decode_record(item.value);
+    if (!record) return item;
+    if (item.database() == kv::kLeaseDatabase) {
+        record->value = kv::encode(kv::LeaseTimer{.ttl_ms = 1});
+    } else if (!kv::spread_id(*record).empty()) {
+        auto head = read_head(wire::Reader(record->value.suffix(kv::kCollectionHeadBytes)));
+        if (!head) return item;
+        jump(*head, kRevisionJump + std::clamp<int64_t>(age_ms, 0, kRevisionMost) *
+                                        (kRevisionsPerSecond / 1000));
+        wire::Writer out;
+        write_head(out.raw(record->value.view().substr(0, kv::kCollectionHeadBytes)), *head);
+        record->value = out.take();
+    }
+    item.value = kv::encode(*record);
+    return item;
+}
+
+}  // namespace asterias::etcd
