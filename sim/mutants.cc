@@ -41,6 +41,10 @@ constexpr Planted kPlanted[] = {
     {"kv_lower_token_accepted", "locks"},
     {"catalogue_marks_left_behind", "locks"},
     {"replica_renewal_forgotten", "locks"},
+    {"kv_mark_for_each_key", "locks"},
+    {"recovery_keeps_era", "disaster_locks"},
+    {"etcd_watch_joins_late", "etcd"},
+    {"etcd_unknown_as_refused", "etcd"},
     {"replica_feed_ahead_of_engine", "feed"},
     {"feed_ignores_gap", "feed"},
     {"replica_script_overtaken", "scripts"},
@@ -176,7 +180,7 @@ std::string caught_by(std::string_view failure) {
     if (failure.find("CHECK") != std::string_view::npos) return "a CHECK of the node";
     const std::string_view check = failure.substr(0, failure.find(':'));
     if (check == "linearizable" || check == "order" || check == "atomic" ||
-        check == "serializable" || check == "bank")
+        check == "serializable" || check == "bank" || check == "etcd")
         return "checker " + std::string(check);
     if (check == "replicas") return "look at replicas";
     if (check == "liveness") return "liveness";
@@ -186,6 +190,7 @@ std::string caught_by(std::string_view failure) {
 // Without a bug planted nothing may be caught, or the hunt would prove nothing.
 bool control(size_t jobs) {
     for (const char* name : {"clocks",
+                             "etcd",
                              "feed",
                              "hashes",
                              "hunt",

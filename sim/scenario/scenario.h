@@ -62,6 +62,8 @@ struct WorldSpec {
     // keyspaces are there from birth.
     Counts partitions{1, 1};
     Counts holders{0, 0};  // of locks (sim/world/talkers/holder.h); per seed
+    Counts etcd{0,
+                0};  // writers, and as many watchers, on the etcd port (sim/world/etcd); per seed
 
     bool operator==(const WorldSpec&) const = default;
 };

@@ -41,6 +41,7 @@ struct Sizes {
     bool nodes_change = false;  // `founders` nodes found the cluster, and the balancer is on
     uint32_t founders = 1;
     bool repairs = false;  // and the scrub runs all the time
+    bool has_etcd_port = false;
     Duration balance_after = seconds(30), replace_after = seconds(15 * 60);
 };
 
@@ -70,6 +71,8 @@ struct Machine {
     std::function<void(NodeId from, rpc::FrameType type, bool dropped)> on_frame;  // one came
     std::vector<ReplicaView> last_replicas;  // as they were when its last process ended
     Prng prng{0};
+
+    port::Address etcd_door() const { return {door.host, static_cast<uint16_t>(door.port + 1000)}; }
 };
 
 // A replica of a group as it is at this moment.
@@ -150,6 +153,8 @@ public:
     virtual std::vector<GroupId> leftovers() const { return {}; }
     virtual NodeId node() const { return {}; }  // 0: not known yet
     virtual CatalogueView catalogue() const { return {}; }
+    // All of it, or null if the strategy has none.
+    virtual std::shared_ptr<const catalogue::Catalogue> whole_catalogue() const { return nullptr; }
     // `done` is called once with what became of it ("done", "refused: ..."), unless the process
     // ends. From outside the node's code.
     virtual void operate(const Operation&, std::function<void(std::string)>) {}

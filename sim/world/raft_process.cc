@@ -144,8 +144,9 @@ void RaftProcess::open_door(size_t i) {
     about.feed = &member.feed().channel();
     gateways_[i] = std::make_unique<edge::Gateway>(member.shard(), node_->strategy(ShardId(i)),
                                                    std::move(about), options, registry_, log_);
-    // The workloads use only the Redis door; the others take any free port.
-    const auto address = [&redis = birth_.machine.door](std::string_view name) {
+    // A door that no client uses takes any free port, or stays closed.
+    const auto address = [this, &redis = birth_.machine.door](std::string_view name) {
+        if (name == "etcd" && birth_.sizes.has_etcd_port) return birth_.machine.etcd_door();
         return name == "resp" ? redis : port::Address{redis.host, 0};
     };
     doors_[i] = std::make_unique<edge::Doors>(*gateways_[i], edge::DoorHost{address});
@@ -366,6 +367,10 @@ CatalogueView RaftProcess::catalogue() const {
     const uint32_t digest = crc32c(catalogue::encode(*known).view());
     return {known->generation,       digest,       !known->unsettled().empty(),
             node::groups_of(*known), known->nodes, known->holders_of(catalogue::kDefault).size()};
+}
+
+std::shared_ptr<const catalogue::Catalogue> RaftProcess::whole_catalogue() const {
+    return node_->member(ShardId(0)).known_catalogue();
 }
 
 void RaftProcess::change_keyspace(bool create, bool force, std::string name, uint32_t copies,

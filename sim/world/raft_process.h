@@ -24,6 +24,7 @@ public:
     std::vector<GroupId> leftovers() const override;
     NodeId node() const override { return ready() ? node_->identity().node : NodeId(); }
     CatalogueView catalogue() const override;
+    std::shared_ptr<const catalogue::Catalogue> whole_catalogue() const override;
     void operate(const Operation& operation, std::function<void(std::string)> done) override;
     void change_keyspace(bool create, bool force, std::string name, uint32_t copies,
                          std::function<void(std::string)> done) override;

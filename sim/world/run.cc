@@ -8,6 +8,7 @@
 #include "sim/check/checks.h"
 #include "sim/scenario/params.h"
 #include "sim/world/client.h"
+#include "sim/world/etcd/clients.h"
 #include "sim/world/node_operator.h"
 #include "sim/world/raft_process.h"
 #include "sim/world/talkers/consumer.h"
@@ -96,6 +97,7 @@ private:
         start_clients();
         start_consumers();
         start_holders();
+        start_etcd_clients();
         cluster_.say("faults begin");
         begin_ = cluster_.now();
         cluster_.begin_faults(schedule);
@@ -141,16 +143,41 @@ private:
         for (const auto& consumer : consumers_)
             if (!within(bound, [&] { return (missing = consumer.lock()->missing()).empty(); }))
                 return failed(missing);
-        for (const auto& holder : holders_)
-            if (!within(bound, [&] { return holder.lock()->is_done(); }))
-                return failed("the holder of a lock cannot read its lists");
-        if (holdings_.written > 0) cluster_.world().faults().hit("locks.written");
-        if (holdings_.fenced > 0) cluster_.world().faults().hit("locks.fenced");
+        if (!finish_holders(bound) || !finish_etcd_clients(bound)) return false;
         const auto settled = [&] { return (missing = cluster_.settled(schedule.core)).empty(); };
         if (!within(bound, settled)) return failed("" + missing);
         if (operator_ && !operator_->waits_for().empty()) return failed(operator_->waits_for());
         cluster_.compare_contents(schedule.core);
         return true;
+    }
+
+    bool finish_holders(Duration bound) {
+        for (const auto& holder : holders_)
+            if (!within(bound, [&] { return holder.lock()->is_done(); }))
+                return failed("the holder of a lock cannot read its lists");
+        count("locks.written", holdings_.written);
+        count("locks.fenced", holdings_.fenced);
+        count("locks.fenced_by_era", holdings_.fenced_by_era);
+        count("locks.sealed_lists", holdings_.seals.size());
+        return true;
+    }
+
+    bool finish_etcd_clients(Duration bound) {
+        for (const auto& writer : etcd_writers_)
+            if (!within(bound, [&] { return writer.lock()->is_done(); }))
+                return failed("a client of etcd cannot read, or a lease does not end");
+        for (const auto& watcher : etcd_watchers_)
+            if (!within(bound, [&] { return watcher.lock()->is_up_to_date(); }))
+                return failed("a watch does not reach revision " + std::to_string(etcd_.known));
+        if (auto breach = sim::judge(etcd_)) add_finding("etcd", std::move(*breach));
+        count("etcd.revisions", etcd_.log.size());
+        count("etcd.watches", etcd_.watches.size());
+        count("etcd.leases", etcd_.leases.size());
+        return true;
+    }
+
+    void count(const char* site, uint64_t hits) {
+        if (hits > 0) result_.stats.sites[site] += hits;
     }
 
     // One answer may be luck: there has to be a time in which every client gets most of what it
@@ -325,6 +352,7 @@ private:
             for (const std::string& keyspace : cluster_.keyspaces())
                 holdings_.lists.push_back(keyspace + ":guarded" + std::to_string(i));
         }
+        holdings_.catalogue = [this] { return newest_catalogue(); };
         std::vector<port::Address> all;
         for (const auto& machine : cluster_.machines())
             all.push_back(machine->door);
@@ -337,6 +365,41 @@ private:
                 holders_.push_back(holder);
                 return holder;
             });
+        }
+    }
+
+    std::shared_ptr<const catalogue::Catalogue> newest_catalogue() {
+        for (size_t i = 0; i < cluster_.machines().size(); ++i) {
+            const Process* process = cluster_.process(i);
+            auto known = process && process->ready() ? process->whole_catalogue() : nullptr;
+            if (known && known->generation > catalogue_->generation) catalogue_ = std::move(known);
+        }
+        return catalogue_;
+    }
+
+    // Every second watcher has all keys.
+    void start_etcd_clients() {
+        std::vector<port::Address> all;
+        for (const auto& machine : cluster_.machines())
+            all.push_back(machine->etcd_door());
+        World& world = cluster_.world();
+        for (uint64_t i = 1; i <= profile_.world.etcd.low; ++i) {
+            const std::string number = std::to_string(i);
+            world.boot(world.add_node("e" + number, {.authenticated = false}),
+                       [&, prng = cluster_.prng().split()](const auto& shards) {
+                           auto writer =
+                               std::make_shared<EtcdWriter>(*shards[0], all, seen_, etcd_, prng);
+                           etcd_writers_.push_back(writer);
+                           return writer;
+                       });
+            const std::string prefix = i % 2 == 1 ? "" : i % 4 == 2 ? "a" : "b";
+            world.boot(world.add_node("w" + number, {.authenticated = false}),
+                       [&, prng = cluster_.prng().split()](const auto& shards) {
+                           auto watcher = std::make_shared<EtcdWatcher>(*shards[0], all, seen_,
+                                                                        etcd_, prefix, prng);
+                           etcd_watchers_.push_back(watcher);
+                           return watcher;
+                       });
         }
     }
 
@@ -417,6 +480,11 @@ private:
     std::vector<std::weak_ptr<Consumer>> consumers_;
     std::vector<std::weak_ptr<LockHolder>> holders_;
     Holdings holdings_;
+    std::shared_ptr<const catalogue::Catalogue> catalogue_ =
+        std::make_shared<catalogue::Catalogue>();
+    std::vector<std::weak_ptr<EtcdWriter>> etcd_writers_;
+    std::vector<std::weak_ptr<EtcdWatcher>> etcd_watchers_;
+    EtcdHistory etcd_;
 };
 
 }  // namespace

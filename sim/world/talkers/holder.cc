@@ -1,16 +1,28 @@
 #include "sim/world/talkers/holder.h"
 
+#include <algorithm>
+
+#include "core/store/fence.h"
+
 namespace asterias::sim {
 namespace {
 
 constexpr Duration kHolderLease = milliseconds(800);
 constexpr double kPauses = 0.25;  // of the holders
 
+// 0 while a key is between two groups.
+KeyspaceId home_of(const catalogue::Catalogue& known, std::string_view key) {
+    for (const catalogue::Keyspace& k : known.keyspaces)
+        if (!k.is_of_facet() && k.holds() && known.belongs_to(k.id, key)) return k.id;
+    return {};
+}
+
 }  // namespace
 
 void LockHolder::ask(Asked what, const std::string& words) {
     asked_ = what;
     asked_at_ = seen_.now();
+    asked_in_ = all_.catalogue();
     say(words + "\r\n");
 }
 
@@ -18,9 +30,39 @@ void LockHolder::ask(Asked what, const std::string& words) {
 void LockHolder::write() {
     const auto any_list = [this] { return all_.lists[prng_.below(all_.lists.size())]; };
     const std::string fence = "ASTERIAS.FENCE the-lock " + token_;
-    if (prng_.chance(0.6)) return ask(Asked::Write, fence + " RPUSH " + any_list() + " " + token_);
-    ask(Asked::Write, "MULTI\r\n" + fence + "\r\nRPUSH " + any_list() + " " + token_ +
-                          "\r\nRPUSH " + any_list() + " " + token_ + "\r\nEXEC");
+    used_on_ = any_list();
+    if (prng_.chance(0.15)) return ask(Asked::Write, fence + " LLEN " + used_on_);
+    if (prng_.chance(0.6)) return ask(Asked::Write, fence + " RPUSH " + used_on_ + " " + token_);
+    ask(Asked::Write, "MULTI\r\n" + fence + "\r\nRPUSH " + used_on_ + " " + token_ + "\r\nRPUSH " +
+                          any_list() + " " + token_ + "\r\nEXEC");
+}
+
+// Keys never return to a group, so two that were in one before and after the write were there
+// during it. The measurement brings no token.
+void LockHolder::measure_neighbour() {
+    const KeyspaceId home = home_of(*asked_in_, used_on_);
+    const auto now = all_.catalogue();
+    const auto is_there = [&](const std::string& key) {
+        return home_of(*asked_in_, key) == home && home_of(*now, key) == home;
+    };
+    if (!home || !is_there(used_on_)) return;
+    std::vector<std::string> neighbours;
+    std::ranges::copy_if(all_.lists, std::back_inserter(neighbours), is_there);
+    measured_ = neighbours[prng_.below(neighbours.size())];
+    ask(Asked::Measure, "LLEN " + measured_);
+}
+
+void LockHolder::take_write() {
+    ++all_.written;
+    if (kv::era_of(token_) < era_of(*asked_in_))
+        breaches_.push_back("the token " + token_ + " is accepted after a recovery");
+    measure_neighbour();
+}
+
+void LockHolder::take_renewal() {
+    renewed_at_ = asked_at_;
+    if (era_at_grant_ < era_of(*asked_in_))
+        breaches_.push_back("lease " + lease_ + " is renewed after a recovery");
 }
 
 void LockHolder::step() {
@@ -52,12 +94,20 @@ void LockHolder::take_token(const std::string& token) {
 
 void LockHolder::take_error(Asked asked, std::string_view error) {
     if (error.starts_with("FENCED")) {
-        ++all_.fenced;
+        ++(error == kv::kEarlierEra ? all_.fenced_by_era : all_.fenced);
         // It tries other lists for a while, which may lie in new groups.
         writes_left_ = std::min<uint64_t>(writes_left_, 40);
     } else if (error.starts_with("NOLEASE") && asked != Asked::Release) {
-        if (seen_.now() - renewed_at_ < kHolderLease / 10 * 9)
+        const uint64_t era = era_of(*all_.catalogue());
+        const bool is_recovered = era > (era_before_grant_ ? era_before_grant_ : era_at_grant_);
+        if (seen_.now() - renewed_at_ < kHolderLease / 10 * 9 && !is_recovered)
             breaches_.push_back("lease " + lease_ + " has ended before its time");
+        // It tries its token, as a program does that has not noticed yet.
+        if (!token_.empty() && !std::exchange(is_paused_, true)) {
+            writes_left_ = 10;
+            return;
+        }
+        is_paused_ = false;
         lease_.clear();
         token_.clear();
     } else if (!error.starts_with("TRYAGAIN") && !error.starts_with("CLUSTERDOWN") &&
@@ -67,10 +117,20 @@ void LockHolder::take_error(Asked asked, std::string_view error) {
 }
 
 void LockHolder::judge_list(const resp::Value& list) {
+    const std::string& name = all_.lists[lists_read_];
+    for (const Holdings::Seal& seal : all_.seals[name]) {
+        const auto later = std::span(list.items).subspan(std::min(seal.length, list.items.size()));
+        const auto lower = std::ranges::find_if(
+            later, [&seal](const resp::Value& one) { return one.text.view() < seal.token; });
+        if (lower == later.end()) continue;
+        breaches_.push_back(name + " was changed with the token " + lower->text.str() + " after " +
+                            seal.token + " was used on " + seal.used_on + " in the same group");
+        break;
+    }
     for (size_t i = 1; i < list.items.size(); ++i) {
         if (list.items[i - 1].text <= list.items[i].text) continue;
-        breaches_.push_back(all_.lists[lists_read_] + " was changed with the token " +
-                            list.items[i].text.str() + " behind " + list.items[i - 1].text.str());
+        breaches_.push_back(name + " was changed with the token " + list.items[i].text.str() +
+                            " behind " + list.items[i - 1].text.str());
         break;
     }
     ++lists_read_;
@@ -80,10 +140,17 @@ void LockHolder::take(const resp::Value& reply) {
     if (reply.kind == resp::ValueKind::Simple) return;  // of MULTI, and what it queues
     const Asked asked = std::exchange(asked_, Asked::Nothing);
     if (reply.is_error()) return take_error(asked, reply.text.view());
-    if (asked == Asked::Grant) lease_ = reply.text.str();
-    if (asked == Asked::Grant || asked == Asked::Renew) renewed_at_ = asked_at_;
+    if (asked == Asked::Grant) {
+        lease_ = reply.text.str();
+        renewed_at_ = asked_at_;
+        era_before_grant_ = era_of(*asked_in_);
+        era_at_grant_ = era_of(*all_.catalogue());
+    }
+    if (asked == Asked::Renew) take_renewal();
     if (asked == Asked::Acquire && !reply.is_null()) take_token(reply.text.str());
-    if (asked == Asked::Write) ++all_.written;
+    if (asked == Asked::Write) take_write();
+    if (asked == Asked::Measure)
+        all_.seals[measured_].push_back({token_, used_on_, static_cast<size_t>(reply.integer)});
     if (asked == Asked::Read) judge_list(reply);
 }
 

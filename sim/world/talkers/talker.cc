@@ -4,19 +4,19 @@
 
 namespace asterias::sim {
 
-Talker::Talker(port::Shard& shard, std::vector<port::Address> doors,
+Roamer::Roamer(port::Shard& shard, std::vector<port::Address> doors,
                std::vector<std::string>& breaches, Prng prng)
     : breaches_(breaches), prng_(prng), shard_(shard), doors_(std::move(doors)), scope_(shard) {
     scope_.spawn("talker", run());
 }
 
-void Talker::say(const std::string& text) {
+void Roamer::say(const std::string& text) {
     shard_.post([this, text] {
         if (connection_) connection_->out().append(text);
     });
 }
 
-port::Task<> Talker::run() {
+port::Task<> Roamer::run() {
     while (true) {
         co_await port::sleep(shard_, milliseconds(static_cast<int64_t>(prng_.between(5, 40))));
         // A node that crashed says no word of it.
@@ -30,7 +30,7 @@ port::Task<> Talker::run() {
         auto made = co_await shard_.net().connect(door, "", milliseconds(500));
         if (!made) continue;
         connection_ = std::move(*made);
-        parser_ = resp::ReplyParser();
+        forget_input();
         broken_ = false;
         heard_ = shard_.clock().now();
         ++connections_;
@@ -39,9 +39,13 @@ port::Task<> Talker::run() {
     }
 }
 
-port::Consumed Talker::on_data(const Bytes& available) {
-    size_t at = 0;
+port::Consumed Roamer::on_data(const Bytes& available) {
     heard_ = shard_.clock().now();
+    return {read(available), 0};
+}
+
+size_t Talker::read(const Bytes& available) {
+    size_t at = 0;
     while (true) {
         auto outcome = parser_.next(available, at);
         if (const auto* value = std::get_if<resp::Value>(&outcome)) {
@@ -50,7 +54,7 @@ port::Consumed Talker::on_data(const Bytes& available) {
         }
         if (std::holds_alternative<resp::ProtocolError>(outcome))
             breaches_.emplace_back("bytes that are no RESP");
-        return {at, 0};
+        return at;
     }
 }
 

@@ -1,5 +1,5 @@
-// sim/world/talkers/talker.h: a client that talks RESP to one node at a time, and goes to another
-// one when its connection breaks or stays silent.
+// sim/world/talkers/talker.h: a client that talks to one node at a time, and goes to another one
+// when its connection breaks or stays silent. A Talker speaks RESP.
 #pragma once
 
 #include <vector>
@@ -12,16 +12,18 @@
 
 namespace asterias::sim {
 
-class Talker : private port::ConnectionHandler {
+class Roamer : private port::ConnectionHandler {
 public:
     // `breaches` outlives it.
-    Talker(port::Shard& shard, std::vector<port::Address> doors, std::vector<std::string>& breaches,
+    Roamer(port::Shard& shard, std::vector<port::Address> doors, std::vector<std::string>& breaches,
            Prng prng);
 
 protected:
     virtual void begin() = 0;  // a connection
     virtual void step() {}
-    virtual void take(const resp::Value& value) = 0;
+    virtual void forget_input() {}  // before begin()
+    // Returns how many bytes it has taken.
+    virtual size_t read(const Bytes& available) = 0;
     void say(const std::string& text);
     void hang_up() { broken_ = true; }
 
@@ -38,10 +40,23 @@ private:
     port::Shard& shard_;
     const std::vector<port::Address> doors_;
     std::unique_ptr<port::Connection> connection_;
-    resp::ReplyParser parser_;
     bool broken_ = false;
     Instant heard_;
     port::Scope scope_;
+};
+
+class Talker : public Roamer {
+public:
+    using Roamer::Roamer;
+
+protected:
+    virtual void take(const resp::Value& value) = 0;
+
+private:
+    void forget_input() final { parser_ = resp::ReplyParser(); }
+    size_t read(const Bytes& available) final;
+
+    resp::ReplyParser parser_;
 };
 
 }  // namespace asterias::sim

@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "base/crc32c.h"
+#include "base/mutant.h"
 #include "core/catalogue/nodes.h"
 #include "core/recovery/realign.h"
 
@@ -276,7 +277,8 @@ Result<Plan> make_plan(const Catalogue& known, const std::vector<Holdings>& surv
                                    plan.fates[i + 1].kind != Fate::Kind::Keep;
     // The lost nodes may have begun eras that no survivor knows.
     constexpr uint64_t kEraJump = 1000;
-    if (const uint64_t era = catalogue::era_of(next)) set_era(next, era + kEraJump);
+    if (const uint64_t era = catalogue::era_of(next); era && !MUTANT(recovery_keeps_era))
+        set_era(next, era + kEraJump);
     realign(after, next);
     record.incarnations.push_back(new_incarnation(record, next));
     next.sections[catalogue::Section::Recovery] = encode(record);

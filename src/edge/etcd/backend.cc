@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/crc32c.h"
+#include "base/mutant.h"
 #include "edge/shared/gateway.h"
 
 namespace asterias::edge_etcd {
@@ -13,7 +14,9 @@ constexpr size_t kSecretDigits = 64;
 
 // Clients decide by code and text whether they send a request again.
 Status status_of(std::string_view error) {
-    if (error.starts_with("UNKNOWN")) return etcd::kTimedOut.status();
+    if (error.starts_with("UNKNOWN"))
+        return MUTANT(etcd_unknown_as_refused) ? etcd::kLeaderChanged.status()
+                                               : etcd::kTimedOut.status();
     if (error.starts_with("CLUSTERDOWN")) return etcd::kNoLeader.status();
     if (error.starts_with("OOM") || error == execute::kDiskFull) return etcd::kNoSpace.status();
     if (error == execute::kBusy || error == execute::kBusyMemory || error == execute::kBusyLeader)

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/mutant.h"
 #include "core/store/facet.h"
 #include "edge/etcd/watch_stream.h"
 #include "edge/shared/gateway.h"
@@ -159,7 +160,7 @@ void Watches::read_tail() {
     for (const uint64_t serial : std::exchange(joining_, {})) {
         Watch* watch = find(serial);
         if (!watch) continue;
-        from = std::min(from, watch->next);
+        if (!has_live || !MUTANT(etcd_watch_joins_late)) from = std::min(from, watch->next);
         enter(*watch, State::Boarding);
         boarding_.push_back(serial);
     }
