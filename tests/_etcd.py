@@ -4,7 +4,9 @@ import contextlib
 import http.client
 import json
 import os
+import pathlib
 import queue
+import ssl
 import subprocess
 import tempfile
 import threading
@@ -13,6 +15,7 @@ from typing import IO, Any
 
 from _cluster import HOST, free_ports
 from _tap import poll
+from cli_data import certificate
 
 os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"  # its handlers may hang when a test starts a process
 
@@ -48,10 +51,14 @@ class Refused(Exception):
 class Routes:
     """The JSON routes, on one connection."""
 
-    def __init__(self, address: Address, token: str = "") -> None:
+    def __init__(
+        self, address: Address, token: str = "", tls: ssl.SSLContext | None = None
+    ) -> None:
         self.address = address
         self.headers = {"Authorization": token} if token else {}
         self.link = http.client.HTTPConnection(*address, timeout=PATIENCE)
+        if tls:
+            self.link = http.client.HTTPSConnection(*address, timeout=PATIENCE, context=tls)
 
     def ask(self, route: str, request: Message | None = None) -> Message:
         try:
@@ -109,8 +116,8 @@ class Stream:
         return events
 
 
-def serving(address: Address) -> Routes:
-    routes = Routes(address)
+def serving(address: Address, tls: ssl.SSLContext | None = None) -> Routes:
+    routes = Routes(address, tls=tls)
     poll(routes.serves, PATIENCE, f"the etcd port {address[1]}")
     return routes
 
@@ -151,17 +158,29 @@ class Running:
         self.process.wait()
 
 
+def certificates(folder: pathlib.Path, *clients: str) -> None:
+    """Writes NAME.crt and NAME.key of ca, of server, and of each client."""
+    certificate(folder / "ca", "Authority", "subjectAltName=DNS:authority")
+    certificate(folder / "server", "server", f"subjectAltName=IP:{HOST}", folder / "ca")
+    for name in clients:
+        certificate(folder / name, name, f"subjectAltName=DNS:{name}", folder / "ca")
+
+
 @contextlib.contextmanager
-def real_etcd() -> Iterator[Address]:
+def real_etcd(pki: pathlib.Path | None = None) -> Iterator[Address]:
+    """With a folder of certificates(), it takes only TLS."""
     port, peer_port = free_ports(2)
-    url, peer = f"http://{HOST}:{port}", f"http://{HOST}:{peer_port}"
+    url, peer = f"{'https' if pki else 'http'}://{HOST}:{port}", f"http://{HOST}:{peer_port}"
     with tempfile.TemporaryDirectory(prefix="asterias-etcd-") as data:
         command = ["etcd", "--data-dir", data, "--name", "peer", f"--initial-cluster=peer={peer}"]
         command += ["--listen-client-urls", url, "--advertise-client-urls", url]
         command += ["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer]
+        if pki:
+            command += [f"--cert-file={pki}/server.crt", f"--key-file={pki}/server.key"]
         process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         try:
-            serving((HOST, port))
+            tls = ssl.create_default_context(cafile=pki / "ca.crt") if pki else None
+            serving((HOST, port), tls)
             yield HOST, port
         finally:
             process.kill()

@@ -23,6 +23,17 @@ TEST_F(Throttle, NoQuantityOnlyLooksAndTooMuchNeverPasses) {
     EXPECT_EQ(say({"EXISTS", "k"}), "0");
 }
 
+// These answers follow from the arithmetic of redis-cell.
+TEST_F(Throttle, PartsOfSecondsAndALoweredLimitAreAnsweredAsByRedisCell) {
+    EXPECT_EQ(say({"CL.THROTTLE", "k", "9", "3", "1", "3"}), "[0, 10, 7, -1, 1]");
+    EXPECT_EQ(say({"CL.THROTTLE", "k", "9", "3", "1", "7"}), "[0, 10, 0, -1, 4]");
+    pass(333);  // less than a millisecond is left to wait
+    EXPECT_EQ(say({"CL.THROTTLE", "k", "9", "3", "1"}), "[1, 10, 0, 0, 3]");
+    pass(400);
+    EXPECT_EQ(say({"CL.THROTTLE", "k", "9", "3", "1", "3"}), "[1, 10, 2, 1, 3]");
+    EXPECT_EQ(say({"CL.THROTTLE", "k", "2", "3", "1", "0"}), "[1, 3, 0, 2, 3]");
+}
+
 TEST_F(Throttle, NoArgumentOverflows) {
     const std::string most = std::to_string(INT64_MAX);
     for (const auto& burst : {most, std::string("-1")})

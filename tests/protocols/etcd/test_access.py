@@ -1,9 +1,11 @@
 """Users, rights and TLS on the etcd port, and what bad input does there."""
 import json
 import socket
+import ssl
 import subprocess
 
 import pytest
+from _cluster import HOST, free_ports
 from _etcd import (
     ALL_KEYS,
     NO_PROXY,
@@ -12,10 +14,13 @@ from _etcd import (
     Refused,
     Routes,
     b64,
+    certificates,
     etcdctl,
     prefix,
     serving,
 )
+from _locks import asterias
+from _released import FOLDER, Released
 from _secure import SecureCluster
 from _tap import poll
 from _users import ROOT_PASSWORD, add_user, close, order, password_of
@@ -98,6 +103,53 @@ def test_a_secure_cluster_serves_grpc_and_json_only_over_tls(tmp_path):
             page = subprocess.check_output([*curl, f"https://{host}:{port}/v3/cluster/member/list"])
             assert json.loads(page)["members"][0]["clientURLs"] == [f"https://{host}:{port}"]
         assert b"takes only TLS" in exchange((host, port), b"GET /version HTTP/1.0\r\n\r\n")
+
+
+@pytest.mark.cluster(nodes=1, **WITH_PORT)
+def test_a_certificate_logs_in_as_the_user_of_its_subject(cluster, tmp_path):
+    node = cluster.nodes[0]
+    certificates(tmp_path, "shop", "stranger")
+    close(cluster)
+    with node.resp_client(PATIENCE) as root:
+        root.call("AUTH", "root", ROOT_PASSWORD)
+        root.call("ACL", "SETUSER", "shop", "on", "+@all", "~shop/*", "subject=/CN=shop")
+    node.terminate(PATIENCE)
+    node.options += ["--tls-cert", f"{tmp_path}/server.crt", "--tls-key", f"{tmp_path}/server.key"]
+    node.options += ["--tls-client-ca", f"{tmp_path}/ca.crt"]
+    node.start()
+
+    def as_client(name, *words):
+        files = [f"--cacert={tmp_path}/ca.crt", f"--cert={tmp_path}/{name}.crt"]
+        return etcdctl([node.etcd], *files, f"--key={tmp_path}/{name}.key", *words, scheme="https")
+
+    poll(lambda: as_client("shop", "put", "shop/1", "x") == "OK\n", PATIENCE, "a put")
+    assert DENIED in as_client("shop", "put", "other", "x")
+    assert "user name is empty" in as_client("stranger", "get", "shop/1")
+    assert as_client("shop", f"--user=root:{ROOT_PASSWORD}", "put", "other", "x") == "OK\n"
+    tls = ssl.create_default_context(cafile=tmp_path / "ca.crt")
+    with pytest.raises(OSError):
+        Routes(node.etcd, tls=tls).keys()
+    tls.load_cert_chain(tmp_path / "shop.crt", tmp_path / "shop.key")
+    assert Routes(node.etcd, tls=tls).keys(**prefix("shop/")) == {"shop/1": "x"}
+    assert refusal(Routes(node.etcd, tls=tls).keys) == DENIED
+
+
+def test_the_port_stores_nothing_before_the_upgrade_is_finalized():
+    cluster = Released(FOLDER / "a61f4af.tar.xz", "one")
+    node = cluster.nodes[0]
+    node.etcd = (HOST, free_ports(1)[0])
+    with cluster:
+        routes = Routes(node.etcd)
+        for route, request in [
+            ("kv/put", {"key": b64("k")}),
+            ("kv/range", ALL_KEYS),
+            ("lease/grant", {"TTL": 600}),
+        ]:
+            assert "asterias upgrade finalize" in refusal(routes.ask, route, request), route
+        assert "upgrade finalize" in etcdctl([node.etcd], "put", "k", "v")
+        assert "@" not in asterias(node, "keyspace", "list")
+        asterias(node, "upgrade", "finalize")
+        assert serving(node.etcd).put("k") == 2
 
 
 def exchange(address, request):

@@ -1,9 +1,10 @@
 """asterias import etcd://HOST:PORT"""
 import json
+import os
 
 import pytest
 from _cluster import run
-from _etcd import WITH_PORT, Routes, b64, real_etcd, serving
+from _etcd import WITH_PORT, Routes, b64, certificates, etcdctl, real_etcd, serving
 
 
 @pytest.mark.cluster(nodes=1, **WITH_PORT)
@@ -34,3 +35,38 @@ def test_an_import_brings_keys_and_leases(cluster, start_cluster):
         refused = run("import", url, "--node", start_cluster(nodes=1).endpoints())
         assert refused.returncode == 5 and "--etcd-port" in refused.stderr
     assert run("import", url, "--node", cluster.endpoints()).returncode == 3
+
+
+@pytest.mark.cluster(nodes=1, **WITH_PORT)
+def test_an_import_checks_the_certificate_of_its_source_and_logs_in(cluster, tmp_path):
+    ours = serving(cluster.nodes[0].etcd)
+    certificates(tmp_path)
+    trust = ["--source-tls-ca", tmp_path / "ca.crt"]
+    with real_etcd(tmp_path) as address:
+
+        def order(*words):
+            return etcdctl([address], f"--cacert={tmp_path}/ca.crt", *words, scheme="https")
+
+        def imported(user, *options, password="secret"):
+            url = f"etcds://{user}{address[0]}:{address[1]}"
+            environment = os.environ | {"ASTERIAS_SOURCE_PASSWORD": password} if user else None
+            words = ["import", url, "--node", cluster.endpoints(), *options]
+            return run(*words, env=environment, input="", start_new_session=True)
+
+        assert order("put", "open", "1") == "OK\n"
+        refused = imported("")
+        assert refused.returncode != 0 and "certificate" in refused.stderr
+        assert imported("", *trust).returncode == 0 and ours.keys() == {"open": "1"}
+
+        order("put", "closed", "2")
+        order("user", "add", "root:secret")
+        assert "Authentication Enabled" in order("auth", "enable")
+        for refused, cause in [
+            (imported("", *trust), "user name is empty"),
+            (imported("root@", *trust, password="wrong"), "authentication failed"),
+        ]:
+            assert refused.returncode != 0 and cause in refused.stderr
+        assert ours.keys() == {"open": "1"}
+        done = imported("root@", *trust)
+        assert done.returncode == 0, done.stderr
+        assert ours.keys() == {"open": "1", "closed": "2"}

@@ -1,6 +1,11 @@
 """CL.THROTTLE is one limit for the whole cluster."""
+import contextlib
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
 from _locks import leader_first, surely
-from _resp import encode
+from _resp import Error, encode
+from _tap import poll
 
 LIMIT = ["CL.THROTTLE", "api", 29, 1, 86400]  # 30 at once, and then one a day
 
@@ -30,3 +35,42 @@ def test_three_gateways_and_a_new_leader_let_one_burst_through_and_refusals_writ
     before = entries()
     assert {surely(others[i % 2], *LIMIT)[0] for i in range(60)} == {1}
     assert before > 0 and entries() - before < 10  # a leader has some of its own
+
+
+def test_what_passes_while_leaders_are_killed_is_at_most_the_rate_and_one_burst(cluster):
+    """The bound comes from the clock of the cluster, so a slow machine only loosens it."""
+    burst, rate = 60, 2
+    counts, ending = dict.fromkeys(cluster.nodes, (0, 0)), threading.Event()
+
+    def now():
+        seconds, micros = map(int, surely(cluster.running()[0], "TIME"))
+        return seconds + micros / 1e6
+
+    def press(node):
+        while not ending.wait(0.05):
+            with contextlib.suppress(OSError, Error), node.resp_client(30) as client:
+                while not ending.wait(0.005):
+                    refused = client.call("CL.THROTTLE", "api", burst - 1, rate, 1)[0]
+                    counts[node] = (counts[node][0] + 1 - refused, counts[node][1] + refused)
+
+    def await_refusals():
+        goal = {node: counts[node][1] + 20 for node in cluster.running()}
+        poll(lambda: all(counts[node][1] >= goal[node] for node in goal), 120, "refusals")
+
+    began = now()
+    with ThreadPoolExecutor(3) as pool:
+        pressing = [pool.submit(press, node) for node in cluster.nodes]
+        try:
+            for _ in range(2):
+                await_refusals()
+                leader = cluster.leader()
+                leader.kill()
+                await_refusals()
+                leader.start()
+            await_refusals()
+        finally:
+            ending.set()
+    for one in pressing:
+        one.result()
+    total = sum(count for count, _ in counts.values())
+    assert burst // 2 < total <= burst + rate * (now() - began + 0.001)
