@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/recovery/record.h"
 #include "core/store/fence.h"
 
 namespace asterias::sim {
@@ -9,6 +10,10 @@ namespace {
 
 constexpr Duration kHolderLease = milliseconds(800);
 constexpr double kPauses = 0.25;  // of the holders
+
+size_t recoveries_in(const catalogue::Catalogue& known) {
+    return recovery::record_of(known).incarnations.size();
+}
 
 // 0 while a key is between two groups.
 KeyspaceId home_of(const catalogue::Catalogue& known, std::string_view key) {
@@ -54,14 +59,14 @@ void LockHolder::measure_neighbour() {
 
 void LockHolder::take_write() {
     ++all_.written;
-    if (kv::era_of(token_) < era_of(*asked_in_))
+    if (recovered_at_token_ < recoveries_in(*asked_in_))
         breaches_.push_back("the token " + token_ + " is accepted after a recovery");
     measure_neighbour();
 }
 
 void LockHolder::take_renewal() {
     renewed_at_ = asked_at_;
-    if (era_at_grant_ < era_of(*asked_in_))
+    if (recovered_at_grant_ < recoveries_in(*asked_in_))
         breaches_.push_back("lease " + lease_ + " is renewed after a recovery");
 }
 
@@ -86,6 +91,7 @@ void LockHolder::step() {
 
 void LockHolder::take_token(const std::string& token) {
     token_ = token;
+    recovered_at_token_ = recoveries_in(*all_.catalogue());
     is_paused_ = prng_.chance(kPauses);
     writes_left_ = is_paused_ ? 120 : prng_.between(1, 4);
     if (all_.leases.try_emplace(token, lease_).first->second != lease_)
@@ -98,8 +104,7 @@ void LockHolder::take_error(Asked asked, std::string_view error) {
         // It tries other lists for a while, which may lie in new groups.
         writes_left_ = std::min<uint64_t>(writes_left_, 40);
     } else if (error.starts_with("NOLEASE") && asked != Asked::Release) {
-        const uint64_t era = era_of(*all_.catalogue());
-        const bool is_recovered = era > (era_before_grant_ ? era_before_grant_ : era_at_grant_);
+        const bool is_recovered = recovered_before_grant_ < recoveries_in(*all_.catalogue());
         if (seen_.now() - renewed_at_ < kHolderLease / 10 * 9 && !is_recovered)
             breaches_.push_back("lease " + lease_ + " has ended before its time");
         // It tries its token, as a program does that has not noticed yet.
@@ -143,8 +148,8 @@ void LockHolder::take(const resp::Value& reply) {
     if (asked == Asked::Grant) {
         lease_ = reply.text.str();
         renewed_at_ = asked_at_;
-        era_before_grant_ = era_of(*asked_in_);
-        era_at_grant_ = era_of(*all_.catalogue());
+        recovered_before_grant_ = recoveries_in(*asked_in_);
+        recovered_at_grant_ = recoveries_in(*all_.catalogue());
     }
     if (asked == Asked::Renew) take_renewal();
     if (asked == Asked::Acquire && !reply.is_null()) take_token(reply.text.str());

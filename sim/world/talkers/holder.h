@@ -63,8 +63,9 @@ private:
     Duration asked_at_{}, renewed_at_{};
     std::string lease_, token_;
     std::shared_ptr<const catalogue::Catalogue> asked_in_;
-    // The newest era before the lease was asked for, and when it was granted.
-    uint64_t era_before_grant_ = 0, era_at_grant_ = 0;
+    // How many recoveries there had been when the lease was asked for, when it was granted, and
+    // when the token arrived.
+    size_t recovered_before_grant_ = 0, recovered_at_grant_ = 0, recovered_at_token_ = 0;
     std::string used_on_, measured_;  // the keys of the last write and of the measurement behind it
     uint64_t writes_left_ = 0;
     bool is_paused_ = false;  // it does not renew, and writes until it is refused

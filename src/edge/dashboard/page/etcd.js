@@ -31,7 +31,9 @@ const storeCard = (status) =>
       Keys: count(status.keys),
       "Keys and values": size(status.present_bytes),
       History: size(status.history_bytes) + (status.is_sweeping ? ", being freed" : ""),
-      Quota: status.bytes_max ? `${size(status.counted_bytes)} of ${size(status.bytes_max)}` : "none",
+      Quota: status.bytes_max
+        ? `${size(status.counted_bytes)} of ${size(status.bytes_max)}`
+        : "none",
       Leases: count(status.leases),
       Watches: count(status.nodes.reduce((sum, node) => sum + node.watches, 0)),
     }),
