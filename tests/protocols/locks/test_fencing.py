@@ -67,7 +67,7 @@ def test_marks_follow_the_keys_over_a_split_a_merge_and_a_move(cluster):
     assert fenced(node, third, "SET", "cart:a", 1) == "OK"
 
 
-@pytest.mark.cluster(nodes=1)
+@pytest.mark.cluster(nodes=1, options=["--command-timeout", "30s"])
 def test_marks_count_for_the_quota_until_their_era_ends(cluster):
     node = cluster.nodes[0]
     token = next_token(node, "job")
