@@ -31,6 +31,7 @@ import changes  # noqa: E402
 import coordination  # noqa: E402
 import data_types  # noqa: E402
 import default_tests  # noqa: E402
+import dns_port  # noqa: E402
 import doors  # noqa: E402
 import http_port  # noqa: E402
 import pages  # noqa: E402
@@ -292,6 +293,9 @@ class Groups(Bench):
     def group_coordination(self):
         coordination.coordination(self)
 
+    def group_dns(self):
+        dns_port.dns(self)
+
     def group_large(self):
         data_types.large(self)
 
@@ -313,7 +317,7 @@ class Groups(Bench):
 
 GROUPS = (
     "etcd replicated pipeline hotkey single leader failover idle floor sim build test"
-    " tls connections http sizes cold habits types large changes coordination redis-benchmark"
+    " tls connections http sizes cold habits types large changes coordination dns redis-benchmark"
 ).split()
 ON_REQUEST = ["run-tests"]
 

@@ -41,6 +41,8 @@ constexpr Planted kPlanted[] = {
     {"kv_lower_token_accepted", "locks"},
     {"catalogue_marks_left_behind", "locks"},
     {"replica_renewal_forgotten", "locks"},
+    {"names_missed_removals_ignored", "names"},
+    {"names_new_leader_checks_nothing", "names"},
     {"kv_mark_for_each_key", "locks"},
     {"recovery_keeps_era", "disaster_locks"},
     {"etcd_watch_joins_late", "etcd"},

@@ -67,6 +67,7 @@ class Node:
         self.http = (host, ports[1])
         self.peer = (host, ports[2])
         self.etcd = ()  # the address of its etcd port, if it has one
+        self.dns = ()  # likewise
         self.join = None  # the node that introduces it
         self.options = options
         self.program = ASTERIAS
@@ -100,6 +101,7 @@ class Node:
             "--name",
             f"n{self.index + 1}",
             *(["--etcd-port", str(self.etcd[1])] if self.etcd else []),
+            *(["--dns-port", str(self.dns[1])] if self.dns else []),
             *join,
             *shards,
             *self.options,
@@ -192,13 +194,14 @@ class Cluster:
         hosts=7 * (HOST,),
         slots=False,
         etcd=False,
+        dns=False,
     ):
         """`slots`: the nodes have a port for cluster clients, at Node.slots_address().
-        `etcd`: they have an etcd port, at Node.etcd."""
+        `etcd`: they have an etcd port, at Node.etcd. `dns`: a DNS port, at Node.dns."""
         self.directory = tempfile.mkdtemp(prefix="asterias-test-")
         self.keyspaces = list(keyspaces)
         self.when_ended = []  # called between the nodes' end and that of the directory
-        ports = free_ports(3 * nodes * (2 if slots else 1) + (nodes if etcd else 0))
+        ports = free_ports(3 * nodes * (2 if slots else 1) + nodes * (etcd + dns))
         extra = ["--shards", str(shards), *options]
         extra += ["--cluster-port-offset", str(3 * nodes)] if slots else []
         self.shards = shards
@@ -210,6 +213,8 @@ class Cluster:
             node.join = self.nodes[0]
         for node in self.nodes if etcd else []:
             node.etcd = (node.host, ports[node.index - nodes])
+        for node in self.nodes if dns else []:
+            node.dns = (node.host, ports[node.index - nodes * (1 + etcd)])
 
     def found(self):
         """Makes the first node's directory."""

@@ -84,6 +84,13 @@ def ways(cluster):
         ("lock", "describe"): ([["job", "--node", http]], USAGE),
         ("lock", "revoke"): ([["job", "--node", http]], DONE),
         ("lock", "reset"): ([["--node", http]], DONE),
+        ("service", "register"): ([["web", "10.0.0.7:80", *redis]], DONE),
+        ("service", "deregister"): ([["web", "nothing", *redis]], CHECK_FAILED),
+        ("service", "link"): ([["www", "web", *redis]], DONE),
+        ("service", "unlink"): ([["nothing", *redis]], CHECK_FAILED),
+        ("service", "list"): ([redis], DONE),
+        ("service", "find"): ([["www", *redis]], DONE),
+        ("service", "watch"): ([["www", "--seconds", "0.1", *redis]], DONE),
         ("etcd", "status"): ([["--node", http]], DONE),
         ("upgrade", "finalize"): ([["--node-address", http]], DONE),
         ("recover",): ([["--node", http], ["--node", http, "--dry-run"]], DONE),
@@ -135,7 +142,7 @@ def json_everywhere(_):
                 told = run(*path, *arguments, "--json", input="secret\n")
                 equal(told.returncode, code, f"{path} {told.stdout} {told.stderr}")
                 documents = [told.stdout]
-                if path in (("kv", "watch"), ("demo",)):
+                if path in (("kv", "watch"), ("service", "watch"), ("demo",)):
                     documents = told.stdout.splitlines()
                 if path[-1] == "run":  # standard output is that of the program
                     documents = told.stderr.splitlines()
@@ -289,7 +296,7 @@ def the_map(_):
     expect(f"Not there yet, {128 - len(there)} of 128" in text, text[-300:])
     one = run("map", "65").stdout
     expect(one.startswith(" 65  Raft\n"), one)
-    expect("expected: " in run("map", "DNS").stdout, "what is expected of a row that is missing")
+    expect("expected: " in run("map", "Circuit").stdout, "what is expected of a missing row")
 
 
 # -------------------------------------------------------------------------------------- completion

@@ -212,7 +212,7 @@ def compare_named_limits(_node):
 
 def main():
     claims = Claims()
-    with Cluster(etcd=True) as cluster:
+    with Cluster(etcd=True, dns=True) as cluster:
         node = cluster.nodes[0]
         if sys.argv[1:] == ["write"]:
             page = METRICS.read_text(encoding="utf-8")

@@ -32,6 +32,7 @@ FILLED = {
     "sorted-set": ["zadd", "k", "1", "1", "2.5", "b"],
     "geo": ["geoadd", "k", "1", "1", "1"],
     "hyperloglog": ["pfadd", "k", "2"],
+    "service": ["service.unlink", "k"],
     "stream": ["xgroup", "create", "k", "1", "0", "mkstream"],
 }
 TEXTS = [b"<script>alert(1)</script>", b"\"'\\\r\n\t\0%+?#/ ", "Ключ 鍵 🔑\u2028".encode()]

@@ -49,10 +49,10 @@ def main() -> int:
     # Only now: they read $ASTERIAS.
     from _tap import Claims
     from processes import end_orderly
-    from soak import ageing, checks, coordination, growth, memory, space, workers
+    from soak import ageing, checks, coordination, growth, memory, names, space, workers
 
     known = checks.CHECKS | growth.CHECKS | space.CHECKS | workers.CHECKS
-    known |= ageing.CHECKS | coordination.CHECKS | memory.CHECKS
+    known |= ageing.CHECKS | coordination.CHECKS | memory.CHECKS | names.CHECKS
     if chosen.names == ["list"]:
         for name, check in known.items():
             print(f"{name:14}{check.takes:>7}   {check.shows}")

@@ -64,6 +64,7 @@ Cluster::Cluster(const Profile& profile, ProcessFactory factory, Story story)
       world_(profile.seed),
       prng_(world_.split_prng()) {
     sizes_ = draw_sizes(prng_);
+    sizes_.serves_names = profile.world.services.low > 0;
     if (profile.nodes_change()) {
         sizes_.nodes_change = true;
         if (profile.world.roster == "growing") sizes_.founders = 3;

@@ -40,7 +40,8 @@ struct Sizes {
     bool faults_from_birth = false;
     bool nodes_change = false;  // `founders` nodes found the cluster, and the balancer is on
     uint32_t founders = 1;
-    bool repairs = false;  // and the scrub runs all the time
+    bool serves_names = false;  // the nodes have a DNS port
+    bool repairs = false;       // and the scrub runs all the time
     bool has_etcd_port = false;
     Duration balance_after = seconds(30), replace_after = seconds(15 * 60);
 };

@@ -11,6 +11,7 @@
 #include "core/store/record.h"
 #include "service/cluster/membership/leader_change.h"
 #include "service/replica/apply/state.h"
+#include "sim/world/talkers/registrar.h"
 
 namespace asterias::sim {
 namespace {
@@ -79,6 +80,7 @@ node::Options RaftProcess::options() const {
     if (!birth_.machine.join.host.empty()) o.join = birth_.machine.join;
     o.replace = birth_.machine.replace;
     o.zone = birth_.machine.zone;
+    o.check_networks = "10.9.0.0/16";
     o.journal_segment_bytes = sizes.segment_bytes;
     o.journal_slice_bytes = sizes.slice_bytes;
     o.journal_flush_bytes = sizes.flush_bytes;
@@ -142,10 +144,12 @@ void RaftProcess::open_door(size_t i) {
     about.node = node_->identity().node.value;
     about.messages = &member.messages();
     about.feed = &member.feed().channel();
+    about.names = &node_->names(ShardId(i));
     gateways_[i] = std::make_unique<edge::Gateway>(member.shard(), node_->strategy(ShardId(i)),
                                                    std::move(about), options, registry_, log_);
     // A door that no client uses takes any free port, or stays closed.
     const auto address = [this, &redis = birth_.machine.door](std::string_view name) {
+        if (name == "dns" && birth_.sizes.serves_names) return port::Address{redis.host, kDnsPort};
         if (name == "etcd" && birth_.sizes.has_etcd_port) return birth_.machine.etcd_door();
         return name == "resp" ? redis : port::Address{redis.host, 0};
     };

@@ -13,6 +13,7 @@
 #include "sim/world/raft_process.h"
 #include "sim/world/talkers/consumer.h"
 #include "sim/world/talkers/holder.h"
+#include "sim/world/talkers/registrar.h"
 
 namespace asterias::sim {
 namespace {
@@ -97,6 +98,7 @@ private:
         start_clients();
         start_consumers();
         start_holders();
+        start_registrars();
         start_etcd_clients();
         cluster_.say("faults begin");
         begin_ = cluster_.now();
@@ -144,6 +146,11 @@ private:
             if (!within(bound, [&] { return (missing = consumer.lock()->missing()).empty(); }))
                 return failed(missing);
         if (!finish_holders(bound) || !finish_etcd_clients(bound)) return false;
+        for (const auto& registrar : registrars_) {
+            if (!within(bound, [&] { return (missing = registrar.lock()->missing()).empty(); }))
+                return failed(missing);
+            if (registrar.lock()->dns_answers() > 0) cluster_.world().faults().hit("names.served");
+        }
         const auto settled = [&] { return (missing = cluster_.settled(schedule.core)).empty(); };
         if (!within(bound, settled)) return failed("" + missing);
         if (operator_ && !operator_->waits_for().empty()) return failed(operator_->waits_for());
@@ -403,6 +410,23 @@ private:
         }
     }
 
+    // A check connects to a numeric address, so that is the name of each machine.
+    void start_registrars() {
+        std::vector<port::Address> all;
+        for (const auto& machine : cluster_.machines())
+            all.push_back(machine->door);
+        World& world = cluster_.world();
+        for (uint64_t i = 1; i <= profile_.world.services.low; ++i) {
+            const std::string address = "10.9.0." + std::to_string(i);
+            const NodeIndex node = world.add_node(address, {.authenticated = false});
+            world.boot(node, [&, prng = cluster_.prng().split()](const auto& shards) {
+                auto registrar = std::make_shared<Registrar>(*shards[0], address, all, seen_, prng);
+                registrars_.push_back(registrar);
+                return registrar;
+            });
+        }
+    }
+
     // Every key that may have been written, once more, through every node.
     void start_readers(const Schedule& schedule) {
         const auto keys = written_keys(seen_.recorder.history());
@@ -480,6 +504,7 @@ private:
     std::vector<std::weak_ptr<Consumer>> consumers_;
     std::vector<std::weak_ptr<LockHolder>> holders_;
     Holdings holdings_;
+    std::vector<std::weak_ptr<Registrar>> registrars_;
     std::shared_ptr<const catalogue::Catalogue> catalogue_ =
         std::make_shared<catalogue::Catalogue>();
     std::vector<std::weak_ptr<EtcdWriter>> etcd_writers_;

@@ -55,8 +55,7 @@ std::expected<std::vector<resp::Value>, int> ReadLink::ask(
         auto answers = client_->call_all(all);
         if (answers) return std::move(*answers);
         trouble = answers.error().context;
-        client_.reset();
-        doors_.pass_on();
+        pass_on();
         if (tried >= doors_.addresses().size()) return std::unexpected(kUnreachable);
     }
 }

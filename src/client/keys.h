@@ -27,6 +27,11 @@ public:
     // An error of the server is a value. Errors, of both: the exit code; the reason is in trouble.
     std::expected<std::vector<resp::Value>, int> ask(const std::vector<RespClient::Command>& all);
     std::unexpected<int> refused(const resp::Value& error);
+    // The next request goes to the next node.
+    void pass_on() {
+        client_.reset();
+        doors_.pass_on();
+    }
 
     std::string trouble;
 

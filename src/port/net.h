@@ -1,4 +1,4 @@
-// port/net.h: byte-stream connections of one shard. Identity is an attribute of the port: who the
+// port/net.h: connections and datagrams of one shard. Identity is an attribute of the port: who the
 // other side is is said by the runtime (runtime/epoll knows an address, or a certificate that it
 // checked; runtime/sim forges it at will), never by the bytes that it sends.
 #pragma once
@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
 
 #include "base/bytes.h"
@@ -90,6 +91,23 @@ public:
 
 using AcceptHandler = std::move_only_function<void(std::unique_ptr<Connection>)>;
 
+inline constexpr size_t kDatagramBytesMax = 4096;  // of one that is received; the rest is cut off
+
+struct Datagram {
+    std::string_view bytes;
+    std::span<uint8_t> reply;  // room for it
+    size_t reply_bytes = 0;    // set by the handler; with 0 nothing is sent
+};
+
+class DatagramHandler {
+public:
+    // Those that have arrived together. Their memory is the runtime's, and lasts for this call.
+    virtual void on_datagrams(std::span<Datagram> all) = 0;
+
+protected:
+    ~DatagramHandler() = default;
+};
+
 class Net {
 public:
     virtual ~Net() = default;
@@ -101,6 +119,15 @@ public:
     // (other identity than expected).
     virtual Task<Result<std::unique_ptr<Connection>>> connect(Address address, std::string expected,
                                                               Duration timeout) = 0;
+    // To a program that is no node: never with TLS, and only to a numeric address. Errors: as
+    // connect(); Limit (this process has no descriptor left).
+    virtual Task<Result<std::unique_ptr<Connection>>> connect_plain(Address address,
+                                                                    Duration timeout) = 0;
+    // UDP, where each datagram has at most one reply. Shards share an address as with listen().
+    // `handler` outlives the listener, and does not destroy it.
+    virtual Result<std::unique_ptr<Listener>> serve_datagrams(const Address& address,
+                                                              size_t reply_bytes_max,
+                                                              DatagramHandler& handler) = 0;
 };
 
 }  // namespace asterias::port

@@ -11,6 +11,7 @@ for (const name of [
   "faults",
   "joining",
   "locks",
+  "services",
   "etcd",
 ])
   await import(`./${name}.js`);

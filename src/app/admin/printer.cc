@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "client/console/text.h"
+
 namespace asterias::app {
 namespace {
 
@@ -34,24 +36,6 @@ std::string objects_text(const std::vector<json::Value>& objects) {
 }
 
 }  // namespace
-
-std::string table_text(const std::vector<std::vector<std::string>>& rows) {
-    std::vector<size_t> widths;
-    for (const auto& row : rows) {
-        widths.resize(std::max(widths.size(), row.size()));
-        for (size_t i = 0; i < row.size(); ++i)
-            widths[i] = std::max(widths[i], row[i].size());
-    }
-    std::string text;
-    for (const auto& row : rows) {
-        for (size_t i = 0; i < row.size(); ++i) {
-            text += row[i];
-            if (i + 1 < row.size()) text.append(widths[i] - row[i].size() + 2, ' ');
-        }
-        text += '\n';
-    }
-    return text;
-}
 
 std::string generic_text(const json::Value& reply) {
     std::string text;

@@ -108,6 +108,10 @@ private:
         ports("etcd-port", s.etcd_port, "resp-port", s.resp_port);
         ports("etcd-port", s.etcd_port, "http-port", s.http_port);
         ports("etcd-port", s.etcd_port, "peer-port", s.peer_port);
+        ports("dns-port", s.dns_port, "resp-port", s.resp_port);
+        ports("dns-port", s.dns_port, "http-port", s.http_port);
+        ports("dns-port", s.dns_port, "peer-port", s.peer_port);
+        ports("dns-port", s.dns_port, "etcd-port", s.etcd_port);
         if (s.gateway.cluster_port_offset) cluster_port();
     }
 
@@ -119,6 +123,7 @@ private:
                           : port == s.http_port ? "which is http-port"
                           : port == s.peer_port ? "which is peer-port"
                           : port == s.etcd_port ? "which is etcd-port"
+                          : port == s.dns_port  ? "which is dns-port"
                                                 : nullptr;
         if (!why) return;
         find({"cluster-port-offset", "resp-port"},

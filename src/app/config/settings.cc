@@ -10,6 +10,8 @@
 
 #include "app/config/nearest.h"
 #include "edge/shared/feed/notifications.h"
+#include "facet/names/address.h"
+#include "proto/dns/message.h"
 #include "runtime/epoll/tls/join_token.h"
 
 namespace asterias::config {
@@ -23,6 +25,11 @@ constexpr uint64_t kMost = INT32_MAX;
 Result<std::string> checked_token(std::string_view text) {
     if (!text.empty()) TRY(runtime::JoinToken::parse(text));
     return std::string(text);
+}
+
+Result<std::string> checked_networks(std::string_view text) {
+    TRY(names::Networks::parse(text, false));
+    return std::string(text.empty() ? "none" : text);
 }
 
 // The time-out must hold three heartbeats. A text that is no time is refused later.
@@ -43,6 +50,7 @@ const Row kRows[] = {
     {"Node", "http-port", Kind::Number, 0, 65535, "", kStart, "Port for the HTTP API, metrics, status, health checks and the commands of operators", AT(http_port)},
     {"Node", "peer-port", Kind::Number, 0, 65535, "", kStart, "Port for other nodes", AT(peer_port)},
     {"Node", "etcd-port", Kind::Number, 0, 65535, "", kStart, "Port for the API of etcd, usually 2379, or 0 for none", AT(etcd_port)},
+    {"Node", "dns-port", Kind::Number, 0, 65535, "", kStart, "Port for DNS over UDP and TCP, usually 8600, or 0 for none; it tells the names of services to every client, without a login", AT(dns_port)},
     {"Node", "advertise", Kind::Text, 0, 0, "", kStart, "Host name or address at which other nodes reach this one, if not host; they resolve a name for each new connection", AT(advertise)},
     {"Node", "join", Kind::Text, 0, 0, "", kStart, "Nodes of the cluster to join, or to find again after addresses have changed, separated by commas: HOST, or HOST:PEER_PORT if the port is not 7400", AT(join)},
     {"Node", "join-token", Kind::Text, 0, 0, "", kStart, "Token of asterias init --secure or asterias secure token, with which an empty directory joins a secure cluster; it is never shown", AT(node.join_token), checked_token},
@@ -103,6 +111,11 @@ const Row kRows[] = {
     {"HTTP port", "http-buffers-bytes-max", Kind::Bytes, kMiB, 64 * kGiB, "", kStart, "Memory for the bodies of all requests, and as much for unread answers, in equal shares for the shards; above it, large ones are refused with status 503", AT(http.buffers_bytes_max)},
     {"HTTP port", "http-request-timeout", Kind::Time, 100, kHour, "", kStart, "Time for the head of a request, and for each 256KiB of its body; a slower request is refused with status 408", AT(http.request_timeout)},
     {"HTTP port", "http-idle-timeout", Kind::Time, 100, 24 * kHour, "", kStart, "Time between two requests after which the connection is closed", AT(http.idle_timeout)},
+
+    {"Services", "check-networks", Kind::Text, 0, 0, "", kLive, "Networks that health checks may reach, separated by commas, or none; auto is loopback for a node that listens there, and else none", AT(node.check_networks), checked_networks},
+    {"Services", "dns-zone", Kind::Text, 0, 0, "", kStart, "Domain under which the DNS port serves the names", AT(dns.zone), dns::normal_zone},
+    {"Services", "dns-ttl", Kind::Time, 0, 24 * kHour, "", kStart, "Time for which a resolver may keep an answer, also a negative one, in whole seconds", AT(dns.ttl)},
+    {"Services", "dns-udp-bytes-max", Kind::Bytes, 512, 16 * kKiB, "", kStart, "Maximum size of a response over UDP; a larger one is truncated, so that the client asks over TCP", AT(dns.udp_bytes_max)},
 
     {"Balancer", "balance", Kind::Choice, 0, 0, "on|repair|off", kLive, "Moves that the balancer makes: all, only those that drains and missing copies need (repair), or none", AT(node.balance.mode)},
     {"Balancer", "balance-after", Kind::Time, 0, 24 * kHour, "", kLive, "Time for which all nodes have to be up before copies and leaders are spread more evenly", AT(node.balance.after)},

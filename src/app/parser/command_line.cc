@@ -101,6 +101,7 @@ void declare_login(CLI::App& command, AccessOptions& access) {
 void UserCommands::declare(CLI::App& app) {
     declare_kv(app);
     declare_locks(app);
+    declare_services(app);
     declare_transfers(app);
     declare_bench(app);
     declare_top(app);
@@ -152,6 +153,93 @@ void UserCommands::declare_locks(CLI::App& app) {
         "Copies can overlap after a pause, so the program finds its token in ASTERIAS_TOKEN.\n"
         "If the program ends by itself, this command resigns and ends with its exit code.\n"
         "Example: asterias elect run scheduler --value 10.0.0.7:9000 -- ./scheduler");
+}
+
+namespace {
+
+void declare_registration(CLI::App& op, ServiceOptions& service) {
+    op.add_option("address", service.target, "Numeric address and port, such as 10.0.0.7:8080")
+        ->required();
+    op.add_option("--id", service.id,
+                  "ID of the instance; by default, it is made of name, address and port");
+    op.add_option("--attribute", service.attributes, "NAME=VALUE, for --where and TXT (repeatable)")
+        ->allow_extra_args(false);
+    op.add_option("--weight", service.weight, "Its weight in SRV records; by default, 1");
+    op.add_option("--ttl", service.ttl_s,
+                  "Seconds after which the instance is removed, unless it is registered again")
+        ->check(seconds_from(0.1, 30 * 86400));
+    const char* const group = "Health check";
+    auto* tcp = op.add_flag("--tcp", service.tcp, "It is healthy while it accepts a connection")
+                    ->group(group);
+    op.add_option("--http", service.http_path,
+                  "It is healthy while a GET of this path has a status of 200 to 299")
+        ->excludes(tcp)
+        ->group(group);
+    op.add_option("--check-port", service.check_port, "Port to check, if not that of the instance")
+        ->group(group);
+    op.add_option("--every", service.every_s, "Seconds between two checks; by default, 5")
+        ->check(seconds_from(0.1, 3600))
+        ->group(group);
+    op.add_option("--timeout", service.timeout_s, "Seconds that a check may take; by default, 2")
+        ->check(seconds_from(0.1, 60))
+        ->group(group);
+    op.add_option("--failures", service.failures,
+                  "Failed checks in a row that make it unhealthy; by default, 1")
+        ->group(group);
+}
+
+void declare_search(CLI::App& op, ServiceOptions& service) {
+    auto* name = op.add_option("name", service.name, "Name of a service, or of a link to one");
+    auto* under =
+        op.add_option("--under", service.under, "This name and all names below it")->excludes(name);
+    op.add_option("--id", service.id, "The instance with this ID")->excludes(name, under);
+    op.add_option("--where", service.where,
+                  "Conditions on attributes, such as 'role=web, zone in (a, b), mem>=8'");
+    op.add_flag("--all", service.all, "Also instances that are not healthy");
+}
+
+}  // namespace
+
+void UserCommands::declare_services(CLI::App& app) {
+    auto* command = app.add_subcommand("service", "Register services, and find the healthy ones");
+    command->require_subcommand(1);
+    const auto add = [&](const std::string& name, const char* what, const char* example) {
+        auto* op = command->add_subcommand(name, what);
+        if (name == "list" || name == "find" || name == "watch")
+            op->add_flag("--stale", service_.stale,
+                         "Take the copy of the node as it is, which needs no majority");
+        else
+            op->add_option("name", service_.name, "Name, such as shop/web")->required();
+        op->add_flag("--json", service_.json, "Print JSON");
+        op->footer("Example: asterias service " + name + example);
+        declare_door(*op, service_.access);
+        op->callback([this, name] {
+            asked_ = "service";
+            service_.op = name;
+        });
+        return op;
+    };
+    declare_registration(*add("register", "Add or replace an instance of a service",
+                              " shop/web 10.0.0.7:8080 --attribute zone=a --http /health"),
+                         service_);
+    add("deregister", "Remove an instance", " shop/web web-1")
+        ->add_option("instance", service_.id, "Its ID, or the ADDRESS:PORT that its ID was made of")
+        ->required();
+    add("link", "Make a name stand for another one, or point it elsewhere", " db pg/blue")
+        ->add_option("target", service_.target, "The other name")
+        ->required();
+    add("unlink", "Remove a link", " db");
+    add("list", "List the services and links", " --under shop")
+        ->add_option("--under", service_.under, "Only this name and the names below it");
+    declare_search(*add("find", "Print the healthy instances; exit code 4 if there is none",
+                        " shop/web --where 'zone in (a, b)'"),
+                   service_);
+    auto* op =
+        add("watch", "Print the healthy instances, and then each change of them", " shop/web");
+    declare_search(*op, service_);
+    op->add_option("--seconds", service_.seconds, "End after this time")
+        ->check(seconds_from(0, 1e9));
+    op->add_option("--count", service_.count, "End after so many changes");
 }
 
 void UserCommands::declare_kv(CLI::App& app) {
@@ -478,6 +566,7 @@ int UserCommands::run_help(const CLI::App& app) const {
 
 std::optional<int> UserCommands::run(const CLI::App& app) const {
     if (asked_ == "kv") return run_kv(kv_);
+    if (asked_ == "service") return run_service(service_);
     if (asked_ == "lock") return run_under_lock(lock_);
     if (asked_ == "import" && is_etcd_url(transfer_.file))
         return run_import_from_etcd(transfer_, source_.access, source_.follows);

@@ -1,6 +1,6 @@
 // app/parser/command_line.h: the commands of those who use a cluster, declared for the command
-// line: kv, lock run, elect, import, export, bench, top, profile, lab, map, completion, help. Those
-// of its operators are rows of app/admin.
+// line: kv, lock run, elect, service, import, export, bench, top, profile, lab, map, completion,
+// help. Those of its operators are rows of app/admin.
 #pragma once
 
 #include <optional>
@@ -29,6 +29,7 @@ public:
 private:
     void declare_kv(CLI::App& app);
     void declare_locks(CLI::App& app);
+    void declare_services(CLI::App& app);
     void declare_transfers(CLI::App& app);
     void declare_bench(CLI::App& app);
     void declare_top(CLI::App& app);
@@ -40,6 +41,7 @@ private:
     std::string asked_;
     KvOptions kv_;
     LockRunOptions lock_;
+    ServiceOptions service_;
     TransferOptions transfer_;
     SourceOptions source_;
     BenchOptions bench_;

@@ -159,6 +159,8 @@ CLI::App* add_dev(CLI::App& app, DevOptions& dev) {
         ->capture_default_str();
     command->add_option("--etcd-port", dev.etcd_port,
                         "etcd port of the first node; by default, the nodes have none");
+    command->add_option("--dns-port", dev.dns_port,
+                        "DNS port of the first node; by default, the nodes have none");
     command->add_flag("--all-ports", dev.all_ports,
                       "Also open the optional ports at their usual numbers, if those are free");
     command->add_option("--dashboard-port", dev.dashboard_port,

@@ -108,6 +108,17 @@ private:
         co_return std::make_unique<Cable>(std::move(*made), to, cables_, next_cable_++);
     }
 
+    port::Task<Result<std::unique_ptr<port::Connection>>> connect_plain(port::Address address,
+                                                                        Duration timeout) override {
+        return inner_.net().connect_plain(std::move(address), timeout);
+    }
+
+    Result<std::unique_ptr<port::Listener>> serve_datagrams(
+        const port::Address& address, size_t reply_bytes_max,
+        port::DatagramHandler& handler) override {
+        return inner_.net().serve_datagrams(address, reply_bytes_max, handler);
+    }
+
     void poll() {
         std::ifstream in(file_);
         cut_ = std::set<std::string>(std::istream_iterator<std::string>(in), {});

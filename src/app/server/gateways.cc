@@ -65,6 +65,7 @@ edge::About Gateways::about(ShardId shard) {
     about.incarnation = to_string(node.identity().founding.cluster_incarnation);
     about.messages = &member.messages();
     about.feed = &member.feed().channel();
+    about.names = &node.names(shard);
     // A node of the first release cannot read a command with a trace.
     about.carries_traces = [&member] {
         return member.known_catalogue()->level >= kv::Level::Collections;
@@ -147,6 +148,7 @@ edge::DoorHost Gateways::host(ShardId shard) {
         return parts_.settings.tls_cert.empty() ? edge_http::Plain::All
                                                 : edge_http::Plain::Loopback;
     };
+    host.settings.dns.advertised_host = parts_.settings.advertise;
     host.settings.etcd.needs_tls = [plain = host.settings.http.plain] {
         return plain() != edge_http::Plain::All;
     };
@@ -165,7 +167,8 @@ Result<std::unique_ptr<port::Listener>> Gateways::listen(ShardId shard,
         };
     const bool only_tls =
         !parts_.settings.tls_cert.empty() || !parts_.settings.tls_client_ca.empty();
-    if (only_tls && !acceptor.encrypted)
+    if (acceptor.is_never_encrypted) how.tls = nullptr;
+    if (acceptor.is_never_encrypted || (only_tls && !acceptor.encrypted))
         return parts_.runtime.listen(shard, address, std::move(how), std::move(acceptor.accept));
     how.of_clients = true;
     how.plain = [accept = std::make_shared<port::AcceptHandler>(std::move(acceptor.accept))](

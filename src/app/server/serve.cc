@@ -98,6 +98,8 @@ public:
         }
         node_options.replace = NodeId(options.replace);
         node_options.repair = take_repair_options();
+        node_options.checks_running_max =
+            std::min(node_options.checks_running_max, limits.all / 16);
         node_options.damage = restart_.damage();
         if (const auto capacity = disk_capacity(options.data))
             fit_to_disk(node_options, *capacity, options.shards);
@@ -176,7 +178,7 @@ private:
         running_ = std::move(said.loaded);
         guard_.configure(running_.settings);
         parameters_.replace(running_.settings);
-        if (node_->started()) node_->tune(running_.settings.node.balance);
+        if (node_->started()) tune_node();
         node_->cluster().repairs().tune(take_repair_options());
         log_.info("SIGHUP: " + std::to_string(running_.settings.users.size()) + " users" +
                   (tls_ ? ", certificate and key" : ""));
@@ -187,9 +189,13 @@ private:
         if (settings == running_.cluster) return;
         running_ = config::with_cluster(running_, settings, config::Moment::Running);
         parameters_.replace(running_.settings);
-        node_->tune(running_.settings.node.balance);
+        tune_node();
         node_->cluster().repairs().tune(take_repair_options());
         tell_unused();
+    }
+    void tune_node() {
+        node_->tune(running_.settings.node.balance);
+        node_->allow_checks(running_.settings.node.check_networks);
     }
     // An operator who salvages wants the directory as it is.
     node::RepairOptions take_repair_options() {

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace asterias::app {
 
@@ -17,5 +18,7 @@ std::string cut(std::string text, size_t columns);
 std::string size_text(uint64_t bytes);
 // "1 backup", "2 backups".
 std::string count_text(uint64_t count, const std::string& noun);
+// Columns that are aligned on the left, a line for each row.
+std::string table_text(const std::vector<std::vector<std::string>>& rows);
 
 }  // namespace asterias::app

@@ -21,6 +21,7 @@ struct FacetRow {
 inline constexpr FacetRow kFacetRows[] = {
     {Facet::Locks, "@locks", false, 371},
     {Facet::Etcd, "@etcd", true, 400},
+    {Facet::Names, "@names", true, 454},
 };
 constexpr const FacetRow& row_of(Facet facet) { return kFacetRows[static_cast<size_t>(facet) - 1]; }
 // Facet::None for any other keyspace.

@@ -1,5 +1,6 @@
 #include "edge/all/doors.h"
 
+#include "edge/dns/door.h"
 #include "edge/etcd/door.h"
 #include "edge/http/api.h"
 #include "edge/resp/door.h"
@@ -32,6 +33,7 @@ constexpr Row kDoors[] = {
     {"http", with<edge_http::make_door, &DoorSettings::http>},
     {"resp", plain<edge_resp::make_door>},
     {"etcd", with<edge_etcd::make_door, &DoorSettings::etcd>, true},
+    {"dns", with<edge_dns::make_door, &DoorSettings::dns>, true},
 };
 
 }  // namespace

@@ -1,6 +1,7 @@
 // edge/all/settings.h: the settings that belong to single doors.
 #pragma once
 
+#include "edge/dns/options.h"
 #include "edge/etcd/options.h"
 #include "edge/http/options.h"
 
@@ -9,6 +10,7 @@ namespace asterias::edge {
 struct DoorSettings {
     edge_http::Options http;
     edge_etcd::Options etcd;
+    edge_dns::Options dns;
 };
 
 }  // namespace asterias::edge

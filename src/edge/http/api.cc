@@ -106,6 +106,11 @@ std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, Options options) {
     add("/v1/kv/", "GET, PUT, DELETE", list_or_serve_key);
     add("/v1/kv/*", "GET, PUT, DELETE", serve_key);
     add("/v1/feed", "GET", serve_feed);
+    for (const char* path : {"/v1/service/list", "/v1/service/find", "/v1/service/watch"})
+        add(path, "GET", serve_services);
+    for (const char* path : {"/v1/service/register", "/v1/service/deregister", "/v1/service/renew",
+                             "/v1/service/link", "/v1/service/unlink"})
+        add(path, "POST", serve_services);
     door->add({"/v1/whoami", "GET", Rule::Data, show_user});
     door->add({"/v1/openapi.json", "GET", Rule::File,
                [&gateway, paths = std::move(paths), page = Response()](Request&) mutable {

@@ -27,7 +27,7 @@ int status_of(std::string_view error) {
         {"UNKNOWN ", 504},   {"OOM ", 507},         {"ERR value is longer ", 413},
         {"THROTTLED ", 429}, {"FENCED ", 409},      {"WRONGMODE ", 409},
         {"NOLEASE ", 410},   {"NOCLAIM ", 410},     {"NOMEMBER ", 410},
-        {"BACKLOG ", 429},
+        {"BACKLOG ", 429},   {"EXISTS ", 409},      {"LOOP ", 409},
     };
     for (const auto& [start, status] : kStatus)
         if (error.starts_with(start)) return status;

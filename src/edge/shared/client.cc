@@ -4,6 +4,7 @@
 
 #include "core/store/fence.h"
 #include "edge/shared/commands/client_search.h"
+#include "edge/shared/commands/services.h"
 #include "edge/shared/feed/feed_command.h"
 #include "edge/shared/feed/lock_wait.h"
 #include "edge/shared/gateway.h"
@@ -126,6 +127,8 @@ void Client::start_on_keys(const resp::CommandSpec& spec, const resp::Request& r
     // The first reply to a numbered request is final, so such a request cannot wait.
     if (identity) command.request = std::move(*identity);
     command.fence = std::move(fence);
+    if (command.facet == kv::Facet::Names) [[unlikely]]
+        return start_on_names(*this, std::move(command), show);
     if (!identity && spec.flags & resp::kBlocking && may_wait) {
         if (command.facet == kv::Facet::Locks) return wait_for_lock(*this, std::move(command));
         if (!spec.lists_streams() || kv::stream_timeout(command))

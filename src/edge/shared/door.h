@@ -23,7 +23,8 @@ struct Acceptor {
     std::function<std::string_view()> refuse{};
     // Without `encrypted`: what a plain connection receives once the cluster is closed. Not empty.
     std::string_view needs_tls = "this port takes only TLS\r\n";
-    bool offers_http2 = false;  // in the handshake of TLS, where clients of gRPC ask for it
+    bool offers_http2 = false;        // in the handshake of TLS, where clients of gRPC ask for it
+    bool is_never_encrypted = false;  // its protocol has no secrets, and its clients no TLS
 };
 
 struct DoorOptions {

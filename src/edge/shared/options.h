@@ -15,6 +15,9 @@
 namespace asterias::feed {
 class Channel;
 }  // namespace asterias::feed
+namespace asterias::names {
+class View;
+}  // namespace asterias::names
 
 namespace asterias::edge {
 
@@ -78,6 +81,7 @@ struct About {
     const Counter* evicted = nullptr;          // keys that they deleted to save space
     pubsub::Messages* messages = nullptr;      // of this shard; null: none are carried
     feed::Channel* feed = nullptr;             // of this shard; null: no changes are reported
+    names::View* names = nullptr;              // of this shard; null: there are no services
     // The place of a cursor that another gateway gave, wherever that is. `found` is called once, on
     // this shard, never inside. Errors: NotFound (it is lost), Unavailable. Empty: nobody knows.
     using Found = std::move_only_function<void(Result<Cursors::Place>)>;

@@ -41,6 +41,7 @@ bool needs_connection(const resp::CommandSpec& spec) {
 
 bool takes_fence(const resp::CommandSpec& spec) {
     return spec.by == resp::CommandClass::Keyed && spec.group != resp::CommandGroup::Lock &&
+           spec.group != resp::CommandGroup::Service &&
            (spec.group != resp::CommandGroup::Scripting || spec.runs_script());
 }
 

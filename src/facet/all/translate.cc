@@ -4,6 +4,7 @@
 #include <array>
 
 #include "facet/lock/requests.h"
+#include "facet/names/requests.h"
 #include "proto/resp/errors.h"
 
 namespace asterias::kv {
@@ -54,7 +55,8 @@ Reply presented(Reply reply, Show show) {
     if (show == Show::Seconds && reply.kind == Integer && reply.integer > 0)
         reply.integer = reply.integer / 1000 + (reply.integer % 1000 >= 500);
     if (show == Show::LeaseTime && reply.kind == Nil) return Reply::error(lock::kNoLease);
-    if (show == Show::LeaseTime && !reply.items.empty())
+    if (show == Show::InstanceTime && reply.kind == Nil) return Reply::error(names::kNoInstance);
+    if ((show == Show::LeaseTime || show == Show::InstanceTime) && !reply.items.empty())
         return Reply::number(reply.items[0].integer);
     if (show == Show::Map && reply.kind == Array) reply.kind = Map;
     return reply;

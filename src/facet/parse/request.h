@@ -19,8 +19,9 @@ enum class Show : uint8_t {
     Map,      // an array of keys and values in turn
     BusyKey,  // nil: RESTORE found the key
     Text,     // of RESP3, verbatim
-    BusyOrWrong,  // 1: so it did; else its payload was wrong, which Redis looks at behind that
-    LeaseTime,    // the answer to a kv::LeaseStep: the time left, or an error
+    BusyOrWrong,   // 1: so it did; else its payload was wrong, which Redis looks at behind that
+    LeaseTime,     // the answer to a kv::LeaseStep: the time left, or an error
+    InstanceTime,  // the same, for the lease of an instance of a service
 };
 
 struct Translated {

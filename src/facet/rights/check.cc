@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "base/text.h"
+#include "facet/names/requests.h"
 #include "facet/rights/needs.h"
 #include "proto/resp/arguments.h"
 #include "proto/resp/errors.h"
@@ -102,7 +103,37 @@ Verdict check_lock_list(const Grant& grant, const Request& request) {
                                                   : Denial{Reason::AllKeys, "lock.list"};
 }
 
+// Words that cannot be read are refused later. A search leaves out what may_find() refuses.
+Verdict check_service(const Grant& grant, const CommandSpec& spec, const Request& request) {
+    const auto words = request.arguments().subspan(1);
+    if (spec.id == CommandId::ServiceFind || spec.id == CommandId::ServiceWatch) {
+        const bool finds = spec.id == CommandId::ServiceFind;
+        const auto search =
+            names::read_search(finds ? names::Call::Find : names::Call::Watch, words);
+        if (!search || search->by != names::Search::By::Name ||
+            grant.allows(Space::Key, users::kRead, search->text))
+            return {};
+        const size_t at =
+            1 + (std::ranges::find(words, search->text, &Bytes::view) - words.begin());
+        return Denial{Reason::Key, request[at].view(), at};
+    }
+    if (auto denial = check_keys(grant, spec, request)) return denial;
+    if (spec.id == CommandId::ServiceLink &&
+        !grant.allows(Space::Key, users::kRead, words[1].view()))
+        return Denial{Reason::Key, words[1].view(), 2};
+    return {};
+}
+
+// Any selector may give this right, since a role and the user's own rules are two.
+Verdict check_registration(const users::Rights& rights, const Request& request) {
+    if (rights.runs(kCheck)) return {};
+    const auto one = names::read_registration(request.arguments().subspan(1));
+    if (!one || one->check.kind == names::Check::Kind::None) return {};
+    return Denial{Reason::Command, "service.check"};
+}
+
 Verdict check_arguments(const Grant& grant, const CommandSpec& spec, const Request& request) {
+    if (spec.group == resp::CommandGroup::Service) return check_service(grant, spec, request);
     if (spec.id == CommandId::LockList) return check_lock_list(grant, request);
     if (spec.by == resp::CommandClass::Keyed) return check_keys(grant, spec, request);
     const auto on_all_keys = [&](users::Access access) {
@@ -164,6 +195,8 @@ Verdict check(const users::Rights& rights, const CommandSpec& spec, const Reques
     for (const Grant& grant : rights.grants()) {
         if (!grant.runs(static_cast<size_t>(spec.id), argument)) continue;
         const Verdict denial = check_arguments(grant, spec, request);
+        if (!denial && spec.id == CommandId::ServiceRegister)
+            return check_registration(rights, request);
         if (!denial) return check_inner(rights, spec, request);
         if (std::tie(denial->reason, denial->position) > std::tie(worst.reason, worst.position))
             worst = *denial;
@@ -175,6 +208,13 @@ bool may_list(const users::Rights& rights, CommandId command, std::string_view k
     return std::ranges::any_of(rights.grants(), [&](const Grant& grant) {
         return grant.runs(static_cast<size_t>(command)) &&
                grant.allows(Space::Key, users::kAny, key);
+    });
+}
+
+bool may_find(const users::Rights& rights, CommandId command, std::string_view name) {
+    return std::ranges::any_of(rights.grants(), [&](const Grant& grant) {
+        return grant.runs(static_cast<size_t>(command)) &&
+               grant.allows(Space::Key, users::kRead, name);
     });
 }
 

@@ -13,6 +13,8 @@ namespace asterias::rights {
 // The routes for operators are no rows, but rules name them like commands.
 inline constexpr size_t kView = resp::kCommandCount;         // asterias.view
 inline constexpr size_t kOperate = resp::kCommandCount + 1;  // asterias.operate
+// SERVICE.REGISTER with a check needs this, too, because nodes then connect where it says.
+inline constexpr size_t kCheck = resp::kCommandCount + 2;  // service.check
 
 const users::Vocabulary& vocabulary();
 
@@ -40,6 +42,8 @@ std::optional<Denial> denial_in(std::string_view error);
 
 // Whether the reply of this KEYS or SCAN may have the key.
 bool may_list(const users::Rights& rights, resp::CommandId command, std::string_view key);
+// Whether the reply of this search for services may have the name, or its instances.
+bool may_find(const users::Rights& rights, resp::CommandId command, std::string_view name);
 // False for a keyspace notification about a key that the user may not read.
 bool may_receive(const users::Rights& rights, std::string_view channel, std::string_view payload);
 // An operator can drop or copy any keyspace, and so needs all keys.

@@ -1,1 +1,1 @@
-module(DEPS base core/users proto/resp)
+module(DEPS base core/users proto/resp facet/names)

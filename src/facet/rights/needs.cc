@@ -12,7 +12,7 @@ namespace {
 
 using enum users::Access;
 
-static_assert(kOperate < users::CommandSet().size(), "each command has a bit");
+static_assert(kCheck < users::CommandSet().size(), "each command has a bit");
 
 struct Exception {
     Needs needs;
@@ -68,6 +68,7 @@ users::Vocabulary make_vocabulary() {
         add(static_cast<size_t>(spec.id), spec.name, resp::categories(spec));
     add(kView, "asterias.view", {"@slow", "@dangerous"});
     add(kOperate, "asterias.operate", {"@admin", "@slow", "@dangerous"});
+    add(kCheck, "service.check", {"@admin", "@slow", "@dangerous"});
     return made;
 }
 

@@ -181,6 +181,7 @@ enum class CommandGroup : uint8_t {
     PubSub,
     Scripting,
     Server,
+    Service,
     Set,
     SortedSet,
     Stream,

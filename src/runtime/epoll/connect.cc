@@ -104,9 +104,7 @@ port::Task<Addresses> EpollNet::resolve(port::Address address, Duration timeout)
     co_return found;
 }
 
-port::Task<Result<std::unique_ptr<port::Connection>>> EpollNet::connect_one(SocketAddress to,
-                                                                            std::string expected,
-                                                                            Duration timeout) {
+port::Task<Result<Fd>> EpollNet::dial(SocketAddress to, Duration timeout) {
     const std::string what = "connect to " + to.to_address().describe();
     Fd fd(::socket(to.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
     if (!fd.valid()) co_return errno_fail(errno, what);
@@ -123,7 +121,26 @@ port::Task<Result<std::unique_ptr<port::Connection>>> EpollNet::connect_one(Sock
         if (why.code == Errc::Closed || why.code == Errc::Io) why.code = Errc::Unavailable;
         co_return std::unexpected(std::move(why));
     }
-    Fd connected = attempt.take();
+    co_return attempt.take();
+}
+
+port::Task<Result<std::unique_ptr<port::Connection>>> EpollNet::connect_plain(port::Address address,
+                                                                              Duration timeout) {
+    const auto to = numeric_address(address);
+    if (!to) co_return fail(Errc::InvalidArgument, address.describe() + " is no numeric address");
+    auto connected = co_await dial(*to, timeout);
+    if (!connected) co_return std::unexpected(connected.error());
+    const auto socket = Socket::make(*this, std::move(*connected), *to);
+    if (!socket) co_return std::unexpected(socket.error());
+    co_return (*socket)->admit(nullptr);
+}
+
+port::Task<Result<std::unique_ptr<port::Connection>>> EpollNet::connect_one(SocketAddress to,
+                                                                            std::string expected,
+                                                                            Duration timeout) {
+    auto dialed = co_await dial(to, timeout);
+    if (!dialed) co_return std::unexpected(dialed.error());
+    Fd connected = std::move(*dialed);
     std::unique_ptr<TlsSession> session;
     if (const auto& peers = shard_.common().options.peers;
         peers && (!expected.empty() || peers->trusted())) {

@@ -163,36 +163,39 @@ private:
 
 }  // namespace
 
-Result<Fd> ListenTable::listen(const SocketAddress& address) {
+Result<Fd> ListenTable::listen(const SocketAddress& address, int type) {
     const std::lock_guard lock(mutex_);
     const port::Address wanted = address.to_address();
     const std::string what = "listen on " + wanted.describe();
-    Fd fd(::socket(address.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    Fd fd(::socket(address.family(), type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
     if (!fd.valid()) return errno_fail(errno, what);
     const int on = 1;
-    ::setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    // With UDP this option would let another process bind the same address.
+    const bool is_stream = type == SOCK_STREAM;
+    if (is_stream) ::setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
     const auto share = [&] { ::setsockopt(fd.get(), SOL_SOCKET, SO_REUSEPORT, &on, sizeof on); };
-    const bool ours = listeners_.contains(wanted);
+    const bool ours = listeners_.contains({wanted, type});
     if (ours) share();
     if (::bind(fd.get(), address.get(), address.size) != 0) {
         if (errno != EADDRINUSE) return errno_fail(errno, what);
-        return fail(Errc::AlreadyExists,
-                    what + ": the port is taken by another process (ss -ltnp 'sport = :" +
-                        std::to_string(wanted.port) + "' shows it); choose another or stop it");
+        return fail(Errc::AlreadyExists, what + ": the port is taken by another process (ss " +
+                                             (is_stream ? "-ltnp" : "-lunp") +
+                                             " 'sport = :" + std::to_string(wanted.port) +
+                                             "' shows it); choose another or stop it");
     }
     // After the bind and before listening: the bind was exclusive, and our other shards may join.
     if (!ours) share();
-    if (::listen(fd.get(), kBacklog) != 0) {
+    if (is_stream && ::listen(fd.get(), kBacklog) != 0) {
         if (errno != EADDRINUSE) return errno_fail(errno, what);
         return fail(Errc::AlreadyExists, what + ": the port is taken by another process");
     }
-    ++listeners_[local_address(fd.get()).to_address()];
+    ++listeners_[{local_address(fd.get()).to_address(), type}];
     return fd;
 }
 
-void ListenTable::closed(const port::Address& address) {
+void ListenTable::closed(const port::Address& address, int type) {
     const std::lock_guard lock(mutex_);
-    const auto it = listeners_.find(address);
+    const auto it = listeners_.find({address, type});
     CHECK(it != listeners_.end(), "what is closed was listening");
     if (--it->second == 0) listeners_.erase(it);
 }

@@ -19,12 +19,12 @@ namespace asterias::runtime {
 class ListenTable {
 public:
     // A listening socket. Errors: AlreadyExists (taken), InvalidArgument, Conflict (not allowed).
-    Result<Fd> listen(const SocketAddress& address);
-    void closed(const port::Address& address);
+    Result<Fd> listen(const SocketAddress& address, int type = SOCK_STREAM);
+    void closed(const port::Address& address, int type = SOCK_STREAM);
 
 private:
     std::mutex mutex_;
-    std::map<port::Address, size_t> listeners_;
+    std::map<std::pair<port::Address, int>, size_t> listeners_;  // with the type of the socket
 };
 
 class EpollNet final : public port::Net {
@@ -39,6 +39,11 @@ public:
     port::Task<Result<std::unique_ptr<port::Connection>>> connect(port::Address address,
                                                                   std::string expected,
                                                                   Duration timeout) override;
+    port::Task<Result<std::unique_ptr<port::Connection>>> connect_plain(port::Address address,
+                                                                        Duration timeout) override;
+    Result<std::unique_ptr<port::Listener>> serve_datagrams(
+        const port::Address& address, size_t reply_bytes_max,
+        port::DatagramHandler& handler) override;
 
     // The turn end: one write for each connection with output.
     void flush();
@@ -74,6 +79,7 @@ public:
 private:
     struct Lookup;
     port::Task<Result<std::vector<SocketAddress>>> resolve(port::Address address, Duration timeout);
+    port::Task<Result<Fd>> dial(SocketAddress to, Duration timeout);
     port::Task<Result<std::unique_ptr<port::Connection>>> connect_one(SocketAddress to,
                                                                       std::string expected,
                                                                       Duration timeout);

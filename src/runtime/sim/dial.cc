@@ -38,6 +38,15 @@ public:
         Dialing dialing(network_, shard_, std::move(address), std::move(expected), timeout);
         co_return co_await dialing;
     }
+    port::Task<Result<std::unique_ptr<port::Connection>>> connect_plain(port::Address address,
+                                                                        Duration timeout) override {
+        return connect(std::move(address), "", timeout);
+    }
+    Result<std::unique_ptr<port::Listener>> serve_datagrams(
+        const port::Address& address, size_t reply_bytes_max,
+        port::DatagramHandler& handler) override {
+        return network_.serve_datagrams(shard_, address, reply_bytes_max, handler);
+    }
 
 private:
     Network& network_;

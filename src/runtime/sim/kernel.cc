@@ -12,8 +12,8 @@ bool later(const Event& x, const Event& y) { return x.later_than(y); }
 
 std::string_view to_string(EventKind kind) {
     static constexpr std::array<std::string_view, static_cast<size_t>(EventKind::kCount)> kNames = {
-        "call",   "resume", "turn",    "timer", "submit",
-        "packet", "window", "give_up", "syn",   "refused"};
+        "call",   "resume",  "turn", "timer",   "submit",  "packet",
+        "window", "give_up", "syn",  "refused", "datagram"};
     return kNames[static_cast<size_t>(kind)];
 }
 

@@ -14,16 +14,17 @@
 namespace asterias::sim {
 
 enum class EventKind : uint8_t {
-    Call,     // a scenario's callback; a: its id
-    Resume,   // of a paused node
-    Turn,     // a: shard
-    Timer,    // a: shard, b: timer
-    Submit,   // a: shard, b: from which shard
-    Packet,   // a: stream, b: sending side
-    Window,   // a: stream, b: sending side
-    GiveUp,   // a: stream, b: sending side and stall number
-    Syn,      // a: dial
-    Refused,  // a: dial
+    Call,      // a scenario's callback; a: its id
+    Resume,    // of a paused node
+    Turn,      // a: shard
+    Timer,     // a: shard, b: timer
+    Submit,    // a: shard, b: from which shard
+    Packet,    // a: stream, b: sending side
+    Window,    // a: stream, b: sending side
+    GiveUp,    // a: stream, b: sending side and stall number
+    Syn,       // a: dial
+    Refused,   // a: dial
+    Datagram,  // a: its id
     kCount,
 };
 std::string_view to_string(EventKind kind);

@@ -142,6 +142,8 @@ void Network::fail_end(Stream& stream, int side, Error why) {
 void Network::node_gone(Node& gone, Farewell farewell) {
     std::erase_if(listeners_,
                   [&](const auto& entry) { return &entry.second.shard->node() == &gone; });
+    std::erase_if(servers_,
+                  [&](const auto& entry) { return &entry.second.shard->node() == &gone; });
     std::erase_if(dials_, [&](const auto& entry) { return &entry.second->shard.node() == &gone; });
     for (auto& [id, stream] : streams_) {
         for (int side : {0, 1}) {
@@ -184,6 +186,7 @@ void Network::node_booted(Node& booted) {
 // --- arrivals ----------------------------------------------------------------------------------
 
 void Network::on_event(const Event& event) {
+    if (event.kind == EventKind::Datagram) return on_datagram(event.a);
     if (event.kind == EventKind::Syn) return on_syn(event.a);
     if (event.kind == EventKind::Refused) return on_refused(event.a);
     Stream* stream = find(event.a);

@@ -78,6 +78,13 @@ public:
     Result<std::unique_ptr<port::Listener>> listen(SimShard& shard, const port::Address& address,
                                                    port::AcceptHandler accept);
     void unlisten(uint64_t id) { listeners_.erase(id); }
+    Result<std::unique_ptr<port::Listener>> serve_datagrams(SimShard& shard,
+                                                            const port::Address& address,
+                                                            size_t reply_bytes_max,
+                                                            port::DatagramHandler& handler);
+    void stop_serving(uint64_t id) { servers_.erase(id); }
+    void send_datagram(SimShard& from, const port::Address& to, std::string bytes,
+                       std::function<void(std::string_view)> on_reply);
     void dial(Dialing& dialing);
     void abandon(Dialing& dialing);
     void complete(Dialing& dialing, Result<std::unique_ptr<port::Connection>> result);
@@ -96,6 +103,20 @@ private:
         port::Address address;
         SimShard* shard;
         std::shared_ptr<port::AcceptHandler> accept;
+    };
+    struct Serving {
+        uint16_t port;
+        SimShard* shard;
+        size_t reply_bytes_max;
+        port::DatagramHandler* handler;
+    };
+    struct Flying {
+        NodeIndex from, to;
+        uint16_t port;  // 0: it is a reply
+        std::string bytes;
+        uint32_t client_epoch;
+        ShardId client_shard;
+        std::function<void(std::string_view)> on_reply;
     };
 
     Link& link(NodeIndex from, NodeIndex to);
@@ -140,6 +161,11 @@ private:
                        port::PeerIdentity acceptor_shown);
     uint64_t choose_listener(Node& target, const port::Address& to);
 
+    // Datagrams (datagrams.cc).
+    void launch(const Flying& datagram);
+    void on_datagram(uint64_t id);
+    void answer_datagram(uint64_t server, Flying datagram);
+
     void close_end(Stream& stream, int side);
     void forget_open_end(Stream& stream, int side);
     void done_with(Stream& stream);
@@ -152,6 +178,8 @@ private:
     std::vector<uint64_t> reapable_;
     std::map<uint64_t, Listening> listeners_;
     std::map<uint64_t, Dialing*> dials_;
+    std::map<uint64_t, Serving> servers_;
+    std::map<uint64_t, Flying> flying_;
     uint64_t next_id_ = 1;
     uint16_t next_port_ = 40'000;
     IdentityHook identity_hook_;

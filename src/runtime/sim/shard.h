@@ -45,6 +45,7 @@ public:
     // For World and Network.
     enum class Work : uint8_t { Call, Timer, Serve, Accept, Dial };
     Node& node() { return node_; }
+    Network& network() { return network_; }
     void make_ready(Work kind, uint64_t id);  // Serve, Accept, Dial
     void make_disk();
     void run_turn();

@@ -155,4 +155,9 @@ private:
     CrashListener crash_listener_;
 };
 
+// For simulated clients, since a node only answers datagrams. `from` is a shard of a World.
+// `on_reply` is called there for each reply that arrives, unless that process has ended.
+void send_datagram(port::Shard& from, const port::Address& to, std::string bytes,
+                   std::function<void(std::string_view)> on_reply);
+
 }  // namespace asterias::sim

@@ -2,9 +2,11 @@
 
 #include <algorithm>
 
+#include "base/hash.h"
 #include "port/engine_owner.h"
 #include "service/cluster/repair/renewal.h"
 #include "service/cluster/services.h"
+#include "service/names/keeper.h"
 #include "service/node/shard/reshard.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
@@ -50,6 +52,7 @@ Node::Node(std::vector<port::Shard*> shards, Options options, EngineFactory engi
 Node::~Node() {
     // Members before their scopes and the engine under them.
     scopes_.clear();
+    names_.reset();
     members_.clear();
 }
 
@@ -117,6 +120,7 @@ port::Task<Result<void>> Node::start() {
     if (auto stored = co_await identity_.write(); !stored) co_return stored;
     if (auto started = co_await on_every_shard(Step::Start); !started) co_return started;
     started_ = true;
+    open_names();
     on_catalogue();
     cluster_->start();
     log_.info("node " + to_string(own.node) + " of cluster " + to_string(own.founding.cluster) +
@@ -168,6 +172,7 @@ void Node::give_up_orders() { access_.close(); }
 port::Task<> Node::close() {
     give_up_orders();
     if (!engine_) co_return;
+    if (names_) names_->close();
     co_await on_every_shard(Step::Close);
     for (auto& scope : scopes_)
         if (scope == scopes_.front()) co_await scope->close();
@@ -186,6 +191,27 @@ port::CacheUse Node::cache_use() const {
 }
 
 void Node::tune(BalanceOptions balance) { cluster_->tune(std::move(balance)); }
+
+void Node::open_names() {
+    NodeShard& first = *members_[0];
+    names_ = std::make_unique<names::Keeper>(
+        names::Parts{*shards_[0], *scopes_[0], first.router(), first.feed().channel(), registry_,
+                     log_.named("names"), identity().node, identity().incarnation.value,
+                     options_.directory, options_.checks_running_max},
+        shards_);
+    allow_checks(options_.check_networks);
+    cluster_->diagnoser().add_source([this] { return names_->findings(); });
+}
+
+names::View& Node::names(ShardId shard) { return names_->view(shard); }
+
+void Node::allow_checks(std::string_view check_networks) {
+    const std::string& host = options_.door_address.host;
+    const auto own = names::Ip::parse(host);
+    const bool is_on_loopback = host == "localhost" || (own && own->is_loopback());
+    names_->allow(
+        names::Networks::parse(check_networks, is_on_loopback).value_or(names::Networks()));
+}
 
 void Node::set_certificate(Certificate certificate) {
     cluster_->diagnoser().set_certificate(std::move(certificate));
@@ -259,7 +285,11 @@ void Node::on_catalogue() {
     access_.on_catalogue();
     if (access_.catalogue()->has_removed(identity().node))
         return on_disowned({}, was_removed(identity().node));
-    if (take_settings_) take_settings_(access_.catalogue()->settings);
+    const CataloguePtr known = access_.catalogue();
+    if (take_settings_) take_settings_(known->settings);
+    const catalogue::Keyspace* own = known->find(kv::row_of(kv::Facet::Names).keyspace);
+    names_->follow(own ? own->group() : GroupId(),
+                   stable_hash(known->section(catalogue::Section::Recovery).view()));
 }
 
 void Node::on_keyspace_wanted(kv::Facet facet) {

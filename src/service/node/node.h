@@ -12,6 +12,11 @@
 #include "service/cluster/calls.h"
 #include "service/node/bootstrap.h"
 
+namespace asterias::names {
+class Keeper;
+class View;
+}  // namespace asterias::names
+
 namespace asterias::node {
 
 class ClusterServices;
@@ -45,6 +50,7 @@ public:
 
     // What a door needs; on that shard.
     execute::Strategy& strategy(ShardId shard) { return members_[shard.value]->router(); }
+    names::View& names(ShardId shard);
     NodeShard& member(ShardId shard) { return *members_[shard.value]; }
     const Identity& identity() const { return identity_.get(); }
     bool started() const { return started_; }
@@ -58,8 +64,9 @@ public:
     void on_settings(std::function<void(const catalogue::ClusterSettings&)> take) {
         take_settings_ = std::move(take);
     }
-    // These two on shard 0, after a successful start().
+    // These three on shard 0, after a successful start().
     void tune(BalanceOptions balance);
+    void allow_checks(std::string_view check_networks);
     ClusterServices& cluster() { return *cluster_; }
 
     // On shard 0, before start(): who answers for the cursors that doors of this node gave.
@@ -90,6 +97,7 @@ private:
     void on_claim(GroupId group) override;
     void on_keyspace_wanted(kv::Facet facet) override;
 
+    void open_names();
     port::Task<Result<void>> fit_journals(kv::Level level);
     port::Task<Result<void>> check_indexes();
     port::Task<Result<Bytes>> answer_cursor(Bytes payload);
@@ -113,6 +121,7 @@ private:
     CallTable calls_;
     ClusterAccess access_;
     std::unique_ptr<ClusterServices> cluster_;
+    std::unique_ptr<names::Keeper> names_;
     port::Signal steps_changed_;
     size_t steps_left_ = 0;
     Result<void> steps_result_;

@@ -44,6 +44,9 @@ void print_card(const LocalCluster& cluster, const DevOptions& options,
     if (const auto etcd = cluster.etcd(first))
         std::printf("  etcd       etcdctl --endpoints %s put hello world\n",
                     etcd->describe().c_str());
+    if (const auto dns = cluster.dns(first))
+        std::printf("  DNS        dig @%s -p %u web.service.asterias. SRV\n", dns->host.c_str(),
+                    dns->port);
     std::printf("  Metrics    curl http://%s/metrics\n", cluster.http(first).describe().c_str());
     std::printf("  Status     %s status --node %s\n", options.program.c_str(),
                 cluster.http(first).describe().c_str());
@@ -74,6 +77,7 @@ void print_summary_json(const LocalCluster& cluster, const DevOptions& options,
                           .add("redis", cluster.resp(i).describe())
                           .add("http", cluster.http(i).describe())
                           .add("etcd", cluster.etcd(i).transform(&port::Address::describe))
+                          .add("dns", cluster.dns(i).transform(&port::Address::describe))
                           .add("pid", cluster.pid(i)));
     print_json(json::Object()
                    .add("ready_seconds", json::Fixed{seconds_taken, 3})
@@ -92,12 +96,15 @@ Result<uint16_t> dashboard_port(uint16_t wanted) {
     return wanted;
 }
 
-uint16_t etcd_port(const DevOptions& options) {
-    constexpr uint16_t kUsualEtcdPort = 2379;
-    if (options.etcd_port || !options.all_ports) return options.etcd_port;
+constexpr uint16_t kUsualEtcdPort = 2379, kUsualDnsPort = 8600;
+
+uint16_t optional_port(const DevOptions& options, uint16_t given, uint16_t usual) {
+    if (given || !options.all_ports) return given;
     for (uint32_t node = 0; node < options.nodes; ++node)
-        if (port_trouble(static_cast<uint16_t>(kUsualEtcdPort + node)) != 0) return 0;
-    return kUsualEtcdPort;
+        if (const auto port = static_cast<uint16_t>(usual + node);
+            port_trouble(port) || (usual == kUsualDnsPort && port_trouble(port, true)))
+            return 0;
+    return usual;
 }
 
 // Under nohup. The runtime reads a signal even then.
@@ -149,7 +156,8 @@ int run_dev(const DevOptions& options) {
     LocalCluster cluster({options.data, options.nodes, options.shards, options.resp_port,
                           options.http_port, options.peer_port, options.keyspaces,
                           options.log_level, options.cache, SIGTERM, /*cuttable=*/true,
-                          etcd_port(options)});
+                          optional_port(options, options.etcd_port, kUsualEtcdPort),
+                          optional_port(options, options.dns_port, kUsualDnsPort)});
     const Caller caller{"dev", "", options.json};
     if (const auto free = dashboard_port(options.dashboard_port); !free)
         return caller.fail(kFailed, free.error().context);

@@ -125,9 +125,9 @@ std::optional<bool> is_ready(const port::Address& http) {
 
 }  // namespace
 
-int port_trouble(uint16_t port) {
-    const int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    const int on = 1;
+int port_trouble(uint16_t port, bool of_udp) {
+    const int fd = ::socket(AF_INET, (of_udp ? SOCK_DGRAM : SOCK_STREAM) | SOCK_CLOEXEC, 0);
+    const int on = !of_udp;
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
     sockaddr_in at{};
     at.sin_family = AF_INET;
@@ -166,10 +166,16 @@ std::optional<port::Address> LocalCluster::etcd(size_t node) const {
     return port::Address{"127.0.0.1", port_of(options_.etcd_port, node)};
 }
 
+std::optional<port::Address> LocalCluster::dns(size_t node) const {
+    if (!options_.dns_port) return std::nullopt;
+    return port::Address{"127.0.0.1", port_of(options_.dns_port, node)};
+}
+
 Result<void> LocalCluster::check_ports() const {
     std::vector<config::PortRange> doors = {
         {"--resp-port", resp_port_}, {"--http-port", http_port_}, {"--peer-port", peer_port_}};
     if (options_.etcd_port) doors.push_back({"--etcd-port", options_.etcd_port});
+    if (options_.dns_port) doors.push_back({"--dns-port", options_.dns_port});
     for (const auto& door : doors)
         if (door.first == 0)
             return fail(Errc::Limit, "there are no " + std::to_string(pids_.size()) +
@@ -317,6 +323,8 @@ std::vector<std::string> LocalCluster::arguments(size_t node) const {
                                     "--name",         "n" + std::to_string(node + 1)};
     if (const auto door = etcd(node))
         all.insert(all.end(), {"--etcd-port", std::to_string(door->port)});
+    if (const auto door = dns(node))
+        all.insert(all.end(), {"--dns-port", std::to_string(door->port)});
     std::string cache = options_.cache;
     if (cache.empty() && !::getenv("ASTERIAS_CACHE"))
         cache = std::to_string(default_cache(memory_allowed(), options_.nodes) >> 20) + "MiB";

@@ -33,6 +33,7 @@ struct LocalClusterOptions {
     int death_signal = SIGTERM;
     bool cuttable = false;   // the nodes obey cut_links_file()
     uint16_t etcd_port = 0;  // of the first node; 0: the nodes have none
+    uint16_t dns_port = 0;   // likewise
 };
 
 class LocalCluster {
@@ -68,6 +69,7 @@ public:
     port::Address http(size_t node) const { return {"127.0.0.1", port_of(http_port_, node)}; }
     port::Address peer(size_t node) const { return {"127.0.0.1", port_of(peer_port_, node)}; }
     std::optional<port::Address> etcd(size_t node) const;
+    std::optional<port::Address> dns(size_t node) const;
     std::string directory(size_t node) const;
     std::string cut_links_file(size_t node) const { return directory(node) + ".cut"; }
     // The number that the cluster knows it by, once it has one. That of its directory, unless the
@@ -100,7 +102,7 @@ private:
 };
 
 // Why this port cannot be bound on loopback now, as errno, or 0 if it can.
-int port_trouble(uint16_t port);
+int port_trouble(uint16_t port, bool of_udp = false);
 // Where this program lies, to start it again.
 std::string own_executable();
 

@@ -33,7 +33,7 @@ COMMANDS = [
         pubsub|channels pubsub|help pubsub|numpat pubsub|numsub pubsub|shardchannels
         pubsub|shardnumsub punsubscribe scan script|exists script|help script|kill script|load
         script|show select slowlog|help sunsubscribe time unsubscribe unwatch xgroup|help
-        xinfo|help asterias.id asterias.time lease.ttl"""),
+        xinfo|help asterias.id asterias.time lease.ttl service.list service.find service.watch"""),
     (WRITERS, "lease.grant lease.renew lease.revoke"),
     # They read the keys or channels that they name, or all keys.
     (READERS, """
@@ -63,7 +63,8 @@ COMMANDS = [
         xgroup|destroy xgroup|setid xreadgroup xsetid xtrim zadd zdiffstore zincrby
         zinterstore zmpop zpopmax zpopmin zrangestore zrem zremrangebylex zremrangebyrank
         zremrangebyscore zunionstore asterias.fence barrier.enter cl.throttle election.campaign
-        group.ack group.join group.leave group.send lock.acquire lock.release"""),
+        group.ack group.join group.leave group.send lock.acquire lock.release service.register
+        service.deregister service.renew service.link service.unlink"""),
     (ADMIN, """
         acl|deluser acl|dryrun acl|getuser acl|list acl|load acl|log acl|save acl|setuser
         acl|users asterias.restore client|kill client|list client|no-evict client|pause
@@ -92,6 +93,13 @@ ARGUMENTS = {
 
 PROBES = "/livez /readyz /health /metrics /v1/openapi.json"
 OPERATORS = "audit config keyspace node nodes recover replica secure status upgrade user verify why"
+SERVICE_BODIES = {
+    "register": {"id": "a", "address": "10.0.0.7", "port": 80},
+    "deregister": {"id": "a"},
+    "renew": {"id": "a"},
+    "link": {"target": "b"},
+    "unlink": {},
+}
 ROUTES = {
     **{("GET", path): EVERYBODY for path in PROBES.split()},
     **{("GET", path): USERS for path in "/status /v1/events /v1/whoami /v1/kv".split()},
@@ -110,10 +118,14 @@ ROUTES = {
     ("GET", "/v1/lock"): USERS,
     ("POST", "/v1/lock"): ADMIN,
     ("GET", "/v1/etcd"): USERS,
+    **{("GET", f"/v1/service/{name}"): USERS for name in ("list", "find", "watch")},
+    **{("POST", f"/v1/service/{name}"): ADMIN for name in SERVICE_BODIES},
     ("GET", "/v1/transactions"): USERS,
     ("GET", "/v1/transaction"): USERS,  # only under /v1/admin
 }
 BODIES = {"/v1/command": ["SET", "own:k", "v"], "/v1/transaction": [["SET", "own:k", "v"]]}
+for operation, members in SERVICE_BODIES.items():
+    BODIES[f"/v1/service/{operation}"] = json.dumps({"name": "own", **members})
 
 
 @pytest.fixture(scope="module")

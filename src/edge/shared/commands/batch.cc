@@ -82,9 +82,9 @@ std::optional<std::string> Queue::refusal(const resp::CommandSpec& spec,
     }
     const bool reads_all = spec.by == CommandClass::Span && !(spec.flags & resp::kWrite);
     if (reads_all || awaits_users(spec) || spec.group == resp::CommandGroup::Lock ||
-        spec.id == CommandId::AsteriasRequest || spec.id == CommandId::AsteriasRestore ||
-        spec.id == CommandId::AsteriasFeed || spec.id == CommandId::ClientReply ||
-        spec.id == CommandId::ClientTracking)
+        spec.group == resp::CommandGroup::Service || spec.id == CommandId::AsteriasRequest ||
+        spec.id == CommandId::AsteriasRestore || spec.id == CommandId::AsteriasFeed ||
+        spec.id == CommandId::ClientReply || spec.id == CommandId::ClientTracking)
         return "ERR '" + std::string(spec.name) + "' cannot be used inside MULTI";
     return std::nullopt;
 }

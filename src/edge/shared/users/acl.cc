@@ -142,6 +142,7 @@ kv::Reply list_category(const resp::Request& request) {
             if (commands[static_cast<size_t>(spec.id)]) names.emplace_back(spec.name);
         if (commands[rights::kView]) names.emplace_back("asterias.view");
         if (commands[rights::kOperate]) names.emplace_back("asterias.operate");
+        if (commands[rights::kCheck]) names.emplace_back("service.check");
     }
     if (!names.empty()) return texts_of(names);
     return error_of("ERR Unknown category '" + request[2].str().substr(0, 128) + "'");

@@ -50,6 +50,8 @@ struct Options {
     kv::Level knows = kv::kNewestLevel;  // tests lower it to play an earlier version
     BalanceOptions balance;
     RepairOptions repair;
+    std::string check_networks = "auto";  // as names::Networks reads it
+    size_t checks_running_max = 1024;     // checks-running-max
     std::string damage;  // that the last start found in the journal or the engine, or empty
     Duration tick = milliseconds(20);
     // What an operator has set, or 0 if the failure detector adapts. See follow_election_timeout().

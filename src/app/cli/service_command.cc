@@ -1,0 +1,302 @@
+// asterias service: the commands SERVICE.*, over the Redis port of any node.
+#include <chrono>
+#include <cmath>
+#include <cstdio>
+#include <map>
+#include <set>
+#include <thread>
+
+#include "app/cli/commands.h"
+#include "base/hash.h"
+#include "client/console/json_output.h"
+#include "client/console/text.h"
+#include "client/keys.h"
+
+namespace asterias::app {
+namespace {
+
+using Words = RespClient::Command;
+using Found = std::expected<resp::Value, int>;
+
+constexpr size_t kIdBytesMost = 63;
+constexpr std::chrono::milliseconds kServiceRetry{100};
+
+// Of a map, which RESP2 sends as an array.
+const resp::Value& part_of(const resp::Value& map, std::string_view name) {
+    static const resp::Value kNone;
+    for (size_t i = 0; i + 1 < map.items.size(); i += 2)
+        if (map.items[i].text.view() == name) return map.items[i + 1];
+    return kNone;
+}
+std::string text_in(const resp::Value& map, std::string_view name) {
+    const resp::Value& value = part_of(map, name);
+    return value.kind == resp::ValueKind::Integer ? std::to_string(value.integer)
+                                                  : value.text.str();
+}
+
+// All arrays in an instance or a service are maps.
+json::Object object_in(const resp::Value& map) {
+    json::Object object;
+    for (size_t i = 0; i + 1 < map.items.size(); i += 2) {
+        const std::string_view name = map.items[i].text.view();
+        const resp::Value& value = map.items[i + 1];
+        if (value.is_null())
+            object.add(name, nullptr);
+        else if (value.kind == resp::ValueKind::Integer)
+            object.add(name, value.integer);
+        else if (value.kind == resp::ValueKind::Bulk)
+            object.add(name, json::Data{value.text.view()});
+        else
+            object.add(name, object_in(value));
+    }
+    return object;
+}
+
+std::vector<std::string> instance_row(const resp::Value& one) {
+    const port::Address address{text_in(one, "address"),
+                                static_cast<uint16_t>(part_of(one, "port").integer)};
+    const std::string reason = text_in(one, "reason");
+    std::string attributes;
+    const auto& pairs = part_of(one, "attributes").items;
+    for (size_t i = 0; i + 1 < pairs.size(); i += 2)
+        attributes += (i ? ", " : "") + pairs[i].text.str() + "=" + shown(pairs[i + 1].text.view());
+    return {text_in(one, "id"), text_in(one, "name"), address.describe(),
+            text_in(one, "health") + (reason.empty() ? "" : ": " + shown(reason)), attributes};
+}
+
+std::vector<std::string> service_row(const resp::Value& one) {
+    if (const std::string link = text_in(one, "link"); !link.empty())
+        return {text_in(one, "name"), "", "", link};
+    return {text_in(one, "name"), text_in(one, "instances"), text_in(one, "healthy"), ""};
+}
+
+// The same name and address give the same ID, so a repeated registration replaces the first one.
+std::string usual_id(const std::string& name, const port::Address& address) {
+    const std::string whole = name + "-" + address.host + "-" + std::to_string(address.port);
+    std::string id = whole;
+    for (char& c : id)
+        c = c == '/' ? '_' : c == '.' || c == ':' ? '-' : static_cast<char>(std::tolower(c));
+    const std::string digits = "-" + std::to_string(stable_hash(whole));
+    return id.size() <= kIdBytesMost ? id : id.substr(0, kIdBytesMost - digits.size()) + digits;
+}
+
+Result<Words> registration_of(const ServiceOptions& options) {
+    const port::Address address = TRY(port::Address::parse(options.target));
+    Words words{"SERVICE.REGISTER", options.name,
+                options.id.empty() ? usual_id(options.name, address) : options.id, address.host,
+                std::to_string(address.port)};
+    for (const std::string& attribute : options.attributes) {
+        const size_t sign = attribute.find('=');
+        if (sign == attribute.npos)
+            return fail(Errc::InvalidArgument,
+                        "--attribute takes NAME=VALUE, not '" + shown(attribute) + "'");
+        words.insert(words.end(),
+                     {"ATTRIBUTE", attribute.substr(0, sign), attribute.substr(sign + 1)});
+    }
+    for (const auto& [keyword, number] : {std::pair{"WEIGHT", options.weight},
+                                          {"CHECKPORT", options.check_port},
+                                          {"FAILURES", options.failures}})
+        if (number) words.insert(words.end(), {keyword, std::to_string(*number)});
+    for (const auto& [keyword, time_s] : {std::pair{"TTL", options.ttl_s},
+                                          {"EVERY", options.every_s},
+                                          {"TIMEOUT", options.timeout_s}})
+        if (time_s)
+            words.insert(words.end(), {keyword, std::to_string(std::llround(*time_s * 1000))});
+    if (options.tcp) words.emplace_back("TCP");
+    if (!options.http_path.empty()) words.insert(words.end(), {"HTTP", options.http_path});
+    return words;
+}
+
+Result<Words> change_of(const ServiceOptions& options) {
+    if (options.op == "register") return registration_of(options);
+    if (options.op == "link") return Words{"SERVICE.LINK", options.name, options.target};
+    if (options.op == "unlink") return Words{"SERVICE.UNLINK", options.name};
+    const auto address = port::Address::parse(options.id);
+    return Words{"SERVICE.DEREGISTER", options.name,
+                 address ? usual_id(options.name, *address) : options.id};
+}
+
+Words search_of(const ServiceOptions& options) {
+    Words words{"SERVICE." + options.op};
+    for (const auto& [keyword, text] : {std::pair{"NAME", &options.name},
+                                        {"UNDER", &options.under},
+                                        {"ID", &options.id},
+                                        {"WHERE", &options.where}})
+        if (!text->empty()) words.insert(words.end(), {keyword, *text});
+    if (options.all) words.emplace_back("ALL");
+    if (options.stale) words.emplace_back("STALE");
+    return words;
+}
+
+class ServiceCommand {
+public:
+    ServiceCommand(const ServiceOptions& options, const Caller& caller, RedisDoors doors)
+        : options_(options), caller_(caller), doors_(std::move(doors)) {}
+
+    int run() {
+        auto client = doors_.enter();
+        if (!client) return client.error();
+        if (options_.op == "watch") return watch();
+        return options_.op == "list" || options_.op == "find" ? search() : change(*client);
+    }
+
+private:
+    int refused(const resp::Value& error) const {
+        const std::string text = error.text.str();
+        const bool is_usage = text.starts_with("ERR ") && !text.contains("upgrade finalize");
+        return is_usage ? caller_.fail(kUsage, text.substr(4))
+                        : caller_.fail(exit_code_of(error), text);
+    }
+
+    int change(RespClient& client) const {
+        const auto words = change_of(options_);
+        if (!words) return caller_.fail(kUsage, words.error().context);
+        const auto answer = client.call(*words);
+        if (!answer)
+            return caller_.fail(kFailed, "the change may or may not have been made: " +
+                                             answer.error().context + ". Run the command again");
+        if (answer->is_error()) return refused(*answer);
+        const std::string& op = options_.op;
+        const bool adds = op == "register" || op == "link", has_id = op.ends_with("register");
+        const std::string what =
+            has_id ? "instance " + (*words)[2] + " of " + options_.name : "link " + options_.name;
+        if (!adds && answer->integer == 0) return caller_.fail(kCheckFailed, "there is no " + what);
+        json::Object told = json::Object().add("name", options_.name);
+        if (has_id) told.add("id", (*words)[2]);
+        if (options_.json)
+            print_json(told.add(adds ? "new" : "removed", answer->integer == 1));
+        else
+            std::printf("%s the %s.\n",
+                        !adds             ? "Removed"
+                        : answer->integer ? "Added"
+                                          : "Updated",
+                        what.c_str());
+        return kDone;
+    }
+
+    int search() {
+        const bool lists = options_.op == "list";
+        const char* const what = lists ? "services" : "instances";
+        json::Array all;
+        std::vector<std::vector<std::string>> rows{
+            {"id", "name", "address", "health", "attributes"}};
+        if (lists) rows = {{"name", "instances", "healthy", "link to"}};
+        bool is_stale = false;
+        std::string after;
+        do {
+            Words words = search_of(options_);
+            words.insert(words.end(), {"AFTER", after});
+            const Found page = ask(words);
+            if (!page) return caller_.fail(page.error(), link_.trouble);
+            if (page->is_error()) return refused(*page);
+            for (const resp::Value& one : part_of(*page, what).items)
+                options_.json ? void(all.add(object_in(one)))
+                              : rows.push_back(lists ? service_row(one) : instance_row(one));
+            is_stale |= part_of(*page, "stale").integer != 0;
+            after = text_in(*page, "next");
+        } while (!after.empty());
+        const bool is_empty = all.empty() && rows.size() == 1;
+        if (options_.json)
+            print_json(json::Object().add(what, all).add("stale", is_stale));
+        else if (!is_empty)
+            std::fputs(table_text(rows).c_str(), stdout);
+        else
+            std::puts(lists          ? "No service is registered."
+                      : options_.all ? "No instance matches."
+                                     : "No healthy instance matches.");
+        return is_empty && !lists ? kCheckFailed : kDone;
+    }
+
+    Found ask(const Words& words) {
+        auto answers = link_.ask({words});
+        if (!answers) return std::unexpected(answers.error());
+        return std::move(answers->front());
+    }
+
+    // It goes on through the loss of nodes, once it has had an answer.
+    int watch() {
+        using std::chrono::steady_clock;
+        const auto began = steady_clock::now();
+        const auto seconds_left = [&] {
+            const std::chrono::duration<double> spent = steady_clock::now() - began;
+            return options_.seconds > 0 ? options_.seconds - spent.count() : 1e9;
+        };
+        for (std::string cursor, told; is_first_ || (seconds_left() > 0 && !has_enough());) {
+            Words words = search_of(options_);
+            const auto wait_ms = static_cast<int>(std::clamp(seconds_left() * 1000, 1.0, 1000.0));
+            words.insert(words.end(), {"CURSOR", cursor, "WAIT", std::to_string(wait_ms)});
+            Found page = ask(words);
+            if (page && page->is_error() && (is_first_ || exit_code_of(*page) != kFailed))
+                return refused(*page);
+            if (page && page->is_error()) page = link_.refused(*page);
+            if (!page && (is_first_ || page.error() == kRefused))
+                return caller_.fail(page.error(), link_.trouble);
+            if (page) {
+                cursor = text_in(*page, "cursor");
+                take(*page);
+                if (std::fflush(stdout) != 0) return kFailed;
+                if (options_.stale || !part_of(*page, "stale").integer) continue;
+                link_.trouble = "the node follows no leader";
+            }
+            if (std::exchange(told, link_.trouble) != link_.trouble)
+                caller_.tell(link_.trouble + "; trying again");
+            link_.pass_on();
+            std::this_thread::sleep_for(kServiceRetry);
+        }
+        return kDone;
+    }
+
+    bool has_enough() const { return options_.count && changes_ >= options_.count; }
+
+    // After a reset, only the differences from what was printed are news.
+    void take(const resp::Value& page) {
+        if (part_of(page, "reset").integer)
+            for (const auto& [id, one] : seen_)
+                unconfirmed_.insert(id);
+        for (const resp::Value& one : part_of(page, "instances").items) {
+            const std::string id = text_in(one, "id"), text = object_in(one).text();
+            unconfirmed_.erase(id);
+            if (std::exchange(seen_[id], text) != text) say(is_first_ ? "is" : "put", id, &one);
+        }
+        for (const resp::Value& id : part_of(page, "gone").items)
+            if (seen_.erase(id.text.str())) say("gone", id.text.str(), nullptr);
+        if (part_of(page, "more").integer) return;
+        for (const std::string& id : std::exchange(unconfirmed_, {}))
+            if (seen_.erase(id)) say("gone", id, nullptr);
+        if (std::exchange(is_first_, false) && options_.json)
+            print_json(json::Object().add("event", "ready").add("instances", seen_.size()));
+    }
+
+    void say(const char* event, const std::string& id, const resp::Value* one) {
+        if (has_enough()) return;
+        changes_ += !is_first_;
+        if (options_.json)
+            return print_json(json::Object()
+                                  .add("event", event)
+                                  .merge(one ? object_in(*one) : json::Object().add("id", id)));
+        std::string line = event;
+        for (const std::string& cell : one ? instance_row(*one) : std::vector{id})
+            if (!cell.empty()) line += "\t" + cell;
+        std::puts(line.c_str());
+    }
+
+    const ServiceOptions& options_;
+    const Caller& caller_;
+    RedisDoors doors_;
+    ReadLink link_{doors_};
+    std::map<std::string, std::string> seen_;  // by ID, as JSON
+    std::set<std::string> unconfirmed_;
+    bool is_first_ = true;
+    uint64_t changes_ = 0;
+};
+
+}  // namespace
+
+int run_service(const ServiceOptions& options) {
+    const std::string command = "service " + options.op;
+    const Caller caller{command.c_str(), "--node", options.json};
+    auto doors = RedisDoors::make(options.access, caller);
+    return doors ? ServiceCommand(options, caller, std::move(*doors)).run() : doors.error();
+}
+
+}  // namespace asterias::app

@@ -1,0 +1,186 @@
+#include "edge/dns/door.h"
+
+#include <list>
+
+#include "edge/dns/zone.h"
+#include "edge/shared/gateway.h"
+#include "service/names/view.h"
+
+namespace asterias::edge_dns {
+namespace {
+
+constexpr size_t kConnectionsMax = 256;  // dns-connections-max
+constexpr size_t kIdleSecondsMax = 10;   // dns-idle-seconds-max
+constexpr size_t kQueryBytesMax = 4096;  // dns-query-bytes-max
+constexpr size_t kUnsentBytesMost = 64 * 1024, kQueriesPerTurn = 32, kLengthBytes = 2;
+constexpr Duration kReadAgain = milliseconds(1), kSendLook = milliseconds(20);
+
+// Answers queries, and counts them.
+class Responder final : public port::DatagramHandler {
+public:
+    Responder(edge::Gateway& gateway, const Options& options)
+        : view_(*gateway.about.names),
+          zone_({options.zone, static_cast<uint32_t>(options.ttl / seconds(1)),
+                 options.udp_bytes_max, server_of(options)}),
+          truncated_(gateway.registry.counter("asterias_dns_truncated_total",
+                                              "DNS responses that did not fit into a datagram.")),
+          dropped_(gateway.registry.counter("asterias_dns_dropped_total",
+                                            "Messages on the DNS port that were no queries.")) {
+        for (size_t i = 0; i < responses_.size(); ++i)
+            responses_[i] = &gateway.registry.counter("asterias_dns_responses_total",
+                                                      "DNS responses, by their code.",
+                                                      "rcode=\"" + std::string(kRcodes[i]) + "\"");
+    }
+
+    void on_datagrams(std::span<port::Datagram> all) override { answer(all, false); }
+
+    // The result holds until the next call, and is empty if there is no response.
+    std::string_view answer_over_tcp(std::string_view query) {
+        room_.resize(dns::kMessageBytesMax);
+        port::Datagram one{query, room_};
+        answer({&one, 1}, true);
+        return {reinterpret_cast<const char*>(room_.data()), one.reply_bytes};
+    }
+
+private:
+    static constexpr std::array kRcodes{"noerror", "formerr", "servfail", "nxdomain",
+                                        "notimp",  "refused", "badvers"};
+
+    static std::optional<names::Ip> server_of(const Options& options) {
+        for (const std::string& host : {options.address.host, options.advertised_host})
+            if (const auto address = names::Ip::parse(host); address && address->is_unicast())
+                return address;
+        return std::nullopt;
+    }
+
+    // Shards share the lock and the counters, so a batch takes each only once.
+    void answer(std::span<port::Datagram> all, bool is_over_tcp) {
+        std::array<uint64_t, kRcodes.size()> counts{};
+        view_.read([&](const names::Copy& copy) {
+            const bool is_missing = copy.state == names::Copy::State::Missing;
+            Zone::Asked asked{{},
+                              is_missing ? nullptr : &copy.directory,
+                              static_cast<uint32_t>(copy.revision),
+                              is_over_tcp};
+            for (port::Datagram& one : all) {
+                asked.message = one.bytes;
+                const auto [bytes, ending] = zone_.answer(asked, one.reply);
+                one.reply_bytes = bytes;
+                if (ending.is_truncated) truncated_.add();
+                if (bytes == 0)
+                    dropped_.add();
+                else
+                    ++counts[std::min<size_t>(std::to_underlying(ending.rcode), counts.size() - 1)];
+            }
+        });
+        for (size_t i = 0; i < counts.size(); ++i)
+            if (counts[i]) responses_[i]->add(counts[i]);
+    }
+
+    const names::View& view_;
+    Zone zone_;
+    std::vector<uint8_t> room_;
+    std::array<Counter*, kRcodes.size()> responses_{};
+    Counter &truncated_, &dropped_;
+};
+
+// Each message follows its length. A client that does not read its responses is not read from.
+class TcpSession final : private port::ConnectionHandler {
+public:
+    TcpSession(port::Shard& shard, Responder& responder, std::unique_ptr<port::Connection> socket)
+        : responder_(responder), socket_(std::move(socket)), idle_(shard), pause_(shard) {}
+
+    // `ended` destroys the session.
+    void start(std::function<void()> ended) {
+        ended_ = std::move(ended);
+        idle_.start(seconds(kIdleSecondsMax), [this] { drop(); });
+        socket_->start(*this);
+    }
+
+private:
+    port::Consumed on_data(const Bytes& available) override {
+        size_t at = 0;
+        for (size_t count = 0; available.size() - at >= kLengthBytes; ++count) {
+            if (count == kQueriesPerTurn || socket_->unsent() > kUnsentBytesMost) {
+                socket_->pause_reading(true);
+                pause_.start(count ? kReadAgain : kSendLook,
+                             [this] { socket_->pause_reading(false); });
+                break;
+            }
+            const size_t length = available[at] << 8 | available[at + 1];
+            const std::string_view query = available.view().substr(at + kLengthBytes, length);
+            if (length <= kQueryBytesMax && query.size() < length) break;
+            const auto response = length <= kQueryBytesMax ? responder_.answer_over_tcp(query) : "";
+            if (response.empty()) {
+                on_end_of_stream();
+                return {};
+            }
+            const char size[] = {static_cast<char>(response.size() >> 8),
+                                 static_cast<char>(response.size())};
+            socket_->out().append(std::string_view(size, kLengthBytes));
+            socket_->out().append(response);
+            at += kLengthBytes + length;
+        }
+        if (at > 0) idle_.start(seconds(kIdleSecondsMax), [this] { drop(); });
+        return {at, 0};
+    }
+    void on_end_of_stream() override {
+        socket_->close_after_flush();
+        drop();
+    }
+    void on_closed(const Error&) override { drop(); }
+    void drop() { std::exchange(ended_, nullptr)(); }
+
+    Responder& responder_;
+    const std::unique_ptr<port::Connection> socket_;
+    std::function<void()> ended_;
+    edge::Timer idle_, pause_;
+};
+
+class DnsDoor final : public edge::Door {
+public:
+    DnsDoor(edge::Gateway& gateway, Options options)
+        : shard_(gateway.shard), options_(std::move(options)), responder_(gateway, options_) {}
+
+    Result<void> listen() override {
+        tcp_ = TRY(options_.listener(shard_, {.accept = std::bind_front(&DnsDoor::accept, this),
+                                              .is_never_encrypted = true}));
+        udp_ =
+            TRY(shard_.net().serve_datagrams(tcp_->address(), options_.udp_bytes_max, responder_));
+        return {};
+    }
+    port::Address address() const override { return tcp_->address(); }
+    size_t connections() const override { return sessions_.size(); }
+    // The oldest connection gives way, since a resolver needs its own only for a moment.
+    void shed() override {
+        if (sessions_.size() > std::min(kConnectionsMax, options_.descriptors()))
+            sessions_.pop_front();
+    }
+    port::Task<> close() override {
+        udp_.reset();
+        tcp_.reset();
+        sessions_.clear();
+        co_return;
+    }
+
+private:
+    void accept(std::unique_ptr<port::Connection> socket) {
+        const auto at = sessions_.emplace(sessions_.end(), shard_, responder_, std::move(socket));
+        at->start([this, at] { sessions_.erase(at); });
+        shed();
+    }
+
+    port::Shard& shard_;
+    const Options options_;
+    Responder responder_;
+    std::list<TcpSession> sessions_;
+    std::unique_ptr<port::Listener> tcp_, udp_;
+};
+
+}  // namespace
+
+std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, Options options) {
+    return std::make_unique<DnsDoor>(gateway, std::move(options));
+}
+
+}  // namespace asterias::edge_dns

@@ -1,0 +1,1 @@
+module(DEPS base port proto/dns facet/names service/names edge/shared)

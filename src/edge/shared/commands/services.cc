@@ -1,0 +1,209 @@
+#include "edge/shared/commands/services.h"
+
+#include "edge/shared/gateway.h"
+#include "facet/names/search.h"
+#include "facet/rights/check.h"
+#include "service/names/view.h"
+
+namespace asterias::edge {
+namespace {
+
+constexpr Duration kRefreshAgain = milliseconds(50);
+constexpr size_t kSearchWork = 64 * 1024;
+
+constexpr std::string_view kNoCopy =
+    "CLUSTERDOWN nothing was done: this node has no copy of the names yet. Ask another node, or "
+    "run asterias why";
+
+resp::CommandId command_id_of(names::Call call) {
+    if (call == names::Call::List) return resp::CommandId::ServiceList;
+    return call == names::Call::Find ? resp::CommandId::ServiceFind : resp::CommandId::ServiceWatch;
+}
+
+class NameSearch final : public Steps, private Blocked {
+public:
+    NameSearch(Client& client, const kv::Command& command, names::Search search)
+        : gateway_(client.gateway),
+          client_(client),
+          view_(*gateway_.about.names),
+          call_(names::call_of(command)),
+          search_(std::move(search)),
+          bytes_(execute::bytes_of(command)),
+          may_wait_(search_.wait_ms && client.may_wait) {
+        if (may_wait_) client.wait = this;
+        gateway_.command_budget.charge(bytes_);
+    }
+    ~NameSearch() override { drop(); }
+
+    void begin() override;
+    bool take(kv::Reply&, const execute::Listing*) override { return true; }
+    bool blocks() const override { return search_.wait_ms.has_value(); }
+
+private:
+    void drop() override;
+    bool unblock(std::optional<kv::Reply> reply) override;
+    bool is_resting() const override { return watcher_.has_value(); }
+
+    names::Searching searching(const names::Copy& copy) const;
+    void refresh();
+    void take_turn();
+    size_t look();  // returns its work, in bytes
+    void rest(std::string topic, uint64_t next_change);
+    void stop_resting();
+    void finish(kv::Reply reply);
+
+    Gateway& gateway_;
+    Client& client_;
+    names::View& view_;
+    const names::Call call_;
+    const names::Search search_;
+    size_t bytes_;
+    bool may_wait_, has_waited_ = false, is_over_ = false;
+    uint64_t quiet_until_ = 0;
+    std::optional<names::View::Watcher> watcher_;
+    Timer deadline_{gateway_.shard}, retry_{gateway_.shard};
+    Anchor<NameSearch> anchor_{*this};
+};
+
+names::Searching NameSearch::searching(const names::Copy& copy) const {
+    names::Searching asked{
+        copy.directory, search_, {}, copy.state != names::Copy::State::Current, copy.epoch};
+    if (const users::Rights* rules = client_.user.restrictions())
+        asked.may_read = [rules, id = command_id_of(call_)](std::string_view name) {
+            return rights::may_find(*rules, id, name);
+        };
+    return asked;
+}
+
+void NameSearch::begin() {
+    const auto continues = [this](const names::Copy& copy) {
+        return call_ == names::Call::Watch && names::can_continue(searching(copy));
+    };
+    if (search_.may_be_stale || view_.read(continues)) return take_turn();
+    deadline_.start(gateway_.options.command_timeout,
+                    [this] { finish(kv::Reply::error(execute::kClusterDown)); });
+    refresh();
+}
+
+void NameSearch::refresh() {
+    view_.refresh([weak = anchor_.weak()](const std::string& error) {
+        NameSearch* self = weak.get();
+        if (!self || self->is_over_) return;
+        if (error.empty()) {
+            self->deadline_.cancel();
+            self->take_turn();
+        } else if (error.starts_with("TRYAGAIN") || error.starts_with("CLUSTERDOWN")) {
+            self->retry_.start(kRefreshAgain, [self] { self->refresh(); });
+        } else {
+            self->finish(error_of(error));
+        }
+    });
+}
+
+// Searches share the turns of the readers of the feed, so that many of them hold up no other work.
+void NameSearch::take_turn() {
+    gateway_.readers.take_turn([weak = anchor_.weak()]() -> size_t {
+        return weak.get() && !weak.get()->is_over_ ? weak.get()->look() : 0;
+    });
+}
+
+size_t NameSearch::look() {
+    names::Watched found = view_.read([this](const names::Copy& copy) -> names::Watched {
+        if (copy.state == names::Copy::State::Missing) return {kv::Reply::error(kNoCopy)};
+        const names::Searching asked = searching(copy);
+        if (call_ == names::Call::List) return {names::list_services(asked)};
+        if (call_ == names::Call::Find) return {names::find_instances(asked)};
+        return names::watch_instances(asked, quiet_until_);
+    });
+    const size_t bytes = found.reply.content_bytes();
+    // A condition may have been tried on many instances that are not in the reply.
+    const size_t work = found.is_news && !search_.where.conditions.empty() ? kSearchWork : 0;
+    if (found.is_news || !may_wait_ || client_.ending)
+        finish(std::move(found.reply));
+    else
+        rest(std::move(found.topic), found.next_change);
+    return bytes + work;
+}
+
+void NameSearch::rest(std::string topic, uint64_t next_change) {
+    if (!std::exchange(has_waited_, true) && *search_.wait_ms > 0)
+        deadline_.start(milliseconds(*search_.wait_ms), [this] { unblock(std::nullopt); });
+    quiet_until_ = next_change;
+    gateway_.metrics.blocked.add(1);
+    watcher_.emplace(view_, std::move(topic), [this] {
+        stop_resting();
+        take_turn();
+    });
+}
+
+void NameSearch::stop_resting() {
+    if (!watcher_) return;
+    quiet_until_ = std::max(quiet_until_, watcher_->quiet_until());
+    watcher_.reset();
+    gateway_.metrics.blocked.add(-1);
+}
+
+// The end of a wait is answered with a cursor, too.
+bool NameSearch::unblock(std::optional<kv::Reply> reply) {
+    may_wait_ = false;
+    if (reply) {
+        finish(std::move(*reply));
+    } else if (watcher_) {
+        stop_resting();
+        take_turn();
+    }
+    return true;
+}
+
+void NameSearch::drop() {
+    is_over_ = true;
+    client_.end_wait(this);
+    stop_resting();
+    deadline_.cancel();
+    retry_.cancel();
+    gateway_.command_budget.release(std::exchange(bytes_, 0));
+}
+
+// May destroy this object.
+void NameSearch::finish(kv::Reply reply) {
+    drop();
+    if (has_waited_) restarted = gateway_.now();
+    if (!client_.ended) client_.on_outcome(tag, {std::move(reply)});
+}
+
+// Returns the error, if nodes must not reach that address; each check asks that again. The audit
+// log keeps the event with the inspections, where a deployment displaces no change of an operator.
+std::optional<std::string> admit_check(Client& client, const names::Instance& one) {
+    const std::string target = port::Address{one.address.text(), one.check.port}.describe();
+    const bool is_allowed = client.gateway.about.names->read(
+        [&](const names::Copy& copy) { return copy.check_networks.allows(one.address); });
+    const Logins logins = client.logins();
+    logins.record({is_allowed ? AuditEvent::Kind::Inspection : AuditEvent::Kind::Refusal,
+                   logins.actor(client.user, client.peer()),
+                   "service.check " + one.service + " " + one.id + " " + target,
+                   is_allowed ? "" : "check-networks"});
+    if (is_allowed) return std::nullopt;
+    return "NOPERM checks may not reach " + one.address.text() +
+           ". An operator allows its network with asterias config set check-networks NETWORKS";
+}
+
+}  // namespace
+
+void start_on_names(Client& client, kv::Command command, Show show) {
+    if (!client.gateway.about.names) return client.refuse("ERR this node keeps no names");
+    const names::Call call = names::call_of(command);
+    if (call >= names::Call::List && call <= names::Call::Watch) {
+        auto search = names::read_search(call, command.values);
+        if (!search) return client.refuse(search.error().context);
+        return client.begin(std::make_unique<NameSearch>(client, command, std::move(*search)),
+                            show);
+    }
+    if (call == names::Call::Register) {
+        const names::Instance one = names::read_registration(command.values).value();
+        if (one.check.kind != names::Check::Kind::None)
+            if (const auto error = admit_check(client, one)) return client.refuse(*error);
+    }
+    client.send(std::move(command), show);
+}
+
+}  // namespace asterias::edge

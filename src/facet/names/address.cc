@@ -1,0 +1,153 @@
+#include "facet/names/address.h"
+
+#include <algorithm>
+#include <charconv>
+#include <ranges>
+
+#include "base/text.h"
+
+namespace asterias::names {
+namespace {
+
+constexpr size_t kMappedBytes = 12, kGroups = 8;
+constexpr std::array<uint8_t, kMappedBytes> kMapped{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xFF, 0xFF};
+
+// Other programs read a decimal number with a leading zero as an octal one, so it is refused.
+std::optional<unsigned> digits_of(std::string_view text, int base, unsigned most) {
+    unsigned number = 0;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, base);
+    const bool is_padded = base == 10 && text.size() > 1 && text[0] == '0';
+    if (error != std::errc() || end != text.data() + text.size() || text.size() > 4 || is_padded ||
+        number > most)
+        return std::nullopt;
+    return number;
+}
+
+bool append_dotted(std::string_view text, std::string& raw) {
+    if (std::ranges::count(text, '.') != 3) return false;
+    for (const auto part : std::views::split(text, '.')) {
+        const auto number = digits_of(std::string_view(part), 10, 255);
+        if (!number) return false;
+        raw += static_cast<char>(*number);
+    }
+    return true;
+}
+
+bool append_groups(std::string_view text, bool is_last, std::string& raw) {
+    for (const auto part : std::views::split(text, ':')) {
+        const std::string_view group(part);
+        if (is_last && group.end() == text.end() && group.contains('.'))
+            return append_dotted(group, raw);
+        const auto number = digits_of(group, 16, 0xFFFF);
+        if (!number) return false;
+        raw += {static_cast<char>(*number >> 8), static_cast<char>(*number)};
+    }
+    return true;
+}
+
+}  // namespace
+
+std::optional<Ip> Ip::parse(std::string_view text) {
+    std::string front, back;
+    if (!text.contains(':'))
+        return append_dotted(text, front) ? std::optional(of(front)) : std::nullopt;
+    const size_t gap = text.find("::");
+    const bool has_gap = gap != text.npos;
+    if (!append_groups(text.substr(0, gap), !has_gap, front) ||
+        (has_gap && !append_groups(text.substr(gap + 2), true, back)))
+        return std::nullopt;
+    const size_t given = front.size() + back.size();
+    if (has_gap ? given >= 2 * kGroups : given != 2 * kGroups) return std::nullopt;
+    return of(front + std::string(2 * kGroups - given, '\0') + back);
+}
+
+Ip Ip::of(std::string_view raw) {
+    Ip made;
+    std::ranges::copy(kMapped, made.bytes.begin());
+    std::ranges::copy(raw, made.bytes.end() - raw.size());
+    return made;
+}
+
+bool Ip::is_v4() const { return std::equal(kMapped.begin(), kMapped.end(), bytes.begin()); }
+
+bool Ip::is_loopback() const {
+    if (is_v4()) return bytes[kMappedBytes] == 127;
+    return bytes.back() == 1 && std::ranges::count(bytes, 0) == 15;
+}
+
+bool Ip::is_unicast() const {
+    if (is_v4()) return bytes[kMappedBytes] != 0 && bytes[kMappedBytes] < 224;
+    return bytes[0] != 0xFF && *this != Ip();
+}
+
+std::string Ip::text() const {
+    std::string text;
+    if (is_v4()) {
+        for (size_t i = kMappedBytes; i < bytes.size(); ++i)
+            text += (text.empty() ? "" : ".") + std::to_string(bytes[i]);
+        return text;
+    }
+    const auto group = [this](size_t i) { return bytes[2 * i] << 8 | bytes[2 * i + 1]; };
+    size_t gap = kGroups, longest = 1;
+    for (size_t i = 0, zeros = 0; i < kGroups; ++i) {
+        zeros = group(i) == 0 ? zeros + 1 : 0;
+        if (zeros > longest) gap = i + 1 - (longest = zeros);
+    }
+    for (size_t i = 0; i < kGroups; ++i) {
+        if (i == gap) text += "::";
+        if (i >= gap && i < gap + longest) continue;
+        if (!text.empty() && text.back() != ':') text += ':';
+        char digits[4];
+        text.append(digits, std::to_chars(digits, std::end(digits), group(i), 16).ptr);
+    }
+    return text;
+}
+
+bool Networks::Range::has(const Ip& address) const {
+    const size_t whole = bits / 8, rest = bits % 8;
+    return address.is_v4() == first.is_v4() &&
+           std::equal(first.bytes.begin(), first.bytes.begin() + whole, address.bytes.begin()) &&
+           (rest == 0 || (first.bytes[whole] ^ address.bytes[whole]) >> (8 - rest) == 0);
+}
+
+std::optional<Networks::Range> Networks::range_of(std::string_view text) {
+    const size_t slash = text.find('/');
+    const auto first = Ip::parse(text.substr(0, slash));
+    if (!first) return std::nullopt;
+    if (slash == text.npos) return Range{*first, 128};
+    const unsigned most = text.contains(':') ? 128 : 32;
+    const auto bits = digits_of(text.substr(slash + 1), 10, most);
+    if (!bits) return std::nullopt;
+    return Range{*first, 128 - most + *bits};
+}
+
+Result<Networks> Networks::parse(std::string_view text, bool is_on_loopback) {
+    if (text == "auto") text = is_on_loopback ? "127.0.0.0/8,::1" : "none";
+    Networks networks;
+    if (text == "none") return networks;
+    for (const auto part : std::views::split(text, ',')) {
+        std::string_view entry(part);
+        entry.remove_prefix(std::min(entry.size(), entry.find_first_not_of(' ')));
+        entry = entry.substr(0, entry.find_last_not_of(' ') + 1);
+        const auto range = range_of(entry);
+        if (!range)
+            return fail(Errc::InvalidArgument,
+                        "takes auto, none, or networks such as 10.0.0.0/8,fd00::/8, not '" +
+                            without_controls(entry) + "'");
+        networks.ranges_.push_back(*range);
+    }
+    return networks;
+}
+
+bool Networks::allows(const Ip& address) const {
+    static const Range kGuarded[] = {*range_of("127.0.0.0/8"), *range_of("169.254.0.0/16"),
+                                     *range_of("::1"), *range_of("fe80::/10")};
+    size_t bits_least = 0;
+    for (const Range& guarded : kGuarded)
+        if (guarded.has(address)) bits_least = guarded.bits;
+    return address.is_unicast() && std::ranges::any_of(ranges_, [&](const Range& range) {
+               return range.bits >= bits_least && range.has(address);
+           });
+}
+
+}  // namespace asterias::names

@@ -1,0 +1,58 @@
+// facet/names/address.h: numeric addresses, and the networks that health checks may reach.
+// An IPv4 address has one value however it was written, so a list cannot be passed by another
+// spelling. Reference: RFC 4291, RFC 5952. Threading: values.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "base/result.h"
+
+namespace asterias::names {
+
+struct Ip {
+    std::array<uint8_t, 16> bytes{};  // an IPv4 address is mapped, as in ::ffff:10.0.0.7
+
+    static std::optional<Ip> parse(std::string_view text);
+    // Requires: `raw` has 4 or 16 bytes.
+    static Ip of(std::string_view raw);
+
+    auto operator<=>(const Ip&) const = default;
+    bool is_v4() const;
+    bool is_loopback() const;
+    // False for addresses that name no single machine, such as 0.0.0.0 and those of multicast.
+    bool is_unicast() const;
+    // 4 or 16 bytes, in the order of the network.
+    std::string_view raw() const {
+        return std::string_view(reinterpret_cast<const char*>(bytes.data()), bytes.size())
+            .substr(is_v4() ? 12 : 0);
+    }
+    std::string text() const;
+};
+
+// The setting check-networks.
+class Networks {
+public:
+    // Takes "none", "auto", or networks and addresses with commas between them. "auto" is loopback
+    // if the node itself listens there, and else none. Errors: InvalidArgument.
+    static Result<Networks> parse(std::string_view text, bool is_on_loopback);
+
+    // Loopback and link-local addresses lead to the checking machine or to its cloud provider. So
+    // only an entry within such a range allows them, and 0.0.0.0/0 does not.
+    bool allows(const Ip& address) const;
+
+private:
+    struct Range {
+        Ip first;
+        size_t bits;  // of all 128
+
+        bool has(const Ip& address) const;
+    };
+    static std::optional<Range> range_of(std::string_view text);
+
+    std::vector<Range> ranges_;
+};
+
+}  // namespace asterias::names

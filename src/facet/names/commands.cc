@@ -1,0 +1,137 @@
+// The calls that the leader of @names evaluates. A call that is refused changes nothing.
+#include "core/store/lease.h"
+#include "facet/names/requests.h"
+#include "facet/names/store.h"
+
+namespace asterias::names {
+namespace {
+
+using kv::Reply;
+using Words = std::span<const Bytes>;
+
+constexpr std::string_view kNamesFull =
+    "OOM nothing was done: the names would take more than 512 MiB of the memory of each node "
+    "(names-bytes-max). Deregister instances, or give them fewer attributes";
+
+uint64_t revision_argument(const Bytes& word) {
+    int64_t number = 0;
+    return kv::parse_integer(word.view(), number) && number > 0 ? static_cast<uint64_t>(number) : 0;
+}
+
+// A program may register itself again and again. That changes no health, and wakes no watch.
+Reply register_instance(Store& store, Words words) {
+    Instance one = read_registration(words).value();
+    auto old = store.instance(one.id);
+    const bool is_new = !old || store.is_void(*old);
+    if (!is_new && old->service != one.service)
+        return Reply::error(
+            "EXISTS another service has an instance with this ID. Choose another ID, or "
+            "deregister that instance");
+    if (!store.meaning(one.service).link.empty())
+        return Reply::error(
+            "EXISTS this name is a link. Register under its target, or remove it with "
+            "SERVICE.UNLINK");
+    if (!store.has_room(one, old ? &*old : nullptr)) return Reply::error(kNamesFull);
+    if (is_new && old) store.remove(*std::exchange(old, std::nullopt));
+    if (old) one.revision = old->revision;
+    if (old && old->address == one.address && old->check == one.check) {
+        one.health = old->health;
+        one.reason = old->reason;
+    }
+    const std::string timer = timer_of(one.service, one.id);
+    if (one.ttl_ms)
+        kv::begin_lease(store.run(), timer, static_cast<int64_t>(one.ttl_ms));
+    else if (old && old->ttl_ms)
+        kv::end_lease(store.run(), timer);
+    if (old != one) store.put(std::move(one), old ? &*old : nullptr);
+    return Reply::number(is_new);
+}
+
+Reply deregister_instance(Store& store, Words words) {
+    const auto old = store.instance(words[1].view());
+    if (!old || old->service != words[0].view() || store.is_void(*old)) return Reply::number(0);
+    store.remove(*old);
+    return Reply::number(1);
+}
+
+Reply add_link(Store& store, Words words) {
+    const Link link{words[0].str(), words[1].str()};
+    const Meaning old = store.meaning(link.name);
+    if (old.is_service)
+        return Reply::error("EXISTS this name has instances, so it cannot be a link");
+    if (old.link == link.target) return Reply::number(0);
+    const bool is_new = old.link.empty();
+    if (is_new && !store.has_room_for_link()) return Reply::error(kNamesFull);
+    Path path;
+    path.append(link.name);
+    const auto look = [&](std::string_view name) {
+        return name == link.name ? Meaning{.link = link.target} : store.meaning(name);
+    };
+    if (!follow_links(path, look)) return Reply::error(kLinkLoop);
+    store.set_link(link);
+    return Reply::number(is_new);
+}
+
+Reply remove_link(Store& store, Words words) {
+    if (store.meaning(words[0].view()).link.empty()) return Reply::number(0);
+    store.set_link({words[0].str(), ""});
+    return Reply::number(1);
+}
+
+Reply expire(Store& store, Words words) {
+    const std::string_view timer = words[0].view();
+    if (timer == kSweepTimer) {
+        store.sweep();
+        return Reply::ok();
+    }
+    const auto old = store.instance(timer.substr(timer.find(' ') + 1));
+    if (old && old->ttl_ms && timer_of(old->service, old->id) == timer)
+        store.remove(*old);
+    else
+        kv::end_lease(store.run(), timer);
+    return Reply::ok();
+}
+
+// The revision keeps a late report from judging an instance that has changed since its check.
+Reply report_health(Store& store, Words words) {
+    const auto old = store.instance(words[0].view());
+    const Health health = words[2].empty() ? Health::Passing : Health::Failing;
+    if (!old || old->revision != revision_argument(words[1]) || store.is_void(*old) ||
+        old->check.kind == Check::Kind::None || old->health == health)
+        return Reply::number(0);
+    Instance one = *old;
+    one.health = health;
+    one.reason = words[2].view().substr(0, kReasonBytesMax);
+    store.put(std::move(one), &*old);
+    return Reply::number(1);
+}
+
+Reply read_changes(Store& store, Words words) {
+    return Reply::bulk(encode(store.page_after(revision_argument(words[0]))));
+}
+
+Reply with_names(kv::Run& run, Reply (*evaluate)(Store&, Words)) {
+    if (run.keys.size() != 1) return Reply::error(kv::kSyntaxError);
+    if (call_of(run.c) <= Call::Unlink)
+        if (const auto fine = check_change(call_of(run.c), run.c.values); !fine)
+            return kv::error_of(fine.error().context);
+    Store store(run);
+    Reply reply = evaluate(store, run.c.values);
+    store.finish();
+    return reply;
+}
+
+}  // namespace
+}  // namespace asterias::names
+
+namespace asterias::kv {
+
+Reply service_register(Run& run) { return names::with_names(run, names::register_instance); }
+Reply service_deregister(Run& run) { return names::with_names(run, names::deregister_instance); }
+Reply service_link(Run& run) { return names::with_names(run, names::add_link); }
+Reply service_unlink(Run& run) { return names::with_names(run, names::remove_link); }
+Reply service_expire(Run& run) { return names::with_names(run, names::expire); }
+Reply service_report(Run& run) { return names::with_names(run, names::report_health); }
+Reply service_changes(Run& run) { return names::with_names(run, names::read_changes); }
+
+}  // namespace asterias::kv

@@ -1,0 +1,103 @@
+// facet/names/directory.h: all instances and links in memory, with the indexes that searches and
+// DNS need. A change and a look-up cost the logarithm of the size.
+// Threading: pure. Pointers and views that it returns hold until its next change.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <set>
+
+#include "facet/names/entry.h"
+#include "facet/names/path.h"
+
+namespace asterias::names {
+
+inline constexpr size_t kChangesKeptMax = 16'384;  // service-changes-kept-max
+
+struct ById {
+    using is_transparent = void;  // NOLINT(readability-identifier-naming): the library asks for it
+    static std::string_view id_of(const Instance* one) { return one->id; }
+    static std::string_view id_of(std::string_view id) { return id; }
+    bool operator()(const auto& a, const auto& b) const { return id_of(a) < id_of(b); }
+};
+using Instances = std::set<const Instance*, ById>;
+
+// A name that has instances or is a link. A copy that is catching up may have both for a moment.
+struct Service {
+    Instances all;
+    std::vector<const Instance*> healthy;  // in no order
+    std::vector<Ip> v4, v6;                // the distinct addresses of those
+    std::string link;
+
+private:
+    friend class Directory;
+    struct Use {
+        size_t instances = 0, place = 0;
+    };
+    std::map<Ip, Use> uses_;
+    uint64_t round_ = 0;  // of the link
+};
+
+class Directory {
+public:
+    using Services = std::map<std::string, Service, std::less<>>;
+    using Values = std::map<std::string, Instances, std::less<>>;
+    // One of the two may be null.
+    struct Change {
+        InstancePtr before, after;
+        const Instance& either() const { return after ? *after : *before; }
+    };
+
+    // Returns false if the directory was so already.
+    bool apply(Entry entry);
+    // To read everything again in place: begin a round, apply all entries, and then the leftovers.
+    void begin_round() { ++round_; }
+    // The removals of all that was not applied in this round.
+    std::vector<Entry> leftovers() const;
+
+    const Instances& instances() const { return all_; }
+    size_t healthy_count() const { return by_address_.size(); }
+    InstancePtr instance(std::string_view id) const;
+    const Services& services() const { return services_; }
+    const Service* service(std::string_view name) const;
+    Meaning meaning(std::string_view name) const;
+    // Follows the links of `path`. Returns false if they form a loop.
+    bool resolve(Path& path) const;
+    bool has_names_below(std::string_view name) const;
+    // The instances that have this attribute, by its value. Null if there is none.
+    const Values* values_of(std::string_view attribute) const;
+    // Visits the healthy instances at an address, until `visit` returns false.
+    template <typename Visit>
+    void for_each_at(const Ip& address, Visit visit) const {
+        for (auto at = by_address_.lower_bound({address, {}});
+             at != by_address_.end() && at->first == address && visit(at->second); ++at) {
+        }
+    }
+
+    // The changes of instances are numbered from 0, and the latest ones are kept.
+    uint64_t first_change() const { return next_change_ - changes_.size(); }
+    uint64_t next_change() const { return next_change_; }
+    const Change& change(uint64_t number) const { return changes_[number - first_change()]; }
+
+private:
+    struct Held {
+        InstancePtr instance;
+        size_t place = 0;  // in Service::healthy
+        uint64_t round = 0;
+    };
+    bool replace(std::string_view id, InstancePtr next);
+    bool set_link(Link link);
+    void add(InstancePtr instance);
+    void drop(const Instance& one);
+    void drop_healthy(Service& service, const Instance& one);
+
+    std::map<std::string_view, Held> held_;
+    Instances all_;
+    Services services_;
+    std::map<std::string, Values, std::less<>> attributes_;
+    std::set<std::pair<Ip, std::string_view>> by_address_;  // with the ID
+    std::deque<Change> changes_;
+    uint64_t next_change_ = 0, round_ = 0;
+};
+
+}  // namespace asterias::names

@@ -1,0 +1,70 @@
+// facet/names/requests.h: the commands on services as data, and their limits. The gateway reads
+// their words to refuse bad ones at once, and the leader reads those of a write again.
+// Errors of all functions: InvalidArgument, with a whole error reply.
+#pragma once
+
+#include <span>
+
+#include "core/store/facet.h"
+#include "facet/names/path.h"
+#include "facet/names/where.h"
+
+namespace asterias::names {
+
+// The numbers in commands.def.
+enum class Call : int16_t {
+    Register = 450,
+    Deregister,
+    Link,
+    Unlink,
+    Expire,   // takes the ID of a timer
+    Report,   // takes an ID, the revision that was checked, and why it failed or an empty text
+    Changes,  // takes a revision, and returns a Page
+    // A gateway answers these three from the copy of its node, so they have no evaluator.
+    List,
+    Find,
+    Watch,
+};
+kv::Command command_of(Call call, std::vector<Bytes> words);
+inline Call call_of(const kv::Command& command) { return static_cast<Call>(command.number); }
+
+inline constexpr size_t kAttributesMax = 32;        // service-attributes-max
+inline constexpr size_t kAttributeBytesMax = 191;   // service-attribute-bytes-max
+inline constexpr size_t kCheckPathBytesMax = 512;   // check-path-bytes-max
+inline constexpr uint32_t kCheckMsMin = 100;        // check-ms-min
+inline constexpr uint32_t kCheckSecondsMax = 3600;  // check-seconds-max
+inline constexpr uint32_t kCheckFailuresMax = 100;  // check-failures-max
+inline constexpr size_t kFoundMax = 1000;           // service-page-max
+inline constexpr size_t kReasonBytesMax = 200;
+
+inline constexpr std::string_view kNoInstance =
+    "NOLEASE this service has no instance with this ID and a running lease. Register it again "
+    "with SERVICE.REGISTER and TTL";
+
+// The timer of the lease of an instance, and the one that removes such instances after a restore.
+std::string timer_of(std::string_view service, std::string_view id);
+inline constexpr std::string_view kSweepTimer = "sweep";
+
+Result<> check_instance(const Instance& instance);
+// `words` are those behind the name of the command.
+Result<Instance> read_registration(std::span<const Bytes> words);
+// Of Register, Deregister, Link and Unlink.
+Result<> check_change(Call call, std::span<const Bytes> words);
+
+struct Search {
+    enum class By : uint8_t { Nothing, Name, Under, Id };
+    By by = By::Nothing;
+    std::string text{};  // the name or the ID
+    Where where{};
+    bool takes_all = false;    // also instances that are not healthy
+    uint64_t fingerprint = 0;  // of the four above
+
+    std::string after{}, cursor{};
+    size_t count = kFoundMax;
+    bool may_be_stale = false;
+    std::optional<int64_t> wait_ms{};  // 0 is for ever
+};
+// Of List, Find and Watch.
+Result<Search> read_search(Call call, std::span<const Bytes> words);
+
+}  // namespace asterias::names

@@ -1,0 +1,291 @@
+#include "facet/names/search.h"
+
+#include <charconv>
+#include <queue>
+
+#include "base/hash.h"
+
+namespace asterias::names {
+namespace {
+
+using By = Search::By;
+
+constexpr size_t kMergedMost = 1024;  // sets of one index; with more, another index is walked
+
+kv::Reply text_reply(std::string_view text) { return kv::Reply::bulk(Bytes::copy(text)); }
+kv::Reply count_reply(uint64_t count) { return kv::Reply::number(static_cast<int64_t>(count)); }
+kv::Reply text_or_nil(std::string_view text) {
+    return text.empty() ? kv::Reply() : text_reply(text);
+}
+
+// The names are literals.
+template <typename... Values>
+kv::Reply map_reply(std::pair<const char*, Values>&&... fields) {
+    kv::Reply map = kv::Reply::list(kv::Reply::Kind::Map);
+    map.items.reserve(2 * sizeof...(fields));
+    ((map.items.push_back(kv::Reply::bulk(Bytes::literal(fields.first))),
+      map.items.push_back(std::move(fields.second))),
+     ...);
+    return map;
+}
+std::pair<const char*, kv::Reply> field(const char* name, kv::Reply value) {
+    return {name, std::move(value)};
+}
+
+kv::Reply reply_of(const Check& check) {
+    if (check.kind == Check::Kind::None) return {};
+    return map_reply(field("kind", text_reply(check.kind == Check::Kind::Tcp ? "tcp" : "http")),
+                     field("path", text_or_nil(check.path)), field("port", count_reply(check.port)),
+                     field("every_ms", count_reply(check.every_ms)),
+                     field("timeout_ms", count_reply(check.timeout_ms)),
+                     field("failures", count_reply(check.failures)));
+}
+
+kv::Reply reply_of(const Instance& one) {
+    kv::Reply attributes = kv::Reply::list(kv::Reply::Kind::Map);
+    for (const auto& [name, value] : one.attributes) {
+        attributes.items.push_back(text_reply(name));
+        attributes.items.push_back(text_reply(value));
+    }
+    return map_reply(
+        field("id", text_reply(one.id)), field("name", text_reply(one.service)),
+        field("address", text_reply(one.address.text())), field("port", count_reply(one.port)),
+        field("weight", count_reply(one.weight)), field("attributes", std::move(attributes)),
+        field("health", text_reply(name_of(one.health))), field("reason", text_or_nil(one.reason)),
+        field("ttl_ms", count_reply(one.ttl_ms)), field("check", reply_of(one.check)));
+}
+
+// Disjoint sets of instances.
+struct Candidates {
+    std::vector<const Instances*> sets;
+    size_t size = 0;
+
+    void add(const Instances& set) {
+        sets.push_back(&set);
+        size += set.size();
+    }
+};
+
+// A search whose links are followed.
+class Finder {
+public:
+    explicit Finder(const Searching& asked) : asked_(asked) {
+        target_.append(search_.text);
+        is_loop_ =
+            (search_.by == By::Name || search_.by == By::Under) && !directory_.resolve(target_);
+    }
+
+    bool is_loop() const { return is_loop_; }
+    std::string_view target() const { return target_.view(); }
+
+    bool matches(const Instance* one) const {
+        return one && (search_.takes_all || one->is_healthy()) && is_in_scope(*one) &&
+               search_.where.holds(*one) && (!asked_.may_read || asked_.may_read(one->service));
+    }
+
+    // Adds the next results to `found`. Returns the ID behind which more may follow, or nothing.
+    std::string page(std::string_view after, kv::Reply& found) const {
+        if (search_.by == By::Id) {
+            const InstancePtr one = directory_.instance(target());
+            if (matches(one.get()) && one->id > after) found.items.push_back(reply_of(*one));
+            return {};
+        }
+        using Walk = std::pair<Instances::const_iterator, Instances::const_iterator>;
+        const auto is_later = [](const Walk& a, const Walk& b) {
+            return ById()(*b.first, *a.first);
+        };
+        std::priority_queue<Walk, std::vector<Walk>, decltype(is_later)> walks;
+        for (const Instances* set : candidates().sets)
+            if (const auto first = set->upper_bound(after); first != set->end())
+                walks.emplace(first, set->end());
+        // The ID of an instance that the user may not read must not become the cursor.
+        for (size_t looked = 1; !walks.empty(); ++looked) {
+            auto [at, end] = walks.top();
+            walks.pop();
+            const Instance& one = **at;
+            if (++at != end) walks.emplace(at, end);
+            if (matches(&one)) found.items.push_back(reply_of(one));
+            const bool is_full = found.items.size() == search_.count || looked >= kLookedMax;
+            if (is_full && !walks.empty() && (!asked_.may_read || asked_.may_read(one.service)))
+                return one.id;
+        }
+        return {};
+    }
+
+private:
+    bool is_in_scope(const Instance& one) const {
+        if (search_.by == By::Under) return is_under(one.service, target());
+        return search_.by == By::Nothing ||
+               (search_.by == By::Id ? one.id : one.service) == target();
+    }
+
+    Candidates candidates() const {
+        Candidates best;
+        best.add(directory_.instances());
+        const auto consider = [&best](std::optional<Candidates> other) {
+            if (other && other->size < best.size) best = std::move(*other);
+        };
+        if (search_.by != By::Nothing) consider(by_name());
+        for (const Condition& condition : search_.where.conditions)
+            if (!condition.holds(nullptr)) consider(by_attribute(condition));
+        return best;
+    }
+
+    std::optional<Candidates> by_name() const {
+        Candidates found;
+        if (const Service* own = directory_.service(target())) found.add(own->all);
+        if (search_.by == By::Name) return found;
+        const std::string below = std::string(target()) + "/";
+        const auto& services = directory_.services();
+        for (auto at = services.lower_bound(below);
+             at != services.end() && at->first.starts_with(below); ++at) {
+            if (found.sets.size() == kMergedMost) return std::nullopt;
+            found.add(at->second.all);
+        }
+        return found;
+    }
+
+    std::optional<Candidates> by_attribute(const Condition& condition) const {
+        Candidates found;
+        const Directory::Values* values = directory_.values_of(condition.name);
+        if (!values) return found;
+        if (condition.test == Condition::Test::In) {
+            for (const std::string& value : condition.values)
+                if (const auto at = values->find(value); at != values->end()) found.add(at->second);
+            return found;
+        }
+        if (values->size() > kMergedMost) return std::nullopt;
+        for (const auto& [value, instances] : *values)
+            if (condition.holds(&value)) found.add(instances);
+        return found;
+    }
+
+    const Searching& asked_;
+    const Directory& directory_ = asked_.directory;
+    const Search& search_ = asked_.search;
+    Path target_;
+    bool is_loop_ = false;
+};
+
+// TAG.CHANGE, or TAG.CHANGE.ID while the first result is being read. The tag stands for the
+// directory, the search and the target of its links.
+struct Cursor {
+    std::string tag;
+    uint64_t change = 0;
+    std::string after{};
+    bool is_reset = true;
+
+    Cursor(const Searching& asked, const Finder& finder, uint64_t quiet_until)
+        : tag(std::to_string(asked.epoch ^ asked.search.fingerprint ^
+                             stable_hash(finder.target()))),
+          change(asked.directory.next_change()) {
+        std::string_view text = asked.search.cursor;
+        if (!text.starts_with(tag + ".")) return;
+        text.remove_prefix(tag.size() + 1);
+        uint64_t given = 0;
+        const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), given);
+        given = std::max(given, quiet_until);
+        if (error != std::errc() || given < asked.directory.first_change() || given > change)
+            return;
+        change = given;
+        text.remove_prefix(std::min<size_t>(text.size(), end - text.data() + 1));
+        after = text;
+        is_reset = false;
+    }
+    std::string text() const {
+        return tag + "." + std::to_string(change) + (after.empty() ? "" : "." + after);
+    }
+};
+
+// Reports the present state of each instance that a change has concerned.
+void add_changes(const Searching& asked, const Finder& finder, Cursor& cursor, kv::Reply& found,
+                 kv::Reply& gone) {
+    const Directory& directory = asked.directory;
+    const uint64_t end = std::min(directory.next_change(), cursor.change + kLookedMax);
+    std::set<std::string_view> told;
+    while (cursor.change < end && told.size() < asked.search.count) {
+        const Directory::Change& change = directory.change(cursor.change++);
+        if (!finder.matches(change.before.get()) && !finder.matches(change.after.get())) continue;
+        const std::string& id = change.either().id;
+        if (!told.insert(id).second) continue;
+        if (const InstancePtr now = directory.instance(id); finder.matches(now.get()))
+            found.items.push_back(reply_of(*now));
+        else
+            gone.items.push_back(text_reply(id));
+    }
+}
+
+std::string topic_of_id(std::string_view id) { return "#" + std::string(id); }
+
+}  // namespace
+
+kv::Reply list_services(const Searching& asked) {
+    const Search& search = asked.search;
+    const auto& services = asked.directory.services();
+    auto at = search.after < search.text ? services.lower_bound(search.text)
+                                         : services.upper_bound(search.after);
+    const auto has_more = [&] {
+        return at != services.end() && at->first.starts_with(search.text);
+    };
+    kv::Reply found = kv::Reply::list();
+    std::string next;
+    for (size_t looked = 1; has_more() && next.empty(); ++looked) {
+        const auto& [name, service] = *at++;
+        if (asked.may_read && !asked.may_read(name)) continue;
+        if (search.by == By::Nothing || is_under(name, search.text))
+            found.items.push_back(map_reply(field("name", text_reply(name)),
+                                            field("link", text_or_nil(service.link)),
+                                            field("instances", count_reply(service.all.size())),
+                                            field("healthy", count_reply(service.healthy.size()))));
+        if ((found.items.size() == search.count || looked >= kLookedMax) && has_more()) next = name;
+    }
+    return map_reply(field("services", std::move(found)), field("next", text_or_nil(next)),
+                     field("stale", count_reply(asked.is_stale)));
+}
+
+kv::Reply find_instances(const Searching& asked) {
+    const Finder finder(asked);
+    if (finder.is_loop()) return kv::Reply::error(kLinkLoop);
+    kv::Reply found = kv::Reply::list();
+    const std::string next = finder.page(asked.search.after, found);
+    return map_reply(field("instances", std::move(found)), field("next", text_or_nil(next)),
+                     field("stale", count_reply(asked.is_stale)));
+}
+
+bool can_continue(const Searching& asked, uint64_t quiet_until) {
+    return !Cursor(asked, Finder(asked), quiet_until).is_reset;
+}
+
+Watched watch_instances(const Searching& asked, uint64_t quiet_until) {
+    const Finder finder(asked);
+    if (finder.is_loop()) return {kv::Reply::error(kLinkLoop)};
+    Cursor cursor(asked, finder, quiet_until);
+    kv::Reply found = kv::Reply::list(), gone = kv::Reply::list();
+    const bool is_paging = cursor.is_reset || !cursor.after.empty();
+    if (is_paging)
+        cursor.after = finder.page(cursor.after, found);
+    else
+        add_changes(asked, finder, cursor, found, gone);
+    const bool has_more = !cursor.after.empty() || cursor.change < asked.directory.next_change();
+    Watched watched{
+        .reply = {},
+        .is_news = is_paging || has_more || !found.items.empty() || !gone.items.empty()};
+    watched.next_change = asked.directory.next_change();
+    // Instances can hide a link above their name, so a search through links depends on them all.
+    const Search& search = asked.search;
+    if (search.by == By::Id) watched.topic = topic_of_id(search.text);
+    if (search.by == By::Name && finder.target() == search.text) watched.topic = search.text;
+    watched.reply = map_reply(
+        field("cursor", text_reply(cursor.text())), field("reset", count_reply(cursor.is_reset)),
+        field("instances", std::move(found)), field("gone", std::move(gone)),
+        field("more", count_reply(has_more)), field("stale", count_reply(asked.is_stale)));
+    return watched;
+}
+
+void add_topics(const Directory::Change& change, std::set<std::string>& topics) {
+    topics.insert(topic_of_id(change.either().id));
+    for (const InstancePtr& one : {change.before, change.after})
+        if (one) topics.insert(one->service);
+}
+
+}  // namespace asterias::names

@@ -1,0 +1,208 @@
+#include "facet/names/store.h"
+
+#include "base/check.h"
+#include "core/store/lease.h"
+#include "facet/names/requests.h"
+
+namespace asterias::names {
+namespace {
+
+constexpr size_t kPageEntries = 256, kPageBytesGoal = 256 * 1024, kSweptEntries = 256;
+constexpr uint64_t kRemovalsKeptLeast = 64;
+constexpr uint64_t kEntryMemory = 1024, kAttributeMemory = 256;
+
+uint64_t memory_of(const Instance& one) {
+    uint64_t bytes = kEntryMemory + one.check.path.size();
+    for (const auto& [name, value] : one.attributes)
+        bytes += kAttributeMemory + 2 * (name.size() + value.size());
+    return bytes;
+}
+
+uint64_t revision_in(const Bytes& key) {
+    uint64_t revision = 0;
+    for (const uint8_t byte : key.span().last(sizeof revision))
+        revision = revision << 8 | byte;
+    return revision;
+}
+
+std::optional<Instance> instance_in(const Bytes& stored) {
+    auto entry = decode_entry(stored);
+    auto* one = entry ? std::get_if<Instance>(&*entry) : nullptr;
+    return one ? std::optional(std::move(*one)) : std::nullopt;
+}
+
+}  // namespace
+
+// The head repeats the time of its write. A restore gives the record a new time, and so is noticed.
+Store::Store(kv::Run& run) : run_(run), collection_(run, 0, kv::Type::Internal) {
+    CHECK(!collection_.is_other_type(), "nothing else is stored at the key of the names");
+    if (!collection_.is_spread()) return;
+    prefix_ = collection_.prefix(kv::Space::Elements);
+    wire::Reader head = collection_.content();
+    for (uint64_t* field : {&entries_, &bytes_, &lineage_, &revision_, &horizon_, &removals_,
+                            &forgotten_, &void_through_, &swept_through_})
+        *field = head.varint();
+    const uint64_t written_at = run.live(0)->commit_time.value;
+    is_restored_ = head.varint() != written_at;
+    if (!is_restored_) return;
+    lineage_ = written_at;
+    void_through_ = revision_;
+}
+
+void Store::finish() {
+    if (!is_changed_) return;
+    wire::Writer head;
+    for (const uint64_t field : {entries_, bytes_, lineage_, revision_, horizon_, removals_,
+                                 forgotten_, void_through_, swept_through_})
+        head.varint(field);
+    collection_.store(head.varint(run_.context.commit_time.value).view());
+    if (is_restored_) kv::begin_lease(run_, kSweepTimer, 1);
+}
+
+void Store::begin_change() {
+    is_changed_ = true;
+    if (!prefix_.empty()) return;
+    collection_.spread();
+    prefix_ = collection_.prefix(kv::Space::Elements);
+    lineage_ = run_.context.commit_time.value;
+}
+
+Bytes Store::key_of(Kind kind, std::string_view name) const {
+    return kv::element_key(prefix_, std::string(1, static_cast<char>(kind)).append(name));
+}
+
+Bytes Store::key_of(Kind kind, uint64_t number) const {
+    BytesBuilder digits(sizeof number);
+    kv::append_big_endian(digits, number, sizeof number);
+    return key_of(kind, digits.view());
+}
+
+std::optional<Bytes> Store::get(const Bytes& key) {
+    return prefix_.empty() ? std::nullopt : run_.elements.get(key);
+}
+
+uint64_t Store::number_at(const Bytes& key) {
+    return wire::Reader(get(key).value_or(Bytes())).varint();
+}
+
+void Store::set_number(const Bytes& key, uint64_t number) {
+    if (number == 0) return run_.elements.remove(key);
+    wire::Writer out(10);
+    run_.elements.put(key, out.varint(number).take());
+}
+
+std::vector<kv::Pair> Store::changes(uint64_t after, uint64_t through, size_t limit) {
+    if (after >= through) return {};
+    return run_.elements.range(key_of(Kind::Change, after + 1),
+                               kv::next_key(key_of(Kind::Change, through)),
+                               std::min<uint64_t>(limit, through - after), kv::Direction::Up);
+}
+
+std::optional<Instance> Store::instance(std::string_view id) {
+    const uint64_t revision = number_at(key_of(Kind::Instance, id));
+    return revision ? get(key_of(Kind::Change, revision)).and_then(instance_in) : std::nullopt;
+}
+
+Meaning Store::meaning(std::string_view name) {
+    wire::Reader link(get(key_of(Kind::Link, name)).value_or(Bytes()));
+    last_link_ = link.varint() ? link.bytes() : Bytes();
+    return {last_link_.empty() && number_at(key_of(Kind::Service, name)) > 0, last_link_.view()};
+}
+
+Page Store::page_after(uint64_t revision) {
+    Page page{lineage_, revision_, horizon_, revision_, is_restored_};
+    size_t seen = 0, bytes = 0;
+    for (const auto& [key, entry] : changes(revision, revision_, kPageEntries)) {
+        const uint64_t at = revision_in(key);
+        const auto old =
+            at > swept_through_ && at <= void_through_ ? instance_in(entry) : std::nullopt;
+        if (!old || !is_void(*old)) page.entries.push_back(entry);
+        bytes += entry.size();
+        if (++seen < kPageEntries && bytes < kPageBytesGoal) continue;
+        page.through = at;
+        break;
+    }
+    return page;
+}
+
+bool Store::has_room(const Instance& one, const Instance* old) const {
+    return bytes_ + memory_of(one) <= kNamesBytesMax + (old ? memory_of(*old) : 0);
+}
+
+bool Store::has_room_for_link() const { return bytes_ + kEntryMemory <= kNamesBytesMax; }
+
+void Store::count_in(std::string_view service, int change) {
+    const Bytes key = key_of(Kind::Service, service);
+    set_number(key, number_at(key) + change);
+    entries_ += change;
+}
+
+void Store::put(Instance one, const Instance* old) {
+    begin_change();
+    if (old) {
+        run_.elements.remove(key_of(Kind::Change, old->revision));
+        bytes_ -= memory_of(*old);
+    } else {
+        count_in(one.service, 1);
+    }
+    bytes_ += memory_of(one);
+    one.revision = ++revision_;
+    set_number(key_of(Kind::Instance, one.id), revision_);
+    run_.elements.put(key_of(Kind::Change, revision_), encode(one));
+}
+
+void Store::remove(const Instance& one) {
+    begin_change();
+    run_.elements.remove(key_of(Kind::Change, one.revision));
+    run_.elements.remove(key_of(Kind::Instance, one.id));
+    count_in(one.service, -1);
+    bytes_ -= memory_of(one);
+    if (one.ttl_ms) kv::end_lease(run_, timer_of(one.service, one.id));
+    add_removal(encode(Gone{one.id}));
+}
+
+void Store::set_link(const Link& link) {
+    begin_change();
+    const Bytes key = key_of(Kind::Link, link.name);
+    if (const uint64_t old = number_at(key)) {
+        run_.elements.remove(key_of(Kind::Change, old));
+        --entries_;
+        bytes_ -= kEntryMemory;
+    }
+    if (link.target.empty()) {
+        run_.elements.remove(key);
+        return add_removal(encode(link));
+    }
+    ++entries_;
+    bytes_ += kEntryMemory;
+    wire::Writer out;
+    run_.elements.put(key, out.varint(++revision_).bytes(link.target).take());
+    run_.elements.put(key_of(Kind::Change, revision_), encode(link));
+}
+
+// A removal adds one to those that are kept, and lowers their bound by one.
+void Store::add_removal(Bytes entry) {
+    run_.elements.put(key_of(Kind::Change, ++revision_), std::move(entry));
+    set_number(key_of(Kind::Removal, ++removals_), revision_);
+    for (int i = 0; i < 2 && removals_ - forgotten_ > std::max(entries_, kRemovalsKeptLeast); ++i) {
+        const Bytes oldest = key_of(Kind::Removal, ++forgotten_);
+        horizon_ = number_at(oldest);
+        run_.elements.remove(oldest);
+        run_.elements.remove(key_of(Kind::Change, horizon_));
+    }
+}
+
+void Store::sweep() {
+    if (swept_through_ < void_through_) begin_change();
+    const auto found = changes(swept_through_, void_through_, kSweptEntries);
+    for (const kv::Pair& pair : found)
+        if (const auto one = instance_in(pair.value); one && is_void(*one)) remove(*one);
+    swept_through_ = found.size() == kSweptEntries ? revision_in(found.back().key) : void_through_;
+    is_restored_ = false;
+    if (swept_through_ < void_through_)
+        kv::begin_lease(run_, kSweepTimer, 1);
+    else
+        kv::end_lease(run_, kSweepTimer);
+}
+
+}  // namespace asterias::names

@@ -1,0 +1,127 @@
+// proto/dns/message.h: reads a query of DNS, and writes its response into a given buffer. Neither
+// allocates memory. Reference: RFC 1035, section 4; RFC 6891 (EDNS); RFC 4343 (letter case).
+// Threading: values.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <cstring>
+#include <span>
+#include <utility>
+
+#include "base/result.h"
+
+namespace asterias::dns {
+
+enum class Type : uint16_t {
+    A = 1,
+    Ns = 2,
+    Cname = 5,
+    Soa = 6,
+    Ptr = 12,
+    Txt = 16,
+    Aaaa = 28,
+    Srv = 33,
+    Opt = 41,
+    Ixfr = 251,
+    Axfr = 252,
+    Any = 255,
+};
+enum class Rcode : uint8_t {
+    NoError = 0,
+    FormErr = 1,
+    ServFail = 2,
+    NxDomain = 3,
+    NotImp = 4,
+    Refused = 5,
+    BadVers = 16,
+};
+enum class Section : uint8_t { Answer, Authority, Additional };
+
+inline constexpr size_t kHeaderBytes = 12;
+inline constexpr size_t kPlainUdpBytes = 512;  // without EDNS
+inline constexpr size_t kMessageBytesMax = 65'535;
+inline constexpr size_t kPointerEnd = 0x4000;  // a name from here on cannot be pointed to
+inline constexpr size_t kZoneBytesMax = 100;   // dns-zone-bytes-max
+
+// The name of a question, in lower case.
+class Name {
+public:
+    size_t size() const { return count_; }  // its labels, from the left
+    std::string_view operator[](size_t label) const {
+        return {&bytes_[starts_[label] + 1], static_cast<size_t>(bytes_[starts_[label]])};
+    }
+    // Where the rest of the name, from this label on, stands in the query and in its response.
+    size_t place_of(size_t label) const { return kHeaderBytes + starts_[label]; }
+
+    // Returns the bytes that the name takes at the front of `wire`, or 0 if there is none.
+    size_t read(std::string_view wire);
+
+private:
+    std::array<char, 255> bytes_;
+    std::array<uint8_t, 128> starts_;
+    size_t count_ = 0;
+};
+
+struct Query {
+    uint16_t id = 0, flags = 0;
+    Rcode problem = Rcode::NoError;  // if set, it is the whole response
+    std::string_view question;       // as it came; empty if it is malformed
+    Name name;
+    Type type = Type::A;
+    bool has_edns = false, wants_dnssec = false;
+    size_t udp_bytes = kPlainUdpBytes;  // that the client takes
+};
+// Returns false for bytes that get no response: less than a header, or a response themselves.
+bool read_query(std::string_view message, Query& query);
+
+// A record is its owner, fields(), its data, and end(). Sections are written in their order.
+class Writer {
+public:
+    // Requires: `room` has kPlainUdpBytes or more. `udp_bytes` is what this server takes.
+    Writer(std::span<uint8_t> room, const Query& query, size_t udp_bytes);
+
+    size_t size() const { return size_; }
+    Writer& raw(std::string_view bytes) {
+        if (size_ + bytes.size() <= limit_ && !bytes.empty())
+            std::memcpy(room_.data() + size_, bytes.data(), bytes.size());
+        size_ += bytes.size();
+        return *this;
+    }
+    Writer& u8(size_t number) {
+        if (size_ < limit_) room_[size_] = static_cast<uint8_t>(number);
+        ++size_;
+        return *this;
+    }
+    Writer& u16(size_t number) { return u8(number >> 8).u8(number); }
+    Writer& u32(uint32_t number) { return u16(number >> 16).u16(number); }
+    // A label, or a string of TXT.
+    Writer& text(std::string_view bytes) { return u8(bytes.size()).raw(bytes); }
+    Writer& pointer(size_t place) { return u16(0xC000 | place); }
+    Writer& fields(Type type, uint32_t ttl) {
+        data_at_ = u16(std::to_underlying(type)).u16(1).u32(ttl).u16(0).size_;
+        return *this;
+    }
+    // Returns false, and drops the record, if it does not fit.
+    bool end(Section section);
+
+    size_t count(Section section) const { return counts_[std::to_underlying(section)]; }
+    struct Ending {
+        Rcode rcode = Rcode::NoError;
+        bool is_authoritative = false, is_truncated = false;
+    };
+    // Returns the size of the response.
+    size_t finish(Ending ending);
+
+private:
+    const std::span<uint8_t> room_;
+    const Query& query_;
+    const size_t udp_bytes_;
+    size_t limit_, size_ = kHeaderBytes, ended_at_ = 0, data_at_ = 0;
+    std::array<size_t, 3> counts_{};
+};
+
+// In lower case, and with a dot at its end. Errors: InvalidArgument.
+Result<std::string> normal_zone(std::string_view text);
+
+}  // namespace asterias::dns

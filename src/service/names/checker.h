@@ -1,0 +1,66 @@
+// service/names/checker.h: runs the health checks while this node leads @names.
+// 1. The node that can record a result is the one that checks, so no instance is left without one.
+// 2. A new leader begins with all checks at once.
+// 3. A check that agrees with the stored health writes nothing.
+// 4. Instances that are failing take at most half of the checks that run at a time, so their
+//    timeouts do not delay the notice that another one has failed.
+// Threading: shard 0.
+#pragma once
+
+#include "service/names/parts.h"
+
+namespace asterias::names {
+
+inline constexpr std::string_view kNotAllowed = "check-networks does not allow this address";
+
+class Checker {
+public:
+    Checker(const Parts& parts, const SharedCopy& copy);
+
+    // The copy is current, and this node leads in that term.
+    void lead(GroupId group, Term term);
+    // It is not known who leads. The schedule is kept for the same term.
+    void pause();
+    void resign();
+    void take(const Directory::Change& change);
+    void close();
+
+    bool leads() const { return is_active_; }
+    // How long the most overdue check of a passing instance has waited.
+    Duration delay() const;
+
+private:
+    struct Planned {
+        Instant due{};
+        uint32_t failures = 0;
+        bool is_failing = false;  // it chooses the queue
+        bool is_running = false;
+    };
+    using Queue = std::set<std::pair<Instant, std::string>>;
+
+    void tick();
+    void wake_at(Instant when);
+    void enrol_some();
+    void plan(const Instance& one, Instant due);
+    void forget(const std::string& id);
+    bool may_start(bool is_failing) const;
+    port::Task<> run(InstancePtr checked, bool is_failing);
+    void conclude(const Instance& checked, const Result<std::string>& verdict, Instant began);
+    void report(const Instance& checked, const std::string& reason);
+    Instant now() const { return parts_.shard.clock().now(); }
+
+    const Parts& parts_;
+    const SharedCopy& copy_;
+    GroupId group_;
+    Term term_;  // 0 while another node leads
+    bool is_active_ = false, is_closed_ = false;
+    std::optional<std::string> enrolled_;  // the last ID, while a new leader plans its checks
+    std::map<std::string, Planned> planned_;
+    std::array<Queue, 2> queues_;  // by Planned::is_failing
+    std::array<size_t, 2> running_{};
+    Alarm alarm_;
+    Instant alarm_at_{};
+    Counter &checks_, &failures_, &changes_;
+};
+
+}  // namespace asterias::names

@@ -1,0 +1,231 @@
+#include "service/names/follower.h"
+
+#include "base/mutant.h"
+#include "facet/names/search.h"
+#include "service/router/router.h"
+
+namespace asterias::names {
+namespace {
+
+constexpr Duration kFetchTime = seconds(2), kFetchAgain = milliseconds(200);
+constexpr Duration kNextTurn = microseconds(1);
+constexpr size_t kRemovedPerTurn = 512;
+const execute::StreamId kOwnStream(UINT64_MAX);  // those of clients count from 1
+
+}  // namespace
+
+Follower::Follower(const Parts& parts, SharedCopy& copy, CopyFile& file, Checker& checker,
+                   std::function<void(News)> tell)
+    : parts_(parts),
+      copy_(copy),
+      file_(file),
+      checker_(checker),
+      tell_(std::move(tell)),
+      retry_(parts.shard, [this] { want(); }),
+      next_slice_(parts.shard, [this] { remove_leftovers(); }),
+      instances_(parts.registry.gauge("asterias_names_instances",
+                                      "Instances of services in the copy of this node.")),
+      healthy_(parts.registry.gauge("asterias_names_healthy_instances",
+                                    "Healthy instances in the copy of this node.")),
+      revision_(parts.registry.gauge("asterias_names_revision",
+                                     "Revision of the names in the copy of this node.")),
+      stale_(parts.registry.gauge("asterias_names_stale",
+                                  "1 while this node's copy of the names follows no leader.")) {}
+
+void Follower::follow(GroupId group, uint64_t recoveries) {
+    const bool is_first = !std::exchange(has_begun_, true);
+    const bool is_same = group == group_ && recoveries == recoveries_;
+    recoveries_ = recoveries;
+    if (is_closed_ || is_same || (!group && !group_)) return;
+    group_ = group;
+    checker_.resign();
+    subscription_.reset();
+    if (group)
+        subscription_.emplace(parts_.channel,
+                              feed::Selection{.filter = {feed::Filter::Kind::Key, kv::kFacetKey},
+                                              .facet = kv::Facet::Names},
+                              static_cast<feed::Listener&>(*this));
+    if (is_first) {
+        set_state(Copy::State::Missing);
+        is_busy_ = true;
+        return parts_.scope.spawn("names.load", load());
+    }
+    on_lost({});
+    want();
+}
+
+void Follower::close() {
+    is_closed_ = true;
+    subscription_.reset();
+    retry_.cancel();
+    next_slice_.cancel();
+}
+
+port::Task<> Follower::load() {
+    std::vector<CopyFile::Frame> frames = co_await file_.load();
+    for (CopyFile::Frame& frame : frames) {
+        if (is_closed_) co_return;
+        position_ = frame.position;
+        const bool is_long = frame.entries.size() > 1;
+        apply(std::move(frame.entries));
+        if (is_long) co_await port::sleep(parts_.shard, kNextTurn);
+    }
+    if (!frames.empty()) loaded_ = position_;
+    if (!is_closed_) fetch();
+}
+
+void Follower::on_lost(KeyspaceId) {
+    checker_.pause();
+    if (copy_.own().state == Copy::State::Current) set_state(Copy::State::Stale);
+}
+
+void Follower::refresh(View::Refreshed done) {
+    waiting_.push_back(std::move(done));
+    want();
+}
+
+void Follower::want() {
+    is_wanted_ = true;
+    if (!is_closed_ && !std::exchange(is_busy_, true)) parts_.shard.post([this] { fetch(); });
+}
+
+// Only the request of a client may create the keyspace. Else a drop would be undone at once.
+void Follower::fetch() {
+    if (is_closed_) return;
+    is_wanted_ = false;
+    retry_.cancel();
+    std::ranges::move(std::exchange(waiting_, {}), std::back_inserter(asked_));
+    if (position_.recoveries != recoveries_) position_ = {.recoveries = recoveries_};
+    if (!group_ && asked_.empty()) {
+        position_.revision = 0;
+        evidence_ = {};
+        return take_page({});
+    }
+    execute::Request request{
+        .command = command_of(Call::Changes, {Bytes::copy(std::to_string(position_.revision))}),
+        .remaining = kFetchTime,
+        .stream = kOwnStream};
+    auto done = [this](const execute::Outcome& outcome) { take(outcome); };
+    if (asked_.empty())
+        parts_.ask(group_, std::move(request), done);
+    else
+        parts_.router.execute(std::move(request), done);
+}
+
+void Follower::take(const execute::Outcome& outcome) {
+    if (is_closed_) return;
+    const kv::Reply& reply = outcome.reply;
+    if (execute::says_moved(reply)) return finish(std::string(execute::kKeyspaceChanged));
+    if (reply.kind == kv::Reply::Kind::Error) return finish(reply.text.str());
+    const auto page = decode_page(reply.text);
+    if (!page) return finish("ERR " + page.error().context);
+    evidence_ = outcome.evidence;
+    take_page(*page);
+}
+
+// While all is read again, only the removals since the beginning of that round matter.
+void Follower::take_page(const Page& page) {
+    const uint64_t known = std::max(position_.revision, round_began_at_.value_or(0));
+    const bool has_gap = page.horizon > known && !MUTANT(names_missed_removals_ignored);
+    if (position_.revision == 0) {
+        position_.lineage = page.lineage;
+        round_began_at_ = page.latest;
+        copy_.write([](Copy& copy) { copy.directory.begin_round(); });
+    } else if (page.lineage != position_.lineage || page.latest < known || has_gap) {
+        position_.revision = 0;
+        return fetch();
+    }
+    const bool has_moved = std::exchange(position_.revision, page.through) != page.through;
+    if (has_moved) apply(page.entries);
+    if (page.through < page.latest) return fetch();
+    if (page.needs_sweep && group_)
+        parts_.ask(
+            group_,
+            {.command = command_of(Call::Expire, {Bytes::literal(kSweepTimer)}), .stream = {}},
+            [](const execute::Outcome&) {});
+    if (!round_began_at_) return finish("");
+    leftovers_ = copy_.own().directory.leftovers();
+    remove_leftovers();
+}
+
+void Follower::remove_leftovers() {
+    std::vector<Bytes> removals;
+    for (; !leftovers_.empty() && removals.size() < kRemovedPerTurn; leftovers_.pop_back())
+        removals.push_back(
+            std::visit([](const auto& one) { return encode(one); }, leftovers_.back()));
+    if (leftovers_.empty()) {
+        round_began_at_.reset();
+        if (copy_.own().state == Copy::State::Missing) set_state(Copy::State::Stale);
+    }
+    apply(std::move(removals));
+    round_began_at_ ? next_slice_.set(kNextTurn) : finish("");
+}
+
+void Follower::apply(std::vector<Bytes> entries) {
+    std::vector<Entry> decoded;
+    for (const Bytes& bytes : entries) {
+        if (auto entry = decode_entry(bytes))
+            decoded.push_back(std::move(*entry));
+        else
+            parts_.log.error(entry.error().context + ", and is left out");
+    }
+    const Directory& directory = copy_.own().directory;
+    News news{.first_change = directory.next_change()};
+    copy_.write([&](Copy& copy) {
+        copy.revision = position_.revision;
+        for (Entry& entry : decoded) {
+            const bool is_link = std::holds_alternative<Link>(entry);
+            news.concerns_all |= copy.directory.apply(std::move(entry)) && is_link;
+        }
+    });
+    news.next_change = directory.next_change();
+    for (uint64_t number = news.first_change; number < news.next_change; ++number) {
+        add_topics(directory.change(number), news.topics);
+        checker_.take(directory.change(number));
+    }
+    instances_.set(std::ssize(directory.instances()));
+    healthy_.set(static_cast<int64_t>(directory.healthy_count()));
+    revision_.set(static_cast<int64_t>(position_.revision));
+    if (news.concerns_all || !news.topics.empty()) tell_(std::move(news));
+    if (copy_.own().state != Copy::State::Missing) save(std::move(entries));
+}
+
+void Follower::save(std::vector<Bytes> entries) {
+    file_.add({round_began_at_ ? Position() : position_, std::move(entries)});
+}
+
+void Follower::finish(const std::string& error) {
+    const bool is_followed =
+        subscription_ && !subscription_->parts().empty() && subscription_->is_open();
+    if (error.empty())
+        set_state(is_followed || !group_ ? Copy::State::Current : Copy::State::Stale);
+    else if (group_ && (copy_.own().state != Copy::State::Missing || loaded_))
+        set_state(Copy::State::Stale);
+    if (error.empty() && evidence_.leader != parts_.self)
+        checker_.resign();
+    else if (error.empty() && is_followed)
+        checker_.lead(group_, evidence_.term);
+    for (View::Refreshed& done : std::exchange(asked_, {}))
+        done(error);
+    is_busy_ = false;
+    if (!waiting_.empty() || (is_wanted_ && error.empty()))
+        want();
+    else if (!error.empty() && (group_ || is_wanted_))
+        retry_.set(kFetchAgain);
+}
+
+void Follower::set_state(Copy::State state) {
+    const Copy::State was = copy_.own().state;
+    if (state == was) return;
+    if (was == Copy::State::Current) stale_since_ = parts_.shard.clock().now();
+    copy_.write([state](Copy& copy) { copy.state = state; });
+    stale_.set(state != Copy::State::Current);
+    if (was == Copy::State::Missing && loaded_ != position_) save({});
+}
+
+Duration Follower::stale_for() const {
+    if (copy_.own().state == Copy::State::Current) return {};
+    return parts_.shard.clock().now() - stale_since_;
+}
+
+}  // namespace asterias::names

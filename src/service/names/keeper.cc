@@ -1,0 +1,126 @@
+#include "service/names/keeper.h"
+
+#include "base/hash.h"
+#include "core/store/facet.h"
+
+namespace asterias::names {
+namespace {
+
+using admin::Severity;
+
+constexpr Duration kLongStale = seconds(10), kLongDelay = seconds(5);
+
+// The first of several things, and their number.
+struct Tally {
+    std::string first;
+    size_t count = 0;
+
+    void add(const std::string& name) {
+        if (count++ == 0) first = name;
+    }
+    std::string text() const {
+        return "'" + first + "'" + (count > 1 ? " and " + std::to_string(count - 1) + " more" : "");
+    }
+};
+
+std::string seconds_text(Duration time) { return std::to_string(time / seconds(1)) + " s"; }
+
+}  // namespace
+
+Keeper::Keeper(Parts parts, const std::vector<port::Shard*>& shards)
+    : parts_(std::move(parts)),
+      follower_(parts_, copy_, file_, checker_, std::bind_front(&Keeper::tell, this)) {
+    copy_.write([this](Copy& copy) {
+        copy.epoch = stable_hash(to_string(parts_.self) + " " + std::to_string(parts_.start));
+    });
+    for (port::Shard* shard : shards)
+        views_.emplace_back(*shard, copy_, [this, id = shard->id()] {
+            follower_.refresh([this, id](const std::string& error) {
+                parts_.shard.submit(id, [this, id, error] { view(id).take_answer(error); });
+            });
+        });
+}
+
+void Keeper::tell(News news) {
+    const auto shared = std::make_shared<const News>(std::move(news));
+    for (size_t i = 0; i < views_.size(); ++i)
+        parts_.shard.submit(ShardId(i), [&to = views_[i], shared] { to.take(*shared); });
+}
+
+void Keeper::allow(Networks check_networks) {
+    copy_.write([&](Copy& copy) { copy.check_networks = std::move(check_networks); });
+}
+
+void Keeper::close() {
+    follower_.close();
+    checker_.close();
+    file_.close();
+}
+
+admin::Finding Keeper::finding(std::string what, std::string next, Severity severity) const {
+    return {parts_.self,     follower_.group(), std::string(kv::row_of(kv::Facet::Names).keyspace),
+            std::move(what), std::move(next),   severity};
+}
+
+std::vector<admin::Finding> Keeper::findings() const {
+    std::vector<admin::Finding> found;
+    const std::string node = "node " + to_string(parts_.self);
+    if (const Duration stale = follower_.stale_for(); stale >= kLongStale)
+        found.push_back(finding(
+            copy_.own().state == Copy::State::Missing
+                ? node + " has no copy of the names, so its DNS answers SERVFAIL"
+                : node + " has not heard of changes of the names for " + seconds_text(stale) +
+                      ", so its DNS may name instances that have failed since",
+            "Bring a majority of the copies of @names back, or mend the links of this node.",
+            Severity::Warning));
+    if (!file_.trouble().empty())
+        found.push_back(finding(node + " cannot save its copy of the names: " + file_.trouble(),
+                                "Make room on its disk, or replace the disk. After a restart "
+                                "without a majority, the node would serve old names.",
+                                Severity::Warning));
+    if (!checker_.leads()) return found;
+    if (const Duration delay = checker_.delay(); delay >= kLongDelay)
+        found.push_back(
+            finding("health checks run " + seconds_text(delay) +
+                        " late, because too many wait for an answer (checks-running-max)",
+                    "Give the checks longer intervals or shorter timeouts, or let the "
+                    "instances renew leases instead.",
+                    Severity::Warning));
+    find_in_directory(found);
+    return found;
+}
+
+void Keeper::find_in_directory(std::vector<admin::Finding>& found) const {
+    const Copy& copy = copy_.own();
+    Tally down, dangling, forbidden;
+    for (const auto& [name, service] : copy.directory.services()) {
+        if (!service.all.empty() && service.healthy.empty()) down.add(name);
+        if (service.link.empty()) continue;
+        Path path;
+        path.append(name);
+        if (!copy.directory.resolve(path) ||
+            (!copy.directory.service(path.view()) && !copy.directory.has_names_below(path.view())))
+            dangling.add(name);
+    }
+    for (const Instance* one : copy.directory.instances())
+        if (one->health == Health::Failing && !copy.check_networks.allows(one->address))
+            forbidden.add(one->id);
+    if (forbidden.count)
+        found.push_back(finding("check-networks does not let node " + to_string(parts_.self) +
+                                    " check the instance " + forbidden.text() +
+                                    ", so that counts as failing",
+                                "Add the network with asterias config set check-networks, or "
+                                "register the instance without a check.",
+                                Severity::Warning));
+    if (down.count)
+        found.push_back(finding("no instance is healthy in the service " + down.text(),
+                                "Run asterias service find " + down.first + " --all to see why.",
+                                Severity::Advice));
+    if (dangling.count)
+        found.push_back(finding("no service is reached by the link " + dangling.text(),
+                                "Run asterias service list to see the target. Register an "
+                                "instance there, or change the link.",
+                                Severity::Advice));
+}
+
+}  // namespace asterias::names

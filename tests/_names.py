@@ -1,0 +1,80 @@
+"""What the tests of names and DNS share."""
+import contextlib
+import http.server
+import threading
+
+import dns.exception
+import dns.message
+import dns.query
+import dns.rcode
+from _locks import fields, surely
+from _tap import poll
+
+
+def register(node, name, identity, address, port, *options):
+    reply = surely(node, "SERVICE.REGISTER", name, identity, address, port, *options)
+    assert reply in (0, 1), reply
+
+
+def instances(node, *words):
+    """{ID: fields} of SERVICE.FIND."""
+    reply = surely(node, "SERVICE.FIND", *words)
+    assert isinstance(reply, list), reply
+    return {one["id"].decode(): one for one in map(fields, fields(reply)["instances"])}
+
+
+def ask(node, name, kind="A", tcp=False, **options):
+    """The response, as dnspython reads it. A datagram may be lost, so it is sent again."""
+    query = dns.message.make_query(name, kind, **options)
+    send = dns.query.tcp if tcp else dns.query.udp
+
+    def attempt():
+        with contextlib.suppress(dns.exception.Timeout, ConnectionError):
+            return send(query, node.dns[0], port=node.dns[1], timeout=2)
+
+    return poll(attempt, 60, f"a response for {name}")
+
+
+def records(node, name, kind="A", **options):
+    """The sorted data of the answers, or the name of the error."""
+    response = ask(node, name, kind, **options)
+    if response.rcode() != dns.rcode.NOERROR:
+        return dns.rcode.to_text(response.rcode())
+    return sorted(record.to_text() for some in response.answer for record in some)
+
+
+def await_records(node, name, expected, kind="A"):
+    poll(lambda: records(node, name, kind) == expected, 60, f"{name} is {expected} at {node}")
+
+
+class Backend(http.server.ThreadingHTTPServer):
+    """A web server on loopback. It answers with `status`, or not at all while that is None."""
+
+    def __init__(self, host, status=200, location=""):
+        super().__init__((host, 0), BackendHandler)
+        self.status, self.location, self.paths = status, location, []
+        self.host, self.port = self.server_address
+        threading.Thread(target=self.serve_forever, args=[0.05], daemon=True).start()
+
+    def handle_error(self, *_):
+        """A check may hang up at any time."""
+
+    def __exit__(self, *_):
+        self.shutdown()
+        self.server_close()
+
+
+class BackendHandler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.server.paths.append(self.path)
+        status = self.server.status
+        if status is None:
+            self.rfile.read()
+            return
+        self.send_response(status)
+        self.send_header("Location", self.server.location)
+        self.end_headers()
+        self.wfile.write(self.server.host.encode())
+
+    def log_message(self, *_):
+        pass
