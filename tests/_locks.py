@@ -1,4 +1,7 @@
 """What the tests of locks share."""
+import contextlib
+import os
+import pathlib
 import time
 
 from _cluster import run
@@ -59,3 +62,12 @@ def asterias(node, *words):
     done = run(*words, "--node", "%s:%d" % node.resp)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
+
+
+def signal_runner(runner, program, number):
+    """Signals a `lock run` and its guardian but not its program, as no real pause would."""
+    for stat in pathlib.Path("/proc").glob("[0-9]*/stat"):
+        with contextlib.suppress(OSError):
+            pid, parent = int(stat.parent.name), int(stat.read_text().rpartition(")")[2].split()[1])
+            if runner in (pid, parent) and pid != program:
+                os.kill(pid, number)

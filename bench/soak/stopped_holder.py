@@ -10,7 +10,7 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests"))
 from _cluster import ASTERIAS, Cluster  # noqa: E402
-from _locks import surely  # noqa: E402
+from _locks import signal_runner, surely  # noqa: E402
 from _tap import equal, poll  # noqa: E402
 
 STOPPED_SECONDS = 30
@@ -41,8 +41,8 @@ def main() -> None:
 
         try:
             program = hold("first")
-            for pid in holders[0].pid, program:
-                os.kill(pid, signal.SIGSTOP)
+            signal_runner(holders[0].pid, program, signal.SIGSTOP)
+            os.kill(program, signal.SIGSTOP)
             end = time.monotonic() + STOPPED_SECONDS
             hold("second")
             holders[1].terminate()
@@ -60,7 +60,7 @@ def main() -> None:
             os.kill(program, signal.SIGCONT)
             poll(lambda: replies.read_text().count("FENCED") >= 20, 60, "refusals")
             equal(replies.read_text().count("OK"), 0, "writes of the stopped holder")
-            holders[0].send_signal(signal.SIGCONT)
+            signal_runner(holders[0].pid, program, signal.SIGCONT)
             equal(holders[0].wait(60), 4, "the exit code of a lost lock")
             equal(surely(node, "GET", "owner"), b"second", "the data")
         finally:

@@ -4,15 +4,14 @@
 // The program gets SIGTERM when three quarters of that have passed, and SIGKILL at the end. A
 // thread renews, so a node that hangs does not delay either signal.
 #include <atomic>
+#include <bit>
 #include <cstdio>
-#include <cstring>
 #include <signal.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <thread>
 #include <unistd.h>
 
 #include "app/cli/commands.h"
+#include "app/cli/guarded_program.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 
@@ -21,15 +20,18 @@ namespace {
 
 constexpr Duration kHoldStep = milliseconds(20), kHoldRetry = milliseconds(100);
 constexpr Duration kAskWait = seconds(1);  // of one request; the place in the queue stays
-constexpr int kCannotRun = 127, kBySignal = 128;
+// For the processes that the program leaves behind, between SIGTERM and SIGKILL.
+constexpr Duration kLeftoverTime = seconds(10);
+constexpr Duration kReleasePatience = seconds(5);
+constexpr int kPassedOn[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
 
-std::atomic<int> stop_signal{0};
+std::atomic<uint32_t> received{0};  // a bit for each signal that is not passed on yet
 
-// Unlike the steady clock, it goes on while the machine sleeps.
-Duration uptime() {
-    timespec now{};
-    ::clock_gettime(CLOCK_BOOTTIME, &now);
-    return seconds(now.tv_sec) + Duration(now.tv_nsec);
+// A signal that was ignored stays so, as under nohup. Returns the earlier handler.
+sighandler_t catch_signal(int number) {
+    const auto before = ::signal(number, [](int caught) { received |= 1u << caught; });
+    if (before == SIG_IGN) ::signal(number, SIG_IGN);
+    return before;
 }
 
 Duration duration_of(double in_seconds) {
@@ -76,6 +78,7 @@ public:
 
     // For so long it is sure to last.
     Duration left() const { return is_over_ ? Duration() : until_.load() - uptime(); }
+    Duration end() const { return until_; }
     bool is_over() const { return is_over_; }
 
     const std::string id;
@@ -113,10 +116,9 @@ public:
         while (true) {
             const auto token = acquire();
             const auto code = token ? supervise(*token) : token.error();
-            if (lease_) std::ignore = link_.ask({"LEASE.REVOKE", lease_->id}, seconds(2));
-            lease_.reset();
+            release();
             if (code) return *code;
-            if (stop_signal) return kBySignal + stop_signal;
+            if (stop_signal_) return kBySignal + stop_signal_;
             report("lost", "the lock was lost, so the program was ended");
             if (!options_.elects) return kCheckFailed;
         }
@@ -129,6 +131,20 @@ private:
             json::Object().add("event", event).merge(bytes_field("name", options_.name));
         if (!token.empty()) line.add("token", token);
         std::fprintf(stderr, "%s\n", std::move(line).text().c_str());
+    }
+
+    // The connection was idle while the program ran, so its node may be gone.
+    void release() {
+        const Duration end = uptime() + kReleasePatience;
+        while (lease_ && !link_.ask({"LEASE.REVOKE", lease_->id}, seconds(2))) {
+            if (lease_->left() <= Duration()) break;
+            if (uptime() >= end) {
+                report("unreleased", "no leader answers, so the lock is free only after --ttl");
+                break;
+            }
+            std::this_thread::sleep_for(kHoldRetry);
+        }
+        lease_.reset();
     }
 
     RespClient::Command request(Duration wait) const {
@@ -157,7 +173,7 @@ private:
     std::expected<std::string, int> acquire() {
         const Duration end =
             options_.wait_s ? uptime() + duration_of(*options_.wait_s) : Duration::max();
-        for (bool has_told = false; !stop_signal;) {
+        for (bool has_told = false; !received;) {
             if (lease_ && lease_->is_over()) lease_.reset();
             auto answer = lease_ ? std::nullopt : grant();
             const Duration wait = has_told ? std::min(kAskWait, end - uptime()) : Duration();
@@ -169,7 +185,7 @@ private:
             }
             if (answer && answer->is_error())
                 return std::unexpected(caller_.fail(kRefused, answer->text.str()));
-            if (answer && !answer->is_null() && lease_->left() > ttl_ / 2)
+            if (answer && !answer->is_null() && lease_->left() > ttl_ / 2 && !received)
                 return answer->text.str();
             if (!answer || !answer->is_null()) std::this_thread::sleep_for(kHoldRetry);
             if (uptime() >= end && !answer)
@@ -182,66 +198,44 @@ private:
             if (!std::exchange(has_told, true))
                 report("waiting", "waiting for " + shown(options_.name));
         }
-        return std::unexpected(kBySignal + stop_signal);
+        return std::unexpected(kBySignal + std::countr_zero(received.load()));
     }
 
-    // Without a terminal it gets a process group, so that the signals reach its children, too.
-    pid_t start(const std::string& token, bool has_group) const {
-        std::vector<std::string> variables{"ASTERIAS_LOCK=" + options_.name,
-                                           "ASTERIAS_TOKEN=" + token};
-        for (char** one = environ; *one; ++one)
-            if (const std::string_view text = *one;
-                !text.starts_with("ASTERIAS_LOCK=") && !text.starts_with("ASTERIAS_TOKEN="))
-                variables.emplace_back(text);
-        const auto pointers_to = [](const std::vector<std::string>& texts) {
-            std::vector<char*> all;
-            all.reserve(texts.size() + 1);
-            for (const std::string& text : texts)
-                all.push_back(const_cast<char*>(text.c_str()));
-            all.push_back(nullptr);
-            return all;
-        };
-        const std::vector<char*> words = pointers_to(options_.command),
-                                 environment = pointers_to(variables);
-        const std::string failure = "asterias: cannot run " + shown(options_.command[0]) + "\n";
-        const pid_t parent = ::getpid(), child = ::fork();
-        if (child >= 0 && has_group) ::setpgid(child, 0);
-        if (child != 0) return child;
-        ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-        ::signal(SIGPIPE, SIG_DFL);
-        if (::getppid() == parent) ::execvpe(words[0], words.data(), environment.data());
-        std::ignore = ::write(STDERR_FILENO, failure.data(), failure.size());
-        ::_exit(kCannotRun);
+    void pass_signals_on(const GuardedProgram& program) {
+        for (uint32_t left = received.exchange(0); left != 0; left &= left - 1) {
+            const int number = std::countr_zero(left);
+            if (number == SIGINT || number == SIGTERM || number == SIGQUIT) stop_signal_ = number;
+            program.signal(number);
+        }
     }
 
     // The exit code of the program, or nullopt if the lock was lost.
     std::optional<int> supervise(const std::string& token) {
         report("acquired", options_.elects ? "leading " + shown(options_.name) : "", token);
-        const bool has_group = !::isatty(STDIN_FILENO);
-        const pid_t child = start(token, has_group);
-        if (child < 0) return caller_.fail(kFailed, std::string("fork: ") + std::strerror(errno));
-        const pid_t all = has_group ? -child : child;
-        std::optional<Duration> kill_at;
-        bool has_passed_on = false;
-        siginfo_t ended{};
-        // The program is not collected yet, so its process group keeps its number.
-        while (::waitid(P_PID, static_cast<id_t>(child), &ended, WEXITED | WNOHANG | WNOWAIT) ==
-                   0 &&
-               ended.si_pid == 0) {
-            if (stop_signal && !std::exchange(has_passed_on, true)) ::kill(all, stop_signal);
-            if (!kill_at && lease_->left() <= ttl_ / 4) {
-                kill_at = uptime() + (lease_->is_over() ? std::min<Duration>(ttl_ / 4, seconds(1))
-                                                        : lease_->left());
-                ::kill(all, SIGTERM);
-            }
-            if (kill_at && uptime() + kHoldStep >= *kill_at) ::kill(all, SIGKILL);
-            std::this_thread::sleep_for(kHoldStep);
+        const auto on_stop = catch_signal(SIGTSTP);
+        GuardedProgram program(options_.command,
+                               {"ASTERIAS_LOCK=" + options_.name, "ASTERIAS_TOKEN=" + token},
+                               lease_->end());
+        std::optional<Duration> kill_at;  // the group has had its SIGTERM
+        const auto end_within = [&](Duration time) {
+            if (!kill_at) program.signal(SIGTERM);
+            kill_at = std::min(kill_at.value_or(Duration::max()), uptime() + time);
+        };
+        bool is_lost = false;
+        for (;; std::this_thread::sleep_for(kHoldStep)) {
+            program.look();
+            const Duration left = lease_->left();
+            const bool has_ended = !program.has_processes();
+            if (left <= (has_ended ? kHoldStep : ttl_ / 4) && !std::exchange(is_lost, true))
+                end_within(lease_->is_over() ? std::min<Duration>(ttl_ / 4, seconds(1)) : left);
+            if (has_ended || (kill_at && uptime() + kHoldStep >= *kill_at)) break;
+            if (program.exit_code()) end_within(kLeftoverTime);
+            program.set_deadline(lease_->end());
+            pass_signals_on(program);
         }
-        const bool is_lost = kill_at || lease_->left() <= Duration();
-        if (is_lost) ::kill(all, SIGKILL);
-        ::waitpid(child, nullptr, 0);
-        if (is_lost) return std::nullopt;
-        return ended.si_code == CLD_EXITED ? ended.si_status : kBySignal + ended.si_status;
+        ::signal(SIGTSTP, on_stop);
+        received &= ~(1u << SIGTSTP);
+        return is_lost ? std::nullopt : program.exit_code();
     }
 
     const LockRunOptions& options_;
@@ -250,6 +244,7 @@ private:
     HoldLink link_;
     const Duration ttl_;
     std::optional<HeldLease> lease_;
+    int stop_signal_ = 0;  // after it, an election is not entered again
 };
 
 }  // namespace
@@ -259,8 +254,8 @@ int run_under_lock(const LockRunOptions& options) {
     auto doors = RedisDoors::make(options.access, caller);
     if (!doors) return doors.error();
     if (const auto entered = doors->enter(); !entered) return entered.error();
-    for (const int number : {SIGINT, SIGTERM, SIGHUP})
-        ::signal(number, [](int received) { stop_signal = received; });
+    for (const int number : kPassedOn)
+        catch_signal(number);
     return LockRun(options, caller, *doors).run();
 }
 

@@ -86,10 +86,11 @@ private:
     std::string place(uint32_t line) const { return said_.file->path + ":" + std::to_string(line); }
 
     static bool is_known(const std::string& variable) {
-        return variable == "ASTERIAS_PASSWORD" || variable == "ASTERIAS_BACKUP_PASSPHRASE" ||
-               variable == "ASTERIAS_PROFILE" || std::ranges::any_of(rows(), [&](const Row& r) {
-                   return environment_of(r) == variable;
-               });
+        constexpr std::string_view kOfCommands[] = {
+            "PASSWORD", "SOURCE_PASSWORD", "BACKUP_PASSPHRASE", "PROFILE", "LOCK", "TOKEN"};
+        return std::ranges::count(kOfCommands, variable.substr(kVariables.size())) > 0 ||
+               std::ranges::any_of(rows(),
+                                   [&](const Row& r) { return environment_of(r) == variable; });
     }
     void unknown_variable(const std::string& variable) {
         const Row* meant = find_row(nearest(variable.substr(kVariables.size())));

@@ -5,6 +5,7 @@
 #include <CLI/CLI.hpp>
 
 #include "app/config/nearest.h"
+#include "app/config/settings.h"
 #include "app/parser/tree.h"
 #include "client/login.h"
 #include "tool/etcd/import.h"
@@ -17,11 +18,18 @@ constexpr const char* kProfileHelp =
     "or ~/.config/asterias/profile";
 
 // CLI::Range takes nan for a number in it.
+// It also takes a time with a unit, such as 500ms or 10min.
 CLI::Validator seconds_from(double least, double most) {
     return {[=](std::string& text) -> std::string {
-                double value = 0;
-                if (CLI::detail::lexical_cast(text, value) && value >= least && value <= most)
+                double value = -1;
+                if (!CLI::detail::lexical_cast(text, value)) {
+                    const auto millis = config::millis_of(text);
+                    value = millis ? static_cast<double>(*millis) / 1000 : -1;
+                }
+                if (value >= least && value <= most) {
+                    text = std::to_string(value);
                     return "";
+                }
                 char range[64];
                 std::snprintf(range, sizeof range, "takes seconds from %g to %g, not '", least,
                               most);
@@ -121,7 +129,7 @@ void UserCommands::declare_locks(CLI::App& app) {
         op->add_option("--ttl", lock_.ttl_s,
                        "Seconds after which the others take a silent holder for dead")
             ->capture_default_str()
-            ->check(seconds_from(1, 86400));
+            ->transform(seconds_from(1, 86400));
         op->add_flag("--json", lock_.json, "Print events as JSON on standard error, one per line");
         declare_door(*op, lock_.access);
         op->callback([this, elects] {
@@ -133,7 +141,7 @@ void UserCommands::declare_locks(CLI::App& app) {
     auto* op = add_run(*app.get_subcommand("lock"),
                        "Wait for a lock, run a program, and end it if the lock is lost", false);
     op->add_option("--wait", lock_.wait_s, "Seconds to wait for the lock; by default, for ever")
-        ->check(seconds_from(0, 1e9));
+        ->transform(seconds_from(0, 1e9));
     auto* shared =
         op->add_flag("--shared", lock_.shared, "Hold it together with other shared holders");
     op->add_option("--limit", lock_.limit, "Treat it as a semaphore with so many permits")
@@ -265,7 +273,7 @@ void UserCommands::declare_kv(CLI::App& app) {
     op->add_option("--file", kv_.file, "File that contains the value, or - for standard input")
         ->excludes(value);
     op->add_option("--ttl", kv_.ttl_s, "Seconds until the key is deleted")
-        ->check(seconds_from(0.001, 1e10));
+        ->transform(seconds_from(0.001, 1e10));
     auto* absent =
         op->add_flag("--if-absent", kv_.if_absent, "Set the key only if it does not exist");
     op->add_flag("--if-present", kv_.if_present, "Set the key only if it exists")->excludes(absent);
@@ -295,7 +303,7 @@ void UserCommands::declare_kv(CLI::App& app) {
     op->add_option("--count", kv_.count, "Number of changes after which the command ends")
         ->check(CLI::Range(1u, 1'000'000'000u));
     op->add_option("--seconds", kv_.seconds, "Seconds after which the command ends")
-        ->check(seconds_from(0.001, 1e10));
+        ->transform(seconds_from(0.001, 1e10));
     op->footer(
         "The command follows the feed. If it has missed changes, it reads the keys again and\n"
         "prints the differences. --json prints one object per line.\n"
@@ -307,7 +315,7 @@ void declare_link(CLI::App& command, TransferOptions& options) {
         .add_option("--timeout", options.timeout_s,
                     "Seconds to keep trying while the cluster does not serve")
         ->capture_default_str()
-        ->check(seconds_from(0, 1e6));
+        ->transform(seconds_from(0, 1e6));
     declare_door(command, options.access);
 }
 
@@ -403,11 +411,11 @@ void UserCommands::declare_bench(CLI::App& app) {
         ->check(CLI::Range(1u, 10'000u));
     command->add_option("--seconds", bench_.seconds, "Seconds to measure, after the warm-up")
         ->capture_default_str()
-        ->check(seconds_from(0.1, 1e6));
+        ->transform(seconds_from(0.1, 1e6));
     command
         ->add_option("--warmup", bench_.warmup_seconds, "Seconds of warm-up, which are not counted")
         ->capture_default_str()
-        ->check(seconds_from(0.0, 1e6));
+        ->transform(seconds_from(0.0, 1e6));
     command->add_option("--value-bytes", bench_.value_bytes, "Size of a value in bytes")
         ->capture_default_str()
         ->check(CLI::Range(1u, 16u * 1024 * 1024));
@@ -570,6 +578,9 @@ std::optional<int> UserCommands::run(const CLI::App& app) const {
     if (asked_ == "lock") return run_under_lock(lock_);
     if (asked_ == "import" && is_etcd_url(transfer_.file))
         return run_import_from_etcd(transfer_, source_.access, source_.follows);
+    if (asked_ == "import" && transfer_.file.starts_with("http") && transfer_.file.contains("://"))
+        return Caller{"import", "--node", transfer_.json}.fail(
+            kUsage, "the address of an etcd begins with etcd://, or with etcds:// for TLS");
     if (asked_ == "import" && (source_.follows || is_redis_url(transfer_.file)))
         return run_import_from_redis(transfer_, source_);
     if (asked_ == "import") return run_import(transfer_);

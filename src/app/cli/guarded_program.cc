@@ -1,0 +1,172 @@
+#include "app/cli/guarded_program.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <cstring>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <thread>
+#include <unistd.h>
+
+#include "client/console/text.h"
+
+namespace asterias::app {
+namespace {
+
+constexpr int kNotExecutable = 126, kNotFound = 127;
+// The guardian looks so often, because the time-out of poll() pauses while the machine sleeps.
+constexpr int kGuardianLookMs = 50;
+constexpr Duration kKillPatience = seconds(1);
+
+std::vector<char*> pointers_to(const std::vector<std::string>& texts) {
+    std::vector<char*> all;
+    all.reserve(texts.size() + 1);
+    for (const std::string& text : texts)
+        all.push_back(const_cast<char*>(text.c_str()));
+    all.push_back(nullptr);
+    return all;
+}
+
+std::vector<std::string> environment_with(std::vector<std::string> variables) {
+    const std::vector<std::string> own = variables;
+    for (char** one = environ; *one; ++one) {
+        const std::string_view text = *one, name = text.substr(0, text.find('=') + 1);
+        if (std::ranges::none_of(own, [name](auto& added) { return added.starts_with(name); }))
+            variables.emplace_back(text);
+    }
+    return variables;
+}
+
+// The parent has threads, so this and guard() call only what is safe behind fork().
+[[noreturn]] void become(char* const* words, char* const* environment, pid_t parent,
+                         std::string_view failure) {
+    ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+    ::signal(SIGPIPE, SIG_DFL);
+    if (::getppid() == parent) ::execvpe(words[0], words, environment);
+    const int error = errno;
+    const char* reason = ::strerrordesc_np(error);
+    for (const std::string_view part : {failure, {reason ? reason : "?"}, {"\n"}})
+        std::ignore = ::write(STDERR_FILENO, part.data(), part.size());
+    ::_exit(error == ENOENT ? kNotFound : kNotExecutable);
+}
+
+[[noreturn]] void guard(pid_t group, Duration deadline, int deadlines) {
+    ::setsid();
+    ::dup2(deadlines, STDIN_FILENO);
+    ::closefrom(STDIN_FILENO + 1);
+    for (pollfd input{STDIN_FILENO, POLLIN, 0};;) {
+        const int64_t left_ms = (deadline - uptime()) / milliseconds(1);
+        const int ready =
+            ::poll(&input, 1, static_cast<int>(std::clamp<int64_t>(left_ms, 0, kGuardianLookMs)));
+        if (ready > 0 ? ::read(STDIN_FILENO, &deadline, sizeof deadline) <= 0 : left_ms <= 0) break;
+    }
+    ::kill(-group, SIGKILL);
+    ::_exit(0);
+}
+
+// Runs `action` while no signal can interrupt this thread.
+template <typename Action>
+void without_signals(Action action) {
+    sigset_t all, before;
+    ::sigfillset(&all);
+    ::pthread_sigmask(SIG_SETMASK, &all, &before);
+    action();
+    ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
+}
+
+// Returns false if `from` does not have the terminal.
+bool pass_terminal(int terminal, pid_t from, pid_t to) {
+    if (::tcgetpgrp(terminal) != from) return false;
+    without_signals([&] { ::tcsetpgrp(terminal, to); });
+    return true;
+}
+
+}  // namespace
+
+Duration uptime() {
+    timespec now{};
+    ::clock_gettime(CLOCK_BOOTTIME, &now);
+    return seconds(now.tv_sec) + Duration(now.tv_nsec);
+}
+
+GuardedProgram::GuardedProgram(const std::vector<std::string>& command,
+                               std::vector<std::string> variables, Duration deadline)
+    : terminal_(::open("/dev/tty", O_RDWR | O_CLOEXEC)), deadline_(deadline) {
+    variables = environment_with(std::move(variables));
+    const std::vector<char*> words = pointers_to(command), environment = pointers_to(variables);
+    const std::string failure = "asterias: cannot run " + shown(command[0]) + ": ";
+    // Orphans of the program come to this process, which then sees when the group is empty.
+    ::prctl(PR_SET_CHILD_SUBREAPER, 1);
+    const pid_t parent = ::getpid(), child = ::fork();
+    if (child >= 0) ::setpgid(child, 0);
+    if (child == 0) become(words.data(), environment.data(), parent, failure);
+    group_ = std::max(child, 0);
+    if (group_) start_guardian();
+    if (guardian_ > 0) return;
+    std::fprintf(stderr, "%s%s\n", failure.c_str(), std::strerror(errno));
+    signal(SIGKILL);
+    exit_code_ = kNotExecutable;
+}
+
+void GuardedProgram::start_guardian() {
+    int ends[2];
+    if (::pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0) return;
+    without_signals([&] {
+        guardian_ = ::fork();
+        if (guardian_ == 0) guard(group_, deadline_, ends[0]);
+    });
+    ::close(ends[0]);
+    to_guardian_ = ends[1];
+}
+
+GuardedProgram::~GuardedProgram() {
+    const Duration end = uptime() + kKillPatience;
+    for (; has_processes() && uptime() < end; std::this_thread::sleep_for(milliseconds(1))) {
+        signal(SIGKILL);
+        look();
+    }
+    if (guardian_ > 0 && ::kill(guardian_, SIGKILL) == 0) ::waitpid(guardian_, nullptr, 0);
+    pass_terminal(terminal_, group_, ::getpgrp());
+    ::close(to_guardian_);
+    ::close(terminal_);
+}
+
+void GuardedProgram::set_deadline(Duration deadline) {
+    if (std::exchange(deadline_, deadline) != deadline)
+        std::ignore = ::write(to_guardian_, &deadline, sizeof deadline);
+}
+
+// A stopped process handles no signal.
+void GuardedProgram::signal(int number) const {
+    if (group_ && ::kill(-group_, number) == 0 && number != SIGTSTP) ::kill(-group_, SIGCONT);
+}
+
+bool GuardedProgram::has_processes() const { return group_ && ::kill(-group_, 0) == 0; }
+
+void GuardedProgram::look() {
+    int status = 0;
+    for (pid_t child = 0; (child = ::waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0;) {
+        if (WIFSTOPPED(status)) {
+            if (child == group_) on_stop(WSTOPSIG(status));
+        } else if (child == guardian_) {
+            guardian_ = 0;
+        } else if (child == group_ && !exit_code_) {
+            exit_code_ = WIFEXITED(status) ? WEXITSTATUS(status) : kBySignal + WTERMSIG(status);
+        }
+    }
+}
+
+void GuardedProgram::on_stop(int number) {
+    if (number == SIGSTOP) return;
+    if (number == SIGTSTP || !pass_terminal(terminal_, ::getpgrp(), group_)) {
+        // The key that has stopped the program would have stopped all of the shell's job.
+        const bool had_terminal = pass_terminal(terminal_, group_, ::getpgrp());
+        ::kill(had_terminal ? 0 : ::getpid(), SIGSTOP);
+    }
+    if (uptime() < deadline_) signal(SIGCONT);
+}
+
+}  // namespace asterias::app
