@@ -140,6 +140,11 @@ Claim Lock::add(const Request& request) {
     return claim;
 }
 
+void Lock::set_value(Claim claim, const Bytes& value) {
+    if (std::exchange(claim.value, value) != value)
+        put(claim.token ? Kind::Holder : Kind::Waiter, claim);
+}
+
 void Lock::remove(const Claim& claim) {
     store_.remove(key_of(claim.token ? Kind::Holder : Kind::Waiter, name_, claim.number));
     store_.disown(claim.lease, Kind::Lock, name_);

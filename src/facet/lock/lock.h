@@ -41,6 +41,7 @@ public:
     bool is_free_for(Mode mode, uint64_t limit) const;
     // Requires: suits(); the lease has room, and no claim here.
     Claim add(const Request& request);
+    void set_value(Claim claim, const Bytes& value);
     void remove(const Claim& claim);
 
 private:

@@ -28,17 +28,19 @@ Reply no_claim(Store& store, const Bytes& lease) {
                                            : kNoLease);
 }
 
-// To repeat it changes nothing, so a client keeps its place over a lost connection.
+// A repetition changes only the value, so a client keeps its place over a lost connection.
 Reply acquire(Store& store, const Request& request) {
     Lock lock(store, request.name);
     if (!lock.suits(request.mode, request.limit))
         return in_other_mode(lock.head().mode, lock.head().limit);
-    if (const auto claim = lock.claim_of(request.lease))
-        return claim->mode == request.mode ? token_reply(store, claim->token)
-                                           : in_other_mode(claim->mode, 0);
+    if (const auto claim = lock.claim_of(request.lease)) {
+        if (claim->mode != request.mode) return in_other_mode(claim->mode, 0);
+        if (!request.value.empty()) lock.set_value(*claim, request.value);
+        return token_reply(store, claim->token);
+    }
     if (auto error = store.check_room(request.lease)) return std::move(*error);
-    if (!request.wait_ms && !request.stays && !lock.is_free_for(request.mode, request.limit))
-        return Reply::nil();
+    const bool queues = request.wait_ms || request.stays || request.mode == Mode::Barrier;
+    if (!queues && !lock.is_free_for(request.mode, request.limit)) return Reply::nil();
     if (lock.head().holders + lock.head().waiters >= kLockClaimsMax)
         return Reply::error("ERR 10000 leases hold this lock or wait for it (lock-claims-max)");
     return token_reply(store, lock.add(request).token);

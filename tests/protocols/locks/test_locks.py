@@ -100,9 +100,12 @@ def test_barriers_elections_and_groups_wake_those_who_wait(cluster):
     with waiting(node, "BARRIER.ENTER", "start", a, 2, "WAIT", 0) as early:
         await_queue(node, "start", 1)
         assert surely(node, "BARRIER.ENTER", "start", b, 2) == early.reply()
+    assert surely(node, "BARRIER.ENTER", "end", a, 2) is None
+    assert surely(node, "BARRIER.ENTER", "end", b, 2) == surely(node, "LOCK.TOKEN", "end", a)
 
     first = surely(node, "ELECTION.CAMPAIGN", "boss", a, "at a")
-    assert surely(node, "ELECTION.CAMPAIGN", "boss", b, "at b", "STAY") is None
+    for value in "elsewhere", "at b":
+        assert surely(node, "ELECTION.CAMPAIGN", "boss", b, value, "STAY") is None
     surely(node, "GROUP.JOIN", "team", a)
     joined = surely(node, "GROUP.JOIN", "team", b)
     observer = waiting(node, "ELECTION.LEADER", "boss", "AFTER", first, "WAIT", 0)
