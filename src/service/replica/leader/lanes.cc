@@ -63,7 +63,11 @@ void Lanes::hold(Incoming request, bool exclusive, Need need) {
     // At first a lock holds up only its own key. From the second one on, no key is taken from under
     // the command, or it might never find all of them free.
     const bool keeps_all = need != Need::Lock || std::exchange(request.awaited->has_waited, true);
+    // A read that waits for a thread may just as well see the later writes of other streams.
+    const bool keeps_none = !request.sequence && !request.concluded &&
+                            (need == Need::Thread || need == Need::LongThread);
     request.command.for_each_key([&](const Bytes& key) {
+        if (keeps_none) return;
         if (!keeps_all && key != request.awaited->key) return;
         const auto [first, end] = keys_.equal_range(key);
         if (std::any_of(first, end, [&](const auto& one) { return one.second == &lane; })) return;
