@@ -4,6 +4,8 @@
 #include <map>
 #include <numeric>
 
+#include "wire/writer.h"
+
 namespace asterias::feed {
 namespace {
 
@@ -39,6 +41,18 @@ void add_result(Event& event, const Bytes& stored) {
     if (record->type == kv::Type::String && !record->in_pieces &&
         record->value.size() <= kValueBytesMax)
         event.value = std::move(record->value);
+}
+
+// The records that a command has put into the ordered space, or nothing if they are long.
+std::optional<Bytes> ordered_records(const std::vector<kv::Write>& writes) {
+    wire::Writer out;
+    for (const kv::Write& write : writes) {
+        if (write.key[0] != static_cast<uint8_t>(kv::Space::Order)) continue;
+        if (write.record.empty() || out.size() + write.record.size() + 2 > kValueBytesMax)
+            return std::nullopt;
+        out.bytes(write.record);
+    }
+    return out.size() > 0 ? std::optional(out.take()) : std::nullopt;
 }
 
 // The last write of a key, and the event that reports it.
@@ -95,7 +109,11 @@ Events describe(const std::vector<kv::Write>& writes, const std::vector<kv::Noti
             key.event = events.size();
             events.push_back(event_of(key.write->key, otherwise));
         }
-        if (key.event) add_result(events[*key.event], key.write->record);
+        if (!key.event) continue;
+        Event& event = events[*key.event];
+        add_result(event, key.write->record);
+        // A facet keeps its log there, so its listeners need not read what is new.
+        if (event.type == kv::Type::Internal) event.value = ordered_records(writes);
     }
     bound(events);
     return events;

@@ -4,6 +4,7 @@
 // 2. A flush comes first, as it does among the writes.
 // 3. The events take kCommandEventsBytesMax at most. Values go first, then steps. If the keys
 //    alone take more, there is one Overflow.
+// 4. The Put of the collection of a facet has a value, too: the records of its ordered space.
 #pragma once
 
 #include "core/feed/event.h"

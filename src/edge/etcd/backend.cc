@@ -11,6 +11,8 @@ namespace {
 
 constexpr Duration kRoomLook = milliseconds(2), kAnnounceAgain = seconds(1);
 constexpr size_t kSecretDigits = 64;
+// Encoding a large reply holds up the shard. So a pause follows each, which grows with its size.
+constexpr size_t kLargeReplyBytes = 256 * 1024, kBytesPerPauseMicrosecond = 1000;
 
 // Clients decide by code and text whether they send a request again.
 Status status_of(std::string_view error) {
@@ -32,6 +34,7 @@ Backend::Backend(edge::Gateway& gateway)
     : gateway_(gateway),
       cluster_id_(crc32c(gateway.about.cluster)),
       room_timer_(gateway.shard),
+      large_timer_(gateway.shard),
       announce_timer_(gateway.shard) {}
 
 void Backend::open(uint16_t port) {
@@ -49,12 +52,12 @@ etcd::ResponseHeader Backend::header(int64_t revision) const {
     return {cluster_id_, gateway_.about.node, revision, evidence_.term.value};
 }
 
-void Backend::run(kv::Command command, Done<kv::Reply> done) {
+void Backend::run(kv::Command command, Done<kv::Reply> done, Patience patience) {
     if (gateway_.command_budget.refuses()) return done(etcd::kTooManyRequests());
     const size_t bytes = execute::bytes_of(command);
     gateway_.command_budget.charge(bytes);
-    waiting_.push_back({std::move(command), std::move(done), bytes,
-                        gateway_.now() + gateway_.options.command_timeout});
+    const Duration most = gateway_.options.command_timeout / (patience == Patience::Brief ? 2 : 1);
+    waiting_.push_back({std::move(command), std::move(done), bytes, gateway_.now() + most});
     send_waiting();
 }
 
@@ -87,33 +90,57 @@ void Backend::send(Waiting waiting) {
          done = std::move(waiting.done)](execute::Outcome outcome) mutable {
             if (!owner.get()) return;
             owner.get()->command_budget.release(bytes);
-            owner.get()->reply_budget.answered(outcome.reply.content_bytes());
-            if (!self.get()) return;
-            if (is_of_store && outcome.evidence.leader) self.get()->evidence_ = outcome.evidence;
-            self.get()->send_waiting();
-            const kv::Reply& reply = outcome.reply;
-            if (reply.kind == kv::Reply::Kind::Error && !etcd::stepped_in(reply))
-                return done(std::unexpected(status_of(reply.text.view())));
-            done(std::move(outcome.reply));
+            const size_t reply_bytes = outcome.reply.content_bytes();
+            Backend* backend = self.get();
+            if (!backend) return owner.get()->reply_budget.answered(reply_bytes);
+            if (is_of_store && outcome.evidence.leader) backend->evidence_ = outcome.evidence;
+            Arrived arrived{std::move(outcome.reply), std::move(done)};
+            if (reply_bytes < kLargeReplyBytes) return backend->hand_out(std::move(arrived));
+            backend->large_.push_back(std::move(arrived));
+            if (!backend->large_timer_.running()) backend->hand_out_large();
         });
 }
 
-void Backend::step(etcd::Step step, etcd::Effect effect, Bytes message, Done<etcd::Stepped> done) {
-    run(etcd::command_of(step, effect, std::move(message)),
+void Backend::hand_out(Arrived arrived) {
+    const kv::Reply& reply = arrived.reply;
+    gateway_.reply_budget.answered(reply.content_bytes());
+    send_waiting();
+    if (reply.kind == kv::Reply::Kind::Error && !etcd::stepped_in(reply))
+        return arrived.done(std::unexpected(status_of(reply.text.view())));
+    arrived.done(std::move(arrived.reply));
+}
+
+// The pause begins in the next turn, whose clock is behind the work.
+void Backend::hand_out_large() {
+    if (large_.empty()) return;
+    Arrived first = std::move(large_.front());
+    large_.pop_front();
+    const Duration pause = microseconds(first.reply.content_bytes() / kBytesPerPauseMicrosecond);
+    large_timer_.start({},
+                       [this, pause] { large_timer_.start(pause, [this] { hand_out_large(); }); });
+    hand_out(std::move(first));
+}
+
+void Backend::step(kv::Command command, Done<etcd::Stepped> done, Patience patience) {
+    run(
+        std::move(command),
         [this, then = std::move(done)](Answered<kv::Reply> reply) mutable {
             if (!reply) return then(std::unexpected(std::move(reply.error())));
             auto stepped = etcd::stepped_in(*reply).value_or(
                 grpc::refused(Code::Internal, "asterias: the reply of the leader is malformed"));
             if (stepped && stepped->revision > 0) revision_ = stepped->revision;
             then(std::move(stepped));
-        });
+        },
+        patience);
 }
 
-void Backend::read_directory(Done<etcd::Directory> done) {
-    step(etcd::Step::Directory, etcd::Effect::Reads, {},
-         [this, then = std::move(done)](Answered<etcd::Stepped> stepped) mutable {
-             take_directory(std::move(stepped), true, std::move(then));
-         });
+void Backend::read_directory(Done<etcd::Directory> done, Patience patience) {
+    step(
+        etcd::command_of(etcd::Step::Directory, etcd::Effect::Reads),
+        [this, then = std::move(done)](Answered<etcd::Stepped> stepped) mutable {
+            take_directory(std::move(stepped), true, std::move(then));
+        },
+        patience);
 }
 
 void Backend::take_directory(Answered<etcd::Stepped> stepped, bool may_announce,

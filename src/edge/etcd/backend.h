@@ -26,10 +26,15 @@ public:
 
     // The door listens at this port. The first shard stores that, for the member list.
     void open(uint16_t port);
-    void run(kv::Command command, Done<kv::Reply> done);
-    void step(etcd::Step step, etcd::Effect effect, Bytes message, Done<etcd::Stepped> done);
+    // A brief command gives up after half of command-timeout, before etcdctl does.
+    enum class Patience : uint8_t { Usual, Brief };
+    void run(kv::Command command, Done<kv::Reply> done, Patience patience = Patience::Usual);
+    void step(kv::Command command, Done<etcd::Stepped> done, Patience patience = Patience::Usual);
+    void step(etcd::Step step, etcd::Effect effect, Bytes message, Done<etcd::Stepped> done) {
+        this->step(etcd::command_of(step, effect, std::move(message)), std::move(done));
+    }
     // Stores the port of this node and a secret first, if the directory lacks them.
-    void read_directory(Done<etcd::Directory> done);
+    void read_directory(Done<etcd::Directory> done, Patience patience = Patience::Usual);
 
     // From the latest answers. The evidence is that of the store.
     const etcd::Directory& directory() const { return directory_; }
@@ -46,8 +51,15 @@ private:
         Instant deadline;
     };
 
+    struct Arrived {
+        kv::Reply reply;
+        Done<kv::Reply> done;
+    };
+
     void send_waiting();
     void send(Waiting waiting);
+    void hand_out(Arrived arrived);
+    void hand_out_large();
     void take_directory(Answered<etcd::Stepped> stepped, bool may_announce,
                         Done<etcd::Directory> done);
     void announce();
@@ -56,10 +68,11 @@ private:
     const uint64_t cluster_id_;
     uint16_t port_ = 0;
     std::deque<Waiting> waiting_;  // for room in the budget of replies
+    std::deque<Arrived> large_;    // replies that wait for a turn of their own
     etcd::Directory directory_;
     execute::Evidence evidence_;
     int64_t revision_ = 1;
-    edge::Timer room_timer_, announce_timer_;
+    edge::Timer room_timer_, large_timer_, announce_timer_;
     edge::Anchor<Backend> anchor_{*this};
 };
 

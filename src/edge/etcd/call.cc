@@ -214,8 +214,11 @@ void Call::write_json(const Bytes& message) {
     if (!is_stream()) return answer_page(200, kJsonType, *text);
     grpc::Transport& transport = connection_.transport();
     if (!std::exchange(has_begun_, true)) transport.begin(stream_, content_type(kJsonType));
-    transport.send(stream_,
-                   Bytes::copy(json::Object().add("result", json::Raw{*text}).text() + "\n"));
+    constexpr std::string_view kBefore = R"({"result":)", kBehind = "}\n";
+    BytesBuilder line(kBefore.size() + text->size() + kBehind.size());
+    for (const std::string_view part : {kBefore, std::string_view(*text), kBehind})
+        line.append(part);
+    transport.send(stream_, line.take());
     connection_.on_output();
 }
 
@@ -235,9 +238,11 @@ void Call::answer_page(int status, std::string_view type, std::string_view text)
     abandon();
 }
 
+// The Go client gives up all watches of a stream, unless its error is Unavailable.
 void Call::fail(const Status& status) {
     parts_.metrics.errors.add(!is_finished_);
-    finish(status);
+    const bool is_overload = is_stream() && status == etcd::kTooManyRequests.status();
+    finish(is_overload ? Status{Code::Unavailable, status.message} : status);
 }
 
 void Call::finish(const Status& status) {

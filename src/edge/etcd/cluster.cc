@@ -35,6 +35,23 @@ etcd::MemberListResponse members_of(const Parts& parts) {
     return response;
 }
 
+// Without a leader, the term and the index are those of the last answer.
+etcd::StatusResponse status_of(const Answered<etcd::Stepped>& read,
+                               const execute::Evidence& evidence) {
+    etcd::StatusResponse status{.version = text_of(kServerVersion),
+                                .raft_index = evidence.index.value,
+                                .raft_term = evidence.term.value,
+                                .raft_applied_index = evidence.index.value};
+    if (!read) {
+        status.errors = {text_of(read.error().message)};
+        return status;
+    }
+    status.leader = evidence.leader.value;
+    status.db_size = etcd::decode<etcd::Size>(read->message).value_or(etcd::Size()).bytes;
+    status.db_size_in_use = status.db_size;
+    return status;
+}
+
 // `action` receives the error of a read through the leader, or a status that is Ok.
 template <typename Action>
 void probe(Call& call, Action action) {
@@ -49,27 +66,23 @@ void probe(Call& call, Action action) {
 
 // Without a leader it answers what the node has read last.
 void serve_members(Call& call, const Bytes&) {
-    call.parts().backend.read_directory([self = call.weak()](const Answered<etcd::Directory>&) {
-        if (Call* same = self.get()) same->answer(0, etcd::encode(members_of(same->parts())));
-    });
+    call.parts().backend.read_directory(
+        [self = call.weak()](const Answered<etcd::Directory>&) {
+            if (Call* same = self.get()) same->answer(0, etcd::encode(members_of(same->parts())));
+        },
+        Backend::Patience::Brief);
 }
 
 void serve_status(Call& call, const Bytes&) {
     call.parts().backend.step(
-        etcd::Step::Size, etcd::Effect::Reads, {},
-        call.then<etcd::Stepped>([](Call& same, const etcd::Stepped& stepped) {
-            const int64_t bytes =
-                etcd::decode<etcd::Size>(stepped.message).value_or(etcd::Size()).bytes;
-            const execute::Evidence& evidence = same.parts().backend.evidence();
-            const etcd::StatusResponse status{.version = text_of(kServerVersion),
-                                              .db_size = bytes,
-                                              .leader = evidence.leader.value,
-                                              .raft_index = evidence.index.value,
-                                              .raft_term = evidence.term.value,
-                                              .raft_applied_index = evidence.index.value,
-                                              .db_size_in_use = bytes};
-            same.answer(stepped.revision, etcd::encode(status));
-        }));
+        etcd::command_of(etcd::Step::Size, etcd::Effect::Reads),
+        [self = call.weak()](const Answered<etcd::Stepped>& read) {
+            Call* same = self.get();
+            if (!same) return;
+            const Backend& backend = same->parts().backend;
+            same->answer(backend.revision(), etcd::encode(status_of(read, backend.evidence())));
+        },
+        Backend::Patience::Brief);
 }
 
 // A full disk or quota refuses writes only while it is full, so no alarm is ever raised.

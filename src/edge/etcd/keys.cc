@@ -18,14 +18,16 @@ void serve_keys(Call& call, etcd::Step step, const Bytes& bytes) {
         if (use == etcd::Use::Put) effect = etcd::Effect::Grows;
         if (use == etcd::Use::Delete) effect = std::max(effect, etcd::Effect::Frees);
     });
-    denied ? call.fail(call.denial(denied->view())) : pass_on(call, step, effect, bytes);
+    if (denied) return call.fail(call.denial(denied->view()));
+    const bool is_only_own = effect == etcd::Effect::Grows && !may(call.user(), etcd::Use::Put, {});
+    pass_on(call, step, effect, bytes, Bytes::copy(is_only_own ? call.user().shown_name() : ""));
 }
 
 }  // namespace
 
-void pass_on(Call& call, etcd::Step step, etcd::Effect effect, Bytes message) {
+void pass_on(Call& call, etcd::Step step, etcd::Effect effect, Bytes message, Bytes only_user) {
     call.parts().backend.step(
-        step, effect, std::move(message),
+        etcd::command_of(step, effect, std::move(message), std::move(only_user)),
         call.then<etcd::Stepped>([effect](Call& same, const etcd::Stepped& stepped) {
             if (same.may_send(stepped.message.size()))
                 return same.answer(stepped.revision, stepped.message);

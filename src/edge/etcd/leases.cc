@@ -23,6 +23,13 @@ void ask_timer(Call& call, kv::LeaseStep step, int64_t id, Action action) {
         }));
 }
 
+void renew(Call& call, int64_t id) {
+    ask_timer(call, kv::LeaseStep::Renew, id, [id](Call& same, std::optional<int64_t> left_ms) {
+        const etcd::LeaseResponse response{.id = id, .ttl = left_ms.value_or(0) / 1000};
+        same.answer(same.parts().backend.revision(), etcd::encode(response));
+    });
+}
+
 }  // namespace
 
 void serve_grant(Call& call, const Bytes& bytes) {
@@ -46,11 +53,12 @@ void serve_keep_alive(Call& call, const Bytes& bytes) {
     const auto request = read_request<etcd::LeaseName>(call, bytes);
     if (!request) return;
     if (!may_hold_leases(call.user())) return call.fail(call.denial({}));
-    ask_timer(call, kv::LeaseStep::Renew, request->id,
-              [id = request->id](Call& same, std::optional<int64_t> left_ms) {
-                  const etcd::LeaseResponse response{.id = id, .ttl = left_ms.value_or(0) / 1000};
-                  same.answer(same.parts().backend.revision(), etcd::encode(response));
-              });
+    const etcd::LeaseOrder order = order_of(call, request->id, etcd::Use::Put);
+    if (!order.is_only_own) return renew(call, order.id);
+    // The timer does not know the user of its lease.
+    call.parts().backend.step(
+        etcd::Step::LeaseInfo, etcd::Effect::Reads, etcd::encode(order),
+        call.then<etcd::Stepped>([id = order.id](Call& same, const auto&) { renew(same, id); }));
 }
 
 void serve_time_to_live(Call& call, const Bytes& bytes) {
@@ -58,6 +66,7 @@ void serve_time_to_live(Call& call, const Bytes& bytes) {
     if (!request) return;
     etcd::LeaseOrder order = order_of(call, request->id, etcd::Use::Read);
     order.wants_keys = request->keys;
+    order.is_only_own &= request->keys;
     ask_timer(call, kv::LeaseStep::Look, order.id,
               [order](Call& same, std::optional<int64_t> left_ms) {
                   const auto answer = [left_ms](Call& still, const etcd::Stepped& stepped) {
@@ -73,7 +82,8 @@ void serve_time_to_live(Call& call, const Bytes& bytes) {
 }
 
 void serve_leases(Call& call, const Bytes&) {
-    pass_on(call, etcd::Step::Leases, etcd::Effect::Reads, {});
+    pass_on(call, etcd::Step::Leases, etcd::Effect::Reads,
+            etcd::encode(order_of(call, 0, etcd::Use::Read)));
 }
 
 }  // namespace asterias::edge_etcd

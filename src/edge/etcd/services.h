@@ -16,7 +16,7 @@ std::optional<Request> read_request(Call& call, const Bytes& bytes) {
 }
 
 // Answers the call with what the store answers.
-void pass_on(Call& call, etcd::Step step, etcd::Effect effect, Bytes message);
+void pass_on(Call& call, etcd::Step step, etcd::Effect effect, Bytes message, Bytes only_user = {});
 
 // keys.cc
 void serve_range(Call& call, const Bytes& bytes);

@@ -10,11 +10,6 @@ constexpr size_t kEventOverheadBytes = 128;
 constexpr std::string_view kDenied =
     "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
 
-size_t bytes_of(const etcd::Event& event) {
-    return kEventOverheadBytes + event.kv.key.size() + event.kv.value.size() +
-           (event.prev_kv ? event.prev_kv->key.size() + event.prev_kv->value.size() : 0);
-}
-
 Watch watch_of(const etcd::WatchCreateRequest& request, int64_t revision) {
     using Filter = etcd::WatchCreateRequest::Filter;
     const int64_t start = request.start_revision == 0 ? revision + 1 : request.start_revision;
@@ -26,7 +21,8 @@ Watch watch_of(const etcd::WatchCreateRequest& request, int64_t revision) {
             .wants_previous = request.prev_kv,
             .wants_progress = request.progress_notify,
             .takes_fragments = request.fragment,
-            .next = etcd::position_of(std::clamp<int64_t>(start, 0, etcd::kRevisionMost))};
+            .next = etcd::position_of(std::clamp<int64_t>(start, 0, etcd::kRevisionMost)),
+            .first_revision = start};
 }
 
 size_t key_bytes_of(const Watch& watch) {
@@ -34,6 +30,11 @@ size_t key_bytes_of(const Watch& watch) {
 }
 
 }  // namespace
+
+size_t bytes_of(const etcd::Event& event) {
+    return kEventOverheadBytes + event.kv.key.size() + event.kv.value.size() +
+           (event.prev_kv ? event.prev_kv->key.size() + event.prev_kv->value.size() : 0);
+}
 
 WatchStream::~WatchStream() {
     while (!watches_.empty())
@@ -111,8 +112,11 @@ void WatchStream::cancel(int64_t id) {
     try_progress();
 }
 
-void WatchStream::end_compacted(Watch& watch, int64_t compacted) {
-    send(0, {.watch_id = watch.id, .canceled = true, .compact_revision = compacted});
+void WatchStream::end_compacted(Watch& watch, int64_t compacted, std::string_view reason) {
+    send(0, {.watch_id = watch.id,
+             .canceled = true,
+             .compact_revision = compacted,
+             .cancel_reason = {Bytes::literal(reason)}});
     erase(watch);
 }
 
@@ -160,7 +164,11 @@ bool WatchStream::try_progress() {
     const auto is_behind = [&](const auto& entry) { return all_.reached(entry.second) < revision; };
     if (std::ranges::any_of(watches_, is_behind)) return false;
     progress_wanted_.reset();
-    send(told_ = revision, {.watch_id = kNoWatch});
+    // The Go client would resume a watch of a future revision from here, which is too early.
+    const auto is_ahead = [&](const auto& entry) {
+        return entry.second.first_revision > revision + 1;
+    };
+    if (std::ranges::none_of(watches_, is_ahead)) send(told_ = revision, {.watch_id = kNoWatch});
     return true;
 }
 

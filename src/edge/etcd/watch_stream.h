@@ -7,6 +7,9 @@
 
 namespace asterias::edge_etcd {
 
+// No less than the event takes in a response of gRPC.
+size_t bytes_of(const etcd::Event& event);
+
 class WatchStream {
 public:
     explicit WatchStream(Call& call) : call_(call), all_(call.parts().watches) {}
@@ -23,7 +26,7 @@ public:
     bool send_events(const Watch& watch, std::span<const etcd::Change* const> changes,
                      int64_t revision);
     void send_progress(const Watch& watch, int64_t revision);
-    void end_compacted(Watch& watch, int64_t compacted);
+    void end_compacted(Watch& watch, int64_t compacted, std::string_view reason = {});
     void on_no_leader();
     // Returns false if a watch is still behind.
     bool try_progress();

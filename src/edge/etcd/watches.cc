@@ -6,16 +6,21 @@
 #include "core/store/facet.h"
 #include "edge/etcd/watch_stream.h"
 #include "edge/shared/gateway.h"
+#include "facet/etcd/store.h"
 
 namespace asterias::edge_etcd {
 namespace {
 
 using State = Watch::State;
 
-constexpr Duration kReadAgain = milliseconds(100);
+constexpr Duration kReadAgain = milliseconds(100), kTurnPause = microseconds(200);
 constexpr size_t kReadsBehindMost = 8;
 // With more watches, or longer keys, the tail reads the changes of all keys.
 constexpr size_t kTailRangesMost = 64, kTailRangesBytesMost = 16 * 1024;
+constexpr size_t kTurnBytesMost = 1024 * 1024, kWatchWorkBytes = 1024;
+
+constexpr std::string_view kTooLong =
+    "asterias: the events of one revision exceed 30 MiB (etcd-response-bytes-max)";
 
 bool is_in_tail(State state) { return state == State::Boarding || state == State::Live; }
 
@@ -131,6 +136,17 @@ void Watches::wake() {
         tail_timer_.start({}, [this] { read_tail(); });
 }
 
+void Watches::on_event(KeyspaceId, const feed::Event& event) {
+    const bool is_idle = !is_reading_tail_ && !is_tail_due_ && has_tail_ && !tail_timer_.running();
+    auto changes = is_idle && event.value
+                       ? etcd::changes_in_records(*event.value, wanting_previous_ > 0)
+                       : std::nullopt;
+    if (!changes || changes->changes.front().position != tail_) return wake();
+    const int64_t revision = etcd::revision_at(tail_);
+    is_reading_tail_ = true;
+    begin_spreading(std::move(*changes), revision);
+}
+
 std::vector<etcd::KeyRange> Watches::tail_ranges() const {
     if (on_keys_.size() + on_ranges_.size() > kTailRangesMost) return {{}};
     std::vector<etcd::KeyRange> ranges, merged;
@@ -155,7 +171,7 @@ std::vector<etcd::KeyRange> Watches::tail_ranges() const {
 // It begins at the earliest watch that joins. The live ones pass over what they have received.
 void Watches::read_tail() {
     is_tail_due_ = false;
-    const bool has_live = !on_keys_.empty() || !on_ranges_.empty();
+    const bool has_live = has_tail_ = !on_keys_.empty() || !on_ranges_.empty();
     etcd::Position from = has_live ? tail_ : INT64_MAX;
     for (const uint64_t serial : std::exchange(joining_, {})) {
         Watch* watch = find(serial);
@@ -167,41 +183,45 @@ void Watches::read_tail() {
     if (!has_live && boarding_.empty()) return;
     is_reading_tail_ = true;
     const etcd::ChangesRequest request{from, tail_ranges(), wanting_previous_ > 0, true};
-    backend_.step(
-        etcd::Step::Changes, etcd::Effect::Reads, etcd::encode(request),
-        [this, has_live](const Answered<etcd::Stepped>& read) { take_tail(read, has_live); });
+    backend_.step(etcd::Step::Changes, etcd::Effect::Reads, etcd::encode(request),
+                  [this](const Answered<etcd::Stepped>& read) { take_tail(read); });
 }
 
-void Watches::take_tail(const Answered<etcd::Stepped>& stepped, bool had_live) {
-    const auto changes = changes_in(stepped);
-    const etcd::Position end = changes ? etcd::position_of(stepped->revision + 1) : 0;
-    const bool went_back = changes && had_live && end < tail_;
-    if (went_back) {
-        // Only a restore takes revisions back. What the clients have seen is gone.
+void Watches::take_tail(const Answered<etcd::Stepped>& stepped) {
+    auto changes = changes_in(stepped);
+    if (!changes) return conclude_tail(std::nullopt, changes.error());
+    const etcd::Position end = etcd::position_of(stepped->revision + 1);
+    if (has_tail_ && end < tail_) {
+        // The store was dropped and made anew, so the revisions that clients have seen are gone.
         for (const auto& [serial, watch] : std::map(all_))
             if (watch->state == State::Live)
                 watch->stream->end_compacted(*watch, stepped->revision);
-    } else if (changes && changes->compacted) {
-        leave_tail(etcd::revision_at(tail_) < changes->compacted);
+    } else if (changes->compacted || changes->is_too_long) {
+        leave_tail(changes->is_too_long || etcd::revision_at(tail_) < changes->compacted);
         is_tail_due_ = true;
-    } else if (changes) {
-        spread(*changes, stepped->revision);
-        tail_ = had_live ? std::max(tail_, changes->until) : changes->until;
+    } else {
         is_tail_due_ |= changes->until < end;
+        return begin_spreading(std::move(*changes), stepped->revision);
     }
-    const bool has_read = changes && !changes->compacted && !went_back;
+    conclude_tail(std::nullopt, {});
+}
+
+// All watches of the tail have received the changes before `until`, if that is given.
+void Watches::conclude_tail(std::optional<etcd::Position> until, const Status& status) {
+    if (until) tail_ = std::exchange(has_tail_, true) ? std::max(tail_, *until) : *until;
     for (const uint64_t serial : std::exchange(boarding_, {})) {
         Watch* watch = find(serial);
         if (!watch || watch->state != State::Boarding) continue;
-        if (has_read) watch->next = std::max(watch->next, changes->until);
-        enter(*watch, has_read && changes->until >= tail_ ? State::Live : State::Joining);
+        if (until) watch->next = std::max(watch->next, *until);
+        enter(*watch, until && *until >= tail_ ? State::Live : State::Joining);
     }
     is_reading_tail_ = false;
-    if (changes && is_tail_due_)
+    const bool has_read = status.code == Code::Ok;
+    if (has_read && is_tail_due_)
         tail_timer_.start({}, [this] { read_tail(); });
-    else if (!changes || !subscription_ || !subscription_->is_open())
+    else if (!has_read || !subscription_ || !subscription_->is_open())
         tail_timer_.start(kReadAgain, [this] { read_tail(); });
-    conclude_read(changes ? Status() : changes.error());
+    conclude_read(status);
 }
 
 // Their own reads find out which of them are compacted.
@@ -211,14 +231,13 @@ void Watches::leave_tail(bool with_live) {
             enter(*watch, State::Behind);
 }
 
-void Watches::spread(const etcd::Changes& changes, int64_t revision) {
-    if (changes.changes.empty()) return;
-    Batch by_key;
-    by_key.reserve(changes.changes.size());
-    for (const etcd::Change& change : changes.changes)
+void Watches::begin_spreading(etcd::Changes changes, int64_t revision) {
+    auto& [kept, _, by_key, serials] = spreading_.emplace(std::move(changes), revision);
+    by_key.reserve(kept.changes.size());
+    for (const etcd::Change& change : kept.changes)
         by_key.push_back(&change);
     std::ranges::sort(by_key, {}, key_of);
-    std::vector<uint64_t> serials(on_ranges_.begin(), on_ranges_.end());
+    if (!by_key.empty()) serials.assign(on_ranges_.begin(), on_ranges_.end());
     for (size_t i = 0; i < by_key.size(); ++i) {
         const Bytes& key = key_of(by_key[i]);
         if (i > 0 && key == key_of(by_key[i - 1])) continue;
@@ -226,15 +245,29 @@ void Watches::spread(const etcd::Changes& changes, int64_t revision) {
              ++it)
             serials.push_back(it->second);
     }
-    for (const uint64_t serial : serials) {
-        Watch& watch = *find(serial);
+    std::ranges::reverse(serials);
+    spread();
+}
+
+void Watches::spread() {
+    auto& [changes, revision, by_key, serials] = *spreading_;
+    for (size_t bytes = 0; !serials.empty(); serials.pop_back()) {
+        if (bytes >= kTurnBytesMost) return tail_timer_.start(kTurnPause, [this] { spread(); });
+        Watch* watch = find(serials.back());
+        if (!watch) continue;
         Batch batch;
-        for (auto it = std::ranges::lower_bound(by_key, watch.range.first, {}, key_of);
-             it != by_key.end() && watch.range.contains(key_of(*it)); ++it)
+        for (auto it = std::ranges::lower_bound(by_key, watch->range.first, {}, key_of);
+             it != by_key.end() && watch->range.contains(key_of(*it)); ++it) {
             batch.push_back(*it);
+            bytes += bytes_of((*it)->event);
+        }
+        bytes += batch.empty() ? 0 : kWatchWorkBytes;
         std::ranges::sort(batch, {}, &etcd::Change::position);
-        deliver(watch, std::move(batch), revision);
+        deliver(*watch, std::move(batch), revision);
     }
+    const etcd::Position until = changes.until;
+    spreading_.reset();
+    conclude_tail(until, {});
 }
 
 // --- watches that are behind ---------------------------------------------------------------------
@@ -262,6 +295,8 @@ void Watches::take_behind(uint64_t serial, const Answered<etcd::Stepped>& steppe
         behind_.push_back(serial);
     } else if (watch && changes->compacted) {
         watch->stream->end_compacted(*watch, changes->compacted);
+    } else if (watch && changes->is_too_long) {
+        watch->stream->end_compacted(*watch, etcd::revision_at(watch->next) + 1, kTooLong);
     } else if (watch) {
         Batch batch;
         batch.reserve(changes->changes.size());

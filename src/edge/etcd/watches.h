@@ -1,10 +1,12 @@
 // edge/etcd/watches.h: brings the changes of the store to the watches of one shard. A watch is a
 // position in the store's log, so nothing is queued for a client that is slow.
 // 1. A watch receives each change of its range once and in order, or it is cancelled as compacted.
-// 2. All watches that are up to date share one read, the tail. An event of the subscription channel
-//    only starts that read. While the channel is not open, the tail asks every 100 ms.
+// 2. All watches that are up to date share one position, the tail. An event of the subscription
+//    channel moves it if the event carries just the next changes, and otherwise starts a read.
+//    While the channel is not open, the tail asks every 100 ms.
 // 3. A watch that begins in the past, or whose client did not read, catches up by reads of its own,
 //    and then joins the tail.
+// 4. A turn sends a bounded number of bytes, and the other watches follow in later turns.
 // Threading: one shard.
 #pragma once
 
@@ -34,6 +36,7 @@ struct Watch {
     bool wants_puts = true, wants_deletions = true, wants_previous = false;
     bool wants_progress = false, takes_fragments = false;
     etcd::Position next = 0;  // it wants no change before this one
+    int64_t first_revision = 0;
     // Set by Watches.
     uint64_t serial = 0;
     State state = State::Behind;
@@ -58,8 +61,15 @@ public:
 
 private:
     using Batch = std::vector<const etcd::Change*>;
+    // Changes on their way to the watches of the tail.
+    struct Spreading {
+        etcd::Changes changes;
+        int64_t revision = 0;  // of the store
+        Batch by_key{};
+        std::vector<uint64_t> serials{};  // of the watches that have not had them, the next last
+    };
 
-    void on_event(KeyspaceId, const feed::Event&) override { wake(); }
+    void on_event(KeyspaceId, const feed::Event& event) override;
     void on_open(KeyspaceId) override { wake(); }
     void on_lost(KeyspaceId) override { wake(); }
     void on_moved() override { wake(); }
@@ -74,8 +84,10 @@ private:
     void wake();
     void read_tail();
     std::vector<etcd::KeyRange> tail_ranges() const;
-    void take_tail(const Answered<etcd::Stepped>& stepped, bool had_live);
-    void spread(const etcd::Changes& changes, int64_t revision);
+    void take_tail(const Answered<etcd::Stepped>& stepped);
+    void begin_spreading(etcd::Changes changes, int64_t revision);
+    void spread();
+    void conclude_tail(std::optional<etcd::Position> until, const Status& status);
     void leave_tail(bool with_live);
 
     void read_behind();
@@ -93,7 +105,10 @@ private:
     size_t wanting_previous_ = 0;
 
     etcd::Position tail_ = 0;
-    bool is_reading_tail_ = false, is_tail_due_ = false;
+    bool is_reading_tail_ = false;  // or spreading what it has read
+    bool is_tail_due_ = false;
+    bool has_tail_ = false;  // tail_ counts, since some watch was live when the read began
+    std::optional<Spreading> spreading_;
     size_t reads_behind_ = 0;
     std::vector<edge::Weak<WatchStream>> awaiting_progress_;
     std::optional<feed::Subscription> subscription_;

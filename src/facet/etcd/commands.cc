@@ -26,7 +26,9 @@ Size size_of(const Head& head) {
 }
 
 Answered<Bytes> run_step(kv::Run& run, Store& store, Step step, const Bytes& message) {
-    const auto operate = [&store](const auto& request) { return Operations(store).run(request); };
+    const auto operate = [&](const auto& request) {
+        return Operations(store, run.c.values.size() > 2 ? run.c.values[2] : Bytes()).run(request);
+    };
     switch (step) {
         case Step::Range:
             return with<RangeRequest>(message, operate);
@@ -47,7 +49,8 @@ Answered<Bytes> run_step(kv::Run& run, Store& store, Step step, const Bytes& mes
             return with<LeaseOrder>(message,
                                     [&](auto& order) { return describe_lease(store, order); });
         case Step::Leases:
-            return encode(TRY(list_leases(store)));
+            return with<LeaseOrder>(message,
+                                    [&](auto& order) { return list_leases(store, order); });
         case Step::Revision:
             return Bytes();
         case Step::Size:

@@ -77,8 +77,8 @@ void expire(kv::Run& run, Store& store, int64_t id) {
 Answered<LeaseTimeToLiveResponse> describe_lease(const Store& store, const LeaseOrder& order) {
     const Lease lease = store.find_lease(order.id).value_or(Lease());
     LeaseTimeToLiveResponse response{.id = order.id, .granted_ttl = lease.ttl};
+    if (lease.ttl > 0 && is_denied(lease, order)) return kPermissionDenied();
     if (lease.ttl == 0 || !order.wants_keys) return response;
-    if (is_denied(lease, order)) return kPermissionDenied();
     size_t bytes = 0;
     store.visit_keys_of(order.id, [&](const Bytes& key) {
         response.keys.push_back(key);
@@ -88,13 +88,14 @@ Answered<LeaseTimeToLiveResponse> describe_lease(const Store& store, const Lease
     return response;
 }
 
-Answered<LeaseLeasesResponse> list_leases(const Store& store) {
+Answered<LeaseLeasesResponse> list_leases(const Store& store, const LeaseOrder& order) {
     LeaseLeasesResponse response;
     const auto fits = [&] {
         return response.leases.size() * kListedItemBytes <= kResponseBytesMax;
     };
     store.visit_leases([&](int64_t id) {
-        response.leases.push_back({id});
+        if (!order.is_only_own || !is_denied(store.find_lease(id).value(), order))
+            response.leases.push_back({id});
         return fits();
     });
     if (!fits()) return list_too_long();

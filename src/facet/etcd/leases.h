@@ -15,6 +15,6 @@ Answered<Empty> revoke(kv::Run& run, Store& store, const LeaseOrder& order);
 void expire(kv::Run& run, Store& store, int64_t id);
 // Its granted_ttl is 0 if there is no such lease.
 Answered<LeaseTimeToLiveResponse> describe_lease(const Store& store, const LeaseOrder& order);
-Answered<LeaseLeasesResponse> list_leases(const Store& store);
+Answered<LeaseLeasesResponse> list_leases(const Store& store, const LeaseOrder& order);
 
 }  // namespace asterias::etcd

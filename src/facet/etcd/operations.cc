@@ -136,13 +136,25 @@ Answered<> Operations::check_revision(int64_t revision) const {
 Answered<> Operations::check_lease(int64_t id) const {
     if (id == 0) return {};
     const auto lease = store_.find_lease(id);
-    return lease && lease->ttl > 0 ? Answered<>() : kLeaseNotFound();
+    if (!lease || lease->ttl == 0) return kLeaseNotFound();
+    return only_user_.empty() || lease->user == only_user_ ? Answered<>() : kPermissionDenied();
+}
+
+Answered<> Operations::count_visit(size_t keys) {
+    visited_ += keys;
+    longest_visit_ = std::max(longest_visit_, keys);
+    if (visited_ - longest_visit_ <= kVisitedKeysMax) return {};
+    return grpc::refused(Code::InvalidArgument,
+                         "beside its longest range, a transaction may visit 1000000 keys "
+                         "(etcd-visited-keys-max); send several");
 }
 
 Answered<RangeResponse> Operations::run(const RangeRequest& request) {
     TRY(check_revision(request.revision));
     RangeResponse response;
+    const size_t before = store_.visited();
     std::vector<Found> found = TRY(search(store_, request, response.count));
+    TRY(count_visit(store_.visited() - before));
     response.more = request.limit > 0 && std::cmp_greater(found.size(), request.limit);
     if (response.more) found.pop_back();
     response.kvs.reserve(found.size());
@@ -186,7 +198,7 @@ Answered<DeleteRangeResponse> Operations::run(const DeleteRangeRequest& request)
 }
 
 // Every key of the range has to fulfil it. An absent key has zeros, and no value.
-bool Operations::holds(const Compare& compare) const {
+Answered<bool> Operations::holds(const Compare& compare) {
     const auto fulfils = [&](const Version& version) {
         const auto order = [&] {
             switch (compare.target) {
@@ -206,15 +218,19 @@ bool Operations::holds(const Compare& compare) const {
         return is_related(compare.result, order());
     };
     std::optional<bool> all;
+    const size_t before = store_.visited();
     store_.visit(KeyRange::of(compare.key, compare.range_end), store_.revision(),
                  [&](const Bytes&, const Version& version) { return *(all = fulfils(version)); });
+    TRY(count_visit(store_.visited() - before));
     return all ? *all : compare.target != Compare::Target::Value && fulfils({});
 }
 
-Operations::Path Operations::path_of(const TxnRequest& request) const {
-    Path path{std::ranges::all_of(request.compare, [this](const Compare& c) { return holds(c); })};
+Answered<Operations::Path> Operations::path_of(const TxnRequest& request) {
+    Path path{true};
+    for (size_t i = 0; path.succeeded && i < request.compare.size(); ++i)
+        path.succeeded = TRY(holds(request.compare[i]));
     for (const RequestOp& op : path.succeeded ? request.success : request.failure)
-        if (op.request_txn) path.nested.push_back(path_of(*op.request_txn));
+        if (op.request_txn) path.nested.push_back(TRY(path_of(*op.request_txn)));
     return path;
 }
 
@@ -254,7 +270,7 @@ Answered<TxnResponse> Operations::follow(const TxnRequest& request, const Path& 
 
 // All comparisons and checks see the store as it was before the transaction.
 Answered<TxnResponse> Operations::run(const TxnRequest& request) {
-    const Path path = path_of(request);
+    const Path path = TRY(path_of(request));
     TRY(check_each(request, path, [this](const RequestOp& op) -> Answered<> {
         const PutRequest* put = op.request_put.get();
         if (!put) return {};

@@ -8,14 +8,16 @@
 
 namespace asterias::etcd {
 
-// A response has to fit into one frame between nodes.
-inline constexpr size_t kResponseBytesMax = 30 * 1024 * 1024;  // etcd-response-bytes-max
+// The ranges of a transaction may visit so many keys, beside those of its longest one.
+inline constexpr size_t kVisitedKeysMax = 1'000'000;  // etcd-visited-keys-max
 // Each deletion stores three records, in one entry of the log.
 inline constexpr size_t kDeletedKeysMax = 65'536;  // etcd-deleted-keys-max
 
 class Operations {
 public:
-    explicit Operations(Store& store) : store_(store) {}
+    // If `only_user` is not empty, keys may be attached only to the leases of that user.
+    explicit Operations(Store& store, Bytes only_user = {})
+        : store_(store), only_user_(std::move(only_user)) {}
 
     Answered<RangeResponse> run(const RangeRequest& request);
     Answered<PutResponse> run(const PutRequest& request);
@@ -30,8 +32,9 @@ private:
         std::vector<Path> nested{};
     };
 
-    bool holds(const Compare& compare) const;
-    Path path_of(const TxnRequest& request) const;
+    Answered<> count_visit(size_t keys);
+    Answered<bool> holds(const Compare& compare);
+    Answered<Path> path_of(const TxnRequest& request);
     template <typename Check>
     Answered<> check_each(const TxnRequest& request, const Path& path, Check check_one) const;
     Answered<> check_lease(int64_t id) const;
@@ -41,7 +44,8 @@ private:
     Answered<KeyValue> load(const Bytes& key, const Version& version, bool with_value = true);
 
     Store& store_;
-    size_t response_bytes_ = 0, deleted_ = 0;
+    const Bytes only_user_;
+    size_t response_bytes_ = 0, deleted_ = 0, visited_ = 0, longest_visit_ = 0;
 };
 
 }  // namespace asterias::etcd

@@ -15,7 +15,8 @@ ETCD_TABLE(Directory, ETCD_FIELD(1, nodes), ETCD_FIELD(2, secret));
 ETCD_TABLE(ChangesRequest, ETCD_FIELD(1, from), ETCD_FIELD(2, ranges),
            ETCD_FIELD(3, wants_previous), ETCD_FIELD(4, is_live));
 ETCD_TABLE(Change, ETCD_FIELD(1, position), ETCD_FIELD(2, event));
-ETCD_TABLE(Changes, ETCD_FIELD(1, changes), ETCD_FIELD(2, until), ETCD_FIELD(3, compacted));
+ETCD_TABLE(Changes, ETCD_FIELD(1, changes), ETCD_FIELD(2, until), ETCD_FIELD(3, compacted),
+           ETCD_FIELD(4, is_too_long));
 
 namespace {
 
@@ -26,13 +27,14 @@ constexpr char kFirstCode = 'A';
 
 }  // namespace
 
-kv::Command command_of(Step step, Effect effect, Bytes message) {
+kv::Command command_of(Step step, Effect effect, Bytes message, Bytes only_user) {
     const int64_t number = effect == Effect::Reads   ? kReadCall
                            : effect == Effect::Grows ? kPutCall
                                                      : kDeleteCall;
     const auto byte = static_cast<char>(step);
     kv::Command command =
         kv::facet_call(kv::Facet::Etcd, number, {Bytes::copy({&byte, 1}), std::move(message)});
+    if (!only_user.empty()) command.values.push_back(std::move(only_user));
     if (step == Step::Directory || step == Step::Announce) {
         command.facet = kv::Facet::Locks;
         command.keys = {Bytes::literal("etcd ports")};

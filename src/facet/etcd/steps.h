@@ -18,7 +18,7 @@ enum class Step : uint8_t {
     Grant = 6,      // LeaseOrder; LeaseResponse
     Revoke = 7,     // LeaseOrder
     LeaseInfo = 8,  // LeaseOrder; LeaseTimeToLiveResponse without the time that is left
-    Leases = 9,
+    Leases = 9,     // LeaseOrder without an id
     Revision = 10,  // nothing else
     Size = 11,      // Size
     Changes = 12,   // ChangesRequest; Changes
@@ -30,7 +30,11 @@ enum class Step : uint8_t {
 // What a step may do. A full disk or quota refuses only what grows.
 enum class Effect : uint8_t { Reads, Frees, Grows };
 
-kv::Command command_of(Step step, Effect effect, Bytes message = {});
+// A response has to fit into one frame between nodes.
+inline constexpr size_t kResponseBytesMax = 30 * 1024 * 1024;  // etcd-response-bytes-max
+
+// With `only_user`, a Put or Txn may name only the leases of that user.
+kv::Command command_of(Step step, Effect effect, Bytes message = {}, Bytes only_user = {});
 // The id of a lease, as core/store/lease.h takes it.
 Bytes timer_name(int64_t lease);
 
@@ -47,7 +51,7 @@ struct LeaseOrder {
     int64_t id = 0, ttl = 0;
     bool wants_keys = false;
     Bytes user{};
-    bool is_only_own = false;  // the user may neither end nor list the keys of another's lease
+    bool is_only_own = false;  // the leases of other users are closed to this one
 };
 
 struct Announcement {
@@ -96,8 +100,9 @@ struct Change {
 struct Changes {
     static const Table kTable;
     std::vector<Change> changes{};
-    Position until = 0;     // all changes before it are there
-    int64_t compacted = 0;  // if not 0, nothing was read, because `from` is before this revision
+    Position until = 0;        // all changes before it are there
+    int64_t compacted = 0;     // if not 0, nothing was read, because `from` is before this revision
+    bool is_too_long = false;  // nothing was read, because the first revision fits into no response
 };
 
 }  // namespace asterias::etcd

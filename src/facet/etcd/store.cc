@@ -11,9 +11,8 @@ namespace {
 // Watches that follow the store have this long to read what a compaction gives up.
 constexpr int64_t kSweepDelayMs = 2000;
 constexpr size_t kSweptChangesMost = 4096, kSweptBytesMost = 4 * 1024 * 1024;  // in one step
-// Of one read of changes. It ends only between two revisions, unless it has kChangesBytesMost.
+// Of one read of changes, which ends only between two revisions.
 constexpr size_t kScannedChangesMost = 1024, kScannedBytesMost = 1024 * 1024;
-constexpr size_t kChangesBytesMost = 16 * 1024 * 1024;
 constexpr size_t kChangeOverheadBytes = 96;
 
 uint64_t raw(int64_t number) { return static_cast<uint64_t>(number); }
@@ -39,15 +38,14 @@ wire::Writer& write_version(wire::Writer& out, const Version& version) {
 }
 
 Version read_version(wire::Reader& in) {
-    const Version version{read_number(in), read_number(in), read_number(in), read_number(in),
-                          read_number(in)};
-    CHECK(in.ok(), "a version of an etcd key can be decoded");
-    return version;
+    return {read_number(in), read_number(in), read_number(in), read_number(in), read_number(in)};
 }
 
 Version version_in(const Bytes& record) {
     wire::Reader in(record);
-    return read_version(in);
+    const Version version = read_version(in);
+    CHECK(in.ok(), "a version of an etcd key can be decoded");
+    return version;
 }
 
 // A record of the log. A deletion has a version with the number 0.
@@ -68,12 +66,20 @@ struct Logged {
         write_version(out, version).varint(raw(previous)).varint(raw(previous_bytes));
         return out.bytes(key).raw(value.view()).take();
     }
-    static Logged from(const Bytes& record) {
+    Event event() const {
+        return {is_deletion() ? Event::Type::Delete : Event::Type::Put, key_value()};
+    }
+    static std::optional<Logged> decoded(const Bytes& record) {
         wire::Reader in(record);
         Logged logged{read_version(in), read_number(in), read_number(in), in.bytes()};
-        CHECK(in.ok(), "a change of an etcd key can be decoded");
+        if (!in.ok()) return std::nullopt;
         logged.value = in.raw(in.remaining());
         return logged;
+    }
+    static Logged from(const Bytes& record) {
+        auto logged = decoded(record);
+        CHECK(logged.has_value(), "a change of an etcd key can be decoded");
+        return std::move(*logged);
     }
 };
 
@@ -195,6 +201,7 @@ void Store::visit(const KeyRange& range, int64_t at, const KeyVisitor& visitor) 
     if (at < revision()) return visit_past(range, at, visitor);
     const auto [from, to] = bounds_in(Section::Keys, range);
     kv::for_each(records_, from, to, [&](const kv::Pair& pair) {
+        ++visited_;
         return visitor(pair.key.suffix(elements_.size() + 1), version_in(pair.value));
     });
 }
@@ -209,6 +216,7 @@ void Store::visit_past(const KeyRange& range, int64_t at, const KeyVisitor& visi
     for (;;) {
         const kv::Pair *now = keys.peek(), *gone = deleted.peek();
         if (!now && !gone) return;
+        ++visited_;
         const Bytes key = !gone ? name(now) : !now ? name(gone) : std::min(name(now), name(gone));
         std::optional<Version> version;
         bool has_changed = false;
@@ -232,7 +240,9 @@ std::optional<Version> Store::earlier_version(const Bytes& key, int64_t at) cons
     if (found.empty()) return std::nullopt;
     wire::Reader in(found.front().value);
     const Version version = read_version(in);
-    return read_number(in) > at ? std::optional(version) : std::nullopt;
+    const int64_t ended = read_number(in);
+    CHECK(in.ok(), "an earlier version of an etcd key can be decoded");
+    return ended > at ? std::optional(version) : std::nullopt;
 }
 
 Position Store::next_position() {
@@ -296,15 +306,14 @@ Changes Store::changes(const ChangesRequest& request) const {
         const int64_t revision = revision_at(position);
         const bool is_enough =
             scanned >= kScannedChangesMost || scanned_bytes + kept_bytes >= kScannedBytesMost;
-        if ((is_enough && position == position_of(revision)) || kept_bytes >= kChangesBytesMost) {
+        if (is_enough && position == position_of(revision)) {
             found.until = position;
             return false;
         }
         ++scanned;
         scanned_bytes += pair.value.size();
         if (!is_among(request.ranges, logged.key)) return true;
-        Event event{logged.is_deletion() ? Event::Type::Delete : Event::Type::Put,
-                    logged.key_value()};
+        Event event = logged.event();
         kept_bytes += pair.value.size() + kChangeOverheadBytes;
         if (request.wants_previous && logged.previous && revision > oldest) {
             const auto previous = records_.get(change_key(logged.previous));
@@ -313,8 +322,27 @@ Changes Store::changes(const ChangesRequest& request) const {
             kept_bytes += previous->size() + kChangeOverheadBytes;
         }
         found.changes.push_back({position, std::move(event)});
-        return true;
+        if (kept_bytes <= kResponseBytesMax) return true;
+        found.until = position_of(revision);
+        std::erase_if(found.changes,
+                      [&](const Change& one) { return one.position >= found.until; });
+        found.is_too_long = found.until <= request.from;
+        return false;
     });
+    return found;
+}
+
+std::optional<Changes> changes_in_records(const Bytes& records, bool wants_previous) {
+    Changes found;
+    for (wire::Reader in(records); !in.at_end();) {
+        const auto logged = Logged::decoded(in.bytes());
+        if (!logged || (wants_previous && logged->previous)) return std::nullopt;
+        found.changes.push_back({logged->version.position, logged->event()});
+    }
+    if (found.changes.empty()) return std::nullopt;
+    std::ranges::sort(found.changes, {}, &Change::position);
+    found.until = position_of(revision_at(found.changes.front().position) + 1);
+    if (found.changes.back().position >= found.until) return std::nullopt;  // a restore
     return found;
 }
 

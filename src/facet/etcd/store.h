@@ -41,6 +41,8 @@ public:
     std::optional<Version> find(const Bytes& key) const;
     // In ascending order. Requires: head().horizon <= at <= revision().
     void visit(const KeyRange& range, int64_t at, const KeyVisitor& visitor) const;
+    // How many keys the visits of ranges have passed, also such that did not exist at their revision.
+    size_t visited() const { return visited_; }
     Bytes value_of(const Version& version) const;
     // `before` is what find() returns.
     void put(const Bytes& key, const Bytes& value, int64_t lease,
@@ -87,8 +89,13 @@ private:
     Bytes elements_, log_;  // prefixes; empty until the collection exists
     Head head_;
     int64_t changes_ = 0;
+    mutable size_t visited_ = 0;
     bool has_changed_ = false;
 };
+
+// The changes of one command, from the records of the log that its event carries
+// (core/feed/describe.h). Returns nullopt if they lack the previous versions that are wanted.
+std::optional<Changes> changes_in_records(const Bytes& records, bool wants_previous);
 
 // The timer of the leader that calls Store::sweep(). The names of leases have another length.
 inline constexpr std::string_view kSweepTimer = "sweep";

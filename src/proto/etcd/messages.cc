@@ -73,7 +73,7 @@ ETCD_TABLE(MemberListResponse, ETCD_FIELD(1, header), ETCD_FIELD(2, members));
 ETCD_TABLE(StatusResponse, ETCD_FIELD(1, header), ETCD_FIELD(2, version),
            field<&M::db_size>(3, "dbSize"), ETCD_FIELD(4, leader),
            field<&M::raft_index>(5, "raftIndex"), field<&M::raft_term>(6, "raftTerm"),
-           field<&M::raft_applied_index>(7, "raftAppliedIndex"),
+           field<&M::raft_applied_index>(7, "raftAppliedIndex"), ETCD_FIELD(8, errors),
            field<&M::db_size_in_use>(9, "dbSizeInUse"));
 ETCD_TABLE(AlarmRequest, ETCD_FIELD(1, action, kActions));
 ETCD_TABLE(AuthenticateRequest, ETCD_FIELD(1, name), ETCD_FIELD(2, password));

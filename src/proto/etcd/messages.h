@@ -237,6 +237,7 @@ struct StatusResponse {
     Text version{};
     int64_t db_size = 0;
     uint64_t leader = 0, raft_index = 0, raft_term = 0, raft_applied_index = 0;
+    std::vector<Text> errors{};
     int64_t db_size_in_use = 0;
 };
 

@@ -5,6 +5,7 @@
 #include <map>
 
 #include "client/console/json_output.h"
+#include "client/console/text.h"
 #include "client/console/version.h"
 #include "client/login.h"
 #include "tool/etcd/port.h"
@@ -17,6 +18,7 @@ namespace {
 constexpr int64_t kFirstPageKeys = 16, kPageKeysMost = 4096;
 constexpr size_t kPageBytes = 8 * 1024 * 1024;
 constexpr size_t kBatchKeys = 100, kBatchBytes = 1024 * 1024;
+constexpr size_t kShownKey = 200;  // bytes
 
 size_t bytes_of(const etcd::KeyValue& one) { return 2 * one.key.size() + one.value.size() + 64; }
 
@@ -166,7 +168,13 @@ private:
                 ++(one.response_txn && !one.response_txn->succeeded ? kept_ : written_);
             return {};
         }
-        if (response.error().code != Errc::NotFound) return std::unexpected(response.error());
+        if (response.error().code != Errc::NotFound) {
+            const auto& largest = *std::ranges::max_element(batch, {}, bytes_of);
+            const bool is_large = bytes_of(largest) > kBatchBytes || largest.key.size() > kShownKey;
+            return fail(response.error().code,
+                        response.error().context + ", at the key " +
+                            shown((is_large ? largest : batch[0]).key.view().substr(0, kShownKey)));
+        }
         // A short lease has ended in the cluster since it was granted there.
         if (batch.size() == 1) ++expired_;
         for (size_t i = 0; batch.size() > 1 && i < batch.size(); ++i)

@@ -155,6 +155,14 @@ void append_integer(std::string& out, int64_t number) {
 std::string to_base64(std::string_view bytes) {
     std::string out((bytes.size() + 2) / 3 * 4, '=');
     char* to = out.data();
+    for (; bytes.size() >= 3; bytes.remove_prefix(3)) {
+        const auto byte = [bytes](size_t at) -> uint32_t {
+            return static_cast<uint8_t>(bytes[at]);
+        };
+        const uint32_t three = byte(0) << 16 | byte(1) << 8 | byte(2);
+        for (const int shift : {18, 12, 6, 0})
+            *to++ = kAlphabet[three >> shift & 63];
+    }
     uint32_t word = 0, bits = 0;
     for (const char c : bytes) {
         word = word << 8 | static_cast<uint8_t>(c);

@@ -65,10 +65,16 @@ def test_a_token_holds_on_every_node_with_the_rights_of_its_user(cluster):
         ("kv/txn", {"compare": [{"key": b64("other")}]}),
         ("kv/compaction", {"revision": 1}),
         ("lease/revoke", foreign),
+        ("kv/put", {"key": b64("shop/2"), "lease": foreign["ID"]}),
         ("lease/timetolive", foreign | {"keys": True}),
     ]:
         assert refusal(shop.ask, route, request) == DENIED, (route, request)
-    shop.ask("lease/revoke", {"ID": shop.ask("lease/grant", {"TTL": 600})["ID"]})
+    own = {"ID": shop.ask("lease/grant", {"TTL": 600})["ID"]}
+    shop.put("shop/2", lease=own["ID"])
+    assert shop.ask("lease/leases")["leases"] == [own]
+    assert shop.ask("lease/keepalive", own)["result"]["TTL"] == "600"
+    assert refusal(shop.ask, "lease/keepalive", foreign) == DENIED
+    shop.ask("lease/revoke", own)
     assert DENIED in shop.watch({"create_request": ALL_KEYS}).next()["cancel_reason"]
 
     name, expires, signature = shop.headers["Authorization"].split(".")
@@ -199,3 +205,15 @@ def test_bad_input_is_refused_by_name_and_harms_no_other_client(cluster):
     assert routes.keys() == {}
     for link in halves:
         link.close()
+
+
+@pytest.mark.cluster(nodes=1, **WITH_PORT)
+def test_a_transaction_cannot_visit_keys_without_end(cluster):
+    routes = serving(cluster.nodes[0].etcd)
+    for first in range(0, 2048, 128):
+        puts = [{"request_put": {"key": b64(str(first + number))}} for number in range(128)]
+        routes.ask("kv/txn", {"success": puts})
+    counts = {"success": 64 * [{"request_range": ALL_KEYS | {"count_only": True}}]}
+    assert len(routes.ask("kv/txn", counts)["responses"]) == 64
+    nested = {"success": 16 * [{"request_txn": counts}]}
+    assert "etcd-visited-keys-max" in refusal(routes.ask, "kv/txn", nested)

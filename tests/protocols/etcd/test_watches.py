@@ -92,6 +92,36 @@ def test_a_large_revision_comes_in_fragments(cluster):
 
 
 @one_node
+def test_a_revision_comes_whole_or_ends_only_the_watch_that_it_is_too_long_for(cluster):
+    routes = serving(cluster.nodes[0].etcd)
+    for number in range(32):
+        routes.put(f"{'a' if number < 18 else 'b'}{number}", "x" * 1_000_000)
+    ranges = prefix("a"), ALL_KEYS
+    fits, too_long = (routes.watch({"create_request": one | {"prev_kv": True}}) for one in ranges)
+    assert fits.next()["created"] and too_long.next()["created"]
+    revision = int(routes.ask("kv/deleterange", ALL_KEYS)["header"]["revision"])
+    assert revisions(fits.next()["events"]) == 18 * [revision]
+    assert too_long.next()["compact_revision"] == str(revision + 1)
+    later = routes.put("a")
+    assert revisions(fits.next()["events"]) == [later]
+
+
+@one_node
+def test_watches_that_are_served_over_several_turns_miss_nothing(cluster):
+    routes = serving(cluster.nodes[0].etcd)
+    stream = routes.watch(*1500 * [{"create_request": ALL_KEYS}])
+    ids = [stream.next().get("watch_id") for _ in range(1500)]
+    written = [routes.put(key) for key in "aba"]
+    seen = {one: [] for one in ids}
+    while ids:
+        response = stream.next()
+        seen[response.get("watch_id")] += revisions(response["events"])
+        if seen[response.get("watch_id")] == written:
+            ids.remove(response.get("watch_id"))
+    assert len(seen) == 1500
+
+
+@one_node
 def test_a_compaction_frees_the_space_by_itself(cluster):
     routes = serving(cluster.nodes[0].etcd)
     for _ in range(20):
