@@ -57,15 +57,14 @@ def costs(cluster: Cluster, client: Resp) -> dict[str, float]:
         "a change and its watch": change_and_watch,
         "a query of DNS": lambda _: ask(cluster.nodes[0], "s7.service.asterias.", "SRV"),
     }
-    medians = {}
-    for name, job in jobs.items():
-        times = []
-        for turn in range(100):
+    # The jobs take turns, so that what follows a bulk load does not fall on one of them.
+    times: dict[str, list[float]] = {name: [] for name in jobs}
+    for turn in range(200):
+        for name, job in jobs.items():
             begin = time.monotonic()
             job(turn)
-            times.append(time.monotonic() - begin)
-        medians[name] = statistics.median(times)
-    return medians
+            times[name].append(time.monotonic() - begin)
+    return {name: statistics.median(seconds) for name, seconds in times.items()}
 
 
 def instances(claims: Claims, chosen: argparse.Namespace) -> None:
@@ -78,6 +77,7 @@ def instances(claims: Claims, chosen: argparse.Namespace) -> None:
         begin = time.monotonic()
         register_range(client, FEW, count)
         print(f"  {count} instances registered in {time.monotonic() - begin:.1f} s", flush=True)
+        poll(lambda: node.metric("asterias_names_instances") == count, 300, "all in its copy")
         print(f"  a follower has grown by {pss_mib([node.process.pid]) - memory:.0f} MiB")
         for name, seconds in costs(cluster, client).items():
             print(f"  {name}: {few[name] * 1e6:.0f} us among {FEW}, now {seconds * 1e6:.0f} us")

@@ -4,8 +4,9 @@ import json
 import pytest
 from _cluster import run
 from _locks import asterias, code_of, fields, leader_first, surely
-from _names import Backend, await_records, instances, register
+from _names import Backend, await_records, instances, records, register
 from _resp import encode
+from _secure import SecureCluster
 from _tap import poll
 
 WEB = "web.service.asterias."
@@ -100,3 +101,11 @@ def test_an_instance_ends_with_its_lease(cluster):
     assert code_of(surely(node, "SERVICE.RENEW", "web", "short")) == "NOLEASE"
     assert code_of(surely(node, "SERVICE.RENEW", "other", "long")) == "NOLEASE"
     assert surely(node, "SERVICE.RENEW", "web", "long") == 600_000
+
+
+def test_checks_and_dns_need_no_tls_in_a_secure_cluster():
+    with SecureCluster(nodes=1, dns=True) as cluster, Backend("127.0.0.2") as backend:
+        address = f"{backend.host}:{backend.port}"
+        cluster.operator.does("service", "register", "web", address, "--http", "/", "--every", "1")
+        node = cluster.nodes[0]
+        poll(lambda: records(node, WEB, tcp=True) == [backend.host], 60, "a healthy instance")

@@ -3,10 +3,11 @@ import json
 import subprocess
 
 import pytest
-from _cluster import ASTERIAS, run
+from _cluster import ASTERIAS, kill_together, run
 from _http import Http
 from _locks import asterias, code_of, fields, surely
 from _names import Backend, await_records, instances, records, register
+from _released import FOLDER, Released
 from _resp import encode
 from _tap import poll
 from _users import add_user, close, logged_in, order
@@ -152,3 +153,28 @@ def test_a_restore_brings_all_back_but_the_leases_and_a_drop_empties_dns(
     register(old, "web", "again", "10.0.0.3", 80)
     assert set(instances(old)) == {"again"}
     assert records(old, "web.service.asterias.") == ["10.0.0.3"]
+
+
+@pytest.mark.cluster(nodes=3, dns=True)
+def test_names_go_on_after_a_recovery(cluster):
+    *lost, survivor = cluster.nodes
+    register(survivor, "web", "a", "10.0.0.1", 80)
+
+    def applied():
+        groups = [group for node in cluster.nodes for group in node.status(30)["groups"]]
+        return [group["applied"] for group in groups if group["keyspace"] == "@names"]
+
+    poll(lambda: len(applied()) == 3 and len(set(applied())) == 1, 60, "all replicas have it")
+    kill_together(lost)
+    words = ["recover", "--stopped", "1,2", "--node", "%s:%d" % survivor.http]
+    poll(lambda: run(*words).returncode == 0, 60, "the recovery")
+    register(survivor, "web", "b", "10.0.0.2", 80)
+    await_records(survivor, "web.service.asterias.", ["10.0.0.1", "10.0.0.2"])
+
+
+def test_nothing_of_names_is_stored_before_the_upgrade_is_finalized():
+    with Released(FOLDER / "a61f4af.tar.xz", "one") as cluster:
+        node = cluster.nodes[0]
+        for words in (["SERVICE.REGISTER", "web", "a", "10.0.0.1", 80], ["SERVICE.FIND"]):
+            assert "upgrade finalize" in str(surely(node, *words))
+        assert "@names" not in asterias(node, "keyspace", "list")
