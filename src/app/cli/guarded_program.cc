@@ -4,7 +4,9 @@
 #include <cstdio>
 #include <cstring>
 #include <fcntl.h>
+#include <fstream>
 #include <poll.h>
+#include <set>
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
@@ -84,6 +86,19 @@ bool pass_terminal(int terminal, pid_t from, pid_t to) {
     return true;
 }
 
+// Programs such as timeout(1) make a group of their own, and come to this process as orphans.
+// A daemon has its own session, and is left alone.
+std::set<pid_t> groups_with(pid_t first) {
+    if (!first) return {};
+    std::set<pid_t> groups{first};
+    std::ifstream children("/proc/self/task/" + std::to_string(::getpid()) + "/children");
+    for (pid_t child = 0; children >> child;)
+        if (const pid_t group = ::getpgid(child);
+            group > 1 && group != ::getpgrp() && ::getsid(child) == ::getsid(0))
+            groups.insert(group);
+    return groups;
+}
+
 }  // namespace
 
 Duration uptime() {
@@ -141,10 +156,13 @@ void GuardedProgram::set_deadline(Duration deadline) {
 
 // A stopped process handles no signal.
 void GuardedProgram::signal(int number) const {
-    if (group_ && ::kill(-group_, number) == 0 && number != SIGTSTP) ::kill(-group_, SIGCONT);
+    for (const pid_t group : groups_with(group_))
+        if (::kill(-group, number) == 0 && number != SIGTSTP) ::kill(-group, SIGCONT);
 }
 
-bool GuardedProgram::has_processes() const { return group_ && ::kill(-group_, 0) == 0; }
+bool GuardedProgram::has_processes() const {
+    return std::ranges::any_of(groups_with(group_), [](pid_t one) { return ::kill(-one, 0) == 0; });
+}
 
 void GuardedProgram::look() {
     int status = 0;

@@ -102,7 +102,7 @@ def test_the_children_of_the_program_end_without_their_runner(cluster, number):
 
 def test_the_lock_is_released_after_the_last_child_also_if_its_node_has_restarted(cluster):
     node = cluster.nodes[0]
-    script = "sleep 600 & echo $!; read -r line; exit 7"
+    script = "timeout 600 sh -c 'echo $$; exec sleep 600' & read -r line; exit 7"
     with holding(node, "lock", "only", "--ttl", "600", script=script) as holder:
         child = int(holder.stdout.readline())
         node.kill()
