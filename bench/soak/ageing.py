@@ -5,7 +5,7 @@ import functools
 import pathlib
 import time
 
-from _cluster import Cluster, Node
+from _cluster import Cluster, Node, run
 from _tap import Claims, equal, expect
 from processes import cpu_seconds, pss_mib
 from soak.checks import Check, order, start_cluster
@@ -144,6 +144,9 @@ def age(
     seconds: float,
 ) -> None:
     """Runs the churns side by side, at `rate` commands a second for each that is pipelined."""
+    # Otherwise the balancer may hand the lead back.
+    told = run("config", "set", "balance", "repair", "--node", "%s:%d" % cluster.nodes[0].http)
+    expect(told.returncode == 0, told.stderr)
     gateway, heir = cluster.followers(keyspace)  # the gateway never leads
     for churn in churns:
         equal(churn.send(gateway, churn.filling()), [], churn.name)
