@@ -71,6 +71,7 @@ class BackendHandler(http.server.BaseHTTPRequestHandler):
         if status is None:
             self.rfile.read()
             return
+        self.wfile.write(b"HTTP/1.1 103 Early Hints\r\n\r\n" * (self.path == "/up"))
         self.send_response(status)
         self.send_header("Location", self.server.location)
         self.end_headers()

@@ -1,4 +1,5 @@
 // asterias service: the commands SERVICE.*, over the Redis port of any node.
+#include <arpa/inet.h>
 #include <chrono>
 #include <cmath>
 #include <cstdio>
@@ -70,9 +71,18 @@ std::vector<std::string> service_row(const resp::Value& one) {
     return {text_in(one, "name"), text_in(one, "instances"), text_in(one, "healthy"), ""};
 }
 
+// An address of IPv6 can be written in many ways.
+std::string usual_form(const std::string& host) {
+    in6_addr address{};
+    char text[INET6_ADDRSTRLEN];
+    if (::inet_pton(AF_INET6, host.c_str(), &address) != 1) return host;
+    return ::inet_ntop(AF_INET6, &address, text, sizeof text);
+}
+
 // The same name and address give the same ID, so a repeated registration replaces the first one.
 std::string usual_id(const std::string& name, const port::Address& address) {
-    const std::string whole = name + "-" + address.host + "-" + std::to_string(address.port);
+    const std::string whole =
+        name + "-" + usual_form(address.host) + "-" + std::to_string(address.port);
     std::string id = whole;
     for (char& c : id)
         c = c == '/' ? '_' : c == '.' || c == ':' ? '-' : static_cast<char>(std::tolower(c));

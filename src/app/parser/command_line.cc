@@ -165,6 +165,11 @@ void UserCommands::declare_locks(CLI::App& app) {
 
 namespace {
 
+// An empty word is mostly a variable of the shell that is not set.
+std::string refuse_empty(const std::string& word) {
+    return word.empty() ? "must not be empty" : "";
+}
+
 void declare_registration(CLI::App& op, ServiceOptions& service) {
     op.add_option("address", service.target, "Numeric address and port, such as 10.0.0.7:8080")
         ->required();
@@ -175,21 +180,22 @@ void declare_registration(CLI::App& op, ServiceOptions& service) {
     op.add_option("--weight", service.weight, "Its weight in SRV records; by default, 1");
     op.add_option("--ttl", service.ttl_s,
                   "Seconds after which the instance is removed, unless it is registered again")
-        ->check(seconds_from(0.1, 30 * 86400));
+        ->transform(seconds_from(0.1, 30 * 86400));
     const char* const group = "Health check";
     auto* tcp = op.add_flag("--tcp", service.tcp, "It is healthy while it accepts a connection")
                     ->group(group);
     op.add_option("--http", service.http_path,
                   "It is healthy while a GET of this path has a status of 200 to 299")
+        ->check(refuse_empty)
         ->excludes(tcp)
         ->group(group);
     op.add_option("--check-port", service.check_port, "Port to check, if not that of the instance")
         ->group(group);
     op.add_option("--every", service.every_s, "Seconds between two checks; by default, 5")
-        ->check(seconds_from(0.1, 3600))
+        ->transform(seconds_from(0.1, 3600))
         ->group(group);
     op.add_option("--timeout", service.timeout_s, "Seconds that a check may take; by default, 2")
-        ->check(seconds_from(0.1, 60))
+        ->transform(seconds_from(0.1, 60))
         ->group(group);
     op.add_option("--failures", service.failures,
                   "Failed checks in a row that make it unhealthy; by default, 1")
@@ -200,7 +206,10 @@ void declare_search(CLI::App& op, ServiceOptions& service) {
     auto* name = op.add_option("name", service.name, "Name of a service, or of a link to one");
     auto* under =
         op.add_option("--under", service.under, "This name and all names below it")->excludes(name);
-    op.add_option("--id", service.id, "The instance with this ID")->excludes(name, under);
+    auto* id =
+        op.add_option("--id", service.id, "The instance with this ID")->excludes(name, under);
+    for (CLI::Option* option : {name, under, id})
+        option->check(refuse_empty);
     op.add_option("--where", service.where,
                   "Conditions on attributes, such as 'role=web, zone in (a, b), mem>=8'");
     op.add_flag("--all", service.all, "Also instances that are not healthy");
@@ -246,7 +255,7 @@ void UserCommands::declare_services(CLI::App& app) {
         add("watch", "Print the healthy instances, and then each change of them", " shop/web");
     declare_search(*op, service_);
     op->add_option("--seconds", service_.seconds, "End after this time")
-        ->check(seconds_from(0, 1e9));
+        ->transform(seconds_from(0, 1e9));
     op->add_option("--count", service_.count, "End after so many changes");
 }
 

@@ -124,9 +124,11 @@ private:
         if (at > 0) idle_.start(seconds(kIdleSecondsMax), [this] { drop(); });
         return {at, 0};
     }
+    // The session stays until its responses have left, so that the limit of connections counts it.
     void on_end_of_stream() override {
-        socket_->close_after_flush();
-        drop();
+        if (socket_->unsent() == 0) return drop();
+        socket_->pause_reading(true);
+        pause_.start(kSendLook, [this] { on_end_of_stream(); });
     }
     void on_closed(const Error&) override { drop(); }
     void drop() { std::exchange(ended_, nullptr)(); }

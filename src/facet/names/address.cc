@@ -140,8 +140,10 @@ Result<Networks> Networks::parse(std::string_view text, bool is_on_loopback) {
 }
 
 bool Networks::allows(const Ip& address) const {
-    static const Range kGuarded[] = {*range_of("127.0.0.0/8"), *range_of("169.254.0.0/16"),
-                                     *range_of("::1"), *range_of("fe80::/10")};
+    // The last two are metadata services of clouds that are not link-local.
+    static const Range kGuarded[] = {*range_of("127.0.0.0/8"),   *range_of("169.254.0.0/16"),
+                                     *range_of("::1"),           *range_of("fe80::/10"),
+                                     *range_of("fd00:ec2::254"), *range_of("100.100.100.200")};
     size_t bits_least = 0;
     for (const Range& guarded : kGuarded)
         if (guarded.has(address)) bits_least = guarded.bits;

@@ -80,7 +80,11 @@ public:
 
     bool matches(const Instance* one) const {
         return one && (search_.takes_all || one->is_healthy()) && is_in_scope(*one) &&
-               search_.where.holds(*one) && (!asked_.may_read || asked_.may_read(one->service));
+               (!asked_.may_read || asked_.may_read(one->service)) && search_.where.holds(*one);
+    }
+    // An entry counts once for each condition.
+    size_t looked_most() const {
+        return kLookedMax / std::max<size_t>(1, search_.where.conditions.size());
     }
 
     // Adds the next results to `found`. Returns the ID behind which more may follow, or nothing.
@@ -105,7 +109,7 @@ public:
             const Instance& one = **at;
             if (++at != end) walks.emplace(at, end);
             if (matches(&one)) found.items.push_back(reply_of(one));
-            const bool is_full = found.items.size() == search_.count || looked >= kLookedMax;
+            const bool is_full = found.items.size() == search_.count || looked >= looked_most();
             if (is_full && !walks.empty() && (!asked_.may_read || asked_.may_read(one.service)))
                 return one.id;
         }
@@ -201,7 +205,7 @@ struct Cursor {
 void add_changes(const Searching& asked, const Finder& finder, Cursor& cursor, kv::Reply& found,
                  kv::Reply& gone) {
     const Directory& directory = asked.directory;
-    const uint64_t end = std::min(directory.next_change(), cursor.change + kLookedMax);
+    const uint64_t end = std::min(directory.next_change(), cursor.change + finder.looked_most());
     std::set<std::string_view> told;
     while (cursor.change < end && told.size() < asked.search.count) {
         const Directory::Change& change = directory.change(cursor.change++);

@@ -221,6 +221,8 @@ void Follower::set_state(Copy::State state) {
     copy_.write([state](Copy& copy) { copy.state = state; });
     stale_.set(state != Copy::State::Current);
     if (was == Copy::State::Missing && loaded_ != position_) save({});
+    const uint64_t next = copy_.own().directory.next_change();
+    if (was == Copy::State::Current) tell_({next, next, {}, true});
 }
 
 Duration Follower::stale_for() const {

@@ -32,6 +32,14 @@ private:
     port::Consumed on_data(const Bytes& available) override {
         const std::string_view text = available.view();
         if (!verdict && !text.contains('\n') && text.size() < kStatusLineBytesMost) return {};
+        const bool is_interim = !verdict && text.starts_with("HTTP/1.1 1");  // such as Early Hints
+        if (is_interim && bytes_ + text.size() < kResponseBytesMost) {
+            constexpr std::string_view kEnd = "\r\n\r\n";
+            const size_t end = text.find(kEnd);
+            if (end == text.npos) return {};
+            bytes_ += end + kEnd.size();
+            return {end + kEnd.size() + on_data(available.suffix(end + kEnd.size())).bytes, 0};
+        }
         if (!verdict) verdict = judge_status_line(text.substr(0, text.find('\n')));
         bytes_ += text.size();
         if (bytes_ >= kResponseBytesMost) on_end_of_stream();

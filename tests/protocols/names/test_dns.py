@@ -147,7 +147,8 @@ defaults
     timeout client 30s
     timeout server 30s
 resolvers asterias
-    nameserver node {dns[0]}:{dns[1]}
+    nameserver node tcp@{dns[0]}:{dns[1]}
+    accepted_payload_size 65535
     timeout resolve 100ms
     hold obsolete 100ms
 listen web

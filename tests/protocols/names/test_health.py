@@ -109,3 +109,15 @@ def test_checks_and_dns_need_no_tls_in_a_secure_cluster():
         cluster.operator.does("service", "register", "web", address, "--http", "/", "--every", "1")
         node = cluster.nodes[0]
         poll(lambda: records(node, WEB, tcp=True) == [backend.host], 60, "a healthy instance")
+
+
+@pytest.mark.cluster(dns=True)
+def test_a_waiting_watch_learns_that_its_node_is_cut_off(cluster):
+    node, *others = cluster.nodes
+    register(node, "web", "a", "10.0.0.1", 80)
+    with node.resp_client(60) as watch:
+        cursor = fields(watch.call("SERVICE.WATCH", "NAME", "web"))["cursor"]
+        watch.send(encode("SERVICE.WATCH", "NAME", "web", "CURSOR", cursor, "WAIT", 0))
+        for other in others:
+            other.kill()
+        assert fields(watch.reply())["stale"] == 1

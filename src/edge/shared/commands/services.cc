@@ -9,6 +9,7 @@ namespace asterias::edge {
 namespace {
 
 constexpr Duration kRefreshAgain = milliseconds(50);
+constexpr Duration kStalePatience = seconds(2);  // longer than an election
 constexpr size_t kSearchWork = 64 * 1024;
 
 constexpr std::string_view kNoCopy =
@@ -45,6 +46,10 @@ private:
     bool is_resting() const override { return watcher_.has_value(); }
 
     names::Searching searching(const names::Copy& copy) const;
+    bool is_stale() const {
+        return view_.read(
+            [](const auto& copy) { return copy.state != names::Copy::State::Current; });
+    }
     void refresh();
     void take_turn();
     size_t look();  // returns its work, in bytes
@@ -116,8 +121,9 @@ size_t NameSearch::look() {
         return names::watch_instances(asked, quiet_until_);
     });
     const size_t bytes = found.reply.content_bytes();
-    // A condition may have been tried on many instances that are not in the reply.
-    const size_t work = found.is_news && !search_.where.conditions.empty() ? kSearchWork : 0;
+    // Conditions and rights may have been tried on many instances that are not in the reply.
+    const size_t filters = search_.where.conditions.size() + (client_.user.restrictions() ? 1 : 0);
+    const size_t work = found.is_news ? filters * kSearchWork : 0;
     if (found.is_news || !may_wait_ || client_.ending)
         finish(std::move(found.reply));
     else
@@ -128,6 +134,11 @@ size_t NameSearch::look() {
 void NameSearch::rest(std::string topic, uint64_t next_change) {
     if (!std::exchange(has_waited_, true) && *search_.wait_ms > 0)
         deadline_.start(milliseconds(*search_.wait_ms), [this] { unblock(std::nullopt); });
+    // The client has to learn that this node is cut off, so that it can ask another one.
+    if (!search_.may_be_stale && is_stale() && !retry_.running())
+        retry_.start(kStalePatience, [this] {
+            if (is_stale()) unblock(std::nullopt);
+        });
     quiet_until_ = next_change;
     gateway_.metrics.blocked.add(1);
     watcher_.emplace(view_, std::move(topic), [this] {
