@@ -35,9 +35,10 @@ def load(
     chosen: argparse.Namespace,
     *words: object,
     seconds: float = FILL_SECONDS_MAX,
+    doors: str = "",
 ) -> dict[str, typing.Any]:
-    """One run of the load generator on all nodes: its figures."""
-    doors = cluster.endpoints()
+    """One run of the load generator on `doors`, or on all nodes: its figures."""
+    doors = doors or cluster.endpoints()
     command = [chosen.load, "--endpoints", doors, "--seconds", str(seconds), *map(str, words)]
     done = subprocess.run(
         command, capture_output=True, text=True, timeout=seconds + 60, check=False

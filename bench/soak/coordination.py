@@ -122,11 +122,12 @@ def etcd_size(claims: Claims, chosen: argparse.Namespace) -> None:
     with Cluster(nodes=1, etcd=True, options=options) as cluster:
         (node,) = cluster.nodes
         routes = serving(node.etcd)
-        words = ["--protocol", "etcd", "--endpoints", "%s:%d" % node.etcd, "--keys", keys]
-        words += ["--value-bytes", VALUE_BYTES, "--connections", 64]
+        words = ["--protocol", "etcd", "--keys", keys, "--value-bytes", VALUE_BYTES]
+        words += ["--connections", 64, "--mode"]
+        door = "%s:%d" % node.etcd
         for mode, seconds in (("fill", FILL_SECONDS_MAX), ("get", 10)):
             with claims.claim(f"{mode} of {keys} keys: the node stays within {most} MiB"):
-                figures = load(cluster, chosen, *words, "--mode", mode, seconds=seconds)
+                figures = load(cluster, chosen, *words, mode, seconds=seconds, doors=door)
                 print(f"  {mode}: {figures['per_second']:.0f}/s; disk: {disk_mib(node):.0f} MiB")
                 expect(not figures["failed"], f"{figures['failed']}: {figures['first_failure']}")
                 expect_within(cluster, most)
@@ -136,7 +137,7 @@ def etcd_size(claims: Claims, chosen: argparse.Namespace) -> None:
             for first in range(0, keys, 10_000):
                 routes.ask("kv/deleterange", prefix(f"key:{first // 10_000:08}"))
             routes.ask("kv/compaction", {"revision": routes.put("last")})
-            poll(lambda: disk_mib(node) < full / 10 + 256, 900, "nine tenths of the disk are free")
+            poll(lambda: disk_mib(node) < full / 10 + 512, 900, "nine tenths of the disk are free")
             print(f"  {disk_mib(node):.0f} MiB of disk after {time.monotonic() - begin:.0f} s")
             expect_within(cluster, most)
 

@@ -2,7 +2,7 @@
 // 1. The program has a process group of its own, which receives every signal.
 // 2. A second process, the guardian, kills that group at the deadline, or when this process ends.
 //    So it does not matter whether this process is stopped or killed.
-// 3. The group gets the terminal only when it uses it, so a pipeline or a script keeps it otherwise.
+// 3. The group gets the terminal only when it uses it, so a pipeline or a script keeps it.
 // Threading: one thread; other threads of this process start no processes.
 #pragma once
 
@@ -31,8 +31,8 @@ public:
 
     void set_deadline(Duration deadline);
     void signal(int number) const;
-    // Collects the processes that have ended. If the terminal has stopped the program, it stops this
-    // process too, until a shell continues it.
+    // Collects the processes that have ended. If the terminal has stopped the program, it stops
+    // this process too, until a shell continues it.
     void look();
     // As a shell reports it, once the first process has ended.
     std::optional<int> exit_code() const { return exit_code_; }

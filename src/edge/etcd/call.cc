@@ -214,11 +214,8 @@ void Call::write_json(const Bytes& message) {
     if (!is_stream()) return answer_page(200, kJsonType, *text);
     grpc::Transport& transport = connection_.transport();
     if (!std::exchange(has_begun_, true)) transport.begin(stream_, content_type(kJsonType));
-    constexpr std::string_view kBefore = R"({"result":)", kBehind = "}\n";
-    BytesBuilder line(kBefore.size() + text->size() + kBehind.size());
-    for (const std::string_view part : {kBefore, std::string_view(*text), kBehind})
-        line.append(part);
-    transport.send(stream_, line.take());
+    transport.send(stream_,
+                   Bytes::copy(json::Object().add("result", json::Raw{*text}).text() + "\n"));
     connection_.on_output();
 }
 

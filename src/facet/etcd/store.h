@@ -41,7 +41,7 @@ public:
     std::optional<Version> find(const Bytes& key) const;
     // In ascending order. Requires: head().horizon <= at <= revision().
     void visit(const KeyRange& range, int64_t at, const KeyVisitor& visitor) const;
-    // How many keys the visits of ranges have passed, also such that did not exist at their revision.
+    // How many keys the visits of ranges have passed, deleted ones included.
     size_t visited() const { return visited_; }
     Bytes value_of(const Version& version) const;
     // `before` is what find() returns.
