@@ -23,7 +23,7 @@ public:
     Registrar(port::Shard& shard, std::string address, std::vector<port::Address> doors,
               Observations& seen, Prng prng);
 
-    // What does not agree with the truth yet, once the clients have stopped; or an empty text.
+    // Names a difference from the truth, once the clients have stopped. Empty if there is none.
     std::string missing() const;
     uint64_t dns_answers() const { return dns_answers_; }
 

@@ -22,7 +22,7 @@ using Found = std::expected<resp::Value, int>;
 constexpr size_t kIdBytesMost = 63;
 constexpr std::chrono::milliseconds kServiceRetry{100};
 
-// Of a map, which RESP2 sends as an array.
+// Returns a member of a map, which RESP2 sends as an array.
 const resp::Value& part_of(const resp::Value& map, std::string_view name) {
     static const resp::Value kNone;
     for (size_t i = 0; i + 1 < map.items.size(); i += 2)

@@ -16,7 +16,7 @@ constexpr size_t kSrvBytesBeforeTarget = 18;
 
 bool is_protocol(std::string_view label) { return label == "_tcp" || label == "_udp"; }
 
-// Of 7.0.0.10.in-addr.arpa, or of 32 digits before ip6.arpa.
+// Reads the address in 7.0.0.10.in-addr.arpa, or in 32 digits before ip6.arpa.
 std::optional<names::Ip> reversed_address(const dns::Name& name) {
     const size_t digits = name.size() - 2;
     const bool is_v4 = name.size() == 6 && name[4] == "in-addr";

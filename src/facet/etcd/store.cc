@@ -11,7 +11,7 @@ namespace {
 // Watches that follow the store have this long to read what a compaction gives up.
 constexpr int64_t kSweepDelayMs = 2000;
 constexpr size_t kSweptChangesMost = 4096, kSweptBytesMost = 4 * 1024 * 1024;  // in one step
-// Of one read of changes, which ends only between two revisions.
+// These bound one read of changes, which ends only between two revisions.
 constexpr size_t kScannedChangesMost = 1024, kScannedBytesMost = 1024 * 1024;
 constexpr size_t kChangeOverheadBytes = 96;
 

@@ -48,7 +48,7 @@ private:
     size_t size_ = 0;
 };
 
-// What one name is. It cannot be both a service and a link.
+// A name is a service or a link, and never both.
 struct Meaning {
     bool is_service = false;
     std::string_view link{};

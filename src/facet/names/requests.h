@@ -48,7 +48,7 @@ inline constexpr std::string_view kSweepTimer = "sweep";
 Result<> check_instance(const Instance& instance);
 // `words` are those behind the name of the command.
 Result<Instance> read_registration(std::span<const Bytes> words);
-// Of Register, Deregister, Link and Unlink.
+// Checks the words of Register, Deregister, Link and Unlink.
 Result<> check_change(Call call, std::span<const Bytes> words);
 
 struct Search {
@@ -64,7 +64,7 @@ struct Search {
     bool may_be_stale = false;
     std::optional<int64_t> wait_ms{};  // 0 is for ever
 };
-// Of List, Find and Watch.
+// Reads the words of List, Find and Watch.
 Result<Search> read_search(Call call, std::span<const Bytes> words);
 
 }  // namespace asterias::names

@@ -37,7 +37,7 @@ bool are_options(std::string_view data) {
     return data.empty();
 }
 
-// Of all records only OPT matters.
+// Only the record OPT matters.
 Rcode read_records(std::string_view message, std::string_view rest, Query& query) {
     const size_t additional = u16_at(message, 10);
     Rcode problem = Rcode::NoError;

@@ -69,7 +69,7 @@ private:
         std::memset(CMSG_DATA(info) + at, 0, sizeof(int));
     }
 
-    // What is left makes the socket ready again in the next turn.
+    // Datagrams that are left make the socket ready again in the next turn.
     void on_ready(uint32_t) override {
         for (size_t batch = 0; batch < kBatchesPerTurn; ++batch) {
             const int count = ::recvmmsg(fd_.get(), received_.data(), kDatagramBatch, 0, nullptr);

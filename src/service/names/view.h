@@ -17,7 +17,7 @@
 
 namespace asterias::names {
 
-// What one step has changed in the copy.
+// The changes that one step has made in the copy.
 struct News {
     uint64_t first_change = 0, next_change = 0;  // as the directory numbers them
     std::set<std::string> topics{};              // see facet/names/search.h
