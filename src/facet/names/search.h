@@ -1,7 +1,7 @@
 // facet/names/search.h: SERVICE.LIST, FIND and WATCH, answered from a directory.
 // 1. A search walks the smallest index that holds all its results, in the order of the IDs.
-// 2. One reply looks at kLookedMax entries at most. So a page may be short or empty though more
-//    follow, as with SCAN.
+// 2. One reply looks at kLookedMax entries at most, divided by the number of conditions. So a page
+//    may be short or empty though more follow, as with SCAN.
 // 3. A client that applies the replies of a watch in order has the result of FIND whenever `more`
 //    is 0. A cursor that this directory cannot continue is answered with `reset`, and from the
 //    start.

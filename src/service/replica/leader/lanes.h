@@ -3,6 +3,7 @@
 //
 // 1. The first command of a lane is being evaluated, or waits for a thread, the quota or a lock.
 //    Behind it wait commands on its keys, and later commands of every stream (connection) in it.
+//    A read that waits for a thread holds up only its stream.
 // 2. A stream is in at most one lane, so its commands take effect in the order sent.
 // 3. Nothing overtakes an exclusive lane, and a command without a stream overtakes no lane.
 // 4. The commands of a lane return to the head of the queue one at a time, and count as part of the
