@@ -68,6 +68,7 @@ class Node:
         self.peer = (host, ports[2])
         self.etcd = ()  # the address of its etcd port, if it has one
         self.dns = ()  # likewise
+        self.amqp = ()  # likewise
         self.join = None  # the node that introduces it
         self.options = options
         self.program = ASTERIAS
@@ -102,6 +103,7 @@ class Node:
             f"n{self.index + 1}",
             *(["--etcd-port", str(self.etcd[1])] if self.etcd else []),
             *(["--dns-port", str(self.dns[1])] if self.dns else []),
+            *(["--amqp-port", str(self.amqp[1])] if self.amqp else []),
             *join,
             *shards,
             *self.options,
@@ -195,13 +197,14 @@ class Cluster:
         slots=False,
         etcd=False,
         dns=False,
+        amqp=False,
     ):
         """`slots`: the nodes have a port for cluster clients, at Node.slots_address().
-        `etcd`: they have an etcd port, at Node.etcd. `dns`: a DNS port, at Node.dns."""
+        `etcd`: they have an etcd port, at Node.etcd. `dns` and `amqp`: likewise."""
         self.directory = tempfile.mkdtemp(prefix="asterias-test-")
         self.keyspaces = list(keyspaces)
         self.when_ended = []  # called between the nodes' end and that of the directory
-        ports = free_ports(3 * nodes * (2 if slots else 1) + nodes * (etcd + dns))
+        ports = free_ports(3 * nodes * (2 if slots else 1) + nodes * (etcd + dns + amqp))
         extra = ["--shards", str(shards), *options]
         extra += ["--cluster-port-offset", str(3 * nodes)] if slots else []
         self.shards = shards
@@ -215,6 +218,8 @@ class Cluster:
             node.etcd = (node.host, ports[node.index - nodes])
         for node in self.nodes if dns else []:
             node.dns = (node.host, ports[node.index - nodes * (1 + etcd)])
+        for node in self.nodes if amqp else []:
+            node.amqp = (node.host, ports[node.index - nodes * (1 + etcd + dns)])
 
     def found(self):
         """Makes the first node's directory."""

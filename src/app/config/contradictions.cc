@@ -102,30 +102,34 @@ private:
                  said("replace") +
                      " takes the place of a node in a cluster. Name another node of it with " +
                      said("join") + " HOST:PEER_PORT");
-        ports("resp-port", s.resp_port, "http-port", s.http_port);
-        ports("resp-port", s.resp_port, "peer-port", s.peer_port);
-        ports("http-port", s.http_port, "peer-port", s.peer_port);
-        ports("etcd-port", s.etcd_port, "resp-port", s.resp_port);
-        ports("etcd-port", s.etcd_port, "http-port", s.http_port);
-        ports("etcd-port", s.etcd_port, "peer-port", s.peer_port);
-        ports("dns-port", s.dns_port, "resp-port", s.resp_port);
-        ports("dns-port", s.dns_port, "http-port", s.http_port);
-        ports("dns-port", s.dns_port, "peer-port", s.peer_port);
-        ports("dns-port", s.dns_port, "etcd-port", s.etcd_port);
+        const auto all = all_ports();
+        for (size_t later = 1; later < all.size(); ++later)
+            for (size_t earlier = 0; earlier < later; ++earlier) {
+                // A message begins with the optional port, if there is one.
+                const auto& [one, other] = later < kNeededPorts
+                                               ? std::pair(all[earlier], all[later])
+                                               : std::pair(all[later], all[earlier]);
+                ports(one.first, one.second, other.first, other.second);
+            }
         if (s.gateway.cluster_port_offset) cluster_port();
+    }
+
+    static constexpr size_t kNeededPorts = 3;
+    std::vector<std::pair<const char*, uint16_t>> all_ports() const {
+        const auto& s = settings_;
+        return {{"resp-port", s.resp_port}, {"http-port", s.http_port}, {"peer-port", s.peer_port},
+                {"etcd-port", s.etcd_port}, {"dns-port", s.dns_port},   {"amqp-port", s.amqp_port}};
     }
 
     void cluster_port() {
         const auto& s = settings_;
         const int port = s.resp_port + s.gateway.cluster_port_offset;
-        const char* why = s.resp_port == 0      ? "but other nodes could not know that port"
-                          : port > UINT16_MAX   ? "which is above 65535"
-                          : port == s.http_port ? "which is http-port"
-                          : port == s.peer_port ? "which is peer-port"
-                          : port == s.etcd_port ? "which is etcd-port"
-                          : port == s.dns_port  ? "which is dns-port"
-                                                : nullptr;
-        if (!why) return;
+        std::string why = s.resp_port == 0    ? "but other nodes could not know that port"
+                          : port > UINT16_MAX ? "which is above 65535"
+                                              : "";
+        for (const auto& [name, other] : all_ports())
+            if (why.empty() && other == port) why = std::string("which is ") + name;
+        if (why.empty()) return;
         find({"cluster-port-offset", "resp-port"},
              with_value("cluster-port-offset") + " and " + with_value("resp-port") +
                  " give cluster clients the port " + std::to_string(port) + ", " + why +

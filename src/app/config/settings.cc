@@ -51,6 +51,7 @@ const Row kRows[] = {
     {"Node", "peer-port", Kind::Number, 0, 65535, "", kStart, "Port for other nodes", AT(peer_port)},
     {"Node", "etcd-port", Kind::Number, 0, 65535, "", kStart, "Port for the API of etcd, usually 2379, or 0 for none", AT(etcd_port)},
     {"Node", "dns-port", Kind::Number, 0, 65535, "", kStart, "Port for DNS over UDP and TCP, usually 8600, or 0 for none; it tells the names of services to every client, without a login", AT(dns_port)},
+    {"Node", "amqp-port", Kind::Number, 0, 65535, "", kStart, "Port for AMQP 0-9-1, which the clients of RabbitMQ speak, usually 5672, or 0 for none", AT(amqp_port)},
     {"Node", "advertise", Kind::Text, 0, 0, "", kStart, "Host name or address at which other nodes reach this one, if not host; they resolve a name for each new connection", AT(advertise)},
     {"Node", "join", Kind::Text, 0, 0, "", kStart, "Nodes of the cluster to join, or to find again after addresses have changed, separated by commas: HOST, or HOST:PEER_PORT if the port is not 7400", AT(join)},
     {"Node", "join-token", Kind::Text, 0, 0, "", kStart, "Token of asterias init --secure or asterias secure token, with which an empty directory joins a secure cluster; it is never shown", AT(node.join_token), checked_token},

@@ -161,6 +161,8 @@ CLI::App* add_dev(CLI::App& app, DevOptions& dev) {
                         "etcd port of the first node; by default, the nodes have none");
     command->add_option("--dns-port", dev.dns_port,
                         "DNS port of the first node; by default, the nodes have none");
+    command->add_option("--amqp-port", dev.amqp_port,
+                        "AMQP port of the first node; by default, the nodes have none");
     command->add_flag("--all-ports", dev.all_ports,
                       "Also open the optional ports at their usual numbers, if those are free");
     command->add_option("--dashboard-port", dev.dashboard_port,

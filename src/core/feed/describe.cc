@@ -55,9 +55,17 @@ std::optional<Bytes> ordered_records(const std::vector<kv::Write>& writes) {
     return out.size() > 0 ? std::optional(out.take()) : std::nullopt;
 }
 
-// The last write of a key, and the event that reports it.
+// The record that kv::ring() has put before it deleted its bell.
+std::optional<Bytes> news_in(const Bytes& stored) {
+    const auto record = kv::decode_record(stored);
+    if (!record || record->type != kv::Type::Internal || record->value.size() > kValueBytesMax)
+        return std::nullopt;
+    return record->value.suffix(1);
+}
+
+// The last two writes of a key, and the event that reports them.
 struct Written {
-    const kv::Write* write = nullptr;
+    const kv::Write *write = nullptr, *earlier = nullptr;
     bool noticed = false;
     std::optional<size_t> event;
 };
@@ -98,10 +106,12 @@ Events describe(const std::vector<kv::Write>& writes, const std::vector<kv::Noti
     std::map<std::string_view, Written> written;
     for (const kv::Write& write : writes) {
         if (!is_data(write)) continue;
-        if (write.until.empty())
-            written[write.key.view()].write = &write;
-        else
+        if (write.until.empty()) {
+            Written& key = written[write.key.view()];
+            key.earlier = std::exchange(key.write, &write);
+        } else {
             events.push_back(flush_of(write));
+        }
     }
     add_notices(notices, written, events);
     for (auto& [name, key] : written) {
@@ -114,6 +124,8 @@ Events describe(const std::vector<kv::Write>& writes, const std::vector<kv::Noti
         add_result(event, key.write->record);
         // A facet keeps its log there, so its listeners need not read what is new.
         if (event.type == kv::Type::Internal) event.value = ordered_records(writes);
+        if (key.earlier && !key.earlier->record.empty() && event.change == Change::Delete)
+            event.value = news_in(key.earlier->record);
     }
     bound(events);
     return events;

@@ -80,6 +80,10 @@ bool Command::is_write() const {
     return traits(op).write;
 }
 
+bool Command::has_facet() const {
+    return facet != Facet::None || std::ranges::any_of(batch, &Command::has_facet);
+}
+
 const Bytes* Command::first_key() const {
     if (!keys.empty()) return &keys.front();
     for (const Command& one : batch)

@@ -117,7 +117,7 @@ struct ClientRequest {
 };
 
 // Those with a keyspace of their own (facet.h).
-enum class Facet : uint8_t { None, Locks, Etcd, Names };
+enum class Facet : uint8_t { None, Locks, Etcd, Names, Queues };
 
 struct Command {
     Op op = Op::Get;
@@ -155,6 +155,8 @@ struct Command {
     bool for_group() const { return op == Op::Boundary || op >= Op::Backup; }
     // Of a transaction over groups.
     bool is_step() const { return op >= Op::Step || (op == Op::Batch && !values.empty()); }
+    // It goes to the keyspace of a facet, or a command of its batch does.
+    bool has_facet() const;
     // Of a batch too. nullptr: it names none.
     const Bytes* first_key() const;
     // Keys, of a batch those of all its commands.

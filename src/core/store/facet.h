@@ -22,6 +22,7 @@ inline constexpr FacetRow kFacetRows[] = {
     {Facet::Locks, "@locks", false, 371},
     {Facet::Etcd, "@etcd", true, 400},
     {Facet::Names, "@names", true, 454},
+    {Facet::Queues, "@queues", true, 470},
 };
 constexpr const FacetRow& row_of(Facet facet) { return kFacetRows[static_cast<size_t>(facet) - 1]; }
 // Facet::None for any other keyspace.
@@ -37,8 +38,9 @@ inline const Bytes kFacetKey = Bytes::literal("store");
 
 // A row of facet/all/commands.def, on the collection of the facet.
 Command facet_call(Facet facet, int64_t number, std::vector<Bytes> values);
-// Sends an event to those who have subscribed to the key `bell`. It stores nothing.
-void ring(Run& run, std::string_view bell);
+// Sends an event to those who have subscribed to the key `bell`. It stores nothing. The event
+// may carry `news` as its value, but a transaction loses them, and so do long news.
+void ring(Run& run, std::string_view bell, Bytes news = {});
 // The same for all subscribers.
 void ring_all(Run& run);
 

@@ -83,8 +83,15 @@ void Run::note_garbage() {
     }
 }
 
-void ring(Run& run, std::string_view bell) {
-    run.writes.push_back({data_key(run.keyspace(), kBellDatabase, bell), {}});
+void ring(Run& run, std::string_view bell, Bytes news) {
+    const Bytes key = data_key(run.keyspace(), kBellDatabase, bell);
+    if (!news.empty()) {
+        BytesBuilder value(1 + news.size());
+        value.push_back(static_cast<uint8_t>(Form::Inline));
+        value.append(news.view());
+        run.put(key, {.type = Type::Internal, .value = value.take()});
+    }
+    run.writes.push_back({key, {}});
 }
 
 void ring_all(Run& run) {

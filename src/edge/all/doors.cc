@@ -1,5 +1,6 @@
 #include "edge/all/doors.h"
 
+#include "edge/amqp/door.h"
 #include "edge/dns/door.h"
 #include "edge/etcd/door.h"
 #include "edge/http/api.h"
@@ -34,6 +35,7 @@ constexpr Row kDoors[] = {
     {"resp", plain<edge_resp::make_door>},
     {"etcd", with<edge_etcd::make_door, &DoorSettings::etcd>, true},
     {"dns", with<edge_dns::make_door, &DoorSettings::dns>, true},
+    {"amqp", plain<edge_amqp::make_door>, true},
 };
 
 }  // namespace

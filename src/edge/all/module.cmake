@@ -1,1 +1,1 @@
-module(COLD DEPS base port edge/shared edge/resp edge/http edge/etcd edge/dns)
+module(COLD DEPS base port edge/shared edge/resp edge/http edge/etcd edge/dns edge/amqp)

@@ -20,6 +20,7 @@ bool is_separable(Op op) {
 }
 
 Homes homes_of(const kv::Command& command, const Places& places) {
+    if (command.facet != kv::Facet::None) return {{places.of_keyless(command).front(), {0}}};
     Homes homes;
     for (size_t i = 0; i < command.keys.size(); ++i)
         homes[places.of_key(command.keys[i].view())].push_back(i);
@@ -46,13 +47,25 @@ kv::Command piece_of(const kv::Command& whole, Op op, const std::vector<size_t>&
 
 }  // namespace
 
+GroupId Places::of_first_key(const kv::Command& command) const {
+    if (command.facet != kv::Facet::None) return of_keyless(command).front();
+    if (!command.keys.empty()) return of_key(command.keys.front().view());
+    return of_first_key(*std::ranges::find_if(command.batch, &kv::Command::first_key));
+}
+
 class Divider {
 public:
     explicit Divider(Plan& plan) : plan_(plan) {}
 
     void add(const kv::Command& command, const Homes& homes) {
-        const bool only_locks =
-            plan_.is_entangled_ && command.op != Op::IfVersion && command.op != Op::Flush;
+        const bool is_of_facet = command.facet != kv::Facet::None;
+        if (is_of_facet) {
+            facet_group_ = homes.begin()->first;
+            plan_.facet_places_.push_back(replies_);
+        }
+        replies_ += command.op != Op::IfVersion;
+        const bool only_locks = plan_.is_entangled_ && command.op != Op::IfVersion &&
+                                command.op != Op::Flush && !is_of_facet;
         if (only_locks && command.keys.empty()) return;
         Plan::Answer answer{command.op, command.keys.size()};
         for (const auto& [group, keys] : homes) {
@@ -68,6 +81,11 @@ public:
     void finish() {
         for (auto& [group, part] : parts_)
             plan_.parts_.push_back({group, std::move(part.batch)});
+        if (!facet_group_) return;
+        const auto own = std::ranges::find(plan_.parts_, facet_group_, &Plan::Part::group);
+        std::rotate(own, own + 1, plan_.parts_.end());
+        plan_.has_facet_ = true;
+        plan_.fatal_from_ = 0;
     }
 
 private:
@@ -77,6 +95,8 @@ private:
     };
     Plan& plan_;
     std::map<GroupId, Growing> parts_;
+    GroupId facet_group_;
+    size_t replies_ = 0;
 };
 
 std::variant<Plan, kv::Reply> Plan::make(const kv::Command& command, const Places& places) {
@@ -103,10 +123,32 @@ std::variant<Plan, kv::Reply> Plan::make(const kv::Command& command, const Place
     return plan;
 }
 
+size_t Plan::part_of(GroupId group) const {
+    if (group == parts_.back().group) return parts_.size() - 1;
+    const auto others = std::span(parts_).first(parts_.size() - 1);
+    return std::ranges::lower_bound(others, group, {}, &Part::group) - others.begin();
+}
+
+std::optional<kv::Reply> Plan::fatal_error_in(const std::vector<kv::Reply>& replies) const {
+    if (!has_facet_) return std::nullopt;
+    for (const kv::Reply& part : replies)
+        for (const kv::Reply& reply : part.items)
+            if (reply.kind == kv::Reply::Kind::Error) return reply;
+    return std::nullopt;
+}
+
+kv::Reply Plan::with_facet(kv::Reply evaluated, std::vector<kv::Reply> replies) const {
+    if (!has_facet_ || evaluated.kind != kv::Reply::Kind::Array) return evaluated;
+    if (auto error = fatal_error_in({evaluated})) return std::move(*error);
+    for (size_t i = 0; i < facet_places_.size(); ++i)
+        evaluated.items.insert(evaluated.items.begin() + static_cast<ptrdiff_t>(facet_places_[i]),
+                               std::move(replies.back().items.at(i)));
+    return evaluated;
+}
+
 kv::Reply Plan::merge_one(const Answer& answer, std::vector<kv::Reply>& replies) const {
     const auto reply_of = [&](const Piece& piece) -> kv::Reply& {
-        const auto part = std::ranges::lower_bound(parts_, piece.group, {}, &Part::group);
-        return replies[part - parts_.begin()].items.at(piece.at);
+        return replies[part_of(piece.group)].items.at(piece.at);
     };
     for (const Piece& piece : answer.pieces)
         if (reply_of(piece).kind == kv::Reply::Kind::Error) return std::move(reply_of(piece));

@@ -5,10 +5,13 @@
 //    DEL, EXISTS and WATCH, and for a transaction of these and of commands within one group.
 // 2. Any other command is entangled, such as RENAME or SINTERSTORE. The parts then only check what
 //    is watched and lock the keys, and the coordinator evaluates the command (remote.h).
+// 3. The commands on queues are always a part of their own, and the last one. That part usually
+//    commits without a lock, so a transaction does not hold up the other users of queues.
 // Threading: values.
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <variant>
 
 #include "core/store/command.h"
@@ -17,8 +20,11 @@ namespace asterias::across {
 
 struct Places {
     std::function<GroupId(std::string_view key)> of_key;
-    // Of a command without keys. A flush has all groups.
+    // Of a command without keys, or of a facet. A flush has all groups.
     std::function<std::vector<GroupId>(const kv::Command&)> of_keyless;
+
+    // The group of the command's first key. Requires: it has one.
+    GroupId of_first_key(const kv::Command& command) const;
 };
 
 class Plan {
@@ -31,10 +37,17 @@ public:
     // The reply is the error if the command cannot run over groups.
     static std::variant<Plan, kv::Reply> make(const kv::Command& command, const Places& places);
 
-    const std::vector<Part>& parts() const { return parts_; }  // ascending by group
+    const std::vector<Part>& parts() const {
+        return parts_;
+    }  // ascending by group, but for a facet
     bool is_entangled() const { return is_entangled_; }
-    // An error of one command takes all of them back (ASTERIAS.EXPECT).
-    bool has_fatal_errors() const { return fatal_from_ < answers_.size(); }
+    // Requires: it is separable. False if only the coordinator can tell whether an error in the
+    // last part takes all commands back (ASTERIAS.EXPECT).
+    bool last_part_may_commit() const { return has_facet_ || fatal_from_ >= answers_.size(); }
+    // An error in the replies of the first parts that takes all commands back.
+    std::optional<kv::Reply> fatal_error_in(const std::vector<kv::Reply>& replies) const;
+    // Requires: it is entangled. Adds the replies of the facet's part to those of the coordinator.
+    kv::Reply with_facet(kv::Reply evaluated, std::vector<kv::Reply> replies) const;
     // Requires: it is separable. `replies` has the array of each part. If the reply is that of a
     // batch and no array, the command must not take effect.
     kv::Reply merge(std::vector<kv::Reply> replies) const;
@@ -56,12 +69,14 @@ private:
     };
     friend class Divider;
 
+    size_t part_of(GroupId group) const;
     kv::Reply merge_one(const Answer& answer, std::vector<kv::Reply>& replies) const;
 
     std::vector<Part> parts_;
     std::vector<Answer> answers_;
+    std::vector<size_t> facet_places_;  // of its commands, among the replies of the batch
     size_t fatal_from_ = SIZE_MAX;
-    bool is_batch_ = false, is_entangled_ = false;
+    bool is_batch_ = false, is_entangled_ = false, has_facet_ = false;
 };
 
 // Commands that tell the versions of all keys in the batch.

@@ -43,8 +43,9 @@ void apply(const kv::Write& write, std::map<Bytes, Bytes>& state) {
 
 Remote::Remote(kv::Command command, const Places& places) : command_(std::move(command)) {
     command_.keyspace = txn::kAnyKeyspace;
-    // The groups have checked these.
-    std::erase_if(command_.batch, [](const auto& one) { return one.op == kv::Op::IfVersion; });
+    // The groups have evaluated these.
+    std::erase_if(command_.batch,
+                  [](const auto& one) { return one.op == kv::Op::IfVersion || one.has_facet(); });
     command_.for_each_key([&](const Bytes& key) { groups_[key] = places.of_key(key.view()); });
     if (command_.flushes()) flushed_ = places.of_keyless({.op = kv::Op::Flush});
     keys_ = kv::keys_read(command_);

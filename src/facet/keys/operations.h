@@ -18,7 +18,8 @@ Reply copy(Run& run);
 Reply object(Run& run);
 Reply version(Run& run);
 // expect.cc
-// From this command on, an error ends its batch, which has no effect then.
+// From this command on, an error ends its batch, which has no effect then. That is so for
+// ASTERIAS.EXPECT, and for the commands on queues.
 bool makes_errors_fatal(const Command& command);
 inline constexpr std::string_view kUnexpected = "ERR the key does not hold the expected value";
 

@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "facet/names/requests.h"
+#include "facet/queue/requests.h"
 #include "facet/rights/needs.h"
 #include "proto/resp/arguments.h"
 #include "proto/resp/errors.h"
@@ -132,7 +133,31 @@ Verdict check_registration(const users::Rights& rights, const Request& request) 
     return Denial{Reason::Command, "service.check"};
 }
 
+bool may_write(const Grant& grant, const queue::Use& use) {
+    return use.is_prefix ? grant.covers(Space::Key, users::kWrite, use.name.view())
+                         : grant.allows(Space::Key, users::kWrite, use.name.view());
+}
+
+// Words that cannot be read are refused later.
+Verdict check_queue(const Grant& grant, const CommandSpec& spec, const Request& request) {
+    if (spec.first_key > 0 && spec.id != CommandId::ExchangePublish)
+        if (auto denial = check_keys(grant, spec, request)) return denial;
+    const auto read =
+        queue::read_request(static_cast<queue::Call>(spec.call), request.arguments().subspan(1));
+    if (!read) return {};
+    if (spec.id == CommandId::QueueList || spec.id == CommandId::ExchangeList)
+        return grant.covers(Space::Key, users::kRead, read->prefix.view())
+                   ? Verdict()
+                   : Denial{Reason::AllKeys, spec.name};
+    std::vector<queue::Use> uses = queue::destinations_of(read->step);
+    if (!read->dead_queue.empty()) uses.push_back({read->dead_queue});
+    const auto is_allowed = [&grant](const queue::Use& use) { return may_write(grant, use); };
+    return std::ranges::all_of(uses, is_allowed) ? Verdict()
+                                                 : Denial{Reason::Key, request[1].view(), 1};
+}
+
 Verdict check_arguments(const Grant& grant, const CommandSpec& spec, const Request& request) {
+    if (spec.group == resp::CommandGroup::Queue) return check_queue(grant, spec, request);
     if (spec.group == resp::CommandGroup::Service) return check_service(grant, spec, request);
     if (spec.id == CommandId::LockList) return check_lock_list(grant, request);
     if (spec.by == resp::CommandClass::Keyed) return check_keys(grant, spec, request);
@@ -216,6 +241,28 @@ bool may_find(const users::Rights& rights, CommandId command, std::string_view n
         return grant.runs(static_cast<size_t>(command)) &&
                grant.allows(Space::Key, users::kRead, name);
     });
+}
+
+std::optional<std::string> check_step(const users::Rights& rights, CommandId command,
+                                      const queue::Step& step) {
+    const CommandSpec& spec = resp::command_spec(command);
+    const std::vector<queue::Use> uses = queue::destinations_of(step);
+    const bool is_passive = step.has(queue::flag::kPassive);
+    std::string refused(spec.name);
+    for (const Grant& grant : rights.grants()) {
+        if (is_passive && grant.allows(Space::Key, users::kAny, step.name.view())) return {};
+        if (!grant.runs(static_cast<size_t>(command))) continue;
+        const auto lacking =
+            std::ranges::find_if(uses, [&](const auto& use) { return !may_write(grant, use); });
+        if (step.verb != queue::Verb::Publish &&
+            !grant.allows(Space::Key, needs_of(spec).first, step.name.view()))
+            refused = step.name.str();
+        else if (lacking != uses.end())
+            refused = lacking->name.str() + (lacking->is_prefix ? "*" : "");
+        else
+            return {};
+    }
+    return refused;
 }
 
 bool may_receive(const users::Rights& rights, std::string_view channel, std::string_view payload) {

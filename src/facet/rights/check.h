@@ -8,6 +8,10 @@
 #include "core/users/rights.h"
 #include "proto/resp/command_table.h"
 
+namespace asterias::queue {
+struct Step;
+}  // namespace asterias::queue
+
 namespace asterias::rights {
 
 // The routes for operators are no rows, but rules name them like commands.
@@ -44,6 +48,10 @@ std::optional<Denial> denial_in(std::string_view error);
 bool may_list(const users::Rights& rights, resp::CommandId command, std::string_view key);
 // Whether the reply of this search for services may have the name, or its instances.
 bool may_find(const users::Rights& rights, resp::CommandId command, std::string_view name);
+// For a step of AMQP, which counts as this command. Returns the command or the name that the rights
+// lack. A passive declaration needs no command.
+std::optional<std::string> check_step(const users::Rights& rights, resp::CommandId command,
+                                      const queue::Step& step);
 // False for a keyspace notification about a key that the user may not read.
 bool may_receive(const users::Rights& rights, std::string_view channel, std::string_view payload);
 // An operator can drop or copy any keyspace, and so needs all keys.

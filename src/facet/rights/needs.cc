@@ -36,6 +36,9 @@ constexpr Exception kExceptions[] = {
     {{kReadWrite, kWrite}, "blmove brpoplpush lmove rename renamenx rpoplpush smove"},
     {{kRead, kWrite}, "copy georadius georadiusbymember sort"},
     {{kReadWrite, kRead}, "pfmerge"},
+    {{kWrite, kWrite},
+     "queue.put queue.create queue.delete queue.purge exchange.create exchange.delete"},
+    {{kRead, kRead}, "exchange.bind exchange.unbind"},
 };
 
 std::array<Needs, resp::kCommandCount> all_needs() {

@@ -211,6 +211,7 @@ std::vector<std::string_view> categories(const CommandSpec& spec) {
         if (spec.group == CommandGroup::Hash) names.push_back("@hash");
         if (spec.group == CommandGroup::List) names.push_back("@list");
         if (spec.group == CommandGroup::Lock) names.push_back("@lock");
+        if (spec.group == CommandGroup::Queue) names.push_back("@queue");
         if (spec.group == CommandGroup::Service) names.push_back("@service");
         if (spec.group == CommandGroup::Set) names.push_back("@set");
         if (spec.group == CommandGroup::SortedSet) names.push_back("@sortedset");
@@ -245,6 +246,8 @@ std::string_view group_name(CommandGroup group) {
             return "list";
         case CommandGroup::Lock:
             return "lock";
+        case CommandGroup::Queue:
+            return "queue";
         case CommandGroup::Service:
             return "service";
         case CommandGroup::PubSub:

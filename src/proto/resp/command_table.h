@@ -179,6 +179,7 @@ enum class CommandGroup : uint8_t {
     List,
     Lock,
     PubSub,
+    Queue,
     Scripting,
     Server,
     Service,

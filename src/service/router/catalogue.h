@@ -48,6 +48,11 @@ struct Catalogue {
     // Of all keys that begin with `name` and a colon.
     const Keyspace& named(std::string_view name) const;
     Partition holder_of(std::string_view key) const { return of(key).holder_of(key); }
+    // It has no group while the keyspace of the facet does not serve.
+    Partition holder_of(kv::Facet facet) const {
+        const auto own = facets.find(facet);
+        return own == facets.end() ? Partition() : own->second;
+    }
     // Of all keyspaces, ascending by number.
     std::vector<Partition> holders() const;
     // For a command without keys that is no flush. `default` stores scripts in its own group, and a

@@ -23,18 +23,13 @@ std::string shown(const Bytes& key) {
 
 Router::Wanted Router::look_at(const kv::Command& command) const {
     Wanted wanted;
-    if (command.facet != kv::Facet::None) {
-        const auto own = catalogue_->facets.find(command.facet);
-        if (own != catalogue_->facets.end()) wanted.to = own->second;
-        wanted.waits = !wanted.to || !wanted.to->group;
-        return wanted;
-    }
     const auto add = [&wanted](const Partition& holder) {
         wanted.crosses |= wanted.to && wanted.to->id != holder.id;
         wanted.waits |= !holder.group;
         wanted.to = holder;
     };
     const auto add_command = [&](const kv::Command& one) {
+        if (one.facet != kv::Facet::None) return add(catalogue_->holder_of(one.facet));
         for (const Bytes& key : one.keys)
             add(catalogue_->holder_of(key.view()));
         if (one.op == kv::Op::Flush)
@@ -53,9 +48,11 @@ Router::Wanted Router::look_at(const kv::Command& command) const {
         return wanted;
     }
     add_command(command);
+    // A script without keys runs with the rest of its transaction, but never among a facet's data.
+    const bool has_facet = command.has_facet();
     for (const kv::Command& one : command.batch)
-        // A script without keys runs with the rest of its transaction.
-        if (!one.keys.empty() || one.op == kv::Op::Flush || !kv::runs_script(one)) add_command(one);
+        if (!one.keys.empty() || one.op == kv::Op::Flush || !kv::runs_script(one) || has_facet)
+            add_command(one);
     if (!wanted.to) add(catalogue_->home_of(command.batch.front()));
     // Where keys are that wait is not known yet.
     wanted.crosses &= !wanted.waits;
@@ -132,6 +129,8 @@ void Router::look_again(execute::StreamId stream) {
 void Router::ask_for_keyspace(const kv::Command& command) {
     if (command.facet != kv::Facet::None && !catalogue_->facets.contains(command.facet))
         outlet_.want_keyspace(command.facet);
+    for (const kv::Command& one : command.batch)
+        ask_for_keyspace(one);
 }
 
 void Router::park(uint64_t serial, Parked what) {
@@ -278,7 +277,7 @@ void Router::expire_parked(Instant now) {
             const auto here = it++;
             if (here == held.parked.begin()) ask_for_keyspace(here->second.command);
             if (here->second.deadline + held.served > now) continue;
-            const bool is_of_facet = here->second.command.facet != kv::Facet::None;
+            const bool is_of_facet = here->second.command.has_facet();
             fail_later(std::move(held.parked.extract(here).mapped().done),
                        is_of_facet ? execute::kClusterDown : why);
             --parked_;

@@ -81,8 +81,7 @@ void Router::execute(execute::Request request, execute::Completion done) {
     // Before it has a number: nobody will ever hear of it.
     if (execute::bytes_of(what.command) > kCommandBytesMax)
         return fail_later(std::move(what.done), execute::kTooLarge);
-    if (!catalogue_->has_transactions &&
-        (what.command.facet != kv::Facet::None || !what.command.fence.empty()))
+    if (!catalogue_->has_transactions && (what.command.has_facet() || !what.command.fence.empty()))
         return fail_later(std::move(what.done), kv::kNotReleased);
     if (!held_.empty() && held_.contains(what.stream)) return park(serial, std::move(what));
     const Wanted wanted = look_at(what.command);

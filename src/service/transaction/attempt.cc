@@ -62,8 +62,8 @@ Attempt::Attempt(Attempts& all, const Transaction& transaction, bool in_order)
       id_(next_id(all)),
       anchor_(transaction.plan.parts().back().group) {
     const auto& parts = transaction.plan.parts();
-    const Bytes* first_key = transaction.command.first_key();
-    if (is_named_ && first_key) anchor_ = transaction.places.of_key(first_key->view());
+    if (is_named_ && transaction.command.first_key())
+        anchor_ = transaction.places.of_first_key(transaction.command);
     if (MUTANT(transaction_retry_at_other_anchor)) anchor_ = parts[id_.number % parts.size()].group;
     Attempts::Running& running = all_.running[id_] = {exchange_.now() + kKeepInterval, {}};
     for (const across::Plan::Part& part : parts)
@@ -77,7 +77,7 @@ Attempt::~Attempt() {
 
 port::Task<std::optional<execute::Outcome>> Attempt::run() {
     const across::Plan& plan = transaction_.plan;
-    const bool prepares_all = is_named_ || plan.is_entangled() || plan.has_fatal_errors() ||
+    const bool prepares_all = is_named_ || plan.is_entangled() || !plan.last_part_may_commit() ||
                               anchor_ != plan.parts().back().group;
     Answers prepared = co_await prepare(plan.parts().size() - (prepares_all ? 0 : 1));
     if (prepared.refusal) {
@@ -87,7 +87,7 @@ port::Task<std::optional<execute::Outcome>> Attempt::run() {
         co_return co_await commit(verdict->reply, false);
     }
     if (!prepares_all) co_return co_await commit_with_last_part(std::move(prepared.replies));
-    if (plan.is_entangled()) co_return co_await evaluate_entangled();
+    if (plan.is_entangled()) co_return co_await evaluate_entangled(std::move(prepared.replies));
     kv::Reply reply = plan.merge(std::move(prepared.replies));
     const bool takes_effect = !plan.is_refusal(reply);
     co_return co_await commit(std::move(reply), takes_effect);
@@ -141,6 +141,8 @@ Attempt::Verdict Attempt::after_failed_commit(kv::Reply reply) {
 }
 
 port::Task<Attempt::Verdict> Attempt::commit_with_last_part(std::vector<kv::Reply> replies) {
+    if (auto error = transaction_.plan.fatal_error_in(replies))
+        co_return give_up(std::move(*error));
     const Step step{.what = What::Commit,
                     .id = id_,
                     .participants = others(),
@@ -186,7 +188,7 @@ port::Task<Attempt::Verdict> Attempt::commit(kv::Reply reply, bool takes_effect)
 
 // ------------------------------------------------------------------------------- entangled
 
-port::Task<Attempt::Verdict> Attempt::evaluate_entangled() {
+port::Task<Attempt::Verdict> Attempt::evaluate_entangled(std::vector<kv::Reply> replies) {
     const auto remote = std::make_shared<across::Remote>(transaction_.command, transaction_.places);
     const auto result = std::make_shared<std::optional<across::Remote::Result>>();
     const uint64_t random = all_.shard.entropy().next();
@@ -197,7 +199,10 @@ port::Task<Attempt::Verdict> Attempt::evaluate_entangled() {
         });
     }
     auto& [reply, effects] = **result;
-    const bool takes_effect = !effects.empty();
+    reply = transaction_.plan.with_facet(std::move(reply), std::move(replies));
+    if (transaction_.plan.is_refusal(reply)) effects.clear();
+    const bool takes_effect = !effects.empty() || (transaction_.command.has_facet() &&
+                                                   !transaction_.plan.is_refusal(reply));
     if (auto error = co_await stage(std::move(effects))) co_return give_up(std::move(*error));
     co_return co_await commit(std::move(reply), takes_effect);
 }

@@ -67,7 +67,7 @@ private:
     port::Task<Answers> prepare(size_t parts);
     port::Task<Verdict> commit_with_last_part(std::vector<kv::Reply> replies);
     port::Task<Verdict> commit(kv::Reply reply, bool takes_effect);
-    port::Task<Verdict> evaluate_entangled();
+    port::Task<Verdict> evaluate_entangled(std::vector<kv::Reply> replies);
     // The error, if there is one.
     port::Task<std::optional<kv::Reply>> fetch(across::Remote& remote);
     port::Task<std::optional<kv::Reply>> stage(std::map<GroupId, kv::Evaluation> effects);

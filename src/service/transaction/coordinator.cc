@@ -12,6 +12,7 @@ constexpr Duration kRetryPauseStep = milliseconds(2), kRetryPauseMax = milliseco
 
 across::Places places_in(const std::shared_ptr<const router::Catalogue>& routes) {
     const auto of_keyless = [routes](const kv::Command& command) {
+        if (command.has_facet()) return std::vector{routes->holder_of(command.facet).group};
         if (command.op != kv::Op::Flush) return std::vector{routes->home_of(command).group};
         std::vector<GroupId> groups;
         for (const router::Partition& holder : routes->holders())

@@ -47,6 +47,9 @@ void print_card(const LocalCluster& cluster, const DevOptions& options,
     if (const auto dns = cluster.dns(first))
         std::printf("  DNS        dig @%s -p %u web.service.asterias. SRV\n", dns->host.c_str(),
                     dns->port);
+    if (const auto amqp = cluster.amqp(first))
+        std::printf("  AMQP       amqp-declare-queue --url amqp://%s -d -q hello\n",
+                    amqp->describe().c_str());
     std::printf("  Metrics    curl http://%s/metrics\n", cluster.http(first).describe().c_str());
     std::printf("  Status     %s status --node %s\n", options.program.c_str(),
                 cluster.http(first).describe().c_str());
@@ -78,6 +81,7 @@ void print_summary_json(const LocalCluster& cluster, const DevOptions& options,
                           .add("http", cluster.http(i).describe())
                           .add("etcd", cluster.etcd(i).transform(&port::Address::describe))
                           .add("dns", cluster.dns(i).transform(&port::Address::describe))
+                          .add("amqp", cluster.amqp(i).transform(&port::Address::describe))
                           .add("pid", cluster.pid(i)));
     print_json(json::Object()
                    .add("ready_seconds", json::Fixed{seconds_taken, 3})
@@ -96,7 +100,7 @@ Result<uint16_t> dashboard_port(uint16_t wanted) {
     return wanted;
 }
 
-constexpr uint16_t kUsualEtcdPort = 2379, kUsualDnsPort = 8600;
+constexpr uint16_t kUsualEtcdPort = 2379, kUsualDnsPort = 8600, kUsualAmqpPort = 5672;
 
 uint16_t optional_port(const DevOptions& options, uint16_t given, uint16_t usual) {
     if (given || !options.all_ports) return given;
@@ -157,7 +161,8 @@ int run_dev(const DevOptions& options) {
                           options.http_port, options.peer_port, options.keyspaces,
                           options.log_level, options.cache, SIGTERM, /*cuttable=*/true,
                           optional_port(options, options.etcd_port, kUsualEtcdPort),
-                          optional_port(options, options.dns_port, kUsualDnsPort)});
+                          optional_port(options, options.dns_port, kUsualDnsPort),
+                          optional_port(options, options.amqp_port, kUsualAmqpPort)});
     const Caller caller{"dev", "", options.json};
     if (const auto free = dashboard_port(options.dashboard_port); !free)
         return caller.fail(kFailed, free.error().context);

@@ -161,14 +161,9 @@ std::string LocalCluster::directory(size_t node) const {
     return options_.data + "/node-" + std::to_string(node + 1);
 }
 
-std::optional<port::Address> LocalCluster::etcd(size_t node) const {
-    if (!options_.etcd_port) return std::nullopt;
-    return port::Address{"127.0.0.1", port_of(options_.etcd_port, node)};
-}
-
-std::optional<port::Address> LocalCluster::dns(size_t node) const {
-    if (!options_.dns_port) return std::nullopt;
-    return port::Address{"127.0.0.1", port_of(options_.dns_port, node)};
+std::optional<port::Address> LocalCluster::door(uint16_t first_port, size_t node) const {
+    if (!first_port) return std::nullopt;
+    return port::Address{"127.0.0.1", port_of(first_port, node)};
 }
 
 Result<void> LocalCluster::check_ports() const {
@@ -176,6 +171,7 @@ Result<void> LocalCluster::check_ports() const {
         {"--resp-port", resp_port_}, {"--http-port", http_port_}, {"--peer-port", peer_port_}};
     if (options_.etcd_port) doors.push_back({"--etcd-port", options_.etcd_port});
     if (options_.dns_port) doors.push_back({"--dns-port", options_.dns_port});
+    if (options_.amqp_port) doors.push_back({"--amqp-port", options_.amqp_port});
     for (const auto& door : doors)
         if (door.first == 0)
             return fail(Errc::Limit, "there are no " + std::to_string(pids_.size()) +
@@ -325,6 +321,8 @@ std::vector<std::string> LocalCluster::arguments(size_t node) const {
         all.insert(all.end(), {"--etcd-port", std::to_string(door->port)});
     if (const auto door = dns(node))
         all.insert(all.end(), {"--dns-port", std::to_string(door->port)});
+    if (const auto door = amqp(node))
+        all.insert(all.end(), {"--amqp-port", std::to_string(door->port)});
     std::string cache = options_.cache;
     if (cache.empty() && !::getenv("ASTERIAS_CACHE"))
         cache = std::to_string(default_cache(memory_allowed(), options_.nodes) >> 20) + "MiB";

@@ -34,6 +34,7 @@ struct LocalClusterOptions {
     bool cuttable = false;   // the nodes obey cut_links_file()
     uint16_t etcd_port = 0;  // of the first node; 0: the nodes have none
     uint16_t dns_port = 0;   // likewise
+    uint16_t amqp_port = 0;  // likewise
 };
 
 class LocalCluster {
@@ -68,8 +69,9 @@ public:
     port::Address resp(size_t node) const { return {"127.0.0.1", port_of(resp_port_, node)}; }
     port::Address http(size_t node) const { return {"127.0.0.1", port_of(http_port_, node)}; }
     port::Address peer(size_t node) const { return {"127.0.0.1", port_of(peer_port_, node)}; }
-    std::optional<port::Address> etcd(size_t node) const;
-    std::optional<port::Address> dns(size_t node) const;
+    std::optional<port::Address> etcd(size_t node) const { return door(options_.etcd_port, node); }
+    std::optional<port::Address> dns(size_t node) const { return door(options_.dns_port, node); }
+    std::optional<port::Address> amqp(size_t node) const { return door(options_.amqp_port, node); }
     std::string directory(size_t node) const;
     std::string cut_links_file(size_t node) const { return directory(node) + ".cut"; }
     // The number that the cluster knows it by, once it has one. That of its directory, unless the
@@ -83,6 +85,8 @@ public:
     size_t index_of(const json::Value& status, uint64_t node) const;
 
 private:
+    // Nothing if the first port is 0.
+    std::optional<port::Address> door(uint16_t first_port, size_t node) const;
     static uint16_t port_of(uint16_t base, size_t node) {
         return static_cast<uint16_t>(base + node);
     }

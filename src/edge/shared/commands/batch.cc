@@ -123,6 +123,9 @@ std::variant<Batch::Prepared, Refused> Batch::prepare(Client& client, std::vecto
                                  .keys = {std::move(key)}});
     uint16_t database = client.database;
     size_t content = 0;  // may exceed that of the arguments, because RESTORE inflates its value
+    const bool has_queues = std::ranges::any_of(queue.commands, [](const Queued& part) {
+        return part.spec->group == resp::CommandGroup::Queue;
+    });
     for (Queued& part : queue.commands) {
         if (part.spec->by != CommandClass::Keyed && part.spec->by != CommandClass::Span) {
             // SELECT applies to the commands behind it. The client itself changes at the end.
@@ -143,6 +146,7 @@ std::variant<Batch::Prepared, Refused> Batch::prepare(Client& client, std::vecto
         }
         auto translated = translate_part(part, database, gateway.limits(client.user));
         if (auto* refused = std::get_if<Refused>(&translated)) {
+            if (has_queues) return std::move(*refused);  // all of it takes effect, or nothing
             batch.parts_.emplace_back(NotRun{std::move(refused->text), part.spec});
             continue;
         }

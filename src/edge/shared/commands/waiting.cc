@@ -5,6 +5,7 @@
 #include <cstdlib>
 
 #include "edge/shared/gateway.h"
+#include "facet/queue/requests.h"
 #include "facet/stream/blocking.h"
 #include "proto/resp/errors.h"
 
@@ -32,6 +33,10 @@ bool is_wrong_type(const kv::Reply& reply) {
 
 // Returns nullopt for a time-out of 0, which means for ever. The store has checked the number.
 std::optional<Duration> timeout_of(const resp::CommandSpec& spec, const kv::Command& command) {
+    if (command.facet == kv::Facet::Queues) {
+        const uint64_t most = *queue::read_request(command)->wait_ms;
+        return most > 0 ? std::optional<Duration>(milliseconds(most)) : std::nullopt;
+    }
     if (spec.lists_streams()) {
         const auto most = kv::stream_timeout(command);
         return most->count() > 0 ? std::optional<Duration>(*most) : std::nullopt;
@@ -45,6 +50,10 @@ std::optional<Duration> timeout_of(const resp::CommandSpec& spec, const kv::Comm
 }
 
 std::vector<Awaited> awaited_by(const resp::CommandSpec& spec, const kv::Command& command) {
+    if (command.facet == kv::Facet::Queues)
+        return {{.database = kv::kBellDatabase,
+                 .key = Bytes::copy(queue::bell_of_queue(command.values[0].view())),
+                 .facet = command.facet}};
     const kv::Type type = spec.lists_streams()          ? kv::Type::Stream
                           : spec.name.starts_with("bz") ? kv::Type::SortedSet
                                                         : kv::Type::List;
@@ -180,6 +189,8 @@ bool Wait::unblock(std::optional<kv::Reply> reply) {
 }  // namespace
 
 void wait_for(Client& client, const resp::CommandSpec& spec, kv::Command command) {
+    if (command.facet == kv::Facet::Queues && !queue::read_request(command)->wait_ms)
+        return client.send(std::move(command), Show::AsIs);
     if (spec.lists_streams()) kv::begin_stream_wait(command);
     client.begin(std::make_unique<Wait>(client, spec, std::move(command)), Show::AsIs);
 }

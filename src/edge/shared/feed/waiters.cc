@@ -21,9 +21,10 @@ public:
     void watch() {
         if (std::exchange(watched_, true)) return;
         if (feed::Channel* channel = all_.gateway_.about.feed)
-            subscription_.emplace(*channel,
-                                  feed::Selection{{feed::Filter::Kind::Key, awaited_.key}},
-                                  static_cast<feed::Listener&>(*this));
+            subscription_.emplace(
+                *channel,
+                feed::Selection{{feed::Filter::Kind::Key, awaited_.key}, {}, awaited_.facet},
+                static_cast<feed::Listener&>(*this));
         on_moved();
     }
 
@@ -47,7 +48,7 @@ public:
 
     // Asks how many elements the key has, and calls as many of `places`.
     void share_out(std::vector<WaitingOrder::Place> places) {
-        if (awaited_.type == kv::Type::Stream || is_counting_) return;
+        if (awaited_.type == kv::Type::Stream || is_bell() || is_counting_) return;
         const resp::CommandSpec& spec = resp::command_spec(
             awaited_.type == kv::Type::List ? resp::CommandId::LLen : resp::CommandId::ZCard);
         resp::Request words;
@@ -66,7 +67,7 @@ public:
     }
 
     void look() {
-        if (waiting.empty() || std::exchange(looking_, true)) return;
+        if (is_bell() || waiting.empty() || std::exchange(looking_, true)) return;
         kv::Command exists{
             .op = kv::Op::Exists, .database = awaited_.database, .keys = {awaited_.key}};
         all_.gateway_.strategy.execute({std::move(exists), execute::Bound::Linearizable,
@@ -81,6 +82,8 @@ public:
     std::map<uint64_t, Waiter*> waiting;  // by ticket
 
 private:
+    bool is_bell() const { return awaited_.facet != kv::Facet::None; }
+
     void on_count(int64_t elements, std::vector<WaitingOrder::Place> places) {
         is_counting_ = false;
         size_t served = 0;
@@ -108,7 +111,9 @@ private:
         if (event.change == feed::Change::Step ||
             (event.database != awaited_.database && event.database != feed::kAllDatabases))
             return;
-        const bool fills = event.change == feed::Change::Put && event.type == awaited_.type;
+        const bool fills = is_bell()
+                               ? !event.value
+                               : event.change == feed::Change::Put && event.type == awaited_.type;
         const WaitingOrder::Moment moment{part, event.revision()};
         // The last events of a retired partition may come behind the first ones of its successor.
         newest_part_ = std::max(newest_part_, part);

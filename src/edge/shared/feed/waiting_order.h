@@ -10,6 +10,7 @@
 
 #include "base/bytes.h"
 #include "base/ids.h"
+#include "core/store/command.h"
 #include "core/store/record.h"
 
 namespace asterias::edge {
@@ -20,6 +21,8 @@ struct Awaited {
     kv::Type type = kv::Type::List;
     Bytes key;
     std::optional<Bytes> group{};  // of XREADGROUP
+    // If set, the key is a bell of this facet. It rings with news when there is nothing left.
+    kv::Facet facet = kv::Facet::None;
     auto operator<=>(const Awaited&) const = default;
 
     // XREAD takes nothing away, so each change is for all commands of its queue. It has no order.

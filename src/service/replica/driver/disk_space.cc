@@ -59,9 +59,15 @@ bool DiskSpace::refuses(const Incoming& request, const kv::Evaluation& evaluatio
                         size_t entry_bytes) const {
     if (evaluation.grows) return true;
     size_t stored = 0;
-    for (const kv::Write& write : evaluation.writes)
+    bool is_of_facet = false;  // a queue stores a message anew when it hands it out
+    for (const kv::Write& write : evaluation.writes) {
         stored += write.record.size();
-    return stored > 2 * request.bytes + kv::kInlineRecordMost || !journal_has(entry_bytes);
+        is_of_facet |= write.key[0] == static_cast<uint8_t>(kv::Space::Data) &&
+                       !write.record.empty() &&
+                       kv::type_of(write.record.view()) == kv::Type::Internal;
+    }
+    return (stored > 2 * request.bytes + kv::kInlineRecordMost && !is_of_facet) ||
+           !journal_has(entry_bytes);
 }
 
 bool DiskSpace::follower_has_space(const raft::Message& message, const LogSizes& log) const {

@@ -1,0 +1,266 @@
+#include "edge/amqp/channel.h"
+
+#include "edge/amqp/declarations.h"
+
+namespace asterias::edge_amqp {
+namespace {
+
+// The method that a step came from, which channel.close names.
+Method method_of(const Step& step) {
+    const bool is_to_exchange = step.has(queue::flag::kToExchange);
+    const std::pair<Verb, Method> methods[] = {
+        {Verb::Nothing, Method::TxCommit},
+        {Verb::DeclareQueue, Method::QueueDeclare},
+        {Verb::DeleteQueue, Method::QueueDelete},
+        {Verb::Purge, Method::QueuePurge},
+        {Verb::DeclareExchange, Method::ExchangeDeclare},
+        {Verb::DeleteExchange, Method::ExchangeDelete},
+        {Verb::Bind, is_to_exchange ? Method::ExchangeBind : Method::QueueBind},
+        {Verb::Unbind, is_to_exchange ? Method::ExchangeUnbind : Method::QueueUnbind},
+        {Verb::Publish, Method::BasicPublish},
+        {Verb::Get, Method::BasicGet},
+        {Verb::Consume, Method::BasicConsume}};
+    for (const auto& [verb, method] : methods)
+        if (verb == step.verb) return method;
+    return Method{};
+}
+
+}  // namespace
+
+Channel::Channel(Line& line, uint16_t number, const Bytes& connection)
+    : line_(line), number_(number), session_(&line.parts().holder.open(*this, connection)) {
+    line_.parts().metrics.channels.add(1);
+}
+
+Channel::~Channel() {
+    detach();
+    line_.parts().metrics.channels.add(-1);
+}
+
+void Channel::detach() {
+    state_ = State::Silent;
+    if (session_) std::exchange(session_, nullptr)->abandon();
+    publishing_.drop_message();
+    drop_transaction();
+    on_blocked({});
+    recount();
+}
+
+void Channel::wind_up() {
+    is_winding_up_ = true;
+    if (!session_) return line_.remove(number_);
+    state_ = State::Closing;
+    session_->close();
+}
+
+void Channel::on_room() {
+    if (session_) session_->flush_later();
+}
+
+void Channel::review_rights() {
+    if (state_ != State::Open) return;
+    if (const auto fine = consuming_.review_rights(); !fine)
+        fail(fine.error(), Method::BasicConsume);
+}
+
+// --- the client's frames -------------------------------------------------------------------------
+
+void Channel::take(const amqp::Frame& frame) {
+    amqp::Reader in(frame.payload);
+    const bool is_method = frame.type == amqp::FrameType::Method;
+    const Method method = is_method ? static_cast<Method>(in.u32()) : Method::BasicPublish;
+    if (state_ != State::Open) return take_while_closed(method);
+    const Checked<> taken = !is_method ? publishing_.take_content(frame, consuming_.reply_queue())
+                            : publishing_.is_in_message()
+                                ? fault(Code::UnexpectedFrame, "a method came inside a message")
+                                : take_method(method, in);
+    if (!taken) fail(taken.error(), method);
+}
+
+// If both sides close at once, each answers the other.
+void Channel::take_while_closed(Method method) {
+    if (state_ != State::Failed) return;
+    if (method == Method::ChannelClose) line_.send(number_, amqp::method(Method::ChannelCloseOk));
+    if (method == Method::ChannelCloseOk) line_.remove(number_);
+}
+
+Checked<> Channel::take_method(Method method, amqp::Reader& in) {
+    using enum Method;
+    switch (method) {
+        case BasicPublish:
+            return publishing_.begin(in);
+        case BasicAck:
+        case BasicNack:
+        case BasicReject:
+            return consuming_.settle(method, in);
+        case BasicQos:
+            return consuming_.qos(in);
+        case BasicConsume:
+            return consuming_.consume(in, last_queue_);
+        case BasicCancel:
+            return consuming_.cancel(in);
+        case BasicGet:
+            return consuming_.get(in, last_queue_);
+        case BasicRecover:
+        case BasicRecoverAsync:
+            return consuming_.recover(method, in);
+        case ExchangeDeclare:
+        case ExchangeDelete:
+        case ExchangeBind:
+        case ExchangeUnbind:
+        case QueueDeclare:
+        case QueueBind:
+        case QueuePurge:
+        case QueueDelete:
+        case QueueUnbind:
+            return declare(method, in);
+        case ConfirmSelect:
+            return select_confirms(in);
+        case TxSelect:
+        case TxCommit:
+        case TxRollback:
+            return take_of_transaction(method);
+        case ChannelFlow: {
+            const uint8_t is_active = in.u8() & 1;
+            if (!in.ok()) return malformed();
+            order({{.verb = Verb::Flow, .count = is_active}});
+            reply(std::move(amqp::method(ChannelFlowOk).u8(is_active)));
+            return {};
+        }
+        case ChannelClose:
+            state_ = State::Closing;
+            session_->close();
+            return {};
+        case BasicCancelOk:  // some clients answer the server's basic.cancel
+            return {};
+        case ChannelOpen:
+            return fault(Code::ChannelError, "second 'channel.open' seen");
+        default:
+            return fault(Code::NotImplemented,
+                         "a channel does not take the method " + std::to_string(class_of(method)) +
+                             "." + std::to_string(std::to_underlying(method) & UINT16_MAX));
+    }
+}
+
+Checked<> Channel::declare(Method method, amqp::Reader& in) {
+    auto [step, command, answer] = TRY(read_declaration(line_, method, in, last_queue_));
+    // A server asks so whether its caller still waits.
+    const bool is_free =
+        step.verb == Verb::Nothing ||
+        (step.has(queue::flag::kPassive) && queue::Name::of(step.name).is_for_replies());
+    if (!is_free) TRY(line_.permit(command, step));
+    order({std::move(step), [this, answer](const Step& done, const Outcome& outcome) {
+               if (answer) send(reply_to(*answer, done, outcome));
+           }});
+    return {};
+}
+
+Checked<> Channel::select_confirms(amqp::Reader& in) {
+    const bool is_no_wait = in.u8() & 1;
+    if (!in.ok()) return malformed();
+    if (has_transactions_)
+        return fault(Code::PreconditionFailed, "cannot switch from tx to confirm mode");
+    publishing_.begin_confirms();
+    if (!is_no_wait) reply(amqp::method(Method::ConfirmSelectOk));
+    return {};
+}
+
+// --- transactions --------------------------------------------------------------------------------
+
+Checked<> Channel::take_of_transaction(Method method) {
+    if (method == Method::TxSelect) {
+        if (publishing_.has_confirms())
+            return fault(Code::PreconditionFailed, "cannot switch from confirm to tx mode");
+        has_transactions_ = true;
+        consuming_.begin_transactions();
+        reply(amqp::method(Method::TxSelectOk));
+        return {};
+    }
+    if (!has_transactions_) return fault(Code::PreconditionFailed, "channel is not transactional");
+    if (method == Method::TxRollback) {
+        consuming_.roll_back();
+        reply(amqp::method(Method::TxRollbackOk));
+    } else {
+        consuming_.commit();
+        transaction_.push_back(
+            {{}, [this](const Step&, const Outcome&) { send(amqp::method(Method::TxCommitOk)); }});
+        for (size_t i = 0; i < transaction_.size(); ++i) {
+            transaction_[i].joined = transaction_.size() - i;
+            order(std::move(transaction_[i]));
+        }
+    }
+    drop_transaction();
+    return {};
+}
+
+void Channel::drop_transaction() {
+    transaction_.clear();
+    std::ignore = line_.count_unfinished(std::exchange(transaction_bytes_, 0), 0);
+}
+
+Checked<> Channel::order_in_transaction(Session::Item item) {
+    if (!has_transactions_) return order(std::move(item)), Checked<>();
+    const size_t bytes = transaction_bytes_ + item.step.bytes();
+    if (transaction_.size() == kTransactionStepsMax || bytes > kTransactionBytesMax)
+        return fault(Code::PreconditionFailed,
+                     "a transaction has at most 10000 messages and acknowledgements, and 33554432 "
+                     "bytes (amqp-transaction-steps-max, amqp-transaction-bytes-max)");
+    transaction_.push_back(std::move(item));
+    return line_.count_unfinished(std::exchange(transaction_bytes_, bytes), bytes);
+}
+
+// --- the session ---------------------------------------------------------------------------------
+
+void Channel::send(const amqp::Writer& method) {
+    if (state_ == State::Open || state_ == State::Closing) line_.send(number_, method);
+}
+
+void Channel::order(Session::Item item) {
+    if (!session_) return;
+    session_->add(std::move(item));
+    recount();
+}
+
+void Channel::reply(amqp::Writer method) {
+    session_->after_steps([this, answer = std::move(method)] { send(answer); });
+    recount();
+}
+
+void Channel::recount() {
+    const size_t bytes = session_ ? session_->queued_bytes() : 0;
+    line_.count_queued(std::exchange(queued_bytes_, bytes), bytes);
+}
+
+void Channel::on_progress() {
+    publishing_.send_confirms();
+    recount();
+}
+
+void Channel::on_blocked(std::string_view why) {
+    if (std::exchange(is_blocked_, !why.empty()) != is_blocked_) line_.on_blocked(why);
+}
+
+void Channel::on_fault(const amqp::Fault& fault, const Step& step) { fail(fault, method_of(step)); }
+
+void Channel::fail(const amqp::Fault& fault, Method cause) {
+    // A client that is closing must still learn that its last steps have failed.
+    if (fault.ends_connection() || is_winding_up_) return line_.fail(fault, cause);
+    const bool owes_close_ok = state_ == State::Closing;
+    line_.parts().metrics.errors.add();
+    amqp::Writer out = amqp::method(Method::ChannelClose);
+    send(out.u16(std::to_underlying(fault.code))
+             .short_text(fault.reply_text())
+             .u32(std::to_underlying(cause)));
+    if (owes_close_ok) send(amqp::method(Method::ChannelCloseOk));
+    detach();
+    state_ = State::Failed;
+}
+
+void Channel::on_ended(const amqp::Fault* fault) {
+    session_ = nullptr;
+    if (fault) return line_.fail(*fault, Method{});
+    if (!is_winding_up_) send(amqp::method(Method::ChannelCloseOk));
+    line_.remove(number_);
+}
+
+}  // namespace asterias::edge_amqp

@@ -1,0 +1,395 @@
+#include "edge/amqp/connection.h"
+
+#include "edge/amqp/handshake.h"
+#include "edge/shared/gateway.h"
+#include "facet/rights/check.h"
+
+namespace asterias::edge_amqp {
+namespace {
+
+constexpr size_t kQueuedBytesMax = 2 * 1024 * 1024;
+// Deliveries stop long before. This is for the replies to a client that only sends.
+constexpr size_t kUnreadBytesMax = 32 * 1024 * 1024;
+constexpr size_t kHandshakeFrameBytes = 16 * 1024;
+constexpr Duration kCloseTime = seconds(5), kReadTime = seconds(30),
+                   kRecountDelay = milliseconds(2);
+
+}  // namespace
+
+std::string Line::random_name(std::string_view prefix) {
+    constexpr std::string_view kLetters =
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+    std::string name(prefix);
+    for (int half = 0; half < 2; ++half)
+        for (uint64_t bits = parts().gateway.shard.entropy().next(), n = 0; n < 11; ++n, bits >>= 6)
+            name += kLetters[bits % kLetters.size()];
+    return name;
+}
+
+Connection::Connection(Parts& parts, std::unique_ptr<port::Connection> socket,
+                       std::function<void()> destroy)
+    : parts_(parts),
+      socket_(std::move(socket)),
+      peer_(socket_->peer()),
+      destroy_(std::move(destroy)),
+      waited_from_(parts.gateway.now()),
+      last_heard_(waited_from_),
+      last_sent_(waited_from_),
+      last_read_(waited_from_),
+      rate_timer_(parts.gateway.shard),
+      recount_timer_(parts.gateway.shard) {
+    parts_.metrics.connections.add(1);
+    socket_->start(*this);
+}
+
+Connection::~Connection() {
+    state_ = State::Ended;
+    leave_store();
+    channels_.clear();
+    removed_.clear();
+    if (login_) login_();
+    parts_.unread_bytes -= unread_bytes_;
+    parts_.metrics.connections.add(-1);
+}
+
+// --- frames --------------------------------------------------------------------------------------
+
+port::Consumed Connection::on_data(const Bytes& available) {
+    last_heard_ = parts_.gateway.now();
+    size_t at = 0;
+    if (state_ == State::Header) {
+        take_header(available.view().substr(0, amqp::kProtocolHeader.size()));
+        if (state_ == State::Header) return {0, 0};
+        at = amqp::kProtocolHeader.size();
+    }
+    while (state_ != State::Ended) {
+        if (must_pause()) return mind_pause(), port::Consumed{at, 0};
+        const auto frame = amqp::read_frame(
+            available, at, state_ < State::Tuned ? kHandshakeFrameBytes : terms_.frame_bytes_max);
+        if (!frame) {
+            // The next frame cannot be found, so no close-ok can.
+            fail(frame.error(), Method{});
+            end();
+            break;
+        }
+        if (!frame->is_whole) return {at, 0};
+        at += frame->bytes;
+        if (const auto taken = take(*frame); !taken)
+            fail(taken.error(), frame->type == amqp::FrameType::Method
+                                    ? static_cast<Method>(amqp::Reader(frame->payload).u32())
+                                    : Method{});
+    }
+    return {available.size(), 0};
+}
+
+// A client of another protocol or version is told the one that this port speaks.
+void Connection::take_header(std::string_view bytes) {
+    if (bytes == amqp::kProtocolHeader) {
+        state_ = State::Starting;
+        send(0, start_method(peer_, parts_.gateway.about.version));
+    } else if (!amqp::kProtocolHeader.starts_with(bytes)) {
+        socket_->out().append(amqp::kProtocolHeader);
+        parts_.metrics.errors.add();
+        end();
+    }
+}
+
+Checked<> Connection::take(const amqp::Frame& frame) {
+    if (frame.type == amqp::FrameType::Heartbeat)
+        return frame.channel == 0 ? Checked<>()
+                                  : fault(Code::FrameError, "a heartbeat belongs on channel 0");
+    if (frame.channel != 0) return state_ >= State::Closing ? Checked<>() : take_of_channel(frame);
+    if (frame.type != amqp::FrameType::Method)
+        return fault(Code::UnexpectedFrame, "a message needs a channel other than 0");
+    amqp::Reader in(frame.payload);
+    return take_method(static_cast<Method>(in.u32()), in);
+}
+
+Checked<> Connection::take_of_channel(const amqp::Frame& frame) {
+    if (const auto found = channels_.find(frame.channel); found != channels_.end())
+        return found->second->take(frame), Checked<>();
+    const Method method = frame.type == amqp::FrameType::Method
+                              ? static_cast<Method>(amqp::Reader(frame.payload).u32())
+                              : Method{};
+    if (state_ != State::Open) return fault(Code::CommandInvalid, "the connection is not open yet");
+    if (method == Method::ChannelCloseOk) return {};
+    if (method != Method::ChannelOpen) return fault(Code::ChannelError, "expected 'channel.open'");
+    if (frame.channel > terms_.channels_max)
+        return fault(Code::NotAllowed, "the number of this channel exceeds channel_max, which is " +
+                                           std::to_string(terms_.channels_max) +
+                                           " (amqp-channels-max)");
+    channels_[frame.channel] =
+        std::make_unique<Channel>(static_cast<Line&>(*this), frame.channel, session_->id());
+    send(frame.channel, amqp::method(Method::ChannelOpenOk).long_text(""));
+    return {};
+}
+
+Checked<> Connection::take_method(Method method, amqp::Reader& in) {
+    if (method == Method::ConnectionClose && state_ == State::Open) {
+        wind_up();
+    } else if (method == Method::ConnectionClose && state_ != State::Closing) {
+        send(0, amqp::method(Method::ConnectionCloseOk));
+        end();
+    } else if (state_ >= State::Closing) {
+        if (method == Method::ConnectionCloseOk) end();
+    } else if (method == Method::ConnectionStartOk && state_ == State::Starting) {
+        Credentials credentials = TRY(read_start_ok(in, terms_));
+        terms_.login = credentials.name;
+        state_ = State::LoggingIn;
+        login_ = log_in(parts_, peer_, std::move(credentials),
+                        std::bind_front(&Connection::on_login, this),
+                        [self = anchor_.weak()] { return self.get() != nullptr; });
+    } else if (method == Method::ConnectionTuneOk && state_ == State::Tuning) {
+        TRY(read_tune_ok(in, terms_));
+        state_ = State::Tuned;
+    } else if (method == Method::ConnectionOpen && state_ == State::Tuned) {
+        TRY(read_open(in, terms_));
+        open();
+    } else {
+        return fault(Code::CommandInvalid, "channel 0 does not take this method now");
+    }
+    return {};
+}
+
+// --- the beginning -------------------------------------------------------------------------------
+
+void Connection::on_login(Checked<edge::User> user) {
+    if (state_ != State::LoggingIn) return;
+    if (user && !seat_.take(*user)) {
+        parts_.logins.record_limit(*user, peer_, "connections-max");
+        user = fault(Code::NotAllowed, "this user has no connection left (connections-max)");
+    }
+    if (!user) return fail(user.error(), Method{});
+    seat_is_taken_ = true;
+    terms_.user = std::move(*user);
+    // A token logs in under the name `default`, too.
+    if (terms_.login.empty() || !terms_.user.is_guest) terms_.login = terms_.user.shown_name();
+    state_ = State::Tuning;
+    send(0, tune_method());
+    mind_pause();
+}
+
+void Connection::open() {
+    state_ = State::Opening;
+    session_ = &parts_.holder.open(*this, {});
+    session_->add({{.verb = Verb::Open, .name = Bytes::copy(terms_.host.host)},
+                   [this](const Step&, const Outcome&) {
+                       state_ = State::Open;
+                       send(0, amqp::method(Method::ConnectionOpenOk).short_text(""));
+                       mind_pause();
+                   }});
+}
+
+// --- users ---------------------------------------------------------------------------------------
+
+Checked<> Connection::permit(resp::CommandId command, const Step& step) {
+    const edge::User& user = terms_.user;
+    if (user.has_rate()) {
+        user.account->spend(1, parts_.gateway.now());
+        if (const Duration wait = user.account->backlog(parts_.gateway.now());
+            wait > Duration::zero())
+            rate_timer_.start(wait, [this] { mind_pause(); });
+    }
+    const std::string_view name = resp::command_spec(command).name;
+    std::optional<std::string> lacking;
+    if (user.reads_only && !step.has(queue::flag::kPassive))
+        lacking = name;
+    else if (user.restrictions())
+        lacking = rights::check_step(*user.restrictions(), command, step);
+    if (!lacking) return {};
+    const bool is_command = *lacking == name;
+    parts_.logins.record_refusal(peer_, {is_command ? "command" : "key", "toplevel", *lacking,
+                                         user.name, "addr=" + peer_.address});
+    return fault(Code::AccessRefused,
+                 "user '" + std::string(user.shown_name()) + "' has no permission to " +
+                     (is_command ? "run " + *lacking
+                                 : "run " + std::string(name) + " on '" + *lacking + "'"));
+}
+
+void Connection::review_user() {
+    if (!seat_is_taken_ || state_ > State::Open) return;
+    auto user = parts_.logins.renewed(terms_.user);
+    if (!user) return shut_down("the login of this user has ended");
+    terms_.user = std::move(*user);
+    for (const auto& [number, channel] : channels_)
+        channel->review_rights();
+}
+
+// --- output and back-pressure --------------------------------------------------------------------
+
+void Connection::send(uint16_t channel, const amqp::Writer& method) {
+    if (state_ == State::Ended || (state_ == State::Failed && channel != 0)) return;
+    amqp::write_method(socket_->out(), channel, method);
+    last_sent_ = parts_.gateway.now();
+}
+
+void Connection::send_content(uint16_t channel, const queue::Content& content) {
+    if (state_ >= State::Failed) return;
+    amqp::write_content(socket_->out(), channel, content.properties.view(), content.body,
+                        terms_.frame_bytes_max);
+    count_unread();
+}
+
+// The socket writes at the end of the turn, and reports nothing below its high mark.
+void Connection::count_unread() {
+    const size_t unread = socket_->unsent();
+    if (unread < unread_bytes_ || unread_bytes_ <= kSmallBytes) last_read_ = parts_.gateway.now();
+    const bool has_grown = unread > unread_bytes_;
+    parts_.unread_bytes += unread - std::exchange(unread_bytes_, unread);
+    if (has_grown && unread > kSmallBytes && !recount_timer_.running())
+        recount_timer_.start(kRecountDelay, [this] { make_room(); });
+}
+
+bool Connection::may_send(uint16_t channel, size_t bytes) {
+    const size_t unread = socket_->unsent();
+    // A channel that has waited is asked again by on_room(), and fetches nothing before.
+    if (unread <= port::kHighOutputMark && !waiting_for_room_.contains(channel) &&
+        (parts_.unread_bytes <= kBuffersBytesMax || unread + bytes <= kSmallBytes))
+        return true;
+    waiting_for_room_.insert(channel);
+    return false;
+}
+
+void Connection::make_room() {
+    if (state_ == State::Ended) return;
+    count_unread();
+    mind_pause();
+    if (socket_->unsent() > port::kHighOutputMark) return;
+    for (const uint16_t number : std::exchange(waiting_for_room_, {}))
+        if (const auto found = channels_.find(number); found != channels_.end())
+            found->second->on_room();
+}
+
+Checked<> Connection::count_unfinished(size_t before, size_t now) {
+    unfinished_bytes_ += now - before;
+    parts_.unfinished_bytes += now - before;
+    if (now <= before || unfinished_bytes_ <= kSmallBytes) return {};
+    if (unfinished_bytes_ > kUnfinishedBytesMax)
+        return fault(Code::ResourceError,
+                     "half-sent messages and open transactions have more than 67108864 bytes "
+                     "(amqp-unfinished-bytes-max)");
+    if (parts_.unfinished_bytes <= kBuffersBytesMax) return {};
+    return fault(Code::ResourceError,
+                 "this node holds too many half-sent messages and open transactions "
+                 "(amqp-buffers-bytes-max); connect again");
+}
+
+void Connection::count_queued(size_t before, size_t now) {
+    queued_bytes_ += now - before;
+    if (now < before) mind_pause();
+}
+
+// The acknowledgements of a connection without waiting steps are read, however full the door is.
+bool Connection::must_pause() const {
+    if (state_ > State::Open) return false;
+    const bool is_door_full = parts_.holder.queued_bytes > kBuffersBytesMax;
+    return state_ == State::LoggingIn || state_ == State::Opening || rate_timer_.running() ||
+           queued_bytes_ > (is_door_full ? 0 : kQueuedBytesMax) ||
+           socket_->unsent() > kUnreadBytesMax;
+}
+
+void Connection::mind_pause() {
+    if (state_ == State::Ended) return;
+    const bool pauses = must_pause();
+    if (std::exchange(is_paused_, pauses) != pauses) socket_->pause_reading(pauses);
+}
+
+void Connection::on_blocked(std::string_view why) {
+    const size_t before = std::exchange(
+        blocked_channels_, why.empty() ? blocked_channels_ - 1 : blocked_channels_ + 1);
+    if (before > 0 && blocked_channels_ > 0) return;
+    parts_.metrics.blocked.add(why.empty() ? -1 : 1);
+    if (!terms_.hears_blocked || state_ >= State::Failed) return;
+    why.empty() ? send(0, amqp::method(Method::ConnectionUnblocked))
+                : send(0, amqp::method(Method::ConnectionBlocked).short_text(why));
+}
+
+void Connection::tick() {
+    if (state_ == State::Ended) return;
+    const Instant now = parts_.gateway.now();
+    if (unread_bytes_ > 0 || is_paused_ || !waiting_for_room_.empty()) make_room();
+    if (is_paused_ || has_eof_) last_heard_ = now;
+    const Duration heartbeat = seconds(terms_.heartbeat_seconds);
+    const bool is_stuck = parts_.unread_bytes > kBuffersBytesMax && unread_bytes_ > kSmallBytes &&
+                          now - last_read_ > kReadTime;
+    if (state_ == State::Failed ? now - waited_from_ > kCloseTime
+        : state_ < State::Open
+            ? now - waited_from_ > kHandshakeTime
+            : is_stuck || (heartbeat.count() > 0 && now - last_heard_ > 2 * heartbeat))
+        return end();
+    if (heartbeat.count() == 0 || now - last_sent_ < heartbeat / 2 - milliseconds(100)) return;
+    amqp::write_heartbeat(socket_->out());
+    last_sent_ = now;
+}
+
+// --- the end -------------------------------------------------------------------------------------
+
+void Connection::remove(uint16_t number) {
+    const auto found = channels_.find(number);
+    if (found == channels_.end()) return;
+    found->second->detach();
+    if (removed_.empty())
+        parts_.gateway.shard.post([self = anchor_.weak()] {
+            if (self.get()) self.get()->removed_.clear();
+        });
+    removed_.push_back(std::move(channels_.extract(found).mapped()));
+    if (state_ == State::Closing && channels_.empty() && session_) session_->close();
+}
+
+void Connection::wind_up() {
+    state_ = State::Closing;
+    if (channels_.empty()) session_->close();
+    for (auto at = channels_.begin(); at != channels_.end();)
+        at++->second->wind_up();
+}
+
+void Connection::on_ended(const amqp::Fault* fault) {
+    session_ = nullptr;
+    if (fault) return fail(*fault, Method{});
+    send(0, amqp::method(Method::ConnectionCloseOk));
+    end();
+}
+
+// A client that has sent connection.close may still read the answer.
+void Connection::on_end_of_stream() {
+    has_eof_ = true;
+    if (state_ != State::Closing || blocked_channels_ > 0) end();
+}
+
+void Connection::shut_down(std::string why) {
+    if (state_ != State::Header) fail({Code::ConnectionForced, std::move(why)}, Method{});
+    end();
+}
+
+void Connection::fail(const amqp::Fault& fault, Method cause) {
+    if (state_ >= State::Failed) return;
+    parts_.metrics.errors.add();
+    const bool is_closing = std::exchange(state_, State::Failed) == State::Closing;
+    amqp::Writer out = amqp::method(Method::ConnectionClose);
+    send(0, out.u16(std::to_underlying(fault.code))
+                .short_text(fault.reply_text())
+                .u32(std::to_underlying(cause)));
+    waited_from_ = parts_.gateway.now();
+    leave_store();
+    mind_pause();
+    if (!is_closing) return;
+    send(0, amqp::method(Method::ConnectionCloseOk));
+    end();
+}
+
+void Connection::leave_store() {
+    for (const auto& [number, channel] : channels_)
+        channel->detach();
+    if (session_) std::exchange(session_, nullptr)->abandon();
+}
+
+void Connection::end() {
+    if (std::exchange(state_, State::Ended) == State::Ended) return;
+    leave_store();
+    socket_->close_after_flush();
+    parts_.gateway.shard.post([self = anchor_.weak(), destroy = destroy_] {
+        if (self.get()) destroy();
+    });
+}
+
+}  // namespace asterias::edge_amqp

@@ -1,0 +1,99 @@
+// edge/amqp/connection.h: one connection of the AMQP door. It has a session of its own, which owns
+// its exclusive queues.
+// 1. The steps that it has read whole still run when the socket closes.
+// 2. connection.close-ok is sent when they have run, so a client that closes in order loses nothing.
+// 3. It reads nothing while many steps wait for the store, or the client has much to read.
+// Threading: one shard.
+#pragma once
+
+#include <set>
+
+#include "edge/amqp/channel.h"
+
+namespace asterias::edge_amqp {
+
+class Connection final : private port::ConnectionHandler, private Session::Listener, private Line {
+public:
+    // `destroy` is called once, outside of any method of the connection.
+    Connection(Parts& parts, std::unique_ptr<port::Connection> socket,
+               std::function<void()> destroy);
+    ~Connection() override;
+
+    bool was_admitted() const { return seat_is_taken_; }
+    void shut_down(std::string why);
+    void review_user();
+    // Twice a second: heartbeats and time-outs.
+    void tick();
+
+private:
+    enum class State : uint8_t {
+        Header,
+        Starting,
+        LoggingIn,
+        Tuning,
+        Tuned,
+        Opening,
+        Open,
+        Closing,  // the client has closed it
+        Failed,   // the server has closed it, and waits for close-ok
+        Ended,
+    };
+
+    port::Consumed on_data(const Bytes& available) override;
+    void on_end_of_stream() override;
+    void on_closed(const Error&) override { end(); }
+    void on_drained() override { make_room(); }
+
+    void take_header(std::string_view bytes);
+    Checked<> take(const amqp::Frame& frame);
+    Checked<> take_of_channel(const amqp::Frame& frame);
+    Checked<> take_method(Method method, amqp::Reader& in);
+    void on_login(Checked<edge::User> user);
+    void open();
+    void wind_up();
+    void leave_store();
+    void end();
+    void count_unread();
+    void make_room();
+    bool must_pause() const;
+    void mind_pause();
+
+    void on_fault(const amqp::Fault& fault, const Step&) override {
+        fail(fault, Method::ConnectionOpen);
+    }
+    void on_ended(const amqp::Fault* fault) override;
+
+    Parts& parts() override { return parts_; }
+    const Terms& terms() const override { return terms_; }
+    void send(uint16_t channel, const amqp::Writer& method) override;
+    void send_content(uint16_t channel, const queue::Content& content) override;
+    bool may_send(uint16_t channel, size_t bytes) override;
+    Checked<> permit(resp::CommandId command, const Step& step) override;
+    Checked<> count_unfinished(size_t before, size_t now) override;
+    void count_queued(size_t before, size_t now) override;
+    void on_blocked(std::string_view why) override;
+    void fail(const amqp::Fault& fault, Method cause) override;
+    void remove(uint16_t channel) override;
+
+    Parts& parts_;
+    const std::unique_ptr<port::Connection> socket_;
+    const port::PeerIdentity peer_;
+    const std::function<void()> destroy_;
+    State state_ = State::Header;
+    Terms terms_;
+    edge::Seat seat_;
+    edge::Guard::GiveUp login_;
+    Session* session_ = nullptr;
+    // `waited_from_` is the start of the handshake, or the server's close.
+    Instant waited_from_, last_heard_, last_sent_, last_read_;
+    size_t unfinished_bytes_ = 0, queued_bytes_ = 0, unread_bytes_ = 0;
+    size_t blocked_channels_ = 0;
+    bool seat_is_taken_ = false, is_paused_ = false, has_eof_ = false;
+    std::set<uint16_t> waiting_for_room_;
+    std::map<uint16_t, std::unique_ptr<Channel>> channels_;
+    std::vector<std::unique_ptr<Channel>> removed_;
+    edge::Timer rate_timer_, recount_timer_;
+    edge::Anchor<Connection> anchor_{*this};
+};
+
+}  // namespace asterias::edge_amqp

@@ -1,0 +1,200 @@
+#include "edge/amqp/consuming.h"
+
+#include "edge/amqp/declarations.h"
+#include "facet/queue/settings.h"
+
+namespace asterias::edge_amqp {
+
+using resp::CommandId;
+
+Consuming::~Consuming() { line_.parts().metrics.consumers.add(-std::ssize(consumers_)); }
+
+Checked<> Consuming::qos(amqp::Reader& in) {
+    const uint32_t bytes = in.u32();
+    const uint16_t count = in.u16();
+    const bool is_global = in.u8() & 1;
+    if (!in.ok()) return malformed();
+    if (bytes != 0)
+        return fault(Code::NotImplemented, "prefetch_size is not supported; use prefetch_count");
+    if (is_global || line_.terms().has_channel_prefetch)
+        outbox_.order({{.verb = Verb::Limit, .count = count}});
+    else
+        prefetch_ = count;
+    outbox_.reply(amqp::method(Method::BasicQosOk));
+    return {};
+}
+
+// Direct reply-to is an exclusive queue that goes with its consumer.
+Checked<Step> Consuming::reply_queue_step(const Step& consume) {
+    if (!consume.has(queue::flag::kNoAck))
+        return fault(Code::PreconditionFailed, "reply consumer cannot acknowledge");
+    if (!reply_queue_.empty()) return fault(Code::PreconditionFailed, "reply consumer already set");
+    reply_queue_ = Bytes::copy(line_.random_name(std::string(queue::kReplyQueue) + "."));
+    return Step{Verb::DeclareQueue,
+                queue::flag::kExclusive | queue::flag::kAutoDelete | queue::flag::kNamedByServer,
+                line_.full_name(reply_queue_)};
+}
+
+Checked<> Consuming::consume(amqp::Reader& in, const Bytes& last_queue) {
+    in.u16();  // reserved
+    const Bytes given = in.short_text();
+    std::string tag = in.short_text().str();
+    const uint8_t bits = in.u8();  // no-local has no meaning here, as in RabbitMQ
+    const Bytes arguments = read_arguments(in);
+    if (!in.ok()) return malformed();
+    const bool is_no_ack = bits & 2, is_exclusive = bits & 4, is_no_wait = bits & 8;
+    Step step{.verb = Verb::Consume,
+              .flags = static_cast<uint16_t>((is_no_ack ? queue::flag::kNoAck : 0) |
+                                             (is_exclusive ? queue::flag::kExclusive : 0)),
+              .name = line_.full_name(TRY(queue_or_last(given, last_queue))),
+              .number = ++last_consumer_,
+              .count = prefetch_,
+              .priority = TRY(queue::consumer_priority_of(arguments))};
+    if (tag.empty()) tag = line_.random_name("amq.ctag-");
+    if (tags_.contains(tag))
+        return fault(Code::NotAllowed, "attempt to reuse consumer tag '" + tag + "'");
+    if (consumers_.size() == kConsumersMax)
+        return fault(Code::NotAllowed,
+                     "a channel has at most 65536 consumers (amqp-consumers-max)");
+    const bool is_for_replies = given.view() == queue::kReplyQueue;
+    if (is_for_replies) {
+        Step declare = TRY(reply_queue_step(step));
+        step.name = declare.name;
+        outbox_.order({std::move(declare)});
+    } else {
+        TRY(line_.permit(CommandId::QueueTake, step));
+    }
+    tags_.emplace(tag, step.number);
+    consumers_.emplace(step.number, Consumer{tag, step.name, is_no_ack, is_for_replies});
+    line_.parts().metrics.consumers.add(1);
+    outbox_.order({std::move(step)});
+    if (!is_no_wait) outbox_.reply(std::move(amqp::method(Method::BasicConsumeOk).short_text(tag)));
+    return {};
+}
+
+void Consuming::forget(uint64_t consumer) {
+    const auto found = consumers_.find(consumer);
+    if (found->second.is_for_replies) reply_queue_ = {};
+    tags_.erase(found->second.tag);
+    consumers_.erase(found);
+    line_.parts().metrics.consumers.add(-1);
+}
+
+// The claims that the consumer has not seen yet go back when they come.
+Checked<> Consuming::cancel(amqp::Reader& in) {
+    const Bytes tag = in.short_text();
+    const bool is_no_wait = in.u8() & 1;
+    if (!in.ok()) return malformed();
+    if (const auto found = tags_.find(tag.view()); found != tags_.end()) {
+        outbox_.order({{.verb = Verb::Cancel, .number = found->second}});
+        forget(found->second);
+    }
+    if (!is_no_wait)
+        outbox_.reply(std::move(amqp::method(Method::BasicCancelOk).short_text(tag.view())));
+    return {};
+}
+
+Checked<> Consuming::get(amqp::Reader& in, const Bytes& last_queue) {
+    in.u16();  // reserved
+    const Bytes given = in.short_text();
+    const bool is_no_ack = in.u8() & 1;
+    if (!in.ok()) return malformed();
+    Step step{.verb = Verb::Get, .name = line_.full_name(TRY(queue_or_last(given, last_queue)))};
+    TRY(line_.permit(CommandId::QueueTake, step));
+    outbox_.order({std::move(step), [this, is_no_ack](const Step&, const Outcome& outcome) {
+                       if (outcome.first)
+                           gettings_[outcome.first] = {outcome.second, is_no_ack};
+                       else
+                           outbox_.send(amqp::method(Method::BasicGetEmpty).short_text(""));
+                   }});
+    return {};
+}
+
+Checked<> Consuming::settle_range(Verb verb, Deliveries::iterator from, Deliveries::iterator to,
+                                  bool may_wait_for_commit) {
+    while (from != to) {
+        Step step{.verb = verb, .number = from->second};
+        for (; from != to && from->second == step.number + step.count &&
+               step.count < queue::kSettledMax;
+             ++step.count) {
+            auto delivery = unacked_.extract(from++);
+            if (has_transactions_ && may_wait_for_commit) settling_.insert(std::move(delivery));
+        }
+        if (may_wait_for_commit)
+            TRY(outbox_.order_in_transaction({std::move(step)}));
+        else
+            outbox_.order({std::move(step)});
+    }
+    return {};
+}
+
+Checked<> Consuming::settle(Method method, amqp::Reader& in) {
+    const uint64_t tag = in.u64();
+    const uint8_t bits = in.u8();
+    if (!in.ok()) return malformed();
+    const bool is_multiple = method != Method::BasicReject && bits & 1;
+    const bool requeues = bits & (method == Method::BasicReject ? 1 : 2);
+    const Verb verb = method == Method::BasicAck ? Verb::Ack
+                      : requeues                 ? Verb::Requeue
+                                                 : Verb::Reject;
+    if (is_multiple && tag == 0) return settle_range(verb, unacked_.begin(), unacked_.end(), true);
+    const auto found = unacked_.find(tag);
+    if (found == unacked_.end())
+        return fault(Code::PreconditionFailed, "unknown delivery tag " + std::to_string(tag));
+    return settle_range(verb, is_multiple ? unacked_.begin() : found, std::next(found), true);
+}
+
+Checked<> Consuming::recover(Method method, amqp::Reader& in) {
+    const bool requeues = in.u8() & 1;
+    if (!in.ok()) return malformed();
+    if (!requeues) return fault(Code::NotImplemented, "basic.recover needs requeue=true");
+    TRY(settle_range(Verb::Requeue, unacked_.begin(), unacked_.end(), false));
+    if (method == Method::BasicRecover) outbox_.reply(amqp::method(Method::BasicRecoverOk));
+    return {};
+}
+
+bool Consuming::deliver(const Claim& claim) {
+    const auto consumer = consumers_.find(claim.consumer);
+    const auto getting = gettings_.find(claim.number);
+    const bool is_consumed = consumer != consumers_.end();
+    if (claim.is_cancelled && is_consumed) {
+        if (line_.terms().hears_cancels)
+            outbox_.send(amqp::method(Method::BasicCancel).short_text(consumer->second.tag).u8(1));
+        forget(claim.consumer);
+    }
+    if (claim.is_cancelled || (!is_consumed && getting == gettings_.end())) {
+        order_one(Verb::Return, claim.number);
+        return true;
+    }
+    const queue::Message& message = claim.message;
+    if (!line_.may_send(channel_, message.content.bytes())) return false;
+    amqp::Writer out = amqp::method(is_consumed ? Method::BasicDeliver : Method::BasicGetOk);
+    if (is_consumed) out.short_text(consumer->second.tag);
+    out.u64(++last_tag_).u8(message.has_returned);
+    out.short_text(message.exchange.view()).short_text(message.routing_key.view());
+    if (!is_consumed) out.count(getting->second.messages_left);
+    outbox_.send(out);
+    line_.send_content(channel_, {queue::delivered_properties(message), message.content.body});
+    line_.parts().metrics.delivered.add();
+    if (is_consumed ? consumer->second.is_no_ack : getting->second.is_no_ack)
+        order_one(Verb::Ack, claim.number);
+    else
+        unacked_.emplace_hint(unacked_.end(), last_tag_, claim.number);
+    if (!is_consumed) gettings_.erase(getting);
+    return true;
+}
+
+uint64_t Consuming::oldest_claim() const {
+    return std::min(unacked_.empty() ? UINT64_MAX : unacked_.begin()->second,
+                    settling_.empty() ? UINT64_MAX : settling_.begin()->second);
+}
+
+Checked<> Consuming::review_rights() {
+    for (const auto& [number, consumer] : consumers_)
+        if (!consumer.is_for_replies)
+            TRY(line_.permit(CommandId::QueueTake,
+                             {.verb = Verb::Consume, .name = consumer.queue}));
+    return {};
+}
+
+}  // namespace asterias::edge_amqp

@@ -1,0 +1,133 @@
+#include "edge/amqp/handshake.h"
+
+#include "edge/amqp/declarations.h"
+#include "edge/shared/gateway.h"
+
+namespace asterias::edge_amqp {
+namespace {
+
+using amqp::Field;
+
+constexpr std::string_view kCapabilities[] = {
+    "publisher_confirms",           "exchange_exchange_bindings", "basic.nack",
+    "consumer_cancel_notify",       "connection.blocked",         "consumer_priorities",
+    "authentication_failure_close", "per_consumer_qos",           "direct_reply_to"};
+
+std::unexpected<amqp::Fault> login_refused() {
+    return fault(Code::AccessRefused, "Login was refused: wrong user or password");
+}
+
+Checked<Credentials> credentials_in(std::string_view mechanism, const Bytes& response) {
+    if (mechanism == "EXTERNAL") return Credentials{true, {}, {}};
+    if (mechanism == "AMQPLAIN") {
+        const amqp::Table table = amqp::read_table(response);
+        const Field *name = find_field(table, "LOGIN"), *password = find_field(table, "PASSWORD");
+        if (name && password) return Credentials{false, name->value.str(), password->value.str()};
+    } else if (mechanism == "PLAIN") {
+        const std::string text = response.str();
+        const size_t first = text.find('\0'), second = text.find('\0', first + 1);
+        if (second != std::string::npos)
+            return Credentials{false, text.substr(first + 1, second - first - 1),
+                               text.substr(second + 1)};
+    }
+    return fault(Code::AccessRefused, "the login cannot be read; use PLAIN, AMQPLAIN or EXTERNAL");
+}
+
+bool has_users(const Parts& parts) {
+    const edge::DirectoryPtr known = parts.logins.directory();
+    const edge::Guard* guard = parts.gateway.options.guard;
+    return guard && (guard->required() || (known && !known->table().users.empty()));
+}
+
+Checked<edge::User> admitted(std::optional<edge::User> user) {
+    if (!user) return login_refused();
+    return std::move(*user);
+}
+
+}  // namespace
+
+amqp::Writer start_method(const port::PeerIdentity& peer, std::string_view version) {
+    amqp::Table capabilities;
+    for (const std::string_view name : kCapabilities)
+        capabilities.push_back(Field::of_boolean(name, true));
+    const amqp::Table properties{
+        {Bytes::literal("capabilities"), 'F', amqp::write_table(capabilities)},
+        Field::of_text("product", "Asterias"),
+        Field::of_text("version", version),
+        Field::of_text("platform", "C++")};
+    amqp::Writer out = amqp::method(Method::ConnectionStart);
+    out.u8(0).u8(9).long_text(amqp::write_table(properties).view());
+    out.long_text(peer.authenticated ? "PLAIN AMQPLAIN EXTERNAL" : "PLAIN AMQPLAIN")
+        .long_text("en_US");
+    return out;
+}
+
+amqp::Writer tune_method() {
+    return std::move(amqp::method(Method::ConnectionTune)
+                         .u16(kChannelsMax)
+                         .u32(kFrameBytesMax)
+                         .u16(kHeartbeatSeconds));
+}
+
+Checked<Credentials> read_start_ok(amqp::Reader& in, Terms& terms) {
+    const amqp::Table properties = amqp::read_table(read_arguments(in));
+    const Bytes mechanism = in.short_text(), response = in.long_text();
+    if (!in.ok()) return malformed();
+    if (const Field* table = find_field(properties, "capabilities"); table && table->type == 'F')
+        for (const Field& field : amqp::read_table(table->value)) {
+            terms.hears_cancels |= field.name.view() == "consumer_cancel_notify" && field.is_true();
+            terms.hears_blocked |= field.name.view() == "connection.blocked" && field.is_true();
+        }
+    const Field* product = find_field(properties, "product");
+    terms.has_channel_prefetch = product && product->value.view() == "py-amqp";
+    return credentials_in(mechanism.view(), response);
+}
+
+Checked<> read_tune_ok(amqp::Reader& in, Terms& terms) {
+    const uint16_t channels = in.u16();
+    const uint32_t frame_bytes = in.u32();
+    terms.heartbeat_seconds = in.u16();
+    if (!in.ok()) return malformed();
+    if (channels > kChannelsMax)
+        return fault(Code::NotAllowed, "channel_max is at most 2047 (amqp-channels-max)");
+    if (frame_bytes != 0 && (frame_bytes < amqp::kFrameBytesMin || frame_bytes > kFrameBytesMax))
+        return fault(Code::NotAllowed, "frame_max is 4096 to 131072 (amqp-frame-bytes-max)");
+    terms.channels_max = channels ? channels : kChannelsMax;
+    terms.frame_bytes_max = frame_bytes ? frame_bytes : kFrameBytesMax;
+    return {};
+}
+
+Checked<> read_open(amqp::Reader& in, Terms& terms) {
+    const Bytes host = in.short_text();
+    if (!in.ok()) return malformed();
+    terms.host.host = host.empty() ? queue::kRootHost : host.view();
+    return {};
+}
+
+edge::Guard::GiveUp log_in(Parts& parts, const port::PeerIdentity& peer, Credentials credentials,
+                           std::move_only_function<void(Checked<edge::User>)> done,
+                           std::function<bool()> is_wanted) {
+    if (credentials.is_external || !has_users(parts)) {
+        done(admitted(parts.logins.without_password(peer)));
+        return {};
+    }
+    return parts.logins.check(
+        peer, credentials.name, credentials.password,
+        [&parts, peer, credentials, is_wanted,
+         then = std::move(done)](edge::Guard::Verdict verdict) mutable {
+            if (!is_wanted()) return;
+            if (verdict == edge::Guard::Verdict::Busy)
+                return then(fault(Code::ResourceError, std::string(edge::kBusyPasswords)));
+            if (verdict == edge::Guard::Verdict::Right)
+                return then(
+                    admitted(parts.logins.admit(peer, credentials.name, credentials.password)));
+            parts.wrong_passwords.add(peer.address, parts.gateway.now());
+            parts.logins.record_wrong_password(peer, credentials.name);
+            parts.gateway.shard.timers().after(edge::wait_after_wrong_password(1),
+                                               [is_wanted, last = std::move(then)]() mutable {
+                                                   if (is_wanted()) last(login_refused());
+                                               });
+        });
+}
+
+}  // namespace asterias::edge_amqp

@@ -1,0 +1,60 @@
+// edge/amqp/holder.h: the lease of one door, and its sessions (facet/queue/orders.h).
+// 1. The lease begins with the first session, and is renewed while there is one.
+// 2. If it is not renewed in time, all sessions are lost. The store may have given their messages
+//    to other consumers by then. The next session begins a lease with another id.
+// Threading: one shard.
+#pragma once
+
+#include <map>
+
+#include "edge/amqp/session.h"
+#include "service/feed/channel.h"
+
+namespace asterias::edge_amqp {
+
+class Holder final : private feed::Listener {
+public:
+    explicit Holder(edge::Gateway& owner);
+
+    // It lives until it has told its listener that it has ended, or until it has ended after
+    // Session::abandon().
+    Session& open(Session::Listener& listener, Bytes connection);
+    bool has_sessions() const { return !sessions_.empty(); }
+    // Ends the lease, so that its messages return at once.
+    void release();
+
+    // For the sessions.
+    bool is_held() const { return is_held_; }
+    void remove(const Bytes& id);
+    // `done` is not called if the holder is destroyed first.
+    void execute(kv::Command command, execute::StreamId stream,
+                 std::move_only_function<void(kv::Reply)> done);
+    // Whether a command has to wait for room in the budgets of the gateway.
+    bool is_busy() const;
+
+    edge::Gateway& gateway;
+    size_t queued_bytes = 0;  // of the steps of all sessions
+
+private:
+    void on_event(KeyspaceId part, const feed::Event& event) override;
+    void on_open(KeyspaceId) override { ring_all(); }
+    void on_moved() override { ring_all(); }
+
+    void begin();
+    void renew();
+    void on_renewed(const kv::Reply& reply, Instant sent);
+    void lose(const std::string& why);
+    void ring_all();
+
+    Bytes id_;  // empty while there is no lease
+    bool is_held_ = false;
+    uint64_t last_session_ = 0;
+    std::string last_error_;
+    std::map<Bytes, std::unique_ptr<Session>> sessions_;
+    std::optional<feed::Subscription> bells_;
+    edge::Timer renewal_, expiry_;
+    const execute::StreamId stream_;
+    edge::Anchor<Holder> anchor_{*this};
+};
+
+}  // namespace asterias::edge_amqp

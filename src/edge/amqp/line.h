@@ -1,0 +1,54 @@
+// edge/amqp/line.h: a connection as its channels see it.
+#pragma once
+
+#include "edge/amqp/parts.h"
+#include "facet/queue/names.h"
+#include "proto/resp/command_table.h"
+
+namespace asterias::edge_amqp {
+
+using amqp::Checked, amqp::Code, amqp::fault, amqp::Method;
+
+// What the handshake has settled.
+struct Terms {
+    edge::User user;
+    std::string login;  // the name that the client has given
+    queue::Name host;   // its local name is empty
+    uint32_t frame_bytes_max = amqp::kFrameBytesMin;
+    uint16_t channels_max = kChannelsMax, heartbeat_seconds = 0;
+    bool hears_cancels = false, hears_blocked = false;
+    // py-amqp expects a broker other than RabbitMQ to apply each prefetch to the whole channel.
+    bool has_channel_prefetch = false;
+};
+
+class Line {
+public:
+    virtual Parts& parts() = 0;
+    virtual const Terms& terms() const = 0;
+    virtual void send(uint16_t channel, const amqp::Writer& method) = 0;
+    virtual void send_content(uint16_t channel, const queue::Content& content) = 0;
+    // False if the client has too much to read. Channel::on_room() follows.
+    virtual bool may_send(uint16_t channel, size_t bytes) = 0;
+    // The step counts as this command, for the rights and the rate of the user.
+    virtual Checked<> permit(resp::CommandId command, const Step& step) = 0;
+    // The memory of a channel has changed.
+    virtual Checked<> count_unfinished(size_t before, size_t now) = 0;
+    virtual void count_queued(size_t before, size_t now) = 0;
+    virtual void on_blocked(std::string_view why) = 0;
+    virtual void fail(const amqp::Fault& fault, Method cause) = 0;
+    // The channel is destroyed later, never inside this call.
+    virtual void remove(uint16_t channel) = 0;
+
+    Bytes full_name(const Bytes& local) const { return terms().host.beside(local.view()); }
+    // A name that no client can guess.
+    std::string random_name(std::string_view prefix);
+
+protected:
+    ~Line() = default;
+};
+
+inline std::unexpected<amqp::Fault> malformed() {
+    return fault(Code::SyntaxError, "the arguments of this method cannot be read");
+}
+
+}  // namespace asterias::edge_amqp

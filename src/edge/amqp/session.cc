@@ -1,0 +1,270 @@
+#include "edge/amqp/session.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include "edge/amqp/holder.h"
+#include "edge/shared/gateway.h"
+
+namespace asterias::edge_amqp {
+namespace {
+
+// Of one command. A larger one would hold up the other users of the leader's thread.
+constexpr size_t kStepsMax = 256, kCommandBytes = 512 * 1024;
+constexpr Duration kFirstPause = milliseconds(20), kLongestPause = seconds(1);
+constexpr Duration kLongestPauseOfRetry = milliseconds(160), kRoomPause = milliseconds(2);
+
+bool settles(Verb verb) { return verb >= Verb::Ack && verb <= Verb::Return; }
+bool publishes(const Session::Item& item) { return item.step.verb == Verb::Publish; }
+
+}  // namespace
+
+Session::Session(Holder& holder, Bytes id, Bytes connection, Listener& listener)
+    : holder_(holder),
+      id_(std::move(id)),
+      connection_(std::move(connection)),
+      stream_(holder.gateway.new_client_id()),
+      listener_(&listener),
+      retry_(holder.gateway.shard) {}
+
+void Session::add(Item item) {
+    if (will_close_) return;
+    if (settles(item.step.verb) && items_.size() > sent_steps_ && !item.joined && !item.then) {
+        Item& last = items_.back();
+        if (last.step.verb == item.step.verb && !last.then &&
+            last.step.number + last.step.count == item.step.number &&
+            last.step.count + item.step.count <= queue::kSettledMax) {
+            last.step.count += item.step.count;
+            return;
+        }
+    }
+    has_consumed_ |= item.step.verb == Verb::Consume;
+    queued_bytes_ += item.step.bytes();
+    holder_.queued_bytes += item.step.bytes();
+    items_.push_back(std::move(item));
+    flush_later();
+}
+
+void Session::after_steps(std::move_only_function<void()> action) {
+    if (items_.empty()) return action();
+    add({{}, [then = std::move(action)](const Step&, const Outcome&) mutable { then(); }});
+}
+
+void Session::pop_item() {
+    queued_bytes_ -= items_.front().step.bytes();
+    holder_.queued_bytes -= items_.front().step.bytes();
+    items_.pop_front();
+}
+
+void Session::close() {
+    will_close_ = true;
+    flush_later();
+}
+
+void Session::abandon() {
+    listener_ = nullptr;
+    close();
+}
+
+void Session::end(const amqp::Fault* fault) {
+    if (std::exchange(has_ended_, true)) return;
+    while (!items_.empty())
+        pop_item();
+    retry_.cancel();
+    holder_.remove(id_);
+    if (Listener* listener = std::exchange(listener_, nullptr)) listener->on_ended(fault);
+}
+
+// --- sending -------------------------------------------------------------------------------------
+
+void Session::flush_later() {
+    if (command_ || std::exchange(will_flush_, true)) return;
+    holder_.gateway.shard.post([self = anchor_.weak()] {
+        if (self.get()) self.get()->flush();
+    });
+}
+
+// While the store is full, the steps before the first message go alone.
+size_t Session::steps_for_next_command() const {
+    if (!items_.empty() && items_.front().joined) return items_.front().joined;
+    size_t steps = 0;
+    for (size_t bytes = 0; steps < std::min(items_.size(), kStepsMax) && bytes < kCommandBytes;) {
+        const Item& item = items_[steps];
+        if (steps > 0 && (item.joined || (is_blocked_ && publishes(item)))) break;
+        ++steps;
+        if (is_blocked_ && publishes(item)) break;
+        bytes += item.step.bytes() + (settles(item.step.verb) ? 1024 * item.step.count : 0);
+    }
+    return steps;
+}
+
+void Session::flush() {
+    will_flush_ = false;
+    if (has_ended_ || command_ || retry_.running()) return;
+    if (will_close_ && items_.empty() && sequence_ == 0) return end(nullptr);
+    if (!holder_.is_held()) return;
+    const size_t steps = steps_for_next_command();
+    const bool has_news = (was_rung_ || received_ < next_claim_) && is_open_ && listener_ &&
+                          listener_->wants_claims();
+    if (steps == 0 && !will_close_ && !has_news && received_ - reported_ < queue::kWindow / 2)
+        return;
+    if (holder_.is_busy()) return retry_.start(kRoomPause, [this] { flush(); });
+    form_command(steps);
+    send();
+}
+
+void Session::form_command(size_t steps) {
+    queue::Orders orders{.session = id_,
+                         .connection = connection_,
+                         .may_open = !is_open_,
+                         .is_atomic = steps > 0 && items_.front().joined > 0,
+                         .received = received_,
+                         .wants_claims = !will_close_ && listener_ && listener_->wants_claims()};
+    if (listener_) orders.oldest = std::min(received_, listener_->oldest_claim());
+    size_t bytes = 128;
+    bool grows = false;
+    takes_news_ = true;
+    for (size_t i = 0; i < items_.size(); ++i) {
+        const Step& step = items_[i].step;
+        if (settles(step.verb)) orders.oldest = std::min(orders.oldest, step.number);
+        if (i >= steps) continue;
+        orders.steps.push_back(step);
+        bytes += step.bytes() - sizeof step + 48;
+        grows |= step.verb == Verb::Publish;
+        takes_news_ &= step.verb == Verb::Publish || settles(step.verb);
+    }
+    is_closing_ = steps == 0 && will_close_;
+    if (is_closing_) orders.steps.push_back({Verb::Close});
+    const bool writes = !orders.steps.empty() || received_ - reported_ >= queue::kWindow / 2;
+    if (writes) orders.sequence = ++sequence_;
+    sent_received_ = writes ? received_ : reported_;
+    sent_steps_ = steps;
+    command_ = queue::command_of(grows    ? queue::Call::GrowingOrders
+                                 : writes ? queue::Call::Orders
+                                          : queue::Call::Fetch,
+                                 {queue::encode(orders, bytes)});
+}
+
+// The reply tells of all claims that were made before it.
+void Session::send() {
+    was_rung_ = false;
+    holder_.execute(*command_, stream_, [self = anchor_.weak()](const kv::Reply& reply) {
+        if (self.get() && !self.get()->has_ended_) self.get()->on_reply(reply);
+    });
+}
+
+// --- replies -------------------------------------------------------------------------------------
+
+void Session::on_reply(const kv::Reply& reply) {
+    if (reply.kind == kv::Reply::Kind::Error) return on_error(reply.text.view());
+    if (is_closing_) return end(nullptr);
+    const auto report = queue::decode<queue::Report>(reply.text);
+    if (!report || report->steps_run > sent_steps_)
+        return on_error("ERR the leader of the queues has sent a reply that this node cannot read");
+    if (command_->grows()) set_blocked({});
+    is_open_ = true;
+    is_in_doubt_ = false;
+    pause_ = {};
+    reported_ = sent_received_;
+    take_results(*report);
+    command_.reset();
+    if (listener_) listener_->on_progress();
+    take_claims(*report);
+    flush_later();
+}
+
+void Session::take_results(const queue::Report& report) {
+    const Outcome plain;
+    auto next = report.outcomes.begin();
+    for (uint64_t step = 0; step < report.steps_run && !has_ended_; ++step) {
+        const Outcome& outcome =
+            next != report.outcomes.end() && next->step == step ? *next++ : plain;
+        if (outcome.is_fatal()) return fail({outcome.code, outcome.text.str()});
+        // A callback may add items, which leaves this one in its place.
+        if (Item& item = items_.front(); item.then && listener_) item.then(item.step, outcome);
+        pop_item();
+        --sent_steps_;
+    }
+    sent_steps_ = 0;
+}
+
+void Session::take_claims(const queue::Report& report) {
+    next_claim_ = std::max(next_claim_, report.next_claim);
+    for (const Claim& claim : report.claims) {
+        if (claim.number < received_) continue;
+        if (claim.number > received_ || will_close_ || !listener_ || !listener_->on_claim(claim))
+            return;
+        ++received_;
+    }
+}
+
+void Session::on_bell(const std::optional<Bytes>& news) {
+    const auto report = news ? queue::decode<queue::Report>(*news) : std::nullopt;
+    if (!report)
+        was_rung_ = true;
+    else if (command_ && !takes_news_)
+        next_claim_ = std::max(next_claim_, report->next_claim);
+    else
+        take_claims(*report);
+    flush_later();
+}
+
+void Session::fail(const amqp::Fault& fault) {
+    const Step failed =
+        items_.empty() ? Step() : items_[std::max<size_t>(items_[0].joined, 1) - 1].step;
+    while (!items_.empty())
+        pop_item();
+    sent_steps_ = 0;
+    will_close_ = true;
+    if (!listener_) return;
+    listener_->on_progress();
+    listener_->on_fault(fault, failed);
+}
+
+void Session::set_blocked(std::string_view why) {
+    if (std::exchange(is_blocked_, !why.empty()) != is_blocked_ && listener_)
+        listener_->on_blocked(why);
+}
+
+void Session::on_error(std::string_view error) {
+    if (error == queue::kSessionLost) {
+        const amqp::Fault lost{amqp::Code::ConnectionForced,
+                               "the store has ended this session; connect again"};
+        return end(is_closing_ ? nullptr : &lost);
+    }
+    const bool is_full =
+        command_->grows() && (error.starts_with("OOM") || error == execute::kDiskFull);
+    const bool passes =
+        is_full || error.starts_with("TRYAGAIN") || error.starts_with("CLUSTERDOWN");
+    is_in_doubt_ |= error.starts_with("UNKNOWN");
+    if (!passes && !error.starts_with("UNKNOWN") && !is_closing_) {
+        amqp::Fault fault{amqp::Code::PreconditionFailed, std::string(error)};
+        if (error.starts_with(queue::kFaultPrefix)) {
+            uint16_t code = 0;
+            const char* end =
+                std::from_chars(&error[queue::kFaultPrefix.size()], error.end(), code).ptr;
+            fault = {static_cast<amqp::Code>(code),
+                     std::string(std::min(end + 1, error.end()), error.end())};
+        }
+        command_.reset();
+        is_in_doubt_ = false;
+        fail(fault);
+        return flush_later();
+    }
+    if (is_full) set_blocked(error);
+    pause_ = std::clamp<Duration>(2 * pause_, kFirstPause,
+                                  is_full ? kLongestPause : kLongestPauseOfRetry);
+    // A client that has gone was not told that these messages are safe, and its claims must return.
+    if (is_full && !listener_ &&
+        (is_in_doubt_ || publishes(items_.front()) || items_.front().joined))
+        fail({});
+    else if (is_in_doubt_)
+        return retry_.start(pause_, [this] { send(); });
+    command_.reset();
+    sent_steps_ = 0;
+    is_in_doubt_ = false;
+    was_rung_ = has_consumed_;
+    retry_.start(pause_, [this] { flush(); });
+}
+
+}  // namespace asterias::edge_amqp

@@ -1,0 +1,121 @@
+#include "facet/queue/chores.h"
+
+#include "core/store/lease.h"
+#include "facet/queue/consumers.h"
+#include "facet/queue/leases.h"
+#include "facet/queue/topology.h"
+
+namespace asterias::queue {
+namespace {
+
+constexpr size_t kTimerSubjectAt = 9, kTimersStep = 64, kChoresStep = 64;
+constexpr size_t kBudgetOfTimer = 1024;
+
+// Nothing if the chore is done. Otherwise the key from which it goes on, which may be empty.
+std::optional<std::string> work_on(Store& store, Chore chore, std::string_view subject,
+                                   std::string_view from) {
+    if (chore == Chore::Sweep) return sweep(store, subject, from);
+    const bool is_done = chore == Chore::Dismiss   ? dismiss(store, number_at(subject, 0))
+                         : chore == Chore::Close   ? close_session(store, subject)
+                         : chore == Chore::Release ? release_holder(store, subject)
+                         : chore == Chore::Wake    ? wake(store, subject)
+                         : chore == Chore::Serve   ? serve(store, number_at(subject, 0))
+                                                   : unbind_all(store, number_at(subject, 0));
+    return is_done ? std::nullopt : std::optional(std::string());
+}
+
+void keep(Store& store, Chore chore, std::string_view subject, std::string_view from) {
+    const std::string key = key_of(Kind::Chore, std::to_underlying(chore), subject);
+    const bool is_new = !store.get(key);
+    store.head.chores += is_new;
+    if (is_new || !from.empty()) store.put(key, Bytes::copy(std::string(" ").append(from)));
+}
+
+void do_stored(Store& store) {
+    while (store.head.chores > 0 && store.has_budget()) {
+        const auto found = store.with_prefix(key_of(Kind::Chore), kChoresStep);
+        CHECK(!found.empty(), "the store has the chores that it counts");
+        for (const auto& [key, value] : found) {
+            if (!store.has_budget()) return;
+            const auto chore = static_cast<Chore>(key[1]);
+            const std::string_view subject = key.view().substr(2);
+            if (const auto from = work_on(store, chore, subject, value.view().substr(1))) {
+                keep(store, chore, subject, *from);
+            } else {
+                store.remove(key.view());
+                --store.head.chores;
+            }
+            store.spend();
+        }
+    }
+}
+
+void fire(Store& store, int64_t at_ms, std::string_view key) {
+    const auto kind = static_cast<Kind>(key[0]);
+    if (kind == Kind::Shelf) return on_shelf_timer(store, key);
+    if (kind == Kind::Leased) return on_lease_timer(store, key);
+    if (kind == Kind::State)
+        return void(delete_queue(store, store.queue(number_at(key, 1)).value()));
+    store.clear_timer(at_ms, key);
+    store.remove(key);
+}
+
+void do_timers(Store& store) {
+    Head& head = store.head;
+    const auto key_at = [](int64_t ms) { return key_of(Kind::Timer, static_cast<uint64_t>(ms)); };
+    const int64_t horizon_ms = store.now() + kLookAheadMs;
+    std::string from = key_at(head.timed_from_ms);
+    while (head.timers > 0 && head.look_ms <= store.now() && store.has_budget()) {
+        const auto found = store.range(from, key_at(horizon_ms), kTimersStep);
+        if (found.empty()) {
+            head.timed_from_ms = store.now();
+            head.look_ms = horizon_ms;
+        }
+        for (const kv::Pair& pair : found) {
+            const auto at_ms = static_cast<int64_t>(number_at(pair.key.view(), 1));
+            // Those that have fired may have set earlier timers than this one.
+            if (at_ms > store.now() && &pair != &found.front()) break;
+            head.timed_from_ms = std::min(at_ms, store.now());
+            head.look_ms = at_ms;
+            if (at_ms > store.now() || !store.has_budget()) return;
+            // An earlier timer of this round may have cleared it.
+            if (store.get(pair.key.view()))
+                fire(store, at_ms, pair.key.view().substr(kTimerSubjectAt));
+            store.spend();
+            // It may have set a timer for this very moment, which sorts before its own.
+            from = at_ms < store.now() ? pair.key.str() : key_at(at_ms);
+        }
+    }
+}
+
+}  // namespace
+
+void do_wanted(Store& store) {
+    while (!store.wanted.empty() && store.has_budget()) {
+        const auto [chore, subject] = std::move(store.wanted.extract(store.wanted.begin()).value());
+        if (const auto from = work_on(store, chore, subject, {})) {
+            chore == Chore::Sweep ? keep(store, chore, subject, *from) : store.want(chore, subject);
+            store.spend();
+        }
+    }
+}
+
+void conclude(Store& store) {
+    do_wanted(store);
+    do_timers(store);
+    do_wanted(store);
+    for (const auto& [chore, subject] : std::exchange(store.wanted, {}))
+        keep(store, chore, subject, {});
+    store.finish();
+}
+
+// Timers and chores have a budget each, so that neither starves the other.
+void on_timer(Store& store) {
+    kv::end_lease(store.run(), kTimerLease);
+    store.head.armed_ms = 0;
+    store.budget = kBudgetOfTimer;
+    do_stored(store);
+    store.budget = kBudgetOfTimer;
+}
+
+}  // namespace asterias::queue

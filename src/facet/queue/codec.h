@@ -1,0 +1,62 @@
+// facet/queue/codec.h: the bytes of a struct that lists its members in fields(). A number is a
+// varint, and Bytes and vectors have their length before them. Members that the bytes lack keep
+// their defaults, so a later version may add some at the end of a record.
+#pragma once
+
+#include <optional>
+#include <tuple>
+#include <vector>
+
+#include "wire/reader.h"
+#include "wire/writer.h"
+
+namespace asterias::queue {
+
+template <typename T>
+void write_member(wire::Writer& out, const T& value) {
+    if constexpr (std::is_same_v<T, Bytes>) {
+        out.bytes(value);
+    } else if constexpr (std::is_scalar_v<T>) {
+        out.varint(static_cast<uint64_t>(value));
+    } else if constexpr (requires { value.fields(); }) {
+        std::apply([&out](const auto&... all) { (write_member(out, all), ...); }, value.fields());
+    } else {
+        out.varint(value.size());
+        for (const auto& item : value)
+            write_member(out, item);
+    }
+}
+
+template <typename T>
+void read_member(wire::Reader& in, T& value) {
+    if constexpr (std::is_same_v<T, Bytes>) {
+        value = in.bytes();
+    } else if constexpr (std::is_scalar_v<T>) {
+        value = static_cast<T>(in.varint());
+    } else if constexpr (requires { value.fields(); }) {
+        std::apply([&in](auto&... all) { (read_member(in, all), ...); }, value.fields());
+    } else {
+        for (uint64_t left = in.varint(); left > 0 && in.ok(); --left)
+            read_member(in, value.emplace_back());
+    }
+}
+
+template <typename T>
+Bytes encode(const T& value, size_t bytes_expected = 64) {
+    wire::Writer out(bytes_expected);
+    write_member(out, value);
+    return out.take();
+}
+
+// Nothing if the bytes end inside a member.
+template <typename T>
+std::optional<T> decode(const Bytes& bytes) {
+    std::optional<T> value(std::in_place);
+    wire::Reader in(bytes);
+    std::apply([&in](auto&... all) { ((in.at_end() ? void() : read_member(in, all)), ...); },
+               value->fields());
+    if (!in.ok()) value.reset();
+    return value;
+}
+
+}  // namespace asterias::queue

@@ -1,0 +1,62 @@
+#include "facet/queue/message.h"
+
+namespace asterias::queue {
+namespace {
+
+using amqp::Field, amqp::Property;
+
+void add_death(amqp::Table& headers, const std::string& prefix, const Death& death) {
+    set_field(headers, Field::of_text(prefix + "queue", death.queue.view()));
+    set_field(headers, Field::of_text(prefix + "reason", name_of(death.reason)));
+    set_field(headers, Field::of_text(prefix + "exchange", death.exchange.view()));
+}
+
+Field death_field(const Death& death, const std::optional<Bytes>& expiration) {
+    amqp::Table table{
+        Field::of_integer("count", static_cast<int64_t>(death.count)),
+        Field::of_integer("time", death.wall_ms / 1000, 'T'),
+        {Bytes::literal("routing-keys"), 'A', amqp::write_array({{{}, 'S', death.routing_key}})}};
+    add_death(table, "", death);
+    if (death.is_first && expiration)
+        table.push_back(Field::of_text("original-expiration", expiration->view()));
+    return {{}, 'F', amqp::write_table(table)};
+}
+
+}  // namespace
+
+std::string_view name_of(Reason reason) {
+    return reason == Reason::Rejected     ? "rejected"
+           : reason == Reason::Expired    ? "expired"
+           : reason == Reason::Overflowed ? "maxlen"
+                                          : "delivery_limit";
+}
+
+size_t Message::bytes_expected() const {
+    size_t bytes = 80 + exchange.size() + routing_key.size() + content.bytes();
+    for (const Death& death : deaths)
+        bytes += 24 + death.queue.size() + death.exchange.size() + death.routing_key.size();
+    return bytes;
+}
+
+Bytes delivered_properties(const Message& message) {
+    if (message.deaths.empty() && message.deliveries <= 1) return message.content.properties;
+    auto properties = amqp::Properties::read(message.content.properties);
+    if (!properties) return message.content.properties;
+    amqp::Table headers = properties->headers(), deaths;
+    if (message.deliveries > 1)
+        set_field(headers, Field::of_integer("x-delivery-count",
+                                             static_cast<int64_t>(message.deliveries - 1)));
+    for (const Death& death : message.deaths) {
+        deaths.push_back(death_field(death, (*properties)[Property::Expiration]));
+        if (death.is_first) add_death(headers, "x-first-death-", death);
+    }
+    if (!deaths.empty()) {
+        add_death(headers, "x-last-death-", message.deaths.front());
+        set_field(headers, {Bytes::literal("x-death"), 'A', amqp::write_array(deaths)});
+        (*properties)[Property::Expiration].reset();
+    }
+    (*properties)[Property::Headers] = amqp::write_table(headers);
+    return properties->write();
+}
+
+}  // namespace asterias::queue

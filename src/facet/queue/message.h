@@ -1,0 +1,72 @@
+// facet/queue/message.h: a message with its history. It is one record, which moves from place to
+// place: it is delayed, ready, leased or claimed.
+#pragma once
+
+#include "facet/queue/codec.h"
+#include "proto/amqp/properties.h"
+
+namespace asterias::queue {
+
+inline constexpr size_t kBodyBytesMax = 16 * 1024 * 1024;  // queue-message-bytes-max
+inline constexpr size_t kPropertiesBytesMax = 128 * 1024;  // queue-properties-bytes-max
+inline constexpr size_t kDeathsMax = 64;                   // queue-history-max
+
+enum class Reason : uint8_t { Rejected, Expired, Overflowed, Exhausted };
+// As RabbitMQ names it.
+std::string_view name_of(Reason reason);
+
+// How often a message has become a dead letter of one queue for one reason.
+struct Death {
+    Bytes queue;  // without its virtual host
+    Reason reason = Reason::Rejected;
+    uint64_t count = 0;
+    int64_t wall_ms = 0;              // of the last time
+    Bytes exchange{}, routing_key{};  // with which it had come to that queue
+    bool is_first = false;
+
+    auto fields(this auto& m) {
+        return std::tie(m.queue, m.reason, m.count, m.wall_ms, m.exchange, m.routing_key,
+                        m.is_first);
+    }
+};
+
+struct Content {
+    Bytes properties;  // as in a header frame of AMQP
+    Bytes body;
+
+    size_t bytes() const { return properties.size() + body.size(); }
+    auto fields(this auto& m) { return std::tie(m.properties, m.body); }
+};
+
+// Its times are those of Store::now().
+struct Message {
+    uint64_t id = 0;
+    uint64_t queue = 0;
+    uint64_t position = 0;  // among the ready messages of its priority
+    uint8_t priority = 0;
+    uint64_t deliveries = 0;
+    bool has_returned = false;  // it was handed out before
+    int64_t since_ms = 0;
+    int64_t expires_ms = 0;  // 0: never
+    int64_t timer_ms = 0;    // of its present place; 0: there is none
+    uint64_t body_bytes = 0;
+    uint64_t apart = 0;      // if not 0, the content is the record with this number
+    bool is_shared = false;  // other messages may name that record, too
+    Bytes exchange{}, routing_key{};
+    Content content{};
+    std::vector<Death> deaths{};  // the latest first
+
+    auto fields(this auto& m) {
+        return std::tie(m.id, m.queue, m.position, m.priority, m.deliveries, m.has_returned,
+                        m.since_ms, m.expires_ms, m.timer_ms, m.body_bytes, m.apart, m.is_shared,
+                        m.exchange, m.routing_key, m.content, m.deaths);
+    }
+    // About the size of its record.
+    size_t bytes_expected() const;
+};
+
+// The properties that a consumer of AMQP receives. Their headers tell the history of the message.
+// Requires: the message has its content.
+Bytes delivered_properties(const Message& message);
+
+}  // namespace asterias::queue

@@ -1,0 +1,301 @@
+#include "facet/queue/messages.h"
+
+#include <algorithm>
+
+#include "facet/queue/consumers.h"
+#include "facet/queue/routing.h"
+#include "facet/queue/topology.h"
+
+namespace asterias::queue {
+namespace {
+
+// The copies of one dead letter, without their content: queue-copies-bytes-max.
+constexpr size_t kCopiesBytesMax = 16 * 1024 * 1024;
+
+struct Arrival {
+    uint64_t ttl_ms = kNone, delay_ms = 0;
+    bool has_any_priority = false;
+};
+
+bool exceeds(const Queue& queue, uint64_t more_messages, uint64_t more_bytes) {
+    const State& state = queue.state;
+    return state.ready + state.delayed + more_messages > queue.settings().max_length ||
+           state.bytes + more_bytes > queue.settings().max_bytes;
+}
+
+bool refuses(const Queue& queue, uint64_t body_bytes) {
+    return queue.settings().overflow != Overflow::DropHead && exceeds(queue, 1, body_bytes);
+}
+
+std::string refusal_of(const Queue& queue) {
+    return Name::of(queue.definition.name).shown("queue") +
+           " is at its limit of length or bytes; take messages, or raise the limit";
+}
+
+void make_ready(Store& store, const Queue& queue, Message message) {
+    if (queue.state.ready == 0 && !message.has_returned && offer(store, queue, message)) return;
+    shelve(store, queue, std::move(message));
+    if (queue.state.idle > 0 || exceeds(queue, 0, 0)) store.want(Chore::Serve, queue.id);
+}
+
+void arrive(Store& store, const Queue& queue, Message message, const Arrival& arrival) {
+    const Settings& settings = queue.settings();
+    message.queue = queue.id;
+    message.position = store.next_number();
+    if (!arrival.has_any_priority)
+        message.priority = std::min(message.priority, settings.max_priority);
+    message.deliveries = 0;
+    message.has_returned = false;
+    message.since_ms = store.now() + static_cast<int64_t>(arrival.delay_ms);
+    const uint64_t ttl_ms = std::min(arrival.ttl_ms, settings.max_age_ms);
+    message.expires_ms = ttl_ms == kNone ? 0 : message.since_ms + static_cast<int64_t>(ttl_ms);
+    ++queue.state.put;
+    if (arrival.delay_ms == 0) return make_ready(store, queue, std::move(message));
+    const int64_t at_ms = message.since_ms;
+    shelve_until(store, queue, std::move(message), at_ms);
+}
+
+void note_death(Store& store, Message& message, const Name& queue, Reason reason) {
+    std::vector<Death>& deaths = message.deaths;
+    Death death{
+        Bytes::copy(queue.local), reason,        1, store.run().context.now_ms, message.exchange,
+        message.routing_key,      deaths.empty()};
+    const auto same = std::ranges::find_if(
+        deaths, [&](const Death& old) { return old.queue == death.queue && old.reason == reason; });
+    if (same != deaths.end()) {
+        death.count += same->count;
+        death.is_first = same->is_first;
+        deaths.erase(same);
+    }
+    if (deaths.size() == kDeathsMax) deaths.erase(deaths.end() - (deaths.back().is_first ? 2 : 1));
+    deaths.insert(deaths.begin(), std::move(death));
+}
+
+// True if the message would go round without any client rejecting it.
+bool is_cycle(const Message& message, const Queue& target) {
+    const Name name = Name::of(target.definition.name);
+    for (const Death& death : message.deaths) {
+        if (death.reason == Reason::Rejected || death.reason == Reason::Exhausted) return false;
+        if (death.queue.view() == name.local) return true;
+    }
+    return message.deaths.size() == kDeathsMax;
+}
+
+// Also gives the message the exchange and the key with which it goes there.
+std::vector<uint64_t> dead_letter_queues(Store& store, const Queue& from, Message& message,
+                                         Reason reason) {
+    const Settings& settings = from.settings();
+    const Name name = Name::of(from.definition.name);
+    const bool has_failed = reason == Reason::Rejected || reason == Reason::Exhausted;
+    const DeadLetters where = settings.dead_letters;
+    if (where == DeadLetters::Nowhere || (where == DeadLetters::Beside && !has_failed)) return {};
+    note_death(store, message, name, reason);
+    message.exchange = settings.dead_exchange;
+    if (where == DeadLetters::Beside)
+        message.routing_key = Bytes::copy(name.of_dead_letters());
+    else if (where != DeadLetters::ToExchange)
+        message.routing_key = settings.dead_key;
+    if (where == DeadLetters::Beside || where == DeadLetters::ToQueue)
+        std::ignore = need_queue(store, name.beside(message.routing_key.view()));
+    const auto headers = [&store, &message] {
+        Message whole = message;
+        load_content(store, whole);
+        const auto properties = amqp::Properties::read(delivered_properties(whole));
+        return properties ? properties->headers() : amqp::Table();
+    };
+    auto queues =
+        route(store, {name.beside(message.exchange.view()), {message.routing_key}, headers})
+            .value_or(std::vector<uint64_t>());
+    std::erase_if(queues, [&](uint64_t id) { return is_cycle(message, *store.queue(id)); });
+    if (queues.size() * (message.bytes_expected() - message.content.bytes()) > kCopiesBytesMax)
+        queues.clear();
+    return queues;
+}
+
+// A queue that rejects publishers still takes dead letters, because they would be lost otherwise.
+void bury(Store& store, const Queue& from, Message message, Reason reason) {
+    const std::vector<uint64_t> queues = dead_letter_queues(store, from, message, reason);
+    ++(queues.empty() ? from.state.dropped : from.state.dead);
+    store.spend(1 + queues.size());
+    if (queues.size() > 1 && !message.apart)
+        attach_content(store, message, std::exchange(message.content, {}), queues.size());
+    else
+        share_content(store, message, queues.size());
+    for (const uint64_t id : queues)
+        arrive(store, *store.queue(id), message, {});
+}
+
+Message message_of(Store& store, const Step& step, size_t copies) {
+    Message message{.id = store.next_number(),
+                    .priority = static_cast<uint8_t>(step.priority),
+                    .exchange = Bytes::copy(Name::of(step.name).local),
+                    .routing_key = step.key};
+    attach_content(store, message, step.content, copies);
+    return message;
+}
+
+uint64_t backoff_of(const Settings& settings, uint64_t deliveries) {
+    uint64_t delay_ms = settings.backoff_ms;
+    for (uint64_t n = 1; n < deliveries && delay_ms > 0 && delay_ms < settings.backoff_max_ms; ++n)
+        delay_ms *= 2;
+    return std::min(delay_ms, std::max(settings.backoff_max_ms, settings.backoff_ms));
+}
+
+// Nothing if the queue is gone, and then the message goes, too.
+std::optional<Queue> end_delivery(Store& store, const Message& message) {
+    const auto queue = store.queue(message.queue);
+    queue ? void(--queue->state.unacked) : release_content(store, message);
+    return queue;
+}
+
+}  // namespace
+
+Checked<Published> publish(Store& store, const Step& step) {
+    if (TRY(find_exchange(store, step.name)).exchange.flags & flag::kInternal)
+        return fault(Code::AccessRefused,
+                     "cannot publish to internal " + Name::of(step.name).shown("exchange"));
+    std::vector<Bytes> keys = step.keys;
+    keys.push_back(step.key);
+    const auto headers = [&step] {
+        const auto properties = amqp::Properties::read(step.content.properties);
+        return properties ? properties->headers() : amqp::Table();
+    };
+    return put_into(store, TRY(route(store, {step.name, keys, headers})), step);
+}
+
+Published put_into(Store& store, const std::vector<uint64_t>& queues, const Step& step) {
+    Published published{.queues = queues.size()};
+    std::vector<Queue> takers;
+    for (const uint64_t id : queues) {
+        const auto seen = step.dedup.empty()
+                              ? std::nullopt
+                              : store.get_as<Number>(key_of(Kind::Seen, id, step.dedup));
+        seen ? void(published.id = seen->value) : takers.push_back(*store.queue(id));
+    }
+    for (const Queue& queue : takers) {
+        if (!refuses(queue, step.content.body.size())) continue;
+        if (queue.settings().overflow == Overflow::RejectAsDead)
+            bury(store, queue, message_of(store, step, 1), Reason::Overflowed);
+        return {.refusal = refusal_of(queue)};
+    }
+    if (takers.empty()) return published;
+    const Message message = message_of(store, step, takers.size());
+    published.id = message.id;
+    for (const Queue& queue : takers) {
+        arrive(store, queue, message, {step.ttl_ms, step.delay_ms, step.has(flag::kAnyPriority)});
+        if (step.dedup.empty()) continue;
+        const std::string key = key_of(Kind::Seen, queue.id, step.dedup);
+        store.put(key, encode(Number{message.id}));
+        store.set_timer(store.now() + static_cast<int64_t>(queue.settings().dedup_ms), key);
+    }
+    return published;
+}
+
+void count_delivery(const Queue& queue, Message& message) {
+    ++message.deliveries;
+    ++queue.state.unacked;
+    ++queue.state.delivered;
+}
+
+std::optional<Message> hand_out(Store& store, const Queue& queue, Front& front,
+                                std::vector<Message>& expired) {
+    while (queue.state.ready > 0) {
+        Message message = front.pop();
+        if (!message.expires_ms || message.expires_ms > store.now()) {
+            count_delivery(queue, message);
+            return message;
+        }
+        expired.push_back(std::move(message));
+        if (expired.size() >= store.budget) break;
+    }
+    return std::nullopt;
+}
+
+// Those beyond the budget go back, where their timers find them.
+void bury_expired(Store& store, const Queue& queue, std::vector<Message> expired) {
+    for (size_t i = 0; i < expired.size(); ++i)
+        i == 0 || store.has_budget() ? bury(store, queue, std::move(expired[i]), Reason::Expired)
+                                     : shelve(store, queue, std::move(expired[i]));
+}
+
+void acknowledge(Store& store, const Message& message) {
+    const auto queue = end_delivery(store, message);
+    if (!queue) return;
+    ++queue->state.acked;
+    release_content(store, message);
+}
+
+void reject(Store& store, Message message) {
+    if (const auto queue = end_delivery(store, message))
+        bury(store, *queue, std::move(message), Reason::Rejected);
+}
+
+void give_back(Store& store, Message message, Return why, uint64_t delay_ms) {
+    const auto queue = end_delivery(store, message);
+    if (!queue) return;
+    const Settings& settings = queue->settings();
+    message.has_returned = true;
+    message.deliveries -= why == Return::Unseen;
+    if (message.deliveries >= settings.attempts)
+        return bury(store, *queue, std::move(message), Reason::Exhausted);
+    const bool backs_off =
+        why == Return::Failed || (why == Return::Requeued && settings.backs_off_claims);
+    if (delay_ms == kNone) delay_ms = backs_off ? backoff_of(settings, message.deliveries) : 0;
+    if (delay_ms == 0) return make_ready(store, *queue, std::move(message));
+    shelve_until(store, *queue, std::move(message), store.now() + static_cast<int64_t>(delay_ms));
+}
+
+void on_shelf_timer(Store& store, std::string_view key) {
+    auto message = store.get_as<Message>(key);
+    CHECK(message.has_value(), "a timer goes with its message");
+    const auto queue = store.queue(message->queue);
+    const bool is_present =
+        queue && key.starts_with(key_of(Kind::Shelf, queue->id, queue->state.generation));
+    const bool was_delayed = is_present && key == queue->shelf(kDelayedRank, message->position);
+    unshelve(store, is_present ? &*queue : nullptr, key, *message);
+    if (!is_present) return release_content(store, *message);
+    if (!was_delayed) {
+        tighten_lane(store, *queue, rank_of(*message));
+        return bury(store, *queue, std::move(*message), Reason::Expired);
+    }
+    if (!message->has_returned) message->position = store.next_number();
+    make_ready(store, *queue, std::move(*message));
+}
+
+bool trim(Store& store, const Queue& queue) {
+    while (queue.settings().overflow == Overflow::DropHead && queue.state.ready > 0 &&
+           exceeds(queue, 0, 0)) {
+        if (!store.has_budget()) return false;
+        bury(store, queue, Front(store, queue, Front::End::LowestPriority).pop(),
+             Reason::Overflowed);
+    }
+    return true;
+}
+
+Checked<uint64_t> retry(Store& store, const Queue& queue, uint64_t count) {
+    const Name name = Name::of(queue.definition.name);
+    const auto origin_of = [&](const Message& message) -> Checked<Queue> {
+        if (message.deaths.empty() || message.deaths.front().queue.view() == name.local)
+            return fault(Code::PreconditionFailed, "the next message of " + name.shown("queue") +
+                                                       " is no dead letter of another queue");
+        const Queue origin =
+            TRY(need_queue(store, name.beside(message.deaths.front().queue.view())));
+        // A queue that drops its oldest messages would send these here.
+        if (exceeds(origin, 1, message.body_bytes)) return fault(kQueueFull, refusal_of(origin));
+        return origin;
+    };
+    Front front(store, queue);
+    uint64_t sent = 0;
+    for (; sent < count && queue.state.ready > 0; ++sent) {
+        const Checked<Queue> origin = origin_of(front.peek());
+        if (!origin && sent == 0) return std::unexpected(origin.error());
+        if (!origin) break;
+        Message message = front.pop();
+        message.exchange = message.deaths.front().exchange;
+        message.routing_key = message.deaths.front().routing_key;
+        arrive(store, *origin, std::move(message), {});
+    }
+    return sent;
+}
+
+}  // namespace asterias::queue

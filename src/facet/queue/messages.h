@@ -1,0 +1,37 @@
+// facet/queue/messages.h: the way of a message: into its queues, out of them, back, and to the dead
+// letters. A function that returns a fault has changed nothing.
+#pragma once
+
+#include "facet/queue/shelf.h"
+
+namespace asterias::queue {
+
+struct Published {
+    // A message with a known id of deduplication counts as added, and has the id of the first one.
+    uint64_t id = 0, queues = 0;
+    std::string refusal{};  // if a queue was full, and so none has the message
+};
+Checked<Published> publish(Store& store, const Step& step);
+Published put_into(Store& store, const std::vector<uint64_t>& queues, const Step& step);
+
+// Counts the next message of the queue as handed out. Nothing if only expired ones were in the way.
+std::optional<Message> hand_out(Store& store, const Queue& queue, Front& front,
+                                std::vector<Message>& expired);
+void count_delivery(const Queue& queue, Message& message);
+// The dead letters may come back to the same queue, so its Front must not be used afterwards.
+void bury_expired(Store& store, const Queue& queue, std::vector<Message> expired);
+
+// These end a delivery. The queue may be gone.
+void acknowledge(Store& store, const Message& message);
+void reject(Store& store, Message message);
+enum class Return : uint8_t { Unseen, AtOnce, Requeued, Failed };
+void give_back(Store& store, Message message, Return why, uint64_t delay_ms = kNone);
+
+// The timer of a message on a shelf.
+void on_shelf_timer(Store& store, std::string_view key);
+// Drops the oldest messages of a queue that is too long. True if none are left to drop.
+bool trim(Store& store, const Queue& queue);
+// Sends up to `count` dead letters back. A fault says why not even the first one can go.
+Checked<uint64_t> retry(Store& store, const Queue& queue, uint64_t count);
+
+}  // namespace asterias::queue

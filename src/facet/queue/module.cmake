@@ -1,0 +1,2 @@
+module(DEPS base wire wire/json core/store core/collection proto/resp proto/amqp facet/parse
+       TEST_DEPS facet/all)

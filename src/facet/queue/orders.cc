@@ -1,0 +1,206 @@
+// The calls of gateways for their clients of AMQP, and the leader's timer.
+#include "base/mutant.h"
+#include "core/store/lease.h"
+#include "facet/queue/chores.h"
+#include "facet/queue/consumers.h"
+#include "facet/queue/topology.h"
+
+namespace asterias::queue {
+namespace {
+
+// Orders that are not atomic end early when they have written so much.
+constexpr size_t kRecordsEnough = 4096, kBytesEnough = 4 * 1024 * 1024;
+
+Checked<Outcome> run_on_queue(Store& store, const Orders& orders, const Step& step) {
+    const auto found = step.verb == Verb::DeclareQueue
+                           ? declare_queue(store, step, orders.connection)
+                           : find_queue(store, step.name, orders.connection);
+    if (!found && found.error().code == Code::NotFound && step.verb == Verb::DeleteQueue)
+        return Outcome();
+    const Queue queue = TRY(found);
+    const auto refused = [&step](std::string_view why) {
+        return fault(Code::PreconditionFailed, Name::of(step.name).shown("queue").append(why));
+    };
+    switch (step.verb) {
+        case Verb::DeclareQueue:
+            note_use(store, queue);
+            return Outcome{.first = queue.state.ready, .second = queue.state.consumers};
+        case Verb::DeleteQueue:
+            if (step.has(flag::kIfUnused) && queue.state.consumers > 0) return refused(" in use");
+            if (step.has(flag::kIfEmpty) && queue.state.ready + queue.state.delayed > 0)
+                return refused(" not empty");
+            return Outcome{.first = delete_queue(store, queue)};
+        case Verb::Purge:
+            return Outcome{.first = purge(store, queue)};
+        case Verb::Get:
+            return Outcome{.first = claim_one(store, orders.session, queue),
+                           .second = queue.state.ready};
+        default:
+            TRY(consume(store, orders.session, queue, step));
+            return Outcome();
+    }
+}
+
+Checked<Outcome> run_step(Store& store, const Orders& orders, Session& session, const Step& step) {
+    switch (step.verb) {
+        case Verb::Open:
+            TRY(check_host(store, step.name.view()));
+            break;
+        case Verb::DeclareQueue:
+        case Verb::DeleteQueue:
+        case Verb::Purge:
+        case Verb::Get:
+        case Verb::Consume:
+            do_wanted(store);
+            return run_on_queue(store, orders, step);
+        case Verb::DeclareExchange:
+            TRY(declare_exchange(store, step));
+            break;
+        case Verb::DeleteExchange:
+            TRY(delete_exchange(store, step));
+            break;
+        case Verb::Bind:
+            TRY(bind(store, step, orders.connection));
+            break;
+        case Verb::Unbind:
+            TRY(unbind(store, step, orders.connection));
+            break;
+        case Verb::Publish: {
+            const Published published = TRY(publish(store, step));
+            if (published.refusal.empty())
+                return Outcome{.code = published.queues > 0 ? Code::Success : kUnroutable};
+            if (orders.is_atomic) return fault(Code::PreconditionFailed, published.refusal);
+            return Outcome{.code = kQueueFull};
+        }
+        case Verb::Cancel:
+            cancel(store, orders.session.view(), step.number);
+            break;
+        case Verb::Ack:
+        case Verb::Reject:
+        case Verb::Requeue:
+        case Verb::Return:
+            settle(store, orders.session, step);
+            break;
+        case Verb::Limit:
+            session.prefetch = step.count;
+            break;
+        case Verb::Flow:
+            session.is_paused = step.count == 0;
+            break;
+        case Verb::Close:
+            session.is_closing = true;
+            store.want(Chore::Close, orders.session.view());
+            break;
+        case Verb::Nothing:
+            break;
+    }
+    return Outcome();
+}
+
+// The fault of atomic orders.
+Checked<> run_steps(Store& store, const Orders& orders, Session& session) {
+    session.sequence = orders.sequence;
+    session.received = std::clamp(orders.received, session.received, session.next_claim);
+    session.outcomes.clear();
+    for (session.steps_run = 0; session.steps_run < orders.steps.size();) {
+        const uint64_t at = session.steps_run++;
+        Checked<Outcome> result = run_step(store, orders, session, orders.steps[at]);
+        if (!result && orders.is_atomic) return std::unexpected(std::move(result.error()));
+        if (!result)
+            result = Outcome{at, result.error().code, 0, 0, Bytes::copy(result.error().text)};
+        result->step = at;
+        if (result->code != Code::Success || result->first || result->second)
+            session.outcomes.push_back(*result);
+        const bool is_large = store.records() > kRecordsEnough || store.bytes() > kBytesEnough;
+        if (result->is_fatal() || session.is_closing || (is_large && !orders.is_atomic)) break;
+    }
+    session.oldest = std::clamp(orders.oldest, session.oldest, session.next_claim);
+    if (session.parked > 0) store.want(Chore::Wake, orders.session.view());
+    return {};
+}
+
+// Null if the session has ended, or its holder has.
+Session* open_session(Store& store, const Orders& orders) {
+    if (orders.session.size() != kSessionIdBytes) return nullptr;
+    const auto holder =
+        store.get_as<Number>(key_of(Kind::Holder, orders.session.view().substr(0, kHolderIdBytes)));
+    if (!holder || holder->value != store.head.epoch) return nullptr;
+    Session* session = store.session(orders.session.view());
+    if (!session && orders.may_open)
+        session = &store.add(key_of(Kind::Session, orders.session), Session());
+    return session && !session->is_closing ? session : nullptr;
+}
+
+kv::Reply reply_of(Store& store, const Orders& orders, Report report) {
+    const Session* session = store.session(orders.session.view());
+    if (session && !session->is_closing) {
+        report.next_claim = session->next_claim;
+        if (orders.wants_claims)
+            report.claims = claims_from(store, orders.session, orders.received);
+    }
+    size_t bytes = 64;
+    for (const Claim& claim : report.claims)
+        bytes += claim.message.bytes_expected();
+    return kv::Reply::bulk(encode(report, bytes));
+}
+
+}  // namespace
+}  // namespace asterias::queue
+
+namespace asterias::kv {
+
+Reply queue_timer(Run& run) {
+    queue::Store store(run);
+    if (const std::string_view id = run.c.values[0].view(); id == queue::kTimerLease) {
+        queue::on_timer(store);
+    } else if (id.size() == queue::kHolderIdBytes) {
+        end_lease(run, id);
+        store.remove(queue::key_of(queue::Kind::Holder, id));
+        store.want(queue::Chore::Release, id);
+    }
+    queue::conclude(store);
+    return Reply::ok();
+}
+
+// A restore that comes between two tries must not give an old holder the new epoch.
+Reply queue_hold(Run& run) {
+    const std::string_view id = run.c.values[0].view();
+    if (id.size() != queue::kHolderIdBytes) return Reply::error(kSyntaxError);
+    queue::Store store(run);
+    const std::string key = queue::key_of(queue::Kind::Holder, id);
+    if (!store.get(key)) store.put(key, queue::encode(queue::Number{store.head.epoch}));
+    begin_lease(run, id, queue::kHolderTime / milliseconds(1), run.context.era);
+    queue::conclude(store);
+    return Reply::ok();
+}
+
+Reply queue_orders(Run& run) {
+    const auto orders = queue::decode<queue::Orders>(run.c.values[0]);
+    if (!orders) return Reply::error(kSyntaxError);
+    queue::Store store(run);
+    queue::Session* session = queue::open_session(store, *orders);
+    if (!session || orders->sequence < session->sequence) return Reply::error(queue::kSessionLost);
+    if (orders->sequence == session->sequence && !MUTANT(queue_orders_run_twice))
+        return queue::reply_of(store, *orders, {session->steps_run, session->outcomes});
+    store.sender = orders->session;
+    if (const auto done = queue::run_steps(store, *orders, *session); !done)
+        return error_of(std::string(queue::kFaultPrefix) +
+                        std::to_string(std::to_underlying(done.error().code)) + " " +
+                        done.error().text);
+    queue::Report report{session->steps_run, session->outcomes};
+    queue::conclude(store);
+    return queue::reply_of(store, *orders, std::move(report));
+}
+
+Reply queue_orders_growing(Run& run) { return queue_orders(run); }
+
+Reply queue_fetch(Run& run) {
+    auto orders = queue::decode<queue::Orders>(run.c.values[0]);
+    if (!orders) return Reply::error(kSyntaxError);
+    orders->may_open = false;
+    queue::Store store(run);
+    if (!queue::open_session(store, *orders)) return Reply::error(queue::kSessionLost);
+    return queue::reply_of(store, *orders, {});
+}
+
+}  // namespace asterias::kv

@@ -1,0 +1,290 @@
+#include "facet/queue/requests.h"
+
+#include <algorithm>
+
+#include "base/text.h"
+#include "core/store/arguments.h"
+#include "facet/parse/request.h"
+#include "facet/queue/leases.h"
+
+namespace asterias::queue {
+namespace {
+
+static_assert(kv::row_of(kv::Facet::Queues).revoke_call == static_cast<int64_t>(Call::Timer));
+
+// clang-format off
+enum class Word : uint8_t {
+    None, Queue, Exchange, Host, Destination, Key, Body, Type, Receipt, Prefix, After, DeadLetter,
+    Overflow, Dedup, ContentType, Headers, Arguments,
+    // Numbers.
+    Delay, Priority, Ttl, Count, Lease, Wait, Backoff, BackoffMax, Attempts, MaxLength, MaxBytes,
+    MaxAge, DedupWindow,
+    // These have no argument.
+    Dead, Transient, AutoDelete, Internal, ToExchange,
+};
+constexpr std::pair<Word, std::string_view> kKeywords[] = {
+    {Word::Prefix, "prefix"}, {Word::After, "after"}, {Word::DeadLetter, "deadletter"},
+    {Word::Overflow, "overflow"}, {Word::Dedup, "dedup"}, {Word::ContentType, "contenttype"},
+    {Word::Headers, "headers"}, {Word::Arguments, "arguments"}, {Word::Delay, "delay"},
+    {Word::Priority, "priority"}, {Word::Ttl, "ttl"}, {Word::Count, "count"}, {Word::Lease, "lease"},
+    {Word::Wait, "wait"}, {Word::Backoff, "backoff"}, {Word::BackoffMax, "backoffmax"},
+    {Word::Attempts, "attempts"}, {Word::MaxLength, "maxlen"}, {Word::MaxBytes, "maxbytes"},
+    {Word::MaxAge, "maxage"}, {Word::DedupWindow, "dedupwindow"}, {Word::Dead, "dead"},
+    {Word::Transient, "transient"}, {Word::AutoDelete, "autodelete"}, {Word::Internal, "internal"},
+    {Word::ToExchange, "exchange"}};
+
+struct Shape {
+    Verb verb;
+    Word fixed[3];
+    Word options[13]{};
+};
+
+Shape shape_of(Call call) {
+    using enum Word;
+    switch (call) {
+        case Call::Put: return {Verb::Nothing, {Queue, Body}, {Delay, Priority, Ttl, Dedup, ContentType, Headers}};
+        case Call::Publish:
+            return {Verb::Publish, {Exchange, Key, Body}, {Delay, Priority, Ttl, Dedup, ContentType, Headers}};
+        case Call::Take: return {Verb::Nothing, {Queue}, {Count, Lease, Wait}};
+        case Call::Ack: return {Verb::Nothing, {Queue, Receipt}};
+        case Call::Nack: return {Verb::Nothing, {Queue, Receipt}, {Delay, Dead}};
+        case Call::Extend: return {Verb::Nothing, {Queue, Receipt, Lease}};
+        case Call::Create:
+            return {Verb::DeclareQueue, {Queue},
+                    {Lease, Backoff, BackoffMax, Attempts, DeadLetter, MaxLength, MaxBytes, Overflow,
+                     MaxAge, DedupWindow, Arguments, Transient, AutoDelete}};
+        case Call::Retry: case Call::Peek: return {Verb::Nothing, {Queue}, {Count}};
+        case Call::List: case Call::ListExchanges: return {Verb::Nothing, {}, {Prefix, After, Count}};
+        case Call::CreateExchange:
+            return {Verb::DeclareExchange, {Exchange, Type}, {Arguments, Transient, AutoDelete, Internal}};
+        case Call::DeleteExchange: return {Verb::DeleteExchange, {Exchange}};
+        case Call::Bind: return {Verb::Bind, {Exchange, Destination, Key}, {ToExchange, Arguments}};
+        case Call::Unbind: return {Verb::Unbind, {Exchange, Destination, Key}, {ToExchange, Arguments}};
+        case Call::Bindings: return {Verb::Nothing, {Exchange}, {After, Count}};
+        case Call::CreateHost: case Call::DeleteHost: return {Verb::Nothing, {Host}};
+        case Call::ListHosts: return {Verb::Nothing, {}, {After, Count}};
+        default: return {Verb::Nothing, {Queue}};
+    }
+}
+// clang-format on
+
+std::unexpected<Error> refuse(std::string_view text) {
+    return fail(Errc::InvalidArgument, "ERR " + std::string(text));
+}
+
+Result<uint64_t> number_in(const Bytes& text, uint64_t least, uint64_t most,
+                           std::string_view error) {
+    int64_t number = 0;
+    if (!kv::parse_integer(text.view(), number) || std::cmp_less(number, least) ||
+        std::cmp_greater(number, most))
+        return refuse(error);
+    return number;
+}
+
+Result<> read_number(Word word, const Bytes& text, Request& request) {
+    using enum Word;
+    const auto time = [&text] {
+        return number_in(text, 0, kTimeMsMax,
+                         "a time is in milliseconds, from 0 to 3650 days (queue-days-max)");
+    };
+    const auto limit = [&]() -> Result<uint64_t> {
+        const uint64_t number =
+            TRY(word == MaxAge
+                    ? time()
+                    : number_in(text, 0, INT64_MAX, "a limit is a whole number, or 0 for none"));
+        return number == 0 ? kNone : number;
+    };
+    if (word == Priority)
+        request.step.priority =
+            static_cast<int64_t>(TRY(number_in(text, 0, UINT8_MAX, "a priority is 0 to 255")));
+    if (word == Count)
+        request.count = TRY(number_in(text, 1, kCountMax, "COUNT is 1 to 1000 (queue-count-max)"));
+    if (word == Lease)
+        request.lease_ms = TRY(number_in(text, kLeaseMsMin, kTimeMsMax,
+                                         "a lease lasts from 100 milliseconds to 3650 days"));
+    if (word == Ttl)
+        request.step.ttl_ms =
+            TRY(number_in(text, 1, kTimeMsMax, "TTL is 1 millisecond to 3650 days"));
+    if (word == Delay) request.delay_ms = request.step.delay_ms = TRY(time());
+    if (word == Wait) request.wait_ms = TRY(time());
+    if (word == Backoff) request.backoff_ms = TRY(time());
+    if (word == BackoffMax) request.backoff_max_ms = TRY(time());
+    if (word == DedupWindow) request.dedup_ms = TRY(time());
+    if (word == Attempts) request.attempts = TRY(limit());
+    if (word == MaxLength) request.max_length = TRY(limit());
+    if (word == MaxBytes) request.max_bytes = TRY(limit());
+    if (word == MaxAge) request.max_age_ms = TRY(limit());
+    return {};
+}
+
+Result<Bytes> full_name_in(const Bytes& text, bool may_be_empty) {
+    const auto name = Name::read(text.view());
+    if (name && (may_be_empty || !name->local.empty())) return text;
+    return refuse(
+        "a name has 1 to 255 bytes (queue-name-bytes-max), and is written NAME, or @VHOST/NAME in a "
+        "vhost other than /");
+}
+
+Result<Bytes> short_text_in(const Bytes& text, std::string_view what, size_t least) {
+    if (text.size() >= least && text.size() <= kNameBytesMax) return text;
+    return refuse(std::string(what) + " has " + std::to_string(least) + " to 255 bytes");
+}
+
+Result<Bytes> table_in(const Bytes& text) {
+    if (text.size() > kPropertiesBytesMax)
+        return refuse(
+            "headers and arguments have at most 131072 bytes (queue-properties-bytes-max)");
+    auto table = amqp::table_from_json(text);
+    if (!table) return refuse("this is no table, such as {\"name\": 1}: " + table.error().context);
+    return std::move(*table);
+}
+
+Result<> read_text(Word word, const Bytes& text, Request& request, amqp::Properties& properties) {
+    using enum Word;
+    Step& step = request.step;
+    if (word == Queue || word == Exchange) step.name = TRY(full_name_in(text, word == Exchange));
+    if (word == Destination) step.other = TRY(full_name_in(text, false));
+    if (word == DeadLetter) request.dead_queue = TRY(full_name_in(text, false));
+    if (word == Host) step.name = TRY(short_text_in(text, "the name of a vhost", 1));
+    if (word == Key) step.key = TRY(short_text_in(text, "a routing key or pattern", 0));
+    if (word == Dedup) step.dedup = TRY(short_text_in(text, "an ID of deduplication", 1));
+    if (word == Prefix) request.prefix = text;
+    if (word == After) request.after = text;
+    if (word == Arguments) step.arguments = TRY(table_in(text));
+    if (word == Headers) properties[amqp::Property::Headers] = TRY(table_in(text));
+    if (word == ContentType)
+        properties[amqp::Property::ContentType] = TRY(short_text_in(text, "a content type", 1));
+    if (word == Type || word == Overflow) {
+        std::string lower = TRY(short_text_in(text, "a type", 1)).str();
+        for (char& letter : lower)
+            if (letter >= 'A' && letter <= 'Z') letter += 'a' - 'A';
+        word == Type ? void(step.other = Bytes::copy(lower))
+                     : void(request.overflow = overflow_named(lower));
+        if (word == Overflow && !request.overflow)
+            return refuse("OVERFLOW takes reject-publish or drop-head");
+    }
+    if (word == Body) {
+        if (text.size() > kBodyBytesMax)
+            return refuse("a message has at most 16777216 bytes (queue-message-bytes-max)");
+        step.content.body = text;
+    }
+    if (word == Receipt) {
+        if (text.size() != kReceiptDigits)
+            return refuse("this is no receipt; QUEUE.TAKE returns one");
+        request.receipts.push_back(text);
+    }
+    return {};
+}
+
+void read_switch(Word word, Request& request) {
+    uint16_t& flags = request.step.flags;
+    request.is_dead |= word == Word::Dead;
+    if (word == Word::Transient) flags &= static_cast<uint16_t>(~flag::kDurable);
+    if (word == Word::AutoDelete) flags |= flag::kAutoDelete;
+    if (word == Word::Internal) flags |= flag::kInternal;
+    if (word == Word::ToExchange) flags |= flag::kToExchange;
+}
+
+Result<Word> option_named(const Shape& shape, const Bytes& text) {
+    std::string known;
+    for (const auto& [word, keyword] : kKeywords) {
+        if (std::ranges::count(shape.options, word) == 0) continue;
+        if (kv::is_word(text, keyword)) return word;
+        known += known.empty() ? "; its options are " : ", ";
+        for (const char letter : keyword)
+            known += static_cast<char>(letter - 'a' + 'A');
+    }
+    return refuse("this command does not take '" + without_controls(text.view().substr(0, 64)) +
+                  "'" + known);
+}
+
+Result<> complete(Call call, Request& request, amqp::Properties& properties) {
+    Step& step = request.step;
+    if (request.is_dead && request.delay_ms) return refuse("DELAY and DEAD exclude each other");
+    if (request.receipts.size() > kCountMax)
+        return refuse("a command takes at most 1000 receipts (queue-count-max)");
+    if (const Name dead = Name::of(request.dead_queue);
+        !dead.local.empty() && (request.dead_queue == step.name || dead.is_reserved() ||
+                                dead.host != Name::of(step.name).host))
+        return refuse("DEADLETTER takes another queue of the same vhost");
+    if (call != Call::Put && call != Call::Publish) return {};
+    constexpr uint8_t kPersistent = 2;
+    properties[amqp::Property::DeliveryMode] = amqp::Writer().u8(kPersistent).take();
+    if (step.priority > 0)
+        properties[amqp::Property::Priority] =
+            amqp::Writer().u8(static_cast<uint8_t>(step.priority)).take();
+    step.content.properties = properties.write();
+    // It has to fit into a frame of AMQP, with the history that the message may get.
+    if (step.content.properties.size() > kPropertiesBytesMax)
+        return refuse("headers have at most 131072 bytes (queue-properties-bytes-max)");
+    step.flags |= flag::kAnyPriority;
+    return {};
+}
+
+}  // namespace
+
+Result<Request> read_request(Call call, std::span<const Bytes> words) {
+    const Shape shape = shape_of(call);
+    Request request{{.verb = shape.verb, .flags = flag::kDurable}};
+    amqp::Properties properties;
+    const auto take_word = [&](Word word) -> Result<> {
+        request.is_declaration |=
+            word == Word::Arguments || word == Word::Transient || word == Word::AutoDelete;
+        if (word >= Word::Dead) return read_switch(word, request), Result<>();
+        if (words.empty()) return refuse("the last option needs a value");
+        const Bytes& text = std::exchange(words, words.subspan(1)).front();
+        return word >= Word::Delay ? read_number(word, text, request)
+                                   : read_text(word, text, request, properties);
+    };
+    for (const Word word : shape.fixed)
+        if (word != Word::None) TRY(take_word(word));
+    while (call == Call::Ack && !words.empty())
+        TRY(take_word(Word::Receipt));
+    for (uint64_t seen = 0; !words.empty();) {
+        const Word word = TRY(option_named(shape, std::exchange(words, words.subspan(1)).front()));
+        const uint64_t bit = uint64_t{1} << std::to_underlying(word);
+        if (std::exchange(seen, seen | bit) & bit) return refuse("an option is given twice");
+        TRY(take_word(word));
+    }
+    TRY(complete(call, request, properties));
+    return request;
+}
+
+std::vector<Use> destinations_of(const Step& step) {
+    const Name name = Name::of(step.name);
+    // The default exchange leads to every queue of the virtual host.
+    const auto exchange_named = [&name](const Bytes& local) {
+        return Use{name.beside(local.view()), local.empty()};
+    };
+    if (step.verb == Verb::Bind || step.verb == Verb::Unbind) return {{step.other}};
+    if (step.verb == Verb::Publish) {
+        if (!name.local.empty()) return {{step.name}};
+        std::vector<Use> queues{{name.beside(step.key.view())}};
+        for (const Bytes& key : step.keys)
+            queues.push_back({name.beside(key.view())});
+        std::erase_if(queues, [](const Use& use) { return Name::of(use.name).is_for_replies(); });
+        return queues;
+    }
+    if (step.verb == Verb::DeclareExchange)
+        if (const auto alternate = alternate_of(step.arguments); alternate && *alternate)
+            return {exchange_named(**alternate)};
+    if (step.verb != Verb::DeclareQueue) return {};
+    const auto settings = settings_of(step.arguments);
+    if (!settings || settings->dead_letters == DeadLetters::Nowhere) return {};
+    if (settings->dead_letters == DeadLetters::ToKey && settings->dead_exchange.empty())
+        return {{name.beside(settings->dead_key.view())}};
+    return {exchange_named(settings->dead_exchange)};
+}
+
+}  // namespace asterias::queue
+
+namespace asterias::kv {
+
+Translation parse_queue(const CommandWords& asked) {
+    const auto words = asked.words.arguments().subspan(1);
+    Command command = facet_call(Facet::Queues, asked.spec.call, {words.begin(), words.end()});
+    if (const auto read = queue::read_request(command); !read) return Refused{read.error().context};
+    return Translated{std::move(command)};
+}
+
+}  // namespace asterias::kv

@@ -1,0 +1,168 @@
+#include "facet/queue/settings.h"
+
+#include <algorithm>
+
+#include "facet/queue/names.h"
+
+namespace asterias::queue {
+namespace {
+
+using amqp::Field;
+
+constexpr std::string_view kOverflowNames[] = {"drop-head", "reject-publish", "reject-publish-dlx"};
+
+constexpr std::string_view kQueueArguments[] = {"x-message-ttl",
+                                                "x-expires",
+                                                "x-max-length",
+                                                "x-max-length-bytes",
+                                                "x-overflow",
+                                                "x-max-priority",
+                                                "x-dead-letter-exchange",
+                                                "x-dead-letter-routing-key",
+                                                "x-delivery-limit",
+                                                "x-single-active-consumer"};
+// These say how RabbitMQ stores or places a queue. Here every queue is replicated, and on disk.
+constexpr std::string_view kHints[] = {"x-queue-mode",
+                                       "x-queue-version",
+                                       "x-ha-policy",
+                                       "x-queue-leader-locator",
+                                       "x-queue-master-locator",
+                                       "x-quorum-initial-group-size",
+                                       "x-quorum-target-group-size",
+                                       "x-max-in-memory-length",
+                                       "x-max-in-memory-bytes",
+                                       "x-dead-letter-strategy",
+                                       "x-consumer-timeout"};
+
+std::unexpected<amqp::Fault> invalid(const Field& field, std::string_view expected) {
+    return fault(Code::PreconditionFailed,
+                 "invalid arg '" + field.name.str() + "': it takes " + std::string(expected));
+}
+
+Checked<> pass_over(const Field& field) {
+    const std::string_view name = field.name.view();
+    if (!name.starts_with("x-") || std::ranges::count(kHints, name) > 0) return {};
+    return fault(Code::PreconditionFailed,
+                 "the argument '" + field.name.str() + "' is not supported; leave it out");
+}
+
+Checked<uint64_t> number_of(const Field& field, int64_t least, uint64_t most) {
+    const auto number = field.integer();
+    if (number && *number >= least && static_cast<uint64_t>(*number) <= most) return *number;
+    return invalid(field,
+                   "an integer from " + std::to_string(least) + " to " + std::to_string(most));
+}
+
+Checked<Bytes> name_in(const Field& field) {
+    if (field.is_text() && field.value.size() <= kNameBytesMax) return field.value;
+    return invalid(field, "a text of at most 255 bytes");
+}
+
+Checked<> read_argument(const Field& field, Settings& settings) {
+    const std::string_view name = field.name.view(), text = field.value.view();
+    if (name == "x-message-ttl") {
+        settings.max_age_ms = TRY(number_of(field, 0, kTimeMsMax));
+    } else if (name == "x-expires") {
+        settings.unused_ms = TRY(number_of(field, 1, kTimeMsMax));
+    } else if (name == "x-max-length") {
+        settings.max_length = TRY(number_of(field, 0, INT64_MAX));
+    } else if (name == "x-max-length-bytes") {
+        settings.max_bytes = TRY(number_of(field, 0, INT64_MAX));
+    } else if (name == "x-max-priority") {
+        settings.max_priority = static_cast<uint8_t>(TRY(number_of(field, 0, UINT8_MAX)));
+    } else if (name == "x-delivery-limit") {
+        if (field.integer() != -1) settings.attempts = TRY(number_of(field, 0, INT64_MAX)) + 1;
+    } else if (name == "x-overflow") {
+        const auto overflow = overflow_named(text);
+        if (!overflow) return invalid(field, "drop-head, reject-publish or reject-publish-dlx");
+        settings.overflow = *overflow;
+    } else if (name == "x-dead-letter-exchange") {
+        settings.dead_exchange = TRY(name_in(field));
+    } else if (name == "x-dead-letter-routing-key") {
+        settings.dead_key = TRY(name_in(field));
+    } else if (name == "x-single-active-consumer") {
+        if (field.type != 't') return invalid(field, "true or false");
+        settings.has_one_active = field.is_true();
+    } else if (name == "x-queue-type") {
+        if (text != "classic" && text != "quorum")
+            return invalid(field, "classic or quorum; queues of the type stream are not supported");
+        if (text == "quorum") settings.max_priority = UINT8_MAX;
+    } else {
+        return pass_over(field);
+    }
+    return {};
+}
+
+Checked<amqp::Table> arguments_in(const Bytes& arguments) {
+    if (arguments.size() <= kArgumentsBytesMax) return amqp::read_table(arguments);
+    return fault(Code::PreconditionFailed,
+                 "arguments have at most 16384 bytes (queue-arguments-bytes-max)");
+}
+
+}  // namespace
+
+std::string_view name_of(Overflow overflow) {
+    return kOverflowNames[std::to_underlying(overflow) % std::size(kOverflowNames)];
+}
+
+std::optional<Overflow> overflow_named(std::string_view name) {
+    const auto* found = std::ranges::find(kOverflowNames, name);
+    if (found == std::end(kOverflowNames)) return std::nullopt;
+    return static_cast<Overflow>(found - kOverflowNames);
+}
+
+Checked<Settings> settings_of(const Bytes& arguments) {
+    Settings settings{.overflow = Overflow::DropHead, .max_priority = 0};
+    amqp::Table table = TRY(arguments_in(arguments));
+    std::erase_if(table, [](const Field& field) { return field.type == 'V'; });
+    for (const Field& field : table)
+        TRY(read_argument(field, settings));
+    const Field* key = find_field(table, "x-dead-letter-routing-key");
+    const bool has_exchange = find_field(table, "x-dead-letter-exchange") != nullptr;
+    if (key && !has_exchange) return invalid(*key, "effect only with x-dead-letter-exchange");
+    settings.dead_letters = key            ? DeadLetters::ToKey
+                            : has_exchange ? DeadLetters::ToExchange
+                                           : DeadLetters::Nowhere;
+    return settings;
+}
+
+std::optional<std::string> differing_argument(const Bytes& arguments, const Bytes& others) {
+    if (arguments == others) return std::nullopt;
+    const amqp::Table mine = amqp::read_table(arguments), theirs = amqp::read_table(others);
+    const Field absent;
+    for (const std::string_view name : kQueueArguments) {
+        const Field *one = find_field(mine, name), *other = find_field(theirs, name);
+        if (!one) one = &absent;
+        if (!other) other = &absent;
+        if (!one->has_value_of(*other))
+            return "'" + std::string(name) + "': received " + to_json(*one) + " but current is " +
+                   to_json(*other);
+    }
+    return std::nullopt;
+}
+
+Checked<std::optional<Bytes>> alternate_of(const Bytes& arguments) {
+    std::optional<Bytes> alternate;
+    for (const Field& field : TRY(arguments_in(arguments))) {
+        if (field.name.view() != "alternate-exchange")
+            TRY(pass_over(field));
+        else if (field.type != 'V')
+            alternate = TRY(name_in(field));
+    }
+    return alternate;
+}
+
+Checked<int64_t> consumer_priority_of(const Bytes& arguments) {
+    int64_t priority = 0;
+    for (const Field& field : TRY(arguments_in(arguments))) {
+        if (field.name.view() == "x-priority") {
+            priority = field.integer().value_or(INT64_MAX);
+            if (!std::in_range<int32_t>(priority)) return invalid(field, "an integer of 32 bits");
+        } else if (field.name.view() != "x-cancel-on-ha-failover") {  // no consumer sees a failover
+            TRY(pass_over(field));
+        }
+    }
+    return priority;
+}
+
+}  // namespace asterias::queue

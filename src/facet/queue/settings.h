@@ -1,0 +1,56 @@
+// facet/queue/settings.h: how a queue behaves, and how the arguments of AMQP say that.
+#pragma once
+
+#include "facet/queue/orders.h"
+
+namespace asterias::queue {
+
+inline constexpr size_t kArgumentsBytesMax = 16 * 1024;  // queue-arguments-bytes-max
+
+enum class Overflow : uint8_t { DropHead, Reject, RejectAsDead };
+std::string_view name_of(Overflow overflow);
+std::optional<Overflow> overflow_named(std::string_view name);
+
+// Where the dead letters of a queue go.
+enum class DeadLetters : uint8_t {
+    Nowhere,
+    Beside,      // those that were rejected or tried too often go to NAME:dead
+    ToQueue,     // `dead_key`, which is made when it is needed
+    ToExchange,  // `dead_exchange`, with their own routing keys
+    ToKey,       // `dead_exchange`, with the routing key `dead_key`
+};
+
+// The defaults are those of a queue that the Redis port makes.
+struct Settings {
+    uint64_t lease_ms = 30'000;
+    uint64_t backoff_ms = 1000, backoff_max_ms = 60'000;
+    bool backs_off_claims = false;  // else AMQP gets back at once what it has requeued
+    uint64_t attempts = kNone;
+    uint64_t max_length = kNone, max_bytes = kNone, max_age_ms = kNone;
+    Overflow overflow = Overflow::Reject;
+    uint8_t max_priority = UINT8_MAX;
+    uint64_t dedup_ms = 300'000;
+    uint64_t unused_ms = kNone;   // after which the queue is deleted
+    bool has_one_active = false;  // consumer
+    DeadLetters dead_letters = DeadLetters::Beside;
+    Bytes dead_exchange{}, dead_key{};  // without their virtual host
+
+    auto fields(this auto& m) {
+        return std::tie(m.lease_ms, m.backoff_ms, m.backoff_max_ms, m.backs_off_claims, m.attempts,
+                        m.max_length, m.max_bytes, m.max_age_ms, m.overflow, m.max_priority,
+                        m.dedup_ms, m.unused_ms, m.has_one_active, m.dead_letters, m.dead_exchange,
+                        m.dead_key);
+    }
+};
+
+// An argument that begins with "x-" and has no meaning here is refused by its name.
+Checked<Settings> settings_of(const Bytes& arguments);
+// The first argument with a meaning in which the two tables differ, or nothing.
+std::optional<std::string> differing_argument(const Bytes& arguments, const Bytes& others);
+
+// The name of the alternate exchange, if the arguments of an exchange have one.
+Checked<std::optional<Bytes>> alternate_of(const Bytes& arguments);
+// From the arguments of a consumer.
+Checked<int64_t> consumer_priority_of(const Bytes& arguments);
+
+}  // namespace asterias::queue

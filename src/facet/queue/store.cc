@@ -1,0 +1,148 @@
+#include "facet/queue/store.h"
+
+#include "core/store/lease.h"
+
+namespace asterias::queue {
+namespace {
+
+constexpr size_t kBudget = 512;
+// An event carries no more. The gateways of further sessions fetch their claims.
+constexpr size_t kNewsBytesMax = 3900, kSessionsWithNewsMax = 256;
+
+}  // namespace
+
+Store::Store(kv::Run& run) : budget(kBudget), run_(run), collection_(run, 0, kv::Type::Internal) {
+    CHECK(!collection_.is_other_type(), "nothing else is stored at the key of the queues");
+    const int64_t wall_ms = run.context.now_ms;
+    head.now_ms = head.wall_ms = wall_ms;
+    if (collection_.is_spread()) {
+        prefix_ = collection_.prefix(kv::Space::Elements);
+        wire::Reader content = collection_.content();
+        head = decoded<Head>(content.raw(content.remaining()));
+        head.epoch += head.label != run.stored(0)->commit_time.value;
+        head.now_ms += std::max<int64_t>(0, wall_ms - std::exchange(head.wall_ms, wall_ms));
+    }
+    head.label = run.context.commit_time.value;
+    stored_head_ = encode(head);
+}
+
+void Store::finish() {
+    const auto write_back = [this](auto& cache) {
+        for (const auto& [key, cached] : cache)
+            if (cached.value)
+                if (Bytes now = encode(*cached.value); now != cached.stored)
+                    put(key, std::move(now));
+    };
+    std::apply([&write_back](auto&... all) { (write_back(all), ...); }, caches_);
+    ring_bells();
+    arm_timer();
+    const Bytes content = encode(head);
+    if (records_ == 0 && content == stored_head_) return;
+    begin_change();
+    collection_.store(content.view());
+}
+
+void Store::ring_bells() {
+    for (const auto& [id, had_ready] : had_ready_)
+        if (const auto found = queue(id); found && had_ready != (found->state.ready > 0))
+            kv::ring(run_, bell_of_queue(found->definition.name.view()),
+                     had_ready ? kv::kPresent : Bytes());
+    for (auto& [session, news] : news_) {
+        const bool fits = news.bytes <= kNewsBytesMax && news_.size() <= kSessionsWithNewsMax;
+        kv::ring(run_, bell_of_session(session), fits ? encode(news.report, news.bytes) : Bytes());
+    }
+}
+
+void Store::arm_timer() {
+    const int64_t wanted_ms = head.chores > 0 ? now() : head.timers > 0 ? head.look_ms : 0;
+    if (wanted_ms == 0 || (head.armed_ms != 0 && head.armed_ms <= wanted_ms)) return;
+    head.armed_ms = wanted_ms;
+    kv::begin_lease(run_, kTimerLease, std::max<int64_t>(1, wanted_ms - now()));
+}
+
+Checked<> Store::check_room_for_definition() const {
+    if (head.definitions < kDefinitionsMax) return {};
+    return fault(Code::PreconditionFailed,
+                 "the cluster has 1000000 queues, exchanges and bindings (queue-definitions-max); "
+                 "delete some");
+}
+
+std::optional<Bytes> Store::get(std::string_view key) {
+    if (prefix_.empty()) return std::nullopt;
+    return run_.elements.get(kv::element_key(prefix_, key));
+}
+
+std::vector<kv::Pair> Store::range(std::string_view from, std::string_view to, size_t limit) {
+    if (prefix_.empty() || from >= to || limit == 0) return {};
+    auto found = run_.elements.range(kv::element_key(prefix_, from), kv::element_key(prefix_, to),
+                                     limit, kv::Direction::Up);
+    for (kv::Pair& pair : found)
+        pair.key = pair.key.suffix(prefix_.size());
+    return found;
+}
+
+std::vector<kv::Pair> Store::with_prefix(std::string_view prefix, size_t limit,
+                                         std::string_view from) {
+    const Bytes end = kv::after_prefix(Bytes::copy(prefix));
+    return range(std::max(prefix, from), end.view(), limit);
+}
+
+void Store::begin_change() {
+    if (!prefix_.empty()) return;
+    collection_.spread();
+    prefix_ = collection_.prefix(kv::Space::Elements);
+}
+
+void Store::put(std::string_view key, Bytes value) {
+    begin_change();
+    ++records_;
+    bytes_ += key.size() + value.size();
+    run_.elements.put(kv::element_key(prefix_, key), std::move(value));
+}
+
+void Store::remove(std::string_view key) {
+    begin_change();
+    ++records_;
+    run_.elements.remove(kv::element_key(prefix_, key));
+}
+
+std::optional<Queue> Store::queue(uint64_t id) {
+    State* state = find<State>(key_of(Kind::State, id));
+    if (!state) return std::nullopt;
+    const Definition* definition = find<Definition>(key_of(Kind::Definition, id));
+    CHECK(definition, "a queue has a definition");
+    had_ready_.try_emplace(id, state->ready > 0);
+    return Queue{id, *definition, *state};
+}
+
+std::optional<Queue> Store::queue(const Bytes& name) {
+    const auto id = get_as<Number>(key_of(Kind::QueueName, name));
+    return id ? queue(id->value) : std::nullopt;
+}
+
+void Store::set_timer(int64_t at_ms, std::string_view key) {
+    if (head.timers++ == 0) {
+        head.timed_from_ms = now();
+        head.look_ms = now() + kLookAheadMs;
+    }
+    head.timed_from_ms = std::min(head.timed_from_ms, at_ms);
+    head.look_ms = std::min(head.look_ms, at_ms);
+    put(key_of(Kind::Timer, static_cast<uint64_t>(at_ms), key), kv::kPresent);
+}
+
+void Store::clear_timer(int64_t at_ms, std::string_view key) {
+    --head.timers;
+    remove(key_of(Kind::Timer, static_cast<uint64_t>(at_ms), key));
+}
+
+void Store::announce(std::string_view session, const Claim& claim) {
+    if (session == sender.view()) return;
+    auto at = news_.find(session);
+    if (at == news_.end()) at = news_.emplace(session, News()).first;
+    News& news = at->second;
+    news.bytes += claim.message.apart ? kNewsBytesMax + 1 : claim.message.bytes_expected();
+    news.report.next_claim = claim.number + 1;
+    if (news.bytes <= kNewsBytesMax) news.report.claims.push_back(claim);
+}
+
+}  // namespace asterias::queue

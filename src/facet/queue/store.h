@@ -1,0 +1,146 @@
+// facet/queue/store.h: the collection of the keyspace @queues during one command.
+// 1. The records that many steps change are decoded once, and written once by finish().
+// 2. The store has a clock of its own. It follows the leader's wall clock forwards, and never goes
+//    back, so messages with the same delay keep their order.
+// 3. A command has a budget for the work that it causes beyond its own steps. The rest is stored as
+//    chores, and the leader's timer goes on with them (chores.h).
+#pragma once
+
+#include <map>
+#include <set>
+
+#include "base/check.h"
+#include "core/collection/collection.h"
+#include "facet/queue/names.h"
+#include "facet/queue/records.h"
+
+namespace asterias::queue {
+
+inline constexpr uint64_t kDefinitionsMax = 1'000'000;  // queue-definitions-max
+inline constexpr std::string_view kTimerLease = "due";
+// Most timers are cleared long before they are due. A look beyond this time would pass over all of
+// these in the engine, so the leader looks again then.
+inline constexpr int64_t kLookAheadMs = 1000;
+
+template <typename T>
+T decoded(const Bytes& bytes) {
+    auto value = decode<T>(bytes);
+    CHECK(value.has_value(), "a record of the queues can be decoded");
+    return std::move(*value);
+}
+
+// Valid until the queue is deleted.
+struct Queue {
+    uint64_t id;
+    const Definition& definition;
+    State& state;
+
+    const Settings& settings() const { return definition.settings; }
+    std::string shelf(uint16_t rank, uint64_t position) const {
+        return key_of(Kind::Shelf, id, state.generation, rank, position);
+    }
+};
+
+class Store {
+public:
+    explicit Store(kv::Run& run);
+    // Behind the last change of a command that has succeeded.
+    void finish();
+
+    kv::Run& run() const { return run_; }
+    int64_t now() const { return head.now_ms; }
+    uint64_t next_number() { return ++head.last_number; }
+    Checked<> check_room_for_definition() const;
+
+    std::optional<Bytes> get(std::string_view key);
+    template <typename T>
+    std::optional<T> get_as(std::string_view key) {
+        return get(key).transform(decoded<T>);
+    }
+    // The keys of the pairs are own keys.
+    std::vector<kv::Pair> range(std::string_view from, std::string_view to, size_t limit);
+    std::vector<kv::Pair> with_prefix(std::string_view prefix, size_t limit,
+                                      std::string_view from = {});
+    void put(std::string_view key, Bytes value);
+    void remove(std::string_view key);
+    // What the command has written so far.
+    size_t records() const { return records_; }
+    size_t bytes() const { return bytes_; }
+
+    // For Definition, State, Exchange, Session and Consumer. Null if there is none.
+    template <typename T>
+    T* find(const std::string& key) {
+        const auto [at, is_new] = cache<T>().try_emplace(key);
+        if (is_new)
+            if (const auto stored = get(key)) at->second = {decoded<T>(*stored), *stored};
+        return at->second.value ? &*at->second.value : nullptr;
+    }
+    template <typename T>
+    T& add(const std::string& key, T value) {
+        Cached<T>& cached = cache<T>()[key];
+        cached.stored = encode(value);
+        put(key, cached.stored);
+        return cached.value.emplace(std::move(value));
+    }
+    template <typename T>
+    void erase(const std::string& key) {
+        cache<T>()[key] = {};
+        remove(key);
+    }
+    std::optional<Queue> queue(uint64_t id);
+    std::optional<Queue> queue(const Bytes& name);
+    Session* session(std::string_view id) { return find<Session>(key_of(Kind::Session, id)); }
+
+    // The record with this key is due then.
+    void set_timer(int64_t at_ms, std::string_view key);
+    void clear_timer(int64_t at_ms, std::string_view key);
+
+    bool has_budget() const { return budget > 0 && bytes_ < kBudgetBytes; }
+    void spend(size_t messages = 1) { budget -= std::min(budget, messages); }
+    void want(Chore chore, std::string_view subject) { wanted.emplace(chore, subject); }
+    void want(Chore chore, uint64_t subject) {
+        want(chore, key_of(Kind::Chore, subject).substr(1));
+    }
+    // The bell of the session rings for it, unless the session has sent this command.
+    void announce(std::string_view session, const Claim& claim);
+
+    Head head;
+    size_t budget;  // in messages, consumers or bindings
+    std::set<std::pair<Chore, std::string>> wanted;
+    Bytes sender;  // the session of the command
+
+private:
+    static constexpr size_t kBudgetBytes = 20 * 1024 * 1024;  // above the largest message
+
+    template <typename T>
+    struct Cached {
+        std::optional<T> value;
+        Bytes stored;
+    };
+    template <typename T>
+    using Cache = std::map<std::string, Cached<T>>;
+    template <typename T>
+    Cache<T>& cache() {
+        return std::get<Cache<T>>(caches_);
+    }
+    struct News {
+        Report report;
+        size_t bytes = 0;
+    };
+
+    void begin_change();
+    void ring_bells();
+    void arm_timer();
+
+    kv::Run& run_;
+    kv::Collection collection_;
+    Bytes prefix_;  // empty until the collection has elements
+    size_t records_ = 0, bytes_ = 0;
+    Bytes stored_head_;
+    std::tuple<Cache<Definition>, Cache<State>, Cache<Exchange>, Cache<Session>, Cache<Consumer>>
+        caches_;
+    std::map<uint64_t, bool> had_ready_;  // by queue, when the command began
+    std::map<std::string, News, std::less<>> news_;
+};
+
+}  // namespace asterias::queue
