@@ -248,7 +248,8 @@ Checked<bool> declare_exchange(Store& store, const Step& step) {
     const Name name = Name::of(step.name);
     if (name.local.empty()) return reserved(name, "exchange");
     const auto found = find_exchange(store, step.name);
-    if (step.has(flag::kPassive)) return found ? Checked<bool>(false) : std::unexpected(found.error());
+    if (step.has(flag::kPassive))
+        return found ? Checked<bool>(false) : std::unexpected(found.error());
     const auto* type = std::ranges::find(kRoutingNames, step.other.view());
     if (type == std::end(kRoutingNames))
         return fault(Code::PreconditionFailed, "unknown exchange type '" + step.other.str() +

@@ -1,0 +1,147 @@
+#include <gtest/gtest.h>
+
+#include "facet/queue/queue_test_bench.h"
+
+namespace asterias::queue {
+namespace {
+
+class Queues : public testing::Test, protected Bench {
+protected:
+    // The bodies of all ready messages. `receipts` gets theirs.
+    std::string take_all(const std::string& queue) {
+        std::string bodies;
+        receipts.clear();
+        for (const kv::Reply& message : run(Call::Take, queue + " COUNT 1000").items) {
+            bodies += (bodies.empty() ? "" : " ") + field(message, "body").text.str();
+            receipts.push_back(field(message, "receipt").text.str());
+        }
+        return bodies;
+    }
+    std::vector<std::string> receipts;
+};
+
+TEST_F(Queues, FullNamesHaveOneSpelling) {
+    for (const std::string_view full : {"a", "a/b", "@h/a", "@h%2Fi%25/a/b", "@%2F/@a", "@h/"})
+        EXPECT_EQ(Name::read(full)->full().view(), full);
+    for (const std::string_view other : {"@%2F/a", "@h", "@/a", "@h%2f/a", "@h%/a"})
+        EXPECT_FALSE(Name::read(other)) << other;
+}
+
+TEST_F(Queues, AFailedMessageBacksOffAndEndsAsADeadLetterThatCanBeSentBack) {
+    run(Call::Create, "q LEASE 100 BACKOFF 1000 ATTEMPTS 3");
+    run(Call::Put, "q m");
+    for (const int64_t backoff : {1000, 2000}) {
+        EXPECT_EQ(take_all("q"), "m");
+        pass(100);
+        EXPECT_TRUE(say(Call::Ack, "q " + receipts[0]).contains("NOLEASE"));
+        pass(backoff - 1);
+        EXPECT_EQ(figure("q", "delayed"), 1);
+        pass(1);
+    }
+    EXPECT_EQ(take_all("q"), "m");
+    EXPECT_EQ(say(Call::Nack, "q " + receipts[0]), "1");
+    EXPECT_TRUE(say(Call::Peek, "q:dead").contains("queue, q, reason, delivery_limit, count, 1"));
+    EXPECT_EQ(say(Call::Retry, "q:dead"), "1");
+    EXPECT_EQ(take_all("q"), "m");
+}
+
+TEST_F(Queues, AReceiptHoldsOnlyForItsQueueAndAnAckIsAllOrNothing) {
+    for (const char* line : {"q a", "q b", "other c"})
+        run(Call::Put, line);
+    take_all("q");
+    EXPECT_TRUE(say(Call::Ack, "other " + receipts[0]).contains("NOLEASE"));
+    EXPECT_TRUE(say(Call::Ack, "q " + receipts[0] + " " + receipts[0]).contains("NOLEASE"));
+    EXPECT_EQ(say(Call::Ack, "q " + receipts[0] + " " + receipts[1]), "2");
+}
+
+TEST_F(Queues, AClockThatGoesBackKeepsTheOrderOfEqualDelays) {
+    run(Call::Put, "q first DELAY 500");
+    pass(-400);
+    run(Call::Put, "q second DELAY 500");
+    pass(500);
+    EXPECT_EQ(take_all("q"), "first second");
+}
+
+TEST_F(Queues, ADuplicateIsKnownForItsWindow) {
+    run(Call::Create, "q DEDUPWINDOW 50");
+    const std::string id = say(Call::Put, "q a DEDUP x");
+    EXPECT_EQ(say(Call::Put, "q b DEDUP x"), id);
+    pass(50);
+    EXPECT_NE(say(Call::Put, "q c DEDUP x"), id);
+    EXPECT_EQ(take_all("q"), "a c");
+}
+
+TEST_F(Queues, AMessageReachesAllItsQueuesOrNoneAndItsBodyIsStoredOnce) {
+    run(Call::Create, "a");
+    run(Call::Create, "b MAXLEN 1");
+    run(Call::Bind, "amq.fanout a x");
+    run(Call::Bind, "amq.fanout b x");
+    const std::string line = "amq.fanout key " + std::string(5000, 'm');
+    EXPECT_EQ(say(Call::Publish, line), "2");
+    EXPECT_TRUE(say(Call::Publish, line).contains("FULL"));
+    EXPECT_EQ(figure("a", "ready"), 1);
+    for (const char* queue : {"a", "b"}) {
+        EXPECT_EQ(std::ranges::count(kinds(), 'c'), 1);
+        EXPECT_EQ(take_all(queue).size(), 5000U);
+        run(Call::Ack, queue + (" " + receipts[0]));
+    }
+    EXPECT_EQ(std::ranges::count(kinds(), 'c'), 0);
+}
+
+TEST_F(Queues, DeadLettersThatWouldGoRoundForEverAreDropped) {
+    const std::string arguments = R"( ARGUMENTS {"x-message-ttl":5,"x-dead-letter-exchange":"",)";
+    run(Call::Create, "a" + arguments + R"("x-dead-letter-routing-key":"b"})");
+    run(Call::Create, "b" + arguments + R"("x-dead-letter-routing-key":"a"})");
+    run(Call::Put, "a m");
+    pass(5);
+    EXPECT_EQ(figure("b", "ready"), 1);
+    pass(5);
+    EXPECT_EQ(figure("b", "dropped"), 1);
+    EXPECT_EQ(head().timers, 0U);
+}
+
+TEST_F(Queues, LargeWorkIsDoneInBoundedCommands) {
+    for (int i = 0; i < 6000; ++i)
+        run(Call::Put, i % 2 ? "purged m TTL 90000" : "aged m TTL 10");
+    EXPECT_EQ(say(Call::Delete, "purged"), "3000");
+    EXPECT_LT(store.last_writes, 2500U);
+    pass(10);
+    EXPECT_EQ(kinds(), "dnq");
+}
+
+TEST_F(Queues, OrdersThatComeAgainDoNothingAndRepeatTheirResults) {
+    run(Call::Create, "q");
+    TestChannel channel(*this, 1);
+    const Report first = channel.send({publish_step("", "q", "m"), publish_step("", "none", "m")});
+    ASSERT_EQ(first.outcomes.size(), 1U);
+    EXPECT_EQ(encode(channel.again()), encode(first));
+    EXPECT_EQ(figure("q", "ready"), 1);
+}
+
+TEST_F(Queues, ConsumersTakeTurnsAndTheEndOfTheirHolderGivesMessagesBackInOrder) {
+    run(Call::Create, "q");
+    TestChannel one(*this, 1), two(*this, 2);
+    one.send({consume_step("q", 1, 2)});
+    two.send({consume_step("q", 1, 2)});
+    for (const char* line : {"q a", "q b", "q c", "q d", "q e"})
+        run(Call::Put, line);
+    EXPECT_EQ(one.bodies(), "a c");
+    EXPECT_EQ(two.bodies(), "b d");
+    run(Call::Timer, kHolder);
+    EXPECT_EQ(one.send({{}}).steps_run, 0U);
+    EXPECT_EQ(take_all("q"), "a b c d e");
+}
+
+TEST_F(Queues, ARestoreEndsAllSessions) {
+    TestChannel channel(*this, 1);
+    EXPECT_EQ(channel.send({{}}).steps_run, 1U);
+    Bytes& stored = store.state.at(kv::data_key({}, kv::kFacetDatabase, kv::kFacetKey.view()));
+    kv::Record record = kv::decode_record(stored).value();
+    record.commit_time = HybridTime(7);
+    stored = kv::encode(record);
+    run(Call::Hold, kHolder);
+    EXPECT_EQ(channel.send({{}}).steps_run, 0U);
+}
+
+}  // namespace
+}  // namespace asterias::queue

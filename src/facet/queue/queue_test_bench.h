@@ -1,0 +1,105 @@
+// facet/queue/queue_test_bench.h: a store of queues with its leader's timer, and channels that talk
+// to it as a gateway does.
+#pragma once
+
+#include <ranges>
+
+#include "facet/all/kv_test_store.h"
+#include "facet/queue/requests.h"
+#include "facet/queue/store.h"
+
+namespace asterias::queue {
+
+struct Bench {
+    static constexpr std::string_view kHolder = "holder-1";
+    kv::Store store;
+
+    kv::Reply run(Call call, std::string_view line) {
+        std::vector<Bytes> words;
+        for (const auto word : std::views::split(line, ' '))
+            words.push_back(Bytes::copy(std::string_view(word)));
+        return store.run(command_of(call, std::move(words)));
+    }
+    std::string say(Call call, std::string_view line) { return shown(run(call, line)); }
+    static kv::Reply field(const kv::Reply& map, std::string_view name) {
+        for (size_t i = 0; i + 1 < map.items.size(); i += 2)
+            if (map.items[i].text.view() == name) return map.items[i + 1];
+        return {};
+    }
+    int64_t figure(std::string_view queue, std::string_view name) {
+        return field(run(Call::Info, queue), name).integer;
+    }
+
+    Head head() const {
+        const auto found =
+            store.state.find(kv::data_key({}, kv::kFacetDatabase, kv::kFacetKey.view()));
+        if (found == store.state.end()) return {};
+        return decoded<Head>(
+            kv::decode_record(found->second)->value.suffix(kv::kCollectionHeadBytes));
+    }
+    // The leader's timer runs only if the store has asked for it.
+    void pass(int64_t ms) {
+        store.now_ms += ms;
+        for (Head now = head();
+             now.armed_ms && now.armed_ms <= now.now_ms + store.now_ms - now.wall_ms; now = head())
+            run(Call::Timer, kTimerLease);
+    }
+    // The first byte of the own key of each element.
+    std::string kinds() const {
+        std::string all;
+        for (const auto& [key, value] : store.state)
+            if (kv::is_element(key.view()) && key.size() > kv::kElementPrefixBytes)
+                all += static_cast<char>(key[kv::kElementPrefixBytes]);
+        return all;
+    }
+};
+
+struct TestChannel {
+    Bench& bench;
+    Orders orders;
+    std::vector<Claim> claims{};  // that it has received
+
+    TestChannel(Bench& owner, uint64_t number) : bench(owner) {
+        bench.run(Call::Hold, Bench::kHolder);
+        orders.session = orders.connection = amqp::Writer().raw(Bench::kHolder).u64(number).take();
+        orders.may_open = orders.wants_claims = true;
+    }
+    Report send(std::vector<Step> steps) {
+        orders.steps = std::move(steps);
+        ++orders.sequence;
+        return again();
+    }
+    // An error shows as a report without steps.
+    Report again() {
+        const kv::Reply reply = bench.store.run(command_of(Call::Orders, {encode(orders)}));
+        if (reply.kind == kv::Reply::Kind::Error) return {};
+        auto report = decoded<Report>(reply.text);
+        orders.may_open = false;
+        for (const Claim& claim : report.claims)
+            if (claim.number == orders.received) {
+                claims.push_back(claim);
+                ++orders.received;
+            }
+        return report;
+    }
+    // The bodies of the new claims.
+    std::string bodies() {
+        send({});
+        std::string all;
+        for (const Claim& claim : std::exchange(claims, {}))
+            all += (all.empty() ? "" : " ") + claim.message.content.body.str();
+        return all;
+    }
+};
+
+inline Step publish_step(std::string_view exchange, std::string_view key, std::string_view body) {
+    return {.verb = Verb::Publish,
+            .name = Bytes::copy(exchange),
+            .key = Bytes::copy(key),
+            .content = {amqp::Properties().write(), Bytes::copy(body)}};
+}
+inline Step consume_step(std::string_view queue, uint64_t number, uint64_t prefetch = 0) {
+    return {.verb = Verb::Consume, .name = Bytes::copy(queue), .number = number, .count = prefetch};
+}
+
+}  // namespace asterias::queue
