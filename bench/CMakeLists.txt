@@ -1,10 +1,11 @@
 # Measuring programs; none is part of a default build.
 
-# Load generator for RESP and etcd servers: bench/run.py starts it, `--help` explains it.
-add_executable(asterias-load EXCLUDE_FROM_ALL load/main.cc load/etcd_session.cc
+# Load generator for RESP, etcd and AMQP servers: bench/run.py starts it, `--help` explains it.
+add_executable(asterias-load EXCLUDE_FROM_ALL load/main.cc load/amqp_session.cc load/etcd_session.cc
                load/grpc_session.cc load/lock_session.cc load/pattern_session.cc)
 target_include_directories(asterias-load PRIVATE .)
-target_link_libraries(asterias-load PRIVATE asterias_tool_load asterias_wire_json fmt::fmt)
+target_link_libraries(asterias-load PRIVATE asterias_tool_load asterias_proto_amqp
+                      asterias_wire_json fmt::fmt)
 
 find_package(benchmark QUIET)
 if(benchmark_FOUND)

@@ -10,8 +10,9 @@ Without --rows it prints all of them, in about two hours on two quiet cores. `te
 last whole `./dev test` took; `run-tests` runs it first and is not among the default ones. What
 cannot be measured here (no root for `failover`, say) is a row that says so.
 Each figure is the median of --runs runs that alternate between the systems on one machine, the load
-generator beside them; under 20 % difference is a tie. Peers: etcd, Redis (Debian packages). All
-clusters live on loopback, data on the disk of --directory, every node syncs before it acknowledges.
+generator beside them; under 20 % difference is a tie. Peers: etcd, Redis (Debian packages) and
+RabbitMQ (conda-forge). All clusters live on loopback, data on the disk of --directory, every node
+syncs before it acknowledges.
 """
 import argparse
 import json
@@ -35,6 +36,7 @@ import dns_port  # noqa: E402
 import doors  # noqa: E402
 import http_port  # noqa: E402
 import pages  # noqa: E402
+import queues  # noqa: E402
 import sizes  # noqa: E402
 from measuring import Bench  # noqa: E402
 from processes import cpu_seconds, end_orderly, pss_mib  # noqa: E402
@@ -293,6 +295,9 @@ class Groups(Bench):
     def group_coordination(self):
         coordination.coordination(self)
 
+    def group_queues(self):
+        queues.queues(self)
+
     def group_dns(self):
         dns_port.dns(self)
 
@@ -317,7 +322,8 @@ class Groups(Bench):
 
 GROUPS = (
     "etcd replicated pipeline hotkey single leader failover idle floor sim build test"
-    " tls connections http sizes cold habits types large changes coordination dns redis-benchmark"
+    " tls connections http sizes cold habits types large changes coordination dns queues"
+    " redis-benchmark"
 ).split()
 ON_REQUEST = ["run-tests"]
 
@@ -346,8 +352,8 @@ def main():
         "--keys-max",
         type=int,
         default=10_000_000,
-        help="the most keys of the rows sizes and cold, elements of the rows types and large, and"
-        " requests of a test of redis-benchmark",
+        help="the most keys of the rows sizes and cold, elements of the rows types and large,"
+        " requests of a test of redis-benchmark, and messages of a backlog",
     )
     parser.add_argument("--runs", type=int, default=5)
     parser.add_argument("--seconds", type=float, default=5)

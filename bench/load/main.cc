@@ -1,4 +1,4 @@
-// asterias-load: load on RESP and etcd servers. Prints one JSON object.
+// asterias-load: load on RESP, etcd and AMQP servers. Prints one JSON object.
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
@@ -7,6 +7,7 @@
 #include <string>
 #include <sys/resource.h>
 
+#include "load/amqp_session.h"
 #include "load/etcd_session.h"
 #include "load/lock_session.h"
 #include "load/pattern_session.h"
@@ -19,7 +20,7 @@ using namespace asterias::load;
 
 constexpr const char* kHelp =
     "usage: asterias-load --endpoints A.B.C.D:PORT[,...] [options]\n"
-    "  --protocol resp|etcd   (resp)\n"
+    "  --protocol resp|etcd|amqp (resp)\n"
     "  --mode MODE (set)      what one operation is:\n"
     "      set, get, incr         of keys drawn from a range; get wants filled keys\n"
     "      fill, fill-counters    SET or INCR of each key of the range once, again if it failed\n"
@@ -29,6 +30,11 @@ constexpr const char* kHelp =
     "      prolong                GET and EXPIRE: a session; wants filled keys\n"
     "      lock                   takes and releases a lock; of etcd, by its service v3lock\n"
     "      watch                  from a put until its event; of etcd, with one connection\n"
+    "    with amqp, on the quorum queue that --prefix names:\n"
+    "      publish, fill          a persistent message until its confirm; fill sends --keys\n"
+    "      consume                a delivery and its ack, with the prefetch --pipeline; it ends\n"
+    "                             early after --keys messages, if that option is given\n"
+    "      deliver                from a publish until its delivery, with one connection\n"
     "  --commands PATTERN     sent instead of SET by set and fill, such as 'SADD s {n}; SPOP s'.\n"
     "                         {n} is the key's number, {r} is drawn for each operation, {value}\n"
     "                         is the value; {n+9}, {n/100} and {r%100} calculate\n"
@@ -53,17 +59,13 @@ constexpr const char* kHelp =
 
 Mode mode_of(const std::string& name) {
     static const std::map<std::string, Mode> modes = {
-        {"set", Mode::Set},
-        {"get", Mode::Get},
-        {"incr", Mode::Incr},
-        {"incr-hot", Mode::IncrHot},
-        {"set-wait", Mode::SetWait},
-        {"count", Mode::Count},
-        {"prolong", Mode::Prolong},
-        {"lock", Mode::Set},
-        {"watch", Mode::Set},
-        {"fill", Mode::Fill},
-        {"fill-counters", Mode::FillCounters},
+        {"set", Mode::Set},          {"get", Mode::Get},
+        {"incr", Mode::Incr},        {"incr-hot", Mode::IncrHot},
+        {"set-wait", Mode::SetWait}, {"count", Mode::Count},
+        {"prolong", Mode::Prolong},  {"lock", Mode::Set},
+        {"watch", Mode::Set},        {"publish", Mode::Set},
+        {"consume", Mode::Set},      {"deliver", Mode::Set},
+        {"fill", Mode::Fill},        {"fill-counters", Mode::FillCounters},
     };
     const auto found = modes.find(name);
     if (found == modes.end()) usage("unknown mode " + name);
@@ -78,7 +80,8 @@ double number(const std::string& text) {
 }
 
 struct Asked : Options {
-    bool etcd = false;
+    bool etcd = false, amqp = false;
+    bool has_keys = false;
     bool secure = false;
     std::string mode_name;
     std::optional<std::string> commands;
@@ -113,10 +116,12 @@ bool set_key_option(Asked& o, const std::string& name, const std::string& value)
 }
 
 void set_option(Asked& o, const std::string& name, const std::string& value) {
+    o.has_keys |= name == "--keys";
     if (set_key_option(o, name, value)) return;
     if (name == "--protocol") {
-        if (value != "resp" && value != "etcd") usage("unknown protocol " + value);
         o.etcd = value == "etcd";
+        o.amqp = value == "amqp";
+        if (value != "resp" && !o.etcd && !o.amqp) usage("unknown protocol " + value);
     } else if (name == "--endpoints") {
         for (size_t at = 0; at <= value.size();) {
             const size_t comma = std::min(value.find(',', at), value.size());
@@ -148,7 +153,28 @@ void set_option(Asked& o, const std::string& name, const std::string& value) {
     }
 }
 
+std::optional<AmqpRole> amqp_role_of(const std::string& mode) {
+    if (mode == "publish" || mode == "fill") return AmqpRole::Publish;
+    if (mode == "consume") return AmqpRole::Consume;
+    if (mode == "deliver") return AmqpRole::Deliver;
+    return std::nullopt;
+}
+
+MakeSession amqp_sessions_of(const Asked& o) {
+    const auto role = amqp_role_of(o.mode_name);
+    if (!role) usage("amqp has the modes publish, fill, consume and deliver only");
+    if (o.commands || o.deadline_ms_least) usage("amqp takes neither --commands nor --deadline-ms");
+    if (o.pipeline > UINT16_MAX) usage("with amqp, --pipeline is at most 65535");
+    if (role == AmqpRole::Deliver && o.connections > 1) usage("this mode needs one connection");
+    if (role == AmqpRole::Consume && o.rate > 0) usage("this mode takes no --rate");
+    return [role, queue = o.prefix, prefetch = o.pipeline](const std::string&) {
+        return make_amqp_session(*role, queue, static_cast<uint16_t>(prefetch));
+    };
+}
+
 MakeSession sessions_of(const Asked& o) {
+    if (o.amqp) return amqp_sessions_of(o);
+    if (o.mode != Mode::Fill && amqp_role_of(o.mode_name)) usage("this mode needs --protocol amqp");
     const bool locks = o.mode_name == "lock", watches = o.mode_name == "watch";
     if ((locks || watches) && (o.pipeline > 1 || o.commands))
         usage("this mode takes neither --pipeline nor --commands");
@@ -185,6 +211,8 @@ Options parse(int argc, char** argv) {
         usage("this mode needs --deadline-ms");
     if (o.etcd && o.value_bytes > 16'000) usage("etcd values: at most 16000 bytes here");
     o.session = sessions_of(o);
+    if (o.mode_name == "consume" && o.has_keys)
+        o.go_on = [messages = o.keys](const Figures& f) { return f.acknowledged < messages; };
     if (o.commands) {
         if (o.etcd || (o.mode != Mode::Set && o.mode != Mode::Fill))
             usage("--commands needs the protocol resp and the mode set or fill");
