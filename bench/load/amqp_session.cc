@@ -1,7 +1,9 @@
 #include "load/amqp_session.h"
 
+#include <cstring>
 #include <deque>
 
+#include "base/prng.h"
 #include "proto/amqp/frame.h"
 #include "proto/amqp/properties.h"
 
@@ -18,14 +20,15 @@ constexpr std::string_view kGuest{"\0guest\0guest", 12};
 
 class AmqpSession final : public Session {
 public:
-    AmqpSession(AmqpRole role, std::string queue, uint16_t prefetch)
-        : role_(role), queue_(std::move(queue)), prefetch_(prefetch) {}
+    AmqpSession(AmqpRole role, std::string queue, uint16_t prefetch, uint64_t seed)
+        : role_(role), queue_(std::move(queue)), prefetch_(prefetch), prng_(seed) {}
 
     void greet(std::string& out) override { out.append(amqp::kProtocolHeader); }
 
     void ask(const Request& request, std::string& out) override {
         if (role_ == AmqpRole::Consume) return;
         if (message_.empty()) message_ = frames_of(request.value);
+        draw_body(request.value.size());
         (is_ready_ ? out : waiting_).append(message_);
         if (role_ == AmqpRole::Publish) confirms_.push_back(Confirm::Awaited);
     }
@@ -62,6 +65,15 @@ private:
         amqp::write_content(frames, kChannel, properties.write().view(), Bytes::copy(body),
                             kFrameBytes);
         return frames.flatten().str();
+    }
+
+    // The body lies before the last byte of the frames.
+    void draw_body(size_t bytes) {
+        char* body = message_.data() + message_.size() - 1 - bytes;
+        for (size_t at = 0; at < bytes; at += sizeof(uint64_t)) {
+            const uint64_t drawn = prng_.next();
+            std::memcpy(body + at, &drawn, std::min(sizeof drawn, bytes - at));
+        }
     }
 
     void send(const amqp::Writer& one, uint16_t channel = kChannel) {
@@ -167,6 +179,7 @@ private:
     const AmqpRole role_;
     const std::string queue_;
     const uint16_t prefetch_;
+    Prng prng_;
     bool is_ready_ = false;
     std::string message_;  // the frames of one publish
     std::string waiting_;  // publishes that were asked for before the channel was ready
@@ -178,8 +191,9 @@ private:
 
 }  // namespace
 
-std::unique_ptr<Session> make_amqp_session(AmqpRole role, std::string queue, uint16_t prefetch) {
-    return std::make_unique<AmqpSession>(role, std::move(queue), prefetch);
+std::unique_ptr<Session> make_amqp_session(AmqpRole role, std::string queue, uint16_t prefetch,
+                                           uint64_t seed) {
+    return std::make_unique<AmqpSession>(role, std::move(queue), prefetch, seed);
 }
 
 }  // namespace asterias::load

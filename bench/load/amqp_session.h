@@ -1,5 +1,6 @@
 // Sessions of the load generator for AMQP 0-9-1. Each logs in as guest, opens one channel, and
-// declares its queue as a durable quorum queue. Messages are persistent, and all have one body.
+// declares its queue as a durable quorum queue. Messages are persistent. Each has a random body,
+// so that a backlog cannot be compressed.
 #pragma once
 
 #include "tool/load/session.h"
@@ -12,6 +13,9 @@ enum class AmqpRole : uint8_t {
     Deliver,  // from a publish until its delivery; no other session may use the queue
 };
 
-std::unique_ptr<Session> make_amqp_session(AmqpRole role, std::string queue, uint16_t prefetch);
+inline constexpr uint32_t kAmqpBodyBytesMax = 128'000;  // a body is one frame
+
+std::unique_ptr<Session> make_amqp_session(AmqpRole role, std::string queue, uint16_t prefetch,
+                                           uint64_t seed);
 
 }  // namespace asterias::load

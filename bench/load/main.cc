@@ -164,11 +164,13 @@ MakeSession amqp_sessions_of(const Asked& o) {
     const auto role = amqp_role_of(o.mode_name);
     if (!role) usage("amqp has the modes publish, fill, consume and deliver only");
     if (o.commands || o.deadline_ms_least) usage("amqp takes neither --commands nor --deadline-ms");
+    if (o.value_bytes > kAmqpBodyBytesMax) usage("with amqp, --value-bytes is at most 128000");
     if (o.pipeline > UINT16_MAX) usage("with amqp, --pipeline is at most 65535");
     if (role == AmqpRole::Deliver && o.connections > 1) usage("this mode needs one connection");
     if (role == AmqpRole::Consume && o.rate > 0) usage("this mode takes no --rate");
-    return [role, queue = o.prefix, prefetch = o.pipeline](const std::string&) {
-        return make_amqp_session(*role, queue, static_cast<uint16_t>(prefetch));
+    return [role, queue = o.prefix, prefetch = o.pipeline,
+            seed = o.seed << 32](const std::string&) mutable {
+        return make_amqp_session(*role, queue, static_cast<uint16_t>(prefetch), ++seed);
     };
 }
 
