@@ -49,13 +49,13 @@ def main() -> int:
     # Only now: they read $ASTERIAS.
     from _tap import Claims
     from processes import end_orderly
-    from soak import ageing, checks, coordination, growth, memory, names, space, workers
+    from soak import ageing, broker, checks, coordination, growth, memory, names, space, workers
 
     known = checks.CHECKS | growth.CHECKS | space.CHECKS | workers.CHECKS
-    known |= ageing.CHECKS | coordination.CHECKS | memory.CHECKS | names.CHECKS
+    known |= ageing.CHECKS | coordination.CHECKS | memory.CHECKS | names.CHECKS | broker.CHECKS
     if chosen.names == ["list"]:
         for name, check in known.items():
-            print(f"{name:14}{check.takes:>7}   {check.shows}")
+            print(f"{name:16}{check.takes:>7}   {check.shows}")
         return 0
     if unknown := [name for name in chosen.names if name not in known]:
         print(f"soak: there is no {unknown[0]!r}: {', '.join(known)}", file=sys.stderr)
