@@ -162,7 +162,7 @@ private:
             p.name = word();
             p.type = type_of(p.name);
         }
-        if (skip("...")) p.multiple = true;
+        if (skip("...") || skip(" ...")) p.multiple = true;
         return p;
     }
     SyntaxPart choice() {
