@@ -39,6 +39,22 @@ private:
     Reply map_ = Reply::list(Reply::Kind::Map);
 };
 
+// Whether the queue would refuse a message of the average size of those that wait.
+bool is_full(const Queue& queue) {
+    const Settings& settings = queue.settings();
+    const uint64_t waiting = queue.state.ready + queue.state.delayed, bytes = queue.state.bytes;
+    return settings.overflow != Overflow::DropHead && waiting > 0 &&
+           (waiting >= settings.max_length || bytes + bytes / waiting > settings.max_bytes);
+}
+
+// Whether QUEUE.RETRY would send the next message to another queue.
+bool has_dead_letters(Store& store, const Queue& queue) {
+    if (queue.state.ready == 0) return false;
+    Front front(store, queue);
+    const std::vector<Death>& deaths = front.peek().deaths;
+    return !deaths.empty() && deaths.front().queue.view() != Name::of(queue.definition.name).local;
+}
+
 Fields figures_of(Store& store, const Queue& queue) {
     const State& state = queue.state;
     Fields fields;
@@ -49,6 +65,7 @@ Fields figures_of(Store& store, const Queue& queue) {
     fields.add("oldest_ms", oldest_age_ms(store, queue)).add("consumers", state.consumers);
     fields.add("put", state.put).add("delivered", state.delivered).add("acked", state.acked);
     fields.add("dead", state.dead).add("dropped", state.dropped);
+    fields.add("full", is_full(queue)).add("has_dead_letters", has_dead_letters(store, queue));
     return fields;
 }
 

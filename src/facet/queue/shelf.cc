@@ -5,7 +5,7 @@
 namespace asterias::queue {
 namespace {
 
-constexpr size_t kInlineBytesMax = 1024;
+constexpr size_t kEmbeddedBytesMax = 1024;
 constexpr size_t kInlineCopiesBytesMax = 4096, kAlwaysInlineBytes = 64;
 constexpr size_t kFrontStepMax = 128;
 constexpr size_t kSweptPerUnit = 2;  // of the budget
@@ -29,7 +29,7 @@ void attach_content(Store& store, Message& message, Content content, size_t copi
     message.body_bytes = content.body.size();
     if (const size_t bytes = content.bytes();
         bytes <= kAlwaysInlineBytes ||
-        (bytes <= kInlineBytesMax && bytes * copies <= kInlineCopiesBytesMax)) {
+        (bytes <= kEmbeddedBytesMax && bytes * copies <= kInlineCopiesBytesMax)) {
         message.content = std::move(content);
         return;
     }
