@@ -3,8 +3,10 @@
 #include <algorithm>
 
 #include "app/admin/table.h"
+#include "edge/http/calls.h"
 #include "edge/http/pages.h"
 #include "service/cluster/health/probes.h"
+#include "service/cluster/health/queues.h"
 #include "service/cluster/services.h"
 #include "service/node/node.h"
 
@@ -89,6 +91,24 @@ port::Task<std::vector<edge_http::Check>> checks(port::Task<std::vector<node::Ch
     co_return told;
 }
 
+// Both arguments outlive the task. The page leaves out the queues that the user may not read.
+port::Task<edge_http::Response> queue_metrics(node::ClusterAccess& access, const Request& request) {
+    if (auto refusal = edge_http::check_query(request, {"prefix"})) co_return std::move(*refusal);
+    std::string prefix = request.query.empty() ? "" : request.query.begin()->second;
+    auto queues = co_await node::survey_queues(access, std::move(prefix));
+    if (!queues) co_return edge_http::problem(503, queues.error().context);
+    if (queues->size() > node::kQueuesSurveyedMax)
+        co_return edge_http::problem(400,
+                                     "ERR this page has at most 20000 queues (queue-survey-max); "
+                                     "ask for a part of them with ?prefix=");
+    if (const users::Rights* rules = request.user.restrictions())
+        std::erase_if(*queues, [rules](const node::QueueFigures& one) {
+            return !rules->allows(users::Space::Key, users::kRead, one.name);
+        });
+    co_return edge_http::Response{200, "text/plain; version=0.0.4; charset=utf-8",
+                                  Bytes::copy(node::metrics_of_queues(*queues))};
+}
+
 }  // namespace
 
 void add_operator_routes(edge_http::Door& door, node::Node& node, const config::Loaded& running,
@@ -99,6 +119,8 @@ void add_operator_routes(edge_http::Door& door, node::Node& node, const config::
                      .status = [target] { return status_text(target); },
                      .live = [&access] { return checks(node::check_live(access)); },
                      .ready = [&access] { return checks(node::check_ready(access)); }});
+    door.add({"/metrics/queues", "GET", Rule::Operator,
+              [&access](Request& request) { return queue_metrics(access, request); }});
     for (const AdminCommand& command : admin_commands()) {
         if (!command.page.empty()) continue;
         const auto add = [&](std::string path, Rule rule) {

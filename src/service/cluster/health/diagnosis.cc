@@ -139,16 +139,16 @@ port::Task<Result<admin::Diagnosis>> Diagnoser::diagnose(std::string keyspace) {
         reported.insert(reported.end(), copyless.begin(), copyless.end());
         out.findings.insert(out.findings.end(), copyless.begin(), copyless.end());
     }
-    if (silent.empty() && (keyspace.empty() || kv::facet_of(keyspace) == kv::Facet::Locks)) {
-        const auto stuck = co_await find_stuck_locks(access_);
-        reported.insert(reported.end(), stuck.begin(), stuck.end());
-        out.findings.insert(out.findings.end(), stuck.begin(), stuck.end());
-    }
-    if (silent.empty() && (keyspace.empty() || kv::facet_of(keyspace) == kv::Facet::Etcd)) {
-        const auto troubles = co_await find_etcd_troubles(access_);
-        reported.insert(reported.end(), troubles.begin(), troubles.end());
-        out.findings.insert(out.findings.end(), troubles.begin(), troubles.end());
-    }
+    const auto is_asked = [&](kv::Facet facet) {
+        return silent.empty() && (keyspace.empty() || kv::facet_of(keyspace) == facet);
+    };
+    const auto add = [&](const std::vector<Finding>& found) {
+        reported.insert(reported.end(), found.begin(), found.end());
+        out.findings.insert(out.findings.end(), found.begin(), found.end());
+    };
+    if (is_asked(kv::Facet::Locks)) add(co_await find_stuck_locks(access_));
+    if (is_asked(kv::Facet::Etcd)) add(co_await find_etcd_troubles(access_));
+    if (is_asked(kv::Facet::Queues)) add(co_await queue_troubles_.find(access_));
     for (Finding& finding : out.findings)
         finding.absence.reset();
     out.causes = merge_by_cause(std::move(silent), reported);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "service/cluster/balancer/balancer.h"
+#include "service/cluster/health/queues.h"
 
 namespace asterias::node {
 
@@ -45,6 +46,7 @@ private:
     Repairs& repairs_;
     Certificate certificate_;
     std::vector<Source> sources_;
+    QueueTroubles queue_troubles_;
 };
 
 }  // namespace asterias::node

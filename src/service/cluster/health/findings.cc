@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdio>
 
+#include "core/store/facet.h"
 #include "service/cluster/membership/copies.h"
 #include "service/node/identity/keyspaces.h"
 
@@ -31,6 +32,27 @@ std::string list(const std::vector<NodeId>& nodes) {
     return out;
 }
 
+// The keyspace of a facet has no keys that a user could delete, and evicts nothing.
+std::string way_below_quota(const std::string& keyspace) {
+    const std::string raise =
+        ", or run asterias keyspace set " + keyspace + " with a larger --bytes-max.";
+    switch (kv::facet_of(keyspace)) {
+        case kv::Facet::None:
+            break;
+        case kv::Facet::Locks:
+            return "Release locks and leases" + raise;
+        case kv::Facet::Etcd:
+            return "Delete keys and run etcdctl compaction" + raise;
+        case kv::Facet::Names:
+            return "Deregister instances" + raise;
+        case kv::Facet::Queues:
+            return "Consumers go on, and publishers are refused or blocked. Consume or purge the "
+                   "longest queues of asterias queue list" +
+                   raise;
+    }
+    return "Delete keys, or run asterias keyspace set with a larger --bytes-max, or with --evict.";
+}
+
 class Reporter {
 public:
     explicit Reporter(const Scene& scene) : scene_(scene) {}
@@ -51,8 +73,7 @@ public:
         if (g.over_quota)
             say(g.group, Severity::Critical,
                 "writes are refused, because the keyspace has reached its maximum size",
-                "Delete keys, or run asterias keyspace set with a larger --bytes-max, or with "
-                "--evict.");
+                way_below_quota(keyspace_name(scene_.catalogue, g.group)));
         if (g.in_doubt >= kDoubtedFrom)
             say(g.group, Severity::Warning,
                 "a transaction has been in doubt for " + std::to_string(g.in_doubt / seconds(1)) +
