@@ -24,6 +24,7 @@ OWN_CONNECTION = set(
 # Their replies depend on the time, on chance, or on the commands before them.
 VARYING = re.compile(
     r"rand|spop|time|ttl|grant|\.id$|genpass|^info|^latency|^slowlog|^memory\|[sd]|client\|list"
+    r"|^queue\.put|^vhost\.[cd]"
 )
 FILLED = {
     "hash": ["hset", "k", "1", "2"],
@@ -32,6 +33,7 @@ FILLED = {
     "sorted-set": ["zadd", "k", "1", "1", "2.5", "b"],
     "geo": ["geoadd", "k", "1", "1", "1"],
     "hyperloglog": ["pfadd", "k", "2"],
+    "queue": ["queue.delete", "k"],
     "service": ["service.unlink", "k"],
     "stream": ["xgroup", "create", "k", "1", "0", "mkstream"],
 }

@@ -111,6 +111,15 @@ std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, Options options) {
     for (const char* path : {"/v1/service/register", "/v1/service/deregister", "/v1/service/renew",
                              "/v1/service/link", "/v1/service/unlink"})
         add(path, "POST", serve_services);
+    for (const char* path : {"/v1/queue/list", "/v1/queue/info", "/v1/queue/peek",
+                             "/v1/exchange/list", "/v1/exchange/bindings", "/v1/vhost/list"})
+        add(path, "GET", serve_queues);
+    for (const char* path :
+         {"/v1/queue/put", "/v1/queue/take", "/v1/queue/ack", "/v1/queue/nack", "/v1/queue/extend",
+          "/v1/queue/create", "/v1/queue/purge", "/v1/queue/delete", "/v1/queue/retry",
+          "/v1/exchange/create", "/v1/exchange/delete", "/v1/exchange/bind", "/v1/exchange/unbind",
+          "/v1/exchange/publish", "/v1/vhost/create", "/v1/vhost/delete"})
+        add(path, "POST", serve_queues);
     door->add({"/v1/whoami", "GET", Rule::Data, show_user});
     door->add({"/v1/openapi.json", "GET", Rule::File,
                [&gateway, paths = std::move(paths), page = Response()](Request&) mutable {

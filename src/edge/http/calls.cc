@@ -28,7 +28,9 @@ int status_of(std::string_view error) {
         {"THROTTLED ", 429}, {"FENCED ", 409},      {"WRONGMODE ", 409},
         {"NOLEASE ", 410},   {"NOCLAIM ", 410},     {"NOMEMBER ", 410},
         {"BACKLOG ", 429},   {"EXISTS ", 409},      {"LOOP ", 409},
+        {"NOTFOUND ", 404},  {"LOCKED ", 423},      {"FULL ", 429},
     };
+    if (error.ends_with("(queue-message-bytes-max)")) return 413;
     for (const auto& [start, status] : kStatus)
         if (error.starts_with(start)) return status;
     return 400;

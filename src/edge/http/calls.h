@@ -37,10 +37,11 @@ std::string json_of(const kv::Reply& reply);
 // The result with leader, term and revision, or the problem.
 Response response_of(const edge::Answer& answer, bool transaction = false);
 
-// The handlers of keys.cc, feed.cc and services.cc. Both arguments outlive the task.
+// The handlers of keys.cc, feed.cc, services.cc and queues.cc. Both arguments outlive the task.
 port::Task<Response> serve_key(Calls& calls, Request& request);
 port::Task<Response> list_keys(Calls& calls, Request& request);
 port::Task<Response> serve_feed(Calls& calls, Request& request);
 port::Task<Response> serve_services(Calls& calls, Request& request);
+port::Task<Response> serve_queues(Calls& calls, Request& request);
 
 }  // namespace asterias::edge_http

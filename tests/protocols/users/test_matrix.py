@@ -33,7 +33,8 @@ COMMANDS = [
         pubsub|channels pubsub|help pubsub|numpat pubsub|numsub pubsub|shardchannels
         pubsub|shardnumsub punsubscribe scan script|exists script|help script|kill script|load
         script|show select slowlog|help sunsubscribe time unsubscribe unwatch xgroup|help
-        xinfo|help asterias.id asterias.time lease.ttl service.list service.find service.watch"""),
+        xinfo|help asterias.id asterias.time lease.ttl service.list service.find service.watch
+        vhost.list"""),
     (WRITERS, "lease.grant lease.renew lease.revoke"),
     # They read the keys or channels that they name, or all keys.
     (READERS, """
@@ -48,7 +49,8 @@ COMMANDS = [
         xlen xpending xrange xread xrevrange zcard zcount zdiff zinter zintercard zlexcount
         zmscore zrandmember zrange zrangebylex zrangebyscore zrank zrevrange zrevrangebylex
         zrevrangebyscore zrevrank zscan zscore zunion election.leader group.members group.read
-        lock.describe lock.list lock.token"""),
+        lock.describe lock.list lock.token queue.peek queue.info queue.list exchange.list
+        exchange.bindings"""),
     # They change the keys that they name, or publish.
     (ADMIN, WRITES := """
         append asterias.request asterias.xmerge bitfield bitop blmove blmpop blpop brpop
@@ -64,14 +66,16 @@ COMMANDS = [
         zinterstore zmpop zpopmax zpopmin zrangestore zrem zremrangebylex zremrangebyrank
         zremrangebyscore zunionstore asterias.fence barrier.enter cl.throttle election.campaign
         group.ack group.join group.leave group.send lock.acquire lock.release service.register
-        service.deregister service.renew service.link service.unlink"""),
+        service.deregister service.renew service.link service.unlink queue.put queue.take
+        queue.ack queue.nack queue.extend queue.create queue.delete queue.purge queue.retry
+        exchange.create exchange.delete exchange.bind exchange.unbind exchange.publish"""),
     (ADMIN, """
         acl|deluser acl|dryrun acl|getuser acl|list acl|load acl|log acl|save acl|setuser
         acl|users asterias.restore client|kill client|list client|no-evict client|pause
         client|unblock client|unpause config|resetstat config|set debug flushall
         flushdb function|delete function|flush function|load function|restore latency|doctor
         latency|graph latency|histogram latency|history latency|latest latency|reset monitor
-        pfdebug script|flush slowlog|get slowlog|len slowlog|reset"""),
+        pfdebug script|flush slowlog|get slowlog|len slowlog|reset vhost.create vhost.delete"""),
 ]
 # fmt: on
 WHO_MAY = {name: who for who, names in COMMANDS for name in names.split()}
@@ -80,7 +84,7 @@ WHO_MAY = {name: who for who, names in COMMANDS for name in names.split()}
 ARGUMENTS = {
     "asterias.feed": "KEY K",
     "asterias.fence": "K 1 SET K v",
-    "lock.list": "PREFIX K",
+    **dict.fromkeys(["lock.list", "queue.list", "exchange.list"], "PREFIX K"),
     "asterias.request": "client 1 SET K v",
     "blmpop": "0.01 1 K LEFT",
     "bzmpop": "0.01 1 K MIN",
@@ -99,6 +103,24 @@ SERVICE_BODIES = {
     "renew": {"id": "a"},
     "link": {"target": "b"},
     "unlink": {},
+}
+RECEIPT = {"receipt": 24 * "0"}
+BINDING = {"destination": "own:k", "pattern": ""}
+QUEUE_BODIES = {
+    **dict.fromkeys("queue/take queue/create queue/purge queue/delete queue/retry".split(), {}),
+    **dict.fromkeys("exchange/delete vhost/create vhost/delete".split(), {}),
+    "queue/ack": RECEIPT,
+    "queue/nack": RECEIPT,
+    "queue/extend": {**RECEIPT, "lease_ms": 1000},
+    "exchange/create": {"type": "topic"},
+    "exchange/bind": BINDING,
+    "exchange/unbind": BINDING,
+}
+QUERIES = {
+    **dict.fromkeys("/v1/queue/list /v1/exchange/list".split(), "?prefix=own:"),
+    **dict.fromkeys("/v1/queue/info /v1/queue/peek /v1/exchange/bindings".split(), "?name=own:k"),
+    "/v1/queue/put": "?name=own:k",
+    "/v1/exchange/publish": "?name=own:k&routing_key=a",
 }
 ROUTES = {
     **{("GET", path): EVERYBODY for path in PROBES.split()},
@@ -120,12 +142,18 @@ ROUTES = {
     ("GET", "/v1/etcd"): USERS,
     **{("GET", f"/v1/service/{name}"): USERS for name in ("list", "find", "watch")},
     **{("POST", f"/v1/service/{name}"): ADMIN for name in SERVICE_BODIES},
+    **{("GET", path): READERS for path in QUERIES},
+    **{("POST", path): ADMIN for path in [*QUERIES, *(f"/v1/{name}" for name in QUEUE_BODIES)]},
+    ("GET", "/v1/vhost/list"): USERS,
+    ("GET", "/metrics/queues"): USERS,
     ("GET", "/v1/transactions"): USERS,
     ("GET", "/v1/transaction"): USERS,  # only under /v1/admin
 }
 BODIES = {"/v1/command": ["SET", "own:k", "v"], "/v1/transaction": [["SET", "own:k", "v"]]}
 for operation, members in SERVICE_BODIES.items():
     BODIES[f"/v1/service/{operation}"] = json.dumps({"name": "own", **members})
+for operation, members in QUEUE_BODIES.items():
+    BODIES[f"/v1/{operation}"] = json.dumps({"name": "own:k", **members})
 
 
 @pytest.fixture(scope="module")
@@ -204,7 +232,7 @@ def routes_of(node):
 def status_of(node, user, method, path):
     """A POST of operators names no operation, so it changes nothing."""
     names_key = path == "/v1/feed" or (path == "/v1/kv" and method != "GET")
-    query = "?" + urllib.parse.urlencode({"key": "own:k"}) if names_key else ""
+    query = "?" + urllib.parse.urlencode({"key": "own:k"}) if names_key else QUERIES.get(path, "")
     web = http_as(node, user)
     web.send(method, path.replace("{key}", "own:k") + query, BODIES.get(path), asterias_command="1")
     status = web.link.getresponse().status
