@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "app/cli/commands.h"
+#include "app/cli/reply_map.h"
 #include "base/hash.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
@@ -21,19 +22,6 @@ using Found = std::expected<resp::Value, int>;
 
 constexpr size_t kIdBytesMost = 63;
 constexpr std::chrono::milliseconds kServiceRetry{100};
-
-// Returns a member of a map, which RESP2 sends as an array.
-const resp::Value& part_of(const resp::Value& map, std::string_view name) {
-    static const resp::Value kNone;
-    for (size_t i = 0; i + 1 < map.items.size(); i += 2)
-        if (map.items[i].text.view() == name) return map.items[i + 1];
-    return kNone;
-}
-std::string text_in(const resp::Value& map, std::string_view name) {
-    const resp::Value& value = part_of(map, name);
-    return value.kind == resp::ValueKind::Integer ? std::to_string(value.integer)
-                                                  : value.text.str();
-}
 
 // All arrays in an instance or a service are maps.
 json::Object object_in(const resp::Value& map) {

@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "app/cli/commands.h"
+#include "app/cli/reply_map.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/keys.h"
@@ -23,13 +24,6 @@ constexpr size_t kKeysMost = 10'000;
 // That nobody answers, until the watching ends.
 constexpr std::chrono::seconds kWatchSilence{20};
 constexpr std::chrono::milliseconds kWatchRetry{50};
-
-// Of a map, which RESP2 sends as an array. Null if there is none of that name.
-const resp::Value* member(const resp::Value& map, std::string_view name) {
-    for (size_t i = 0; i + 1 < map.items.size(); i += 2)
-        if (map.items[i].text.view() == name) return &map.items[i + 1];
-    return nullptr;
-}
 
 std::string time_now() {
     timespec now;
@@ -104,7 +98,7 @@ private:
         if (!page) return std::unexpected(page.error());
         polls_ = page->is_error() && page->text.view().starts_with("ERR");
         if (page->is_error() && !polls_) return link_.refused(*page);
-        if (!polls_) cursor_ = member(*page, "cursor")->text.str();
+        if (!polls_) cursor_ = text_in(*page, "cursor");
         return {};
     }
 
@@ -136,31 +130,31 @@ private:
             cursor_.clear();
             return {};
         }
-        for (const resp::Value& event : member(*page, "events")->items) {
+        for (const resp::Value& event : part_of(*page, "events").items) {
             // A flush is that of one keyspace, and the keys may be of several.
-            if (!member(event, "key")) {
+            if (part_of(event, "key").is_null()) {
                 cursor_.clear();
                 return {};
             }
             if (const Done taken = take(event); !taken) return taken;
-            cursor_ = member(event, "cursor")->text.str();
+            cursor_ = text_in(event, "cursor");
         }
-        cursor_ = member(*page, "cursor")->text.str();
+        cursor_ = text_in(*page, "cursor");
         return {};
     }
 
     Done take(const resp::Value& event) {
-        const resp::Value *key = member(event, "key"), *type = member(event, "type");
-        if (const resp::Value* value = member(event, "value")) {
-            change(key->text.str(), value->text.str());
-        } else if (!type || type->text.view() != "string") {
-            change(key->text.str(), type ? std::optional(std::string(kNoString)) : std::nullopt);
+        const std::string key = text_in(event, "key"), type = text_in(event, "type");
+        if (const resp::Value& value = part_of(event, "value"); !value.is_null()) {
+            change(key, value.text.str());
+        } else if (type != "string") {
+            change(key, type.empty() ? std::nullopt : std::optional(std::string(kNoString)));
         } else {
             // The feed leaves out a long value. If the key has changed again, an event follows.
-            const auto now = ask({"MGET", key->text.str()});
+            const auto now = ask({"MGET", key});
             if (!now) return std::unexpected(now.error());
             if (now->is_error()) return link_.refused(*now);
-            if (!now->items[0].is_null()) change(key->text.str(), now->items[0].text.str());
+            if (!now->items[0].is_null()) change(key, now->items[0].text.str());
         }
         return {};
     }

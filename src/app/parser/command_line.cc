@@ -1,5 +1,6 @@
 #include "app/parser/command_line.h"
 
+#include <cmath>
 #include <cstdio>
 
 #include <CLI/CLI.hpp>
@@ -9,6 +10,7 @@
 #include "app/parser/tree.h"
 #include "client/login.h"
 #include "tool/etcd/import.h"
+#include "tool/rabbitmq/import.h"
 
 namespace asterias::app {
 namespace {
@@ -110,6 +112,7 @@ void UserCommands::declare(CLI::App& app) {
     declare_kv(app);
     declare_locks(app);
     declare_services(app);
+    declare_queues(app);
     declare_transfers(app);
     declare_bench(app);
     declare_top(app);
@@ -259,6 +262,81 @@ void UserCommands::declare_services(CLI::App& app) {
     op->add_option("--count", service_.count, "End after so many changes");
 }
 
+namespace {
+
+// It leaves a whole number: a count, bytes, or the milliseconds of a time.
+CLI::Validator queue_number(QueueArgument::Kind kind) {
+    using enum QueueArgument::Kind;
+    return {[kind](std::string& text) -> std::string {
+                std::optional<uint64_t> number;
+                if (std::string time = text; kind == Time && seconds_from(0, 1e9)(time).empty())
+                    number = static_cast<uint64_t>(std::llround(std::stod(time) * 1000));
+                if (kind == Size ||
+                    (kind == Number && text.find_first_not_of("0123456789") == text.npos))
+                    number = config::bytes_of(text);
+                if (!number)
+                    return std::string(kind == Time   ? "takes a time such as 500ms, 30s or 2h"
+                                       : kind == Size ? "takes a size such as 64MiB"
+                                                      : "takes a whole number") +
+                           ", not '" + text + "'";
+                text = std::to_string(*number);
+                return "";
+            },
+            ""};
+}
+
+void declare_queue_argument(CLI::App& op, const QueueArgument& argument, QueueOptions& options) {
+    using enum QueueArgument::Kind;
+    const char* const name = argument.name;
+    if (argument.kind == Switch) {
+        op.add_flag_callback(name, [&options, name] { options.given[name] = {}; }, argument.help);
+        return;
+    }
+    CLI::Option* option =
+        argument.kind == Texts
+            ? op.add_option_function<std::vector<std::string>>(
+                  name, [&options, name](const auto& all) { options.given[name] = all; },
+                  argument.help)
+            : op.add_option_function<std::string>(
+                  name, [&options, name](const auto& one) { options.given[name] = {one}; },
+                  argument.help);
+    option->required(argument.is_positional() && argument.kind != Body);
+    if (argument.kind >= Number)
+        option->transform(queue_number(argument.kind))
+            ->type_name(argument.kind == Time   ? "TIME"
+                        : argument.kind == Size ? "SIZE"
+                                                : "N");
+}
+
+}  // namespace
+
+void UserCommands::declare_queues(CLI::App& app) {
+    auto* queue = app.add_subcommand("queue", "Put and take messages, and manage queues");
+    std::map<std::string, CLI::App*> families{{"queue", queue->require_subcommand(1)}};
+    for (const QueueOperation& operation : queue_operations()) {
+        const std::string command = operation.command,
+                          family = command.substr(0, command.find('.'));
+        if (!families.contains(family))
+            families[family] =
+                queue
+                    ->add_subcommand(family, family == "vhost"
+                                                 ? "Virtual hosts, which are separate sets of names"
+                                                 : "Exchanges, which route messages to queues")
+                    ->require_subcommand(1);
+        auto* op =
+            families[family]->add_subcommand(command.substr(family.size() + 1), operation.help);
+        for (const QueueArgument& argument : queue_arguments())
+            if (argument.belongs_to(operation)) declare_queue_argument(*op, argument, queue_);
+        op->add_flag("--json", queue_.json, "Print JSON");
+        op->footer(operation.footer);
+        declare_door(*op, queue_.access);
+        op->callback([this, &operation] {
+            asked_ = "queue";
+            queue_.operation = &operation;
+        });
+    }
+}
+
 void UserCommands::declare_kv(CLI::App& app) {
     auto* command = app.add_subcommand("kv", "Read and write keys, through any node");
     command->require_subcommand(1);
@@ -370,10 +448,10 @@ void UserCommands::declare_transfers(CLI::App& app) {
         command->callback([this, name] { asked_ = name; });
         return command;
     };
-    auto* command =
-        add("import", "Write the keys of a Redis, Valkey, RDB file or etcd into the cluster");
+    auto* command = add(
+        "import", "Copy the keys of a Redis, Valkey, RDB file or etcd, or RabbitMQ's definitions");
     command->get_option("file")->description(
-        "RDB file, or a server that runs: redis://[USER@]HOST[:PORT] or "
+        "RDB file, RabbitMQ's definitions.json, or a server that runs: redis://[USER@]HOST[:PORT] or "
         "etcd://[USER@]HOST[:PORT]; rediss:// and etcds:// use TLS");
     declare_source(*command, source_);
     command->add_flag("--replace", transfer_.replace,
@@ -381,14 +459,20 @@ void UserCommands::declare_transfers(CLI::App& app) {
                       "delete all keys of the cluster first");
     command->add_flag("--strict", transfer_.strict,
                       "Write nothing unless everything in the file can be imported");
+    command
+        ->add_option("--vhost", vhost_,
+                     "Virtual host for RabbitMQ's export of a single one; by default, the one "
+                     "that the file names, or /")
+        ->check(refuse_empty);
     command->footer(
         "Exit code 2: the file is damaged or truncated, and nothing was written.\n"
-        "Exit code 4: the listed keys were not imported, and all others were.\n"
+        "Exit code 4: the listed keys or definitions were not imported, and all others were.\n"
         "With --follow: it was stopped before it had caught up.\n"
         "Exit code 5: --strict has found such keys, or the cluster refuses to write.\n"
         "Example: asterias import dump.rdb --node 10.0.0.1:6379,10.0.0.2:6379\n"
         "Example: asterias import redis://10.0.0.9:6379 --follow\n"
-        "Example: asterias import etcd://10.0.0.9:2379");
+        "Example: asterias import etcd://10.0.0.9:2379\n"
+        "Example: asterias import definitions.json");
     command = add("export", "Write all keys of the cluster into an RDB file, while it serves");
     command->add_flag("--replace", transfer_.replace,
                       "If the file exists, replace it when the new one is complete");
@@ -584,7 +668,13 @@ int UserCommands::run_help(const CLI::App& app) const {
 std::optional<int> UserCommands::run(const CLI::App& app) const {
     if (asked_ == "kv") return run_kv(kv_);
     if (asked_ == "service") return run_service(service_);
+    if (asked_ == "queue") return run_queue(queue_);
     if (asked_ == "lock") return run_under_lock(lock_);
+    if (asked_ == "import" && !source_.follows && is_json_file(transfer_.file))
+        return run_import_from_rabbitmq(transfer_, vhost_);
+    if (asked_ == "import" && !vhost_.empty())
+        return Caller{"import", "--node", transfer_.json}.fail(
+            kUsage, "--vhost needs a file with the definitions of RabbitMQ, which is JSON");
     if (asked_ == "import" && is_etcd_url(transfer_.file))
         return run_import_from_etcd(transfer_, source_.access, source_.follows);
     if (asked_ == "import" && transfer_.file.starts_with("http") && transfer_.file.contains("://"))

@@ -1,6 +1,6 @@
 // app/parser/command_line.h: the commands of those who use a cluster, declared for the command
-// line: kv, lock run, elect, service, import, export, bench, top, profile, lab, map, completion,
-// help. Those of its operators are rows of app/admin.
+// line: kv, lock run, elect, service, queue, import, export, bench, top, profile, lab, map,
+// completion, help. Those of its operators are rows of app/admin.
 #pragma once
 
 #include <optional>
@@ -9,6 +9,7 @@
 
 #include "app/cli/commands.h"
 #include "app/cli/lab.h"
+#include "app/cli/queue_operations.h"
 #include "tool/bench/bench.h"
 #include "tool/follow/follow.h"
 #include "tool/transfer/transfer.h"
@@ -30,6 +31,7 @@ private:
     void declare_kv(CLI::App& app);
     void declare_locks(CLI::App& app);
     void declare_services(CLI::App& app);
+    void declare_queues(CLI::App& app);
     void declare_transfers(CLI::App& app);
     void declare_bench(CLI::App& app);
     void declare_top(CLI::App& app);
@@ -42,7 +44,9 @@ private:
     KvOptions kv_;
     LockRunOptions lock_;
     ServiceOptions service_;
+    QueueOptions queue_;
     TransferOptions transfer_;
+    std::string vhost_;
     SourceOptions source_;
     BenchOptions bench_;
     TopOptions top_;

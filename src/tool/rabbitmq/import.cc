@@ -1,0 +1,149 @@
+#include "tool/rabbitmq/import.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <filesystem>
+#include <map>
+
+#include "client/console/json_output.h"
+#include "client/console/text.h"
+#include "client/console/version.h"
+#include "tool/rabbitmq/definitions.h"
+#include "tool/transfer/transfer_link.h"
+#include "tool/transfer/transfer_report.h"
+
+namespace asterias::app {
+namespace {
+
+constexpr size_t kDefinitionsBytesMax = 256 * 1024 * 1024;  // import-definitions-bytes-max
+constexpr size_t kEntriesAtOnce = 500;
+constexpr const char* kImportedKinds[] = {"vhost", "exchange", "queue", "binding"};
+
+// At least `bytes` of the file if it has them, without a byte order mark.
+Result<std::string> beginning_of(const std::string& path, size_t bytes) {
+    std::FILE* in = std::fopen(path.c_str(), "rb");
+    if (!in) return fail(Errc::InvalidArgument, "it cannot be opened");
+    std::string text;
+    char part[65536];
+    for (size_t n = 1; n > 0 && text.size() < bytes;)
+        text.append(part, n = std::fread(part, 1, sizeof part, in));
+    const bool has_failed = std::ferror(in) != 0;
+    std::fclose(in);
+    if (has_failed) return fail(Errc::InvalidArgument, "it cannot be read");
+    if (text.starts_with("\xEF\xBB\xBF")) text.erase(0, 3);
+    return text;
+}
+
+Result<std::vector<BrokerEntry>> entries_in(const std::string& path, const std::string& vhost) {
+    const std::string text = TRY(beginning_of(path, kDefinitionsBytesMax + 1));
+    if (text.size() > kDefinitionsBytesMax)
+        return fail(Errc::InvalidArgument,
+                    "it has more than 256 MiB (import-definitions-bytes-max); export each vhost "
+                    "by itself");
+    return read_definitions(Bytes::copy(text), vhost);
+}
+
+struct Tally {
+    std::map<std::string, uint64_t> created;  // by kind
+    uint64_t existing = 0;
+};
+
+// An error that is about one entry becomes its reason. Any other one ends the import.
+Result<> send_batch(Link& link, const std::vector<BrokerEntry*>& batch, Tally& tally) {
+    std::vector<Link::Command> commands;
+    commands.reserve(batch.size());
+    for (BrokerEntry* entry : batch)
+        commands.push_back(std::move(entry->command));
+    const auto replies = TRY(link.ask_all(std::move(commands)));
+    for (size_t i = 0; i < batch.size(); ++i) {
+        const std::string text = replies[i].text.str(), code = text.substr(0, text.find(' '));
+        if (!replies[i].is_error())
+            ++(replies[i].integer ? tally.created[batch[i]->kind] : tally.existing);
+        else if ((code == "ERR" || code == "NOTFOUND" || code == "LOCKED" || code == "NOPERM") &&
+                 !text.contains("upgrade finalize"))
+            batch[i]->reason = text.substr(code.size() + 1);
+        else
+            return refusal(replies[i]);
+    }
+    return {};
+}
+
+// A link may repeat the commands of a batch in any order, so a batch has only one kind.
+Result<Tally> send_entries(Link& link, std::vector<BrokerEntry>& entries) {
+    Tally tally;
+    for (const char* kind : kImportedKinds) {
+        std::vector<BrokerEntry*> batch;
+        for (BrokerEntry& entry : entries) {
+            if (entry.kind == kind && entry.reason.empty()) batch.push_back(&entry);
+            if (batch.size() == kEntriesAtOnce)
+                TRY(send_batch(link, std::exchange(batch, {}), tally));
+        }
+        if (!batch.empty()) TRY(send_batch(link, batch, tally));
+    }
+    return tally;
+}
+
+// `tally` is empty if --strict has kept everything from being written.
+void print_import(const Caller& caller, const std::vector<BrokerEntry>& left_out,
+                  std::optional<Tally> tally) {
+    Tally counts = tally.value_or(Tally());
+    json::Object result;
+    json::Array problems;
+    std::string sentence = "Created ";
+    for (const std::string kind : kImportedKinds) {
+        result.add(kind + "s", counts.created[kind]);
+        sentence += count_text(counts.created[kind], kind) + (kind == "binding" ? "." : ", ");
+    }
+    if (counts.existing) sentence += " " + std::to_string(counts.existing) + " existed already.";
+    if (!tally) sentence = "Nothing was written, because of --strict.";
+    if (!left_out.empty()) sentence += " Left out: " + std::to_string(left_out.size()) + ".";
+    for (const BrokerEntry& entry : left_out) {
+        json::Object problem = json::Object().add("kind", entry.kind);
+        if (!entry.vhost.empty()) problem.add("vhost", entry.vhost);
+        problems.add(problem.add("name", entry.name).add("reason", entry.reason));
+        const std::string where = entry.vhost.empty() ? "" : " in vhost '" + entry.vhost + "'";
+        if (!caller.json)
+            std::puts(
+                shown(entry.kind + " '" + entry.name + "'" + where + ": " + entry.reason).c_str());
+    }
+    caller.json ? print_json(result.add("existing", counts.existing).add("problems", problems))
+                : void(std::puts(sentence.c_str()));
+}
+
+}  // namespace
+
+bool is_json_file(const std::string& path) {
+    std::error_code error;
+    if (!std::filesystem::is_regular_file(path, error)) return false;
+    const std::string text = beginning_of(path, 1).value_or("");
+    const size_t first = text.find_first_not_of(" \t\r\n");
+    return first != std::string::npos && text[first] == '{';
+}
+
+int run_import_from_rabbitmq(const TransferOptions& options, const std::string& vhost) {
+    const Caller caller{"import", "--node", options.json};
+    if (options.resume || options.replace)
+        return caller.fail(kUsage,
+                           "--resume and --replace are not for definitions. To go on with an "
+                           "import, run it again");
+    auto entries = entries_in(options.file, vhost);
+    if (!entries)
+        return caller.fail(kUsage, shown(options.file) + " cannot be imported as definitions of " +
+                                       "RabbitMQ: " + entries.error().context);
+    const auto is_taken = [](const BrokerEntry& entry) { return entry.reason.empty(); };
+    std::optional<Tally> tally;
+    if (!options.strict || std::ranges::all_of(*entries, is_taken)) {
+        auto link = Link::open(options, caller);
+        if (!link) return link.error();
+        const auto sent = send_entries(*link, *entries);
+        if (!sent)
+            return print_error(caller, {sent.error().code,
+                                        sent.error().context + ". To go on, run the import again"});
+        tally = *sent;
+    }
+    std::erase_if(*entries, is_taken);
+    print_import(caller, *entries, tally);
+    return entries->empty() ? kDone : tally ? kCheckFailed : kRefused;
+}
+
+}  // namespace asterias::app
