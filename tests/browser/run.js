@@ -12,6 +12,7 @@ for (const name of [
   "joining",
   "locks",
   "services",
+  "queues",
   "etcd",
 ])
   await import(`./${name}.js`);

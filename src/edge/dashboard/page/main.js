@@ -10,6 +10,7 @@ import { locksPage } from "./locks.js";
 import { linkTo, nodesPage } from "./nodes.js";
 import { overviewPage } from "./overview.js";
 import { actions, attempt, badge, button, field, heading, icon, input, notice } from "./parts.js";
+import { queuesPage } from "./queues.js";
 import { servicesPage } from "./services.js";
 import { follow, live } from "./stream.js";
 import { usersPage } from "./users.js";
@@ -19,6 +20,7 @@ const PAGES = {
   nodes: nodesPage,
   keyspaces: keyspacesPage,
   data: dataPage,
+  queues: queuesPage,
   locks: locksPage,
   services: servicesPage,
   etcd: etcdPage,
