@@ -43,8 +43,11 @@ REGISTERED = re.compile(r'\b(?:counter|gauge|histogram)\(\s*"(asterias_\w+)"')
 ROUTE = re.compile(r'"(/[\w/.]*\w)", "(?:GET|POST)')
 OPERATOR_ROUTE = re.compile(r"^ +ROW\((\w+)\)", re.M)
 LIMIT = re.compile(r"(?<![\w-])(?:[a-z]+-)+(?:max|timeout)(?![\w-])")
-CONSTANT = re.compile(r"((?:^ *//.*\n)*)^[\w: ]* (\w+) = (\d[\d' *]*);(.*)", re.M)
+WORDS_OF_AMQP = {"frame-max", "x-consumer-timeout"}  # which only look like names of limits
+FACTORS = r"(?:uint64_t\{\d+\}|seconds\(\d+\)|\d)[\d' *]*"
+CONSTANT = re.compile(rf"((?:^ *//.*\n)*)^[\w: ]* (\w+) = ({FACTORS});(.*)", re.M)
 UNITS = {"KiB": 2**10, "MiB": 2**20, "GiB": 2**30, "s": 1000, "min": 60_000, "h": 3_600_000}
+UNITS["days"] = 24 * UNITS["h"]
 
 
 def metric_tables(text):
@@ -184,7 +187,7 @@ def limits_of_code():
     for above, constant, product, beside in in_sources(CONSTANT):
         own_name = re.sub(r"(?<=.)([A-Z])", r"-\1", constant.removeprefix("k")).lower()
         for name in {own_name, *LIMIT.findall(above + beside)}:
-            factors = product.replace("'", "").split("*")
+            factors = re.findall(r"\b\d+", product.replace("'", "").replace("seconds", "1000 "))
             values.setdefault(name, set()).add(math.prod(map(int, factors)))
     settings = re.findall(r"^\| `(.+?)` \| `(\d.*?)`", SETTINGS.read_text(encoding="utf-8"), re.M)
     return values | {name: {amount(default)} for name, default in settings}
@@ -206,13 +209,14 @@ def compare_limits(_node):
 def compare_named_limits(_node):
     """limits.md has a row for every limit that the code names"""
     page = LIMITS.read_text(encoding="utf-8")
-    missing = sorted(name for name in in_sources(LIMIT) if f"\n| `{name}`" not in page)
+    named = in_sources(LIMIT) - WORDS_OF_AMQP
+    missing = sorted(name for name in named if f"\n| `{name}`" not in page)
     expect(not missing, f"without a row: {', '.join(missing)}")
 
 
 def main():
     claims = Claims()
-    with Cluster(etcd=True, dns=True) as cluster:
+    with Cluster(etcd=True, dns=True, amqp=True) as cluster:
         node = cluster.nodes[0]
         if sys.argv[1:] == ["write"]:
             page = METRICS.read_text(encoding="utf-8")
