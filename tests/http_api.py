@@ -33,7 +33,7 @@ FILLED = {
     "sorted-set": ["zadd", "k", "1", "1", "2.5", "b"],
     "geo": ["geoadd", "k", "1", "1", "1"],
     "hyperloglog": ["pfadd", "k", "2"],
-    "queue": ["queue.delete", "k"],
+    "queue": ["queue.create", "k"],
     "service": ["service.unlink", "k"],
     "stream": ["xgroup", "create", "k", "1", "0", "mkstream"],
 }
@@ -102,6 +102,8 @@ def every_row(cluster):
                 expect(name not in described, f"OpenAPI has {name}")
                 continue
             clear = ["flushall"] if name == "move" else ["del", "k", "1"]
+            if row["group"] == "queue":
+                clear = ["queue.delete", "k"]
             fill = [clear, FILLED.get(row["group"], ["set", "k", "5"])]
             redis.post([*fill, words, *fill])
             reply = redis.replies(5)[2]

@@ -22,7 +22,7 @@ const PAGES = {
   Nodes: "Where the copies are",
   Keyspaces: "on the disks of 2 of 3",
   Data: "Choose a key",
-  Queues: "No queue exists",
+  Queues: "No queue is found",
   Locks: "No lock is in use",
   Services: "No service is registered",
   etcd: "No client has used the etcd port",

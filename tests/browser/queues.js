@@ -13,7 +13,6 @@ import {
   post,
   press,
   redis,
-  screenshot,
   see,
 } from "./harness.js";
 
@@ -40,7 +39,6 @@ await claim("queues show their figures, bindings and messages; dead letters go b
   await press("Look into jobs:dead");
   for (const text of ["<b>x</b>", "\\xff\\x00", "rejected in jobs (1)"])
     await see(text, card("Messages in jobs:dead"));
-  await screenshot("queues");
   for (const size of [NARROW, WIDE]) {
     await page.setViewportSize(size);
     await audit();

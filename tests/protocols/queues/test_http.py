@@ -124,6 +124,7 @@ def test_operators_see_each_queue_and_its_troubles(cluster):
     get(node, "why").ok()
     assert "@queues" not in get(node, "keyspace").ok().body.decode()
     surely(node, "QUEUE.CREATE", "jobs", "MAXLEN", 1)
+    assert "@queues" in get(node, "keyspace").ok().body.decode()
     put(node, "jobs", "one").ok()
     post(node, "queue/nack", name="jobs", receipt=take(node, "jobs")[0]["receipt"], dead=True).ok()
     put(node, "jobs", "two").ok()

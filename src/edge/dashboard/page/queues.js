@@ -1,5 +1,5 @@
 // The queues with their figures, a page at a time, and the next messages of one of them.
-import { runIn } from "./api.js";
+import { look, runIn } from "./api.js";
 import { bindingsCard, refreshBindings, resetBindings } from "./bindings.js";
 import { identity, shown } from "./bytes.js";
 import { h, redraw } from "./dom.js";
@@ -20,7 +20,6 @@ import {
   notice,
   table,
 } from "./parts.js";
-import { live } from "./stream.js";
 
 const REFRESH_MS = 2e3;
 const PEEKED = 10;
@@ -31,9 +30,13 @@ const run = runIn(0);
 // It is fetched only while this page is open.
 const known = { prefix: "", queues: null, at: 0, chosen: null, trouble: "", due: 0, round: 0 };
 let pager = new Pager("QUEUE.LIST", 25, "");
+let isInUse = false;
 
 // The first command would create the keyspace, so the page waits until a client has done that.
-const isInUse = () => live.sample.keyspaces.some(({ name }) => name === "@queues");
+async function readQueues() {
+  isInUse ||= (await look("keyspace")).keyspaces.some(({ name }) => name === "@queues");
+  return isInUse ? (await Promise.all([pager.read(), refreshBindings()]))[0] : [];
+}
 
 // A rate needs the counter of the refresh before.
 function withRates(queues, at) {
@@ -52,7 +55,7 @@ async function refresh() {
   known.due = Number.POSITIVE_INFINITY;
   let news = { trouble: "" };
   try {
-    const [queues] = await Promise.all([pager.read(), refreshBindings()]);
+    const queues = await readQueues();
     const at = performance.now();
     news = { queues: withRates(queues, at), at, trouble: "" };
   } catch (error) {
@@ -173,16 +176,10 @@ function queuesCard({ queues, prefix }) {
 }
 
 export function queuesPage() {
-  const top = heading("Queues", "Messages that wait, and the exchanges that route them.");
-  if (!isInUse())
-    return [
-      top,
-      card("Queues", null, empty("No queue exists", "Try asterias queue put jobs hello.")),
-    ];
   if (Date.now() >= known.due) refresh();
   // Each part keeps its place, so that a half-typed search survives the coming of another part.
   return [
-    top,
+    heading("Queues", "Messages that wait, and the exchanges that route them."),
     h("div", !!known.trouble && notice("warning", sentence(known.trouble))),
     h("div", known.chosen && messagesCard(known.chosen)),
     queuesCard(known),
