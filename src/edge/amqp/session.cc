@@ -121,6 +121,7 @@ void Session::form_command(size_t steps) {
                          .received = received_,
                          .wants_claims = !will_close_ && listener_ && listener_->wants_claims()};
     if (listener_) orders.oldest = std::min(received_, listener_->oldest_claim());
+    orders.steps.reserve(steps);
     size_t bytes = 128;
     bool grows = false;
     takes_news_ = true;

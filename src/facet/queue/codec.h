@@ -3,6 +3,7 @@
 // their defaults, so a later version may add some at the end of a record.
 #pragma once
 
+#include <algorithm>
 #include <optional>
 #include <tuple>
 #include <vector>
@@ -36,7 +37,10 @@ void read_member(wire::Reader& in, T& value) {
     } else if constexpr (requires { value.fields(); }) {
         std::apply([&in](auto&... all) { (read_member(in, all), ...); }, value.fields());
     } else {
-        for (uint64_t left = in.varint(); left > 0 && in.ok(); --left)
+        constexpr uint64_t kReservedMost = 512;
+        uint64_t left = in.varint();
+        value.reserve(std::min({left, uint64_t{in.remaining()}, kReservedMost}));
+        for (; left > 0 && in.ok(); --left)
             read_member(in, value.emplace_back());
     }
 }

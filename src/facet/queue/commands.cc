@@ -47,7 +47,8 @@ Checked<Reply> put_message(Store& store, const Request& request) {
 }
 
 Checked<Reply> publish_message(Store& store, const Request& request) {
-    const Published published = TRY(publish(store, request.step));
+    LastRoute none;
+    const Published published = TRY(publish(store, request.step, none));
     if (!published.refusal.empty()) return fault(kQueueFull, published.refusal);
     return reply_with(published.queues);
 }

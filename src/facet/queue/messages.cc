@@ -150,17 +150,24 @@ std::optional<Queue> end_delivery(Store& store, const Message& message) {
 
 }  // namespace
 
-Checked<Published> publish(Store& store, const Step& step) {
+Checked<Published> publish(Store& store, const Step& step, LastRoute& last) {
+    if (last.step && last.step->name == step.name && last.step->key == step.key &&
+        step.keys.empty())
+        return put_into(store, last.queues, step);
     if (TRY(find_exchange(store, step.name)).exchange.flags & flag::kInternal)
         return fault(Code::AccessRefused,
                      "cannot publish to internal " + Name::of(step.name).shown("exchange"));
     std::vector<Bytes> keys = step.keys;
     keys.push_back(step.key);
-    const auto headers = [&step] {
+    bool is_general = step.keys.empty();
+    const auto headers = [&step, &is_general] {
+        is_general = false;
         const auto properties = amqp::Properties::read(step.content.properties);
         return properties ? properties->headers() : amqp::Table();
     };
-    return put_into(store, TRY(route(store, {step.name, keys, headers})), step);
+    last.queues = TRY(route(store, {step.name, keys, headers}));
+    last.step = is_general ? &step : nullptr;
+    return put_into(store, last.queues, step);
 }
 
 Published put_into(Store& store, const std::vector<uint64_t>& queues, const Step& step) {

@@ -11,7 +11,13 @@ struct Published {
     uint64_t id = 0, queues = 0;
     std::string refusal{};  // if a queue was full, and so none has the message
 };
-Checked<Published> publish(Store& store, const Step& step);
+// The queues of the last message. They hold for the next one with the same exchange and key, as long
+// as no other step comes between the two.
+struct LastRoute {
+    const Step* step = nullptr;  // null if the route depends on more than that
+    std::vector<uint64_t> queues;
+};
+Checked<Published> publish(Store& store, const Step& step, LastRoute& last);
 Published put_into(Store& store, const std::vector<uint64_t>& queues, const Step& step);
 
 // Counts the next message of the queue as handed out. Nothing if only expired ones were in the way.

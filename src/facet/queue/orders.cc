@@ -41,7 +41,9 @@ Checked<Outcome> run_on_queue(Store& store, const Orders& orders, const Step& st
     }
 }
 
-Checked<Outcome> run_step(Store& store, const Orders& orders, Session& session, const Step& step) {
+Checked<Outcome> run_step(Store& store, const Orders& orders, Session& session, const Step& step,
+                          LastRoute& route) {
+    if (step.verb != Verb::Publish) route.step = nullptr;
     switch (step.verb) {
         case Verb::Open:
             TRY(check_host(store, step.name.view()));
@@ -66,7 +68,7 @@ Checked<Outcome> run_step(Store& store, const Orders& orders, Session& session, 
             TRY(unbind(store, step, orders.connection));
             break;
         case Verb::Publish: {
-            const Published published = TRY(publish(store, step));
+            const Published published = TRY(publish(store, step, route));
             if (published.refusal.empty())
                 return Outcome{.code = published.queues > 0 ? Code::Success : kUnroutable};
             if (orders.is_atomic) return fault(Code::PreconditionFailed, published.refusal);
@@ -102,9 +104,10 @@ Checked<> run_steps(Store& store, const Orders& orders, Session& session) {
     session.sequence = orders.sequence;
     session.received = std::clamp(orders.received, session.received, session.next_claim);
     session.outcomes.clear();
+    LastRoute route;
     for (session.steps_run = 0; session.steps_run < orders.steps.size();) {
         const uint64_t at = session.steps_run++;
-        Checked<Outcome> result = run_step(store, orders, session, orders.steps[at]);
+        Checked<Outcome> result = run_step(store, orders, session, orders.steps[at], route);
         if (!result && orders.is_atomic) return std::unexpected(std::move(result.error()));
         if (!result)
             result = Outcome{at, result.error().code, 0, 0, Bytes::copy(result.error().text)};

@@ -3,6 +3,8 @@
 // and no number is given twice.
 #pragma once
 
+#include <array>
+#include <bit>
 #include <string>
 
 #include "facet/queue/settings.h"
@@ -39,12 +41,14 @@ enum class Kind : char {
 // An unsigned part is big-endian with the width of its type.
 template <typename... Parts>
 std::string key_of(Kind kind, const Parts&... parts) {
-    std::string key(1, static_cast<char>(kind));
-    key.reserve(40);
+    constexpr size_t kUsualBytes = 40;
+    std::string key;
+    key.reserve(kUsualBytes);
+    key += static_cast<char>(kind);
     [[maybe_unused]] const auto add = [&key]<typename T>(const T& part) {
         if constexpr (std::is_unsigned_v<T>)
-            for (size_t byte = sizeof(T); byte-- > 0;)
-                key += static_cast<char>(part >> 8 * byte);
+            key.append(std::bit_cast<std::array<char, sizeof(T)>>(std::byteswap(part)).data(),
+                       sizeof(T));
         else if constexpr (std::is_same_v<T, Bytes>)
             key += part.view();
         else

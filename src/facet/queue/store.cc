@@ -43,10 +43,10 @@ void Store::finish() {
 }
 
 void Store::ring_bells() {
-    for (const auto& [id, had_ready] : had_ready_)
-        if (const auto found = queue(id); found && had_ready != (found->state.ready > 0))
-            kv::ring(run_, bell_of_queue(found->definition.name.view()),
-                     had_ready ? kv::kPresent : Bytes());
+    for (const auto& [id, queue] : queues_)
+        if (queue.state && queue.had_ready != (queue.state->ready > 0))
+            kv::ring(run_, bell_of_queue(queue.definition->name.view()),
+                     queue.had_ready ? kv::kPresent : Bytes());
     for (auto& [session, news] : news_) {
         const bool fits = news.bytes <= kNewsBytesMax && news_.size() <= kSessionsWithNewsMax;
         kv::ring(run_, bell_of_session(session), fits ? encode(news.report, news.bytes) : Bytes());
@@ -107,12 +107,17 @@ void Store::remove(std::string_view key) {
 }
 
 std::optional<Queue> Store::queue(uint64_t id) {
-    State* state = find<State>(key_of(Kind::State, id));
-    if (!state) return std::nullopt;
-    const Definition* definition = find<Definition>(key_of(Kind::Definition, id));
-    CHECK(definition, "a queue has a definition");
-    had_ready_.try_emplace(id, state->ready > 0);
-    return Queue{id, *definition, *state};
+    auto at = queues_.find(id);
+    if (at == queues_.end()) {
+        std::optional<State>& state = slot<State>(key_of(Kind::State, id));
+        if (!state) return std::nullopt;
+        const Opened opened{slot<Definition>(key_of(Kind::Definition, id)), state,
+                            state->ready > 0};
+        CHECK(opened.definition.has_value(), "a queue has a definition");
+        at = queues_.emplace(id, opened).first;
+    }
+    if (!at->second.state) return std::nullopt;
+    return Queue{id, *at->second.definition, *at->second.state};
 }
 
 std::optional<Queue> Store::queue(const Bytes& name) {

@@ -70,10 +70,8 @@ public:
     // For Definition, State, Exchange, Session and Consumer. Null if there is none.
     template <typename T>
     T* find(const std::string& key) {
-        const auto [at, is_new] = cache<T>().try_emplace(key);
-        if (is_new)
-            if (const auto stored = get(key)) at->second = {decoded<T>(*stored), *stored};
-        return at->second.value ? &*at->second.value : nullptr;
+        std::optional<T>& value = slot<T>(key);
+        return value ? &*value : nullptr;
     }
     template <typename T>
     T& add(const std::string& key, T value) {
@@ -123,6 +121,18 @@ private:
     Cache<T>& cache() {
         return std::get<Cache<T>>(caches_);
     }
+    template <typename T>
+    std::optional<T>& slot(const std::string& key) {
+        const auto [at, is_new] = cache<T>().try_emplace(key);
+        if (is_new)
+            if (const auto stored = get(key)) at->second = {decoded<T>(*stored), *stored};
+        return at->second.value;
+    }
+    struct Opened {
+        const std::optional<Definition>& definition;
+        std::optional<State>& state;
+        bool had_ready;  // when the command began
+    };
     struct News {
         Report report;
         size_t bytes = 0;
@@ -139,7 +149,7 @@ private:
     Bytes stored_head_;
     std::tuple<Cache<Definition>, Cache<State>, Cache<Exchange>, Cache<Session>, Cache<Consumer>>
         caches_;
-    std::map<uint64_t, bool> had_ready_;  // by queue, when the command began
+    std::map<uint64_t, Opened> queues_;
     std::map<std::string, News, std::less<>> news_;
 };
 

@@ -112,6 +112,17 @@ bool refuses_quietly(const kv::Command& command) {
     return row && row->refuses_quietly && command.fence.empty();
 }
 
+// One command of a facet can carry hundreds of messages, and each node needs some microseconds for
+// each. Short rounds keep the other groups of the shard from waiting behind them.
+uint64_t facet_work(const std::vector<const kv::Record*>& records,
+                    const kv::Evaluation& evaluation) {
+    constexpr size_t kUsualWrites = 8, kWorkOfWrite = 64 * 1024;
+    const bool is_of_facet =
+        !records.empty() && records[0] && records[0]->type == kv::Type::Internal;
+    const size_t writes = evaluation.writes.size();
+    return is_of_facet && writes > kUsualWrites ? (writes - kUsualWrites) * kWorkOfWrite : 0;
+}
+
 size_t stored_records(const std::vector<kv::Write>& writes) {
     const auto stores = [](const kv::Write& write) { return !write.record.empty(); };
     return static_cast<size_t>(std::ranges::count_if(writes, stores));
@@ -692,7 +703,7 @@ kv::Evaluation Evaluator::evaluate_head(Incoming& request,
     const Scripting::OnLoop scripts(scripting_, command, bounds(), round.work);
     context.scripts = scripts.host();
     kv::Evaluation evaluation = evaluate_trapped(std::cref(evaluate), context.level);
-    round.work += evaluation.work + view.work();
+    round.work += evaluation.work + view.work() + facet_work(records, evaluation);
     stands_on = std::max(stands_on, view.stands_on());
     return evaluation;
 }
