@@ -65,6 +65,8 @@ void note_death(Store& store, Message& message, const Name& queue, Reason reason
     if (same != deaths.end()) {
         death.count += same->count;
         death.is_first = same->is_first;
+        death.exchange = same->exchange;
+        death.routing_key = same->routing_key;
         deaths.erase(same);
     }
     if (deaths.size() == kDeathsMax) deaths.erase(deaths.end() - (deaths.back().is_first ? 2 : 1));
