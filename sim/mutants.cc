@@ -47,6 +47,10 @@ constexpr Planted kPlanted[] = {
     {"recovery_keeps_era", "disaster_locks"},
     {"etcd_watch_joins_late", "etcd"},
     {"etcd_unknown_as_refused", "etcd"},
+    {"queue_ack_requeues", "broker"},
+    {"queue_claims_lost_with_session", "broker"},
+    {"queue_orders_run_twice", "broker"},
+    {"across_error_leaves_message", "broker"},
     {"replica_feed_ahead_of_engine", "feed"},
     {"feed_ignores_gap", "feed"},
     {"replica_script_overtaken", "scripts"},
@@ -182,7 +186,7 @@ std::string caught_by(std::string_view failure) {
     if (failure.find("CHECK") != std::string_view::npos) return "a CHECK of the node";
     const std::string_view check = failure.substr(0, failure.find(':'));
     if (check == "linearizable" || check == "order" || check == "atomic" ||
-        check == "serializable" || check == "bank" || check == "etcd")
+        check == "serializable" || check == "bank" || check == "etcd" || check == "broker")
         return "checker " + std::string(check);
     if (check == "replicas") return "look at replicas";
     if (check == "liveness") return "liveness";
@@ -191,7 +195,8 @@ std::string caught_by(std::string_view failure) {
 
 // Without a bug planted nothing may be caught, or the hunt would prove nothing.
 bool control(size_t jobs) {
-    for (const char* name : {"clocks",
+    for (const char* name : {"broker",
+                             "clocks",
                              "etcd",
                              "feed",
                              "hashes",

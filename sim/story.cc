@@ -22,9 +22,9 @@ bool is_client(std::string_view text) {
            std::isdigit(static_cast<unsigned char>(text[1]));
 }
 
-// Of connections there is no end of talk.
+// Connections and the clients of queues have too many lines.
 bool is_chatter(std::string_view text) {
-    return text.find(" log info rpc: ") != std::string_view::npos ||
+    return text.starts_with("queues ") || text.find(" log info rpc: ") != std::string_view::npos ||
            text.ends_with(" is connected") || text.find(" log debug ") != std::string_view::npos;
 }
 

@@ -57,6 +57,7 @@ void visit_params(WorldSpec& w, Visitor& v) {
     v.count("holders", w.holders, 0, 64);
     v.count("services", w.services, 0, 64);
     v.count("etcd", w.etcd, 0, 64);
+    v.count("brokers", w.brokers, 0, 64);
 }
 
 template <typename Visitor>
@@ -255,7 +256,7 @@ inline constexpr std::array kHopes = {
     Hope{.name = "refuses", .within = true},       Hope{.name = "steps_down", .within = true},
     Hope{.name = "expiry", .within = true},        Hope{.name = "leaders", .per_minute = true},
     Hope{.name = "terms", .per_minute = true},     Hope{.name = "resumes", .within = true},
-    Hope{.name = "elections", .per_minute = true},
+    Hope{.name = "elections", .per_minute = true}, Hope{.name = "returns", .within = true},
 };
 
 const Verb* find_verb(std::string_view name);  // null: there is none

@@ -63,8 +63,8 @@ struct WorldSpec {
     Counts partitions{1, 1};
     Counts holders{0, 0};   // of locks (sim/world/talkers/holder.h); per seed
     Counts services{0, 0};  // sim/world/talkers/registrar.h; per seed
-    Counts etcd{0,
-                0};  // writers, and as many watchers, on the etcd port (sim/world/etcd); per seed
+    Counts etcd{0, 0};      // writers, and as many watchers (sim/world/etcd); per seed
+    Counts brokers{0, 0};   // clients of queues, of each kind (sim/world/broker); per seed
 
     bool operator==(const WorldSpec&) const = default;
 };
@@ -335,6 +335,8 @@ struct Script {
 //   resumes within=      what the large side is asked in the first half of this time after a cut is
 //                        done by its end
 //   elections per_minute=  terms that begin in the safety phase in a group that had a leader
+//   returns within=      a message that a consumer held when its connection ended is delivered
+//                        again in this time; each node must die with such a consumer
 struct Expectation {
     std::string what;
     double share = 1;

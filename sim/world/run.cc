@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "sim/check/checks.h"
 #include "sim/scenario/params.h"
+#include "sim/world/broker/clients.h"
 #include "sim/world/client.h"
 #include "sim/world/etcd/clients.h"
 #include "sim/world/node_operator.h"
@@ -100,6 +101,7 @@ private:
         start_holders();
         start_registrars();
         start_etcd_clients();
+        if (profile_.world.brokers.low > 0) brokers_.start(cluster_, profile_.world.brokers.low);
         cluster_.say("faults begin");
         begin_ = cluster_.now();
         cluster_.begin_faults(schedule);
@@ -145,7 +147,8 @@ private:
         for (const auto& consumer : consumers_)
             if (!within(bound, [&] { return (missing = consumer.lock()->missing()).empty(); }))
                 return failed(missing);
-        if (!finish_holders(bound) || !finish_etcd_clients(bound)) return false;
+        if (!finish_holders(bound) || !finish_etcd_clients(bound) || !finish_brokers(bound))
+            return false;
         for (const auto& registrar : registrars_) {
             if (!within(bound, [&] { return (missing = registrar.lock()->missing()).empty(); }))
                 return failed(missing);
@@ -183,6 +186,19 @@ private:
         return true;
     }
 
+    // A wrong delivery may be the reason why the queues do not become empty.
+    bool finish_brokers(Duration bound) {
+        if (profile_.world.brokers.low == 0) return true;
+        const BrokerHistory& history = brokers_.books().history;
+        const bool is_empty = within(bound, [&] { return brokers_.missing().empty(); });
+        auto breach = judge_deliveries(history);
+        if (!breach && is_empty) breach = judge_outcome(history);
+        if (breach) add_finding("broker", std::move(*breach));
+        for (const auto& [site, hits] : brokers_.books().sites)
+            count(site.c_str(), hits);
+        return is_empty || failed(brokers_.missing());
+    }
+
     void count(const char* site, uint64_t hits) {
         if (hits > 0) result_.stats.sites[site] += hits;
     }
@@ -217,9 +233,11 @@ private:
         const auto rate = [](const Expectation& e) { return e.what == "rate"; };
         if (std::ranges::any_of(scenario_.expected, rate))
             quiet = Run(quiet_of(scenario_), profile_.seed, {{}, factory_}).quiet();
-        for (const Expectation& e : scenario_.expected)
-            if (const std::string text = unmet(e, timeline, quiet); !text.empty())
-                add_finding("expect " + e.what, text);
+        for (const Expectation& e : scenario_.expected) {
+            const std::string text =
+                e.what == "returns" ? brokers_.late_return(e.within) : unmet(e, timeline, quiet);
+            if (!text.empty()) add_finding("expect " + e.what, text);
+        }
     }
 
     // As run_checks() takes it.
@@ -495,6 +513,7 @@ private:
     const Profile profile_;
     const ProcessFactory factory_;
     Observations seen_;
+    BrokerClients brokers_{seen_};
     Duration begin_{0};  // of the safety phase
     RunResult result_;
     CheckReport report_;

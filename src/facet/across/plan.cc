@@ -4,6 +4,7 @@
 #include <map>
 #include <span>
 
+#include "base/mutant.h"
 #include "core/store/evaluation.h"
 #include "facet/keys/operations.h"
 #include "facet/script/call.h"
@@ -130,7 +131,7 @@ size_t Plan::part_of(GroupId group) const {
 }
 
 std::optional<kv::Reply> Plan::fatal_error_in(const std::vector<kv::Reply>& replies) const {
-    if (!has_facet_) return std::nullopt;
+    if (!has_facet_ || MUTANT(across_error_leaves_message)) return std::nullopt;
     for (const kv::Reply& part : replies)
         for (const kv::Reply& reply : part.items)
             if (reply.kind == kv::Reply::Kind::Error) return reply;

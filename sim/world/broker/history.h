@@ -1,0 +1,66 @@
+// sim/world/broker/history.h: what the clients of queues sent and received (`world brokers=N`), and
+// its judge. Each delivery has a count, which orders the deliveries of one message in one queue.
+// 1. A message is stored once: no two of its deliveries from one queue have the same count.
+// 2. No delivery follows one whose acknowledgement is known to have committed.
+// 3. One publisher's order holds for first deliveries of equal priority and delay.
+// 4. A change happens wholly or not at all: its messages in all their queues, its acknowledgements
+//    and its entries in accounts. A confirmed change has happened, and a refused one has not.
+// 5. A message leaves a queue only by an acknowledgement.
+// Threading: values and pure functions.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/time.h"
+
+namespace asterias::sim {
+
+// Things name each other by their place in these vectors.
+struct BrokerHistory {
+    enum class Fate : uint8_t { Unknown, Refused, Confirmed };
+    // A publish, an acknowledgement or a transaction.
+    struct Change {
+        Fate fate = Fate::Unknown;
+        Duration answered_at{};
+        std::vector<size_t> acks{};           // deliveries
+        std::vector<std::string> accounts{};  // it appends its own number to these lists
+    };
+    struct Message {
+        size_t change = 0;
+        std::vector<std::string> queues{};
+        uint64_t publisher = 0;
+        uint64_t pipeline = 0;  // messages of one pipeline are ordered, confirmed or not
+        uint8_t priority = 0;
+        uint64_t delay_ms = 0;
+        size_t padding_bytes = 0;
+    };
+    struct Delivery {
+        size_t message = 0;
+        std::string queue{};
+        uint64_t count = 1;
+        bool is_first = false;  // the message has certainly not left the queue before
+        uint64_t pipeline = 0;  // deliveries of one pipeline arrive as they left the queue
+        Duration asked_at{}, arrived_at{};
+        // If its connection ended before it was settled: when the node was last heard there.
+        std::optional<Duration> dropped_at{};
+    };
+
+    std::vector<Change> changes;
+    std::vector<Message> messages;
+    std::vector<Delivery> deliveries;  // in the order of their arrival
+    // These two are read in one transaction, which has found all queues empty.
+    std::map<std::string, std::vector<size_t>> accounts;
+    uint64_t stored = 0;  // messages that the queues have ever taken
+};
+
+// The first breach of 1 to 3, which can be judged at any time.
+std::optional<std::string> judge_deliveries(const BrokerHistory& history);
+// The first breach of 4 and 5. Requires: the queues are empty, and the accounts are read.
+std::optional<std::string> judge_outcome(const BrokerHistory& history);
+// The first dropped delivery whose message took longer than `within` to arrive again.
+std::optional<std::string> judge_returns(const BrokerHistory& history, Duration within);
+
+}  // namespace asterias::sim
