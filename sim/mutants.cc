@@ -96,6 +96,7 @@ constexpr Planted kPlanted[] = {
     {"transaction_aborted_without_fact", "transactions"},
     {"transaction_aborted_without_fence", "transactions"},
     {"transaction_retry_at_other_anchor", "transactions"},
+    {"transaction_proposed_decision_told", "lost_decision"},
     {"transaction_locks_nothing", "transactions"},
     {"transaction_read_passes_lock", "transactions"},
     {"transaction_read_not_validated", "transactions"},

@@ -149,6 +149,10 @@ void Locks::tick() {
         if (now < times.last + (is_suspected ? kSuspectedPatience : kPatience) ||
             now < times.next_doubt)
             continue;
+        // A decision that is only proposed may yet be lost, so no participant may learn of it.
+        if (!one.anchor && !applier_.ledger().is_committed(one.id) &&
+            !MUTANT(transaction_proposed_decision_told))
+            continue;
         // Only once: the transaction may stay because its anchor is away.
         if (!is_suspected && one.anchor && times.next_doubt == Instant()) suspect(one.id.node);
         times.next_doubt = now + kDoubtInterval;
