@@ -1,7 +1,7 @@
 // edge/amqp/connection.h: one connection of the AMQP door. It has a session of its own, which owns
 // its exclusive queues.
 // 1. The steps that it has read whole still run when the socket closes.
-// 2. connection.close-ok is sent when they have run, so a client that closes in order loses nothing.
+// 2. connection.close-ok is sent when they have run, so an orderly close loses nothing.
 // 3. It reads nothing while many steps wait for the store, or the client has much to read.
 // Threading: one shard.
 #pragma once

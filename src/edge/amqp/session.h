@@ -1,7 +1,7 @@
 // edge/amqp/session.h: the steps of one channel or connection on their way to the store
 // (facet/queue/orders.h).
-// 1. One command is under way at a time, and takes all steps that have come meanwhile. So steps take
-//    effect in order, and once, whatever is retried.
+// 1. One command is under way at a time, and takes all steps that have come meanwhile. So steps
+//    take effect in order, and once, whatever is retried.
 // 2. A command is sent again until it is answered or the holder is lost. If it may have run, it is
 //    sent unchanged.
 // 3. After a step has failed, the steps behind it are dropped and the session closes.

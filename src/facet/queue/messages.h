@@ -11,8 +11,8 @@ struct Published {
     uint64_t id = 0, queues = 0;
     std::string refusal{};  // if a queue was full, and so none has the message
 };
-// The queues of the last message. They hold for the next one with the same exchange and key, as long
-// as no other step comes between the two.
+// The queues of the last message. They hold for the next one with the same exchange and key, if no
+// other step comes between the two.
 struct LastRoute {
     const Step* step = nullptr;  // null if the route depends on more than that
     std::vector<uint64_t> queues;

@@ -1,9 +1,9 @@
 // Random commands, judged by models that are too simple to be wrong in the same way.
 #include <list>
-#include <random>
 
 #include <gtest/gtest.h>
 
+#include "base/prng.h"
 #include "facet/queue/queue_test_bench.h"
 
 namespace asterias::queue::model {
@@ -12,11 +12,11 @@ namespace {
 class Dice {
 public:
     explicit Dice(uint32_t seed) : random_(seed) {}
-    size_t below(size_t end) { return random_() % end; }
+    size_t below(size_t end) { return random_.below(end); }
     std::string number(size_t end) { return std::to_string(below(end)); }
 
 private:
-    std::mt19937 random_;
+    Prng random_;
 };
 
 struct Entry {

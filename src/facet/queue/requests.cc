@@ -121,8 +121,8 @@ Result<Bytes> full_name_in(const Bytes& text, bool may_be_empty) {
     const auto name = Name::read(text.view());
     if (name && (may_be_empty || !name->local.empty())) return text;
     return refuse(
-        "a name has 1 to 255 bytes (queue-name-bytes-max), and is written NAME, or @VHOST/NAME in a "
-        "vhost other than /");
+        "a name has 1 to 255 bytes (queue-name-bytes-max), and is written NAME, or @VHOST/NAME "
+        "in a vhost other than /");
 }
 
 Result<Bytes> short_text_in(const Bytes& text, std::string_view what, size_t least) {
@@ -135,7 +135,8 @@ Result<Bytes> table_in(const Bytes& text) {
         return refuse(
             "headers and arguments have at most 131072 bytes (queue-properties-bytes-max)");
     auto table = amqp::table_from_json(text);
-    if (!table) return refuse("this is no table, such as {\"name\": 1}: " + table.error().context);
+    if (!table)
+        return refuse("headers and arguments are an object of JSON: " + table.error().context);
     return std::move(*table);
 }
 

@@ -121,8 +121,8 @@ private:
         }
     }
 
-    // A state is a node of the trie, and the number of words that it has taken. Each is visited once,
-    // so many '#' in a pattern cost no more than their number times that of the words.
+    // A state is a node of the trie, and the number of words that it has taken. Each is visited
+    // once, so many '#' in a pattern cost no more than their number times that of the words.
     void walk_topic(const std::string& root, const std::vector<std::string>& words) {
         const std::string star = path_words("*")[0], hash = path_words("#")[0];
         std::map<std::string, bool> nodes;

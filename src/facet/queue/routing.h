@@ -1,6 +1,6 @@
-// facet/queue/routing.h: finds the queues of a message. The bindings of an exchange lie in the order
-// of the words of their patterns. So a direct exchange reads only those that match, and a topic
-// exchange walks them like a trie.
+// facet/queue/routing.h: finds the queues of a message. The bindings of an exchange lie in the
+// order of the words of their patterns. So a direct exchange reads only those that match, and a
+// topic exchange walks them like a trie.
 #pragma once
 
 #include <functional>

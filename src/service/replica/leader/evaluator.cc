@@ -10,6 +10,7 @@
 #include "facet/all/evaluate.h"
 #include "facet/script/call.h"
 #include "service/execute/execute.h"
+#include "service/replica/leader/costs.h"
 #include "service/replica/leader/deadline_index.h"
 #include "service/replica/leader/named.h"
 
@@ -59,15 +60,6 @@ feed::Events events_of(const kv::Command& command, const kv::Evaluation& evaluat
     return events;
 }
 
-// Whether the session table would keep it, by its size. Most are far below the limit, and not
-// encoded to know that.
-bool is_small(const kv::Reply& reply) {
-    if (reply.content_bytes() <= kv::kStoredReplyBytesMax) return true;
-    wire::Writer encoded;
-    kv::encode(encoded, reply);
-    return encoded.size() <= kv::kStoredReplyBytesMax;
-}
-
 // What the entry says of the request's session, as far as it is known.
 session::Advance& advance_of(const Incoming& request, session::Effects& effects) {
     session::Advance* advance = nullptr;
@@ -110,39 +102,6 @@ bool is_chance_needed(const kv::Command& command) {
 bool refuses_quietly(const kv::Command& command) {
     const kv::CallRow* row = command.op == kv::Op::Call ? kv::find_call(command.number) : nullptr;
     return row && row->refuses_quietly && command.fence.empty();
-}
-
-// One command of a facet can carry hundreds of messages, and each node needs some microseconds for
-// each. Short rounds keep the other groups of the shard from waiting behind them.
-uint64_t facet_work(const std::vector<const kv::Record*>& records,
-                    const kv::Evaluation& evaluation) {
-    constexpr size_t kUsualWrites = 8, kWorkOfWrite = 64 * 1024;
-    const bool is_of_facet =
-        !records.empty() && records[0] && records[0]->type == kv::Type::Internal;
-    const size_t writes = evaluation.writes.size();
-    return is_of_facet && writes > kUsualWrites ? (writes - kUsualWrites) * kWorkOfWrite : 0;
-}
-
-size_t stored_records(const std::vector<kv::Write>& writes) {
-    const auto stores = [](const kv::Write& write) { return !write.record.empty(); };
-    return static_cast<size_t>(std::ranges::count_if(writes, stores));
-}
-
-size_t logged_bytes(const std::vector<kv::Write>& writes) {
-    size_t bytes = 0;
-    for (const auto& write : writes)
-        bytes += write.key.size() + write.record.size() + write.until.size() + kWriteBytes;
-    return bytes;
-}
-
-// What it adds to an entry at most: its effects, its session's head, and the answer that the
-// session table keeps.
-size_t logged_bytes(const kv::Evaluation& evaluation) {
-    size_t published = 0;  // they are held as long as the entry
-    for (const kv::Published& message : evaluation.published)
-        published += sizeof message + message.channel.size() + message.payload.size();
-    return logged_bytes(evaluation.writes) + 64 + published +
-           std::min(kv::kStoredReplyBytesMax, evaluation.reply.content_bytes());
 }
 
 }  // namespace
