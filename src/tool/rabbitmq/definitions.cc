@@ -25,7 +25,7 @@ constexpr Section kLeftOut[] = {
     {"permissions", "permission", "user", "grant it with key patterns, such as --keys '@shop/*'"},
     {"topic_permissions", "topic permission", "user", "routing keys have no rights"},
     {"policies", "policy", "name",
-     "policies are not supported; give its queues arguments, or use asterias queue create"},
+     "policies are not supported; set this with arguments or with asterias queue create:"},
     {"parameters", "parameter", "name",
      "federation, shovels, operator policies and limits of vhosts are not supported"},
     {"global_parameters", "global parameter", "name", "it has no meaning here"},
@@ -165,6 +165,9 @@ public:
              .vhost = is_global ? "" : vhost_of(given),
              .name = component + (component.empty() ? "" : " ") + given.string(section.name),
              .reason = section.reason});
+        if (given.has("definition"))
+            entries.back().reason += " " + json::document_of(given["definition"]) + " for '" +
+                                     given.string("pattern") + "'";
     }
 
     std::vector<BrokerEntry> entries;

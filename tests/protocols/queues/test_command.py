@@ -59,6 +59,13 @@ def test_any_bytes_pass_through_and_cannot_steer_a_terminal(node):
     assert told(node, "describe", "a")["acked"] == 3
 
 
+def test_a_body_may_look_like_a_part_of_the_command_line(node):
+    bodies = ["", "{}", "[a,b]", "list", "status", "-5", "%%"]
+    for body in bodies:
+        queue(node, "put", "list", body, "--headers", "{}", stdin=b"unread")
+    assert [one["body"] for one in told(node, "peek", "list")["messages"]] == bodies
+
+
 def test_a_message_that_cannot_be_printed_is_not_acknowledged(node):
     queue(node, "put", "b", "")
     with open("/dev/full", "wb") as full:

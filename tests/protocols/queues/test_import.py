@@ -82,7 +82,7 @@ def test_a_broker_moves_in_and_all_that_stays_behind_is_listed(node, take_in):
         ("user", "ann"): "user add",
         ("permission", "ann"): "key patterns",
         ("parameter", "shovel s"): "shovels",
-        ("policy", "ttl"): "not supported",
+        ("policy", "ttl"): """{"message-ttl":1} for '^o'""",
         ("exchange", "hash"): "x-consistent-hash",
         ("queue", "log"): "streams",
         ("queue", "odd"): "x-new",
