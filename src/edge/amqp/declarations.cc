@@ -100,10 +100,10 @@ Checked<Declaration> read_of_queue(Line& line, Method method, amqp::Reader& in,
 
 }  // namespace
 
-Checked<Bytes> queue_or_last(Bytes given, const Bytes& last_queue) {
+Checked<Bytes> queue_or_last(const Bytes& given, const Bytes& last_queue) {
     if (given.empty() && last_queue.empty())
         return fault(Code::NotFound, "no previously declared queue");
-    return given.empty() ? last_queue : std::move(given);
+    return given.empty() ? last_queue : given;
 }
 
 Bytes read_arguments(amqp::Reader& in) {

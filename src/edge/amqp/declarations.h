@@ -18,7 +18,7 @@ Checked<Declaration> read_declaration(Line& line, Method method, amqp::Reader& i
 amqp::Writer reply_to(Method reply, const Step& step, const Outcome& outcome);
 
 // The local name that a method means.
-Checked<Bytes> queue_or_last(Bytes given, const Bytes& last_queue);
+Checked<Bytes> queue_or_last(const Bytes& given, const Bytes& last_queue);
 // Turns the reader failed if the table is bad.
 Bytes read_arguments(amqp::Reader& in);
 
