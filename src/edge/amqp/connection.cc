@@ -11,6 +11,7 @@ constexpr size_t kQueuedBytesMax = 2 * 1024 * 1024;
 // Deliveries stop long before. This is for the replies to a client that only sends.
 constexpr size_t kUnreadBytesMax = 32 * 1024 * 1024;
 constexpr size_t kHandshakeFrameBytes = 16 * 1024;
+constexpr Duration kProbeInterval = milliseconds(400);
 constexpr Duration kCloseTime = seconds(5), kReadTime = seconds(30),
                    kRecountDelay = milliseconds(2);
 
@@ -317,7 +318,11 @@ void Connection::tick() {
             ? now - waited_from_ > kHandshakeTime
             : is_stuck || (heartbeat.count() > 0 && now - last_heard_ > 2 * heartbeat))
         return end();
-    if (heartbeat.count() == 0 || now - last_sent_ < heartbeat / 2 - milliseconds(100)) return;
+    // A paused socket reports that its client has gone only when something is sent to it.
+    const Duration silence_max = is_paused_ && blocked_channels_ > 0 ? kProbeInterval
+                                 : heartbeat.count() > 0 ? heartbeat / 2 - milliseconds(100)
+                                                         : Duration::max();
+    if (now - last_sent_ < silence_max) return;
     amqp::write_heartbeat(socket_->out());
     last_sent_ = now;
 }

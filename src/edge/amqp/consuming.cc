@@ -67,27 +67,32 @@ Checked<> Consuming::consume(amqp::Reader& in, const Bytes& last_queue) {
     tags_.emplace(tag, step.number);
     consumers_.emplace(step.number, Consumer{tag, step.name, is_no_ack, is_for_replies});
     line_.parts().metrics.consumers.add(1);
-    outbox_.order({std::move(step)});
-    if (!is_no_wait) outbox_.reply(std::move(amqp::method(Method::BasicConsumeOk).short_text(tag)));
+    // The reply to the same command may bring its first messages.
+    outbox_.order({std::move(step), [this, tag, is_no_wait](const Step&, const Outcome&) {
+                       if (!is_no_wait)
+                           outbox_.send(amqp::method(Method::BasicConsumeOk).short_text(tag));
+                   }});
     return {};
 }
 
 void Consuming::forget(uint64_t consumer) {
     const auto found = consumers_.find(consumer);
+    if (found == consumers_.end()) return;
     if (found->second.is_for_replies) reply_queue_ = {};
     tags_.erase(found->second.tag);
     consumers_.erase(found);
     line_.parts().metrics.consumers.add(-1);
 }
 
-// The claims that the consumer has not seen yet go back when they come.
+// Until cancel-ok the consumer takes what comes, which keeps the order of the queue.
 Checked<> Consuming::cancel(amqp::Reader& in) {
     const Bytes tag = in.short_text();
     const bool is_no_wait = in.u8() & 1;
     if (!in.ok()) return malformed();
     if (const auto found = tags_.find(tag.view()); found != tags_.end()) {
-        outbox_.order({{.verb = Verb::Cancel, .number = found->second}});
-        forget(found->second);
+        outbox_.order({{.verb = Verb::Cancel, .number = found->second},
+                       [this](const Step& done, const Outcome&) { forget(done.number); }});
+        if (is_no_wait) forget(found->second);
     }
     if (!is_no_wait)
         outbox_.reply(std::move(amqp::method(Method::BasicCancelOk).short_text(tag.view())));

@@ -22,14 +22,13 @@ Checked<bool> read_further_keys(amqp::Properties& properties, Step& step) {
     const std::optional<Bytes>& table = properties[Property::Headers];
     if (!table || !table->view().contains("CC")) return false;
     amqp::Table headers = properties.headers();
-    for (const amqp::Field& field : headers) {
-        if (field.name.view() != "CC" && field.name.view() != "BCC") continue;
-        if (field.type != 'A')
+    for (const std::string_view name : {"CC", "BCC"}) {
+        const amqp::Field* field = amqp::find_field(headers, name);
+        if (field && field->type != 'A')
             return fault(Code::PreconditionFailed,
                          "the headers CC and BCC are arrays of routing keys");
-        for (const amqp::Field& key : amqp::read_array(field.value))
-            if (key.is_text() && key.value.size() <= amqp::kShortTextBytesMax)
-                step.keys.push_back(key.value);
+        if (field && name == "CC") step.flags |= queue::flag::kHasCopies;
+        std::ranges::move(queue::keys_in(headers, name), std::back_inserter(step.keys));
     }
     if (step.keys.size() > kFurtherKeysMax)
         return fault(Code::PreconditionFailed,
@@ -70,6 +69,7 @@ Checked<> Publishing::read_properties(amqp::Properties properties, const Bytes& 
         if (reply_queue.empty())
             return fault(Code::PreconditionFailed, "fast reply consumer does not exist");
         reply_to = reply_queue;
+        step_->flags |= queue::flag::kAwaitsReply;
         has_changed = true;
     }
     if (has_changed) step_->content.properties = properties.write();

@@ -92,7 +92,8 @@ size_t Session::steps_for_next_command() const {
         const Item& item = items_[steps];
         if (steps > 0 && (item.joined || (is_blocked_ && publishes(item)))) break;
         ++steps;
-        if (is_blocked_ && publishes(item)) break;
+        // The message of a Get follows the results, and has to come before later replies.
+        if ((is_blocked_ && publishes(item)) || item.step.verb == Verb::Get) break;
         bytes += item.step.bytes() + (settles(item.step.verb) ? 1024 * item.step.count : 0);
     }
     return steps;

@@ -79,7 +79,7 @@ Checked<Reply> end_leases(Store& store, const Request& request) {
         if (store.run().c.number == static_cast<int64_t>(Call::Ack))
             acknowledge(store, *message);
         else if (request.is_dead)
-            reject(store, std::move(*message));
+            reject(store, std::move(*message), DeadLetters::Beside);
         else
             give_back(store, std::move(*message), Return::Failed, request.delay_ms.value_or(kNone));
     }
@@ -107,6 +107,11 @@ Checked<Reply> retry_named(Store& store, const Request& request) {
 }
 
 void change_settings(Settings& settings, const Request& request) {
+    // The default of AMQP is to drop messages, which a first limit from here must not do unasked.
+    if ((request.max_length || request.max_bytes) && !settings.has_limit() &&
+        !settings.has_chosen_overflow)
+        settings.overflow = Overflow::Reject;
+    settings.has_chosen_overflow |= request.overflow.has_value();
     settings.lease_ms = request.lease_ms.value_or(settings.lease_ms);
     settings.backoff_ms = request.backoff_ms.value_or(settings.backoff_ms);
     settings.backoff_max_ms = request.backoff_max_ms.value_or(settings.backoff_max_ms);
@@ -130,6 +135,7 @@ Checked<Reply> create(Store& store, const Request& request) {
     const Queue queue = TRY(request.is_declaration || Name::of(request.step.name).is_reserved()
                                 ? declare_queue(store, request.step, {})
                                 : need_queue(store, request.step.name));
+    TRY(find_queue(store, request.step.name, {}));  // it may be exclusive
     Definition& definition = *store.find<Definition>(key_of(Kind::Definition, queue.id));
     if (definition.origin == Origin::Implicit) definition.origin = Origin::Created;
     change_settings(definition.settings, request);

@@ -159,9 +159,20 @@ Checked<> consume(Store& store, const Bytes& session, const Queue& queue, const 
     return {};
 }
 
-void cancel(Store& store, std::string_view session, uint64_t consumer) {
+void cancel(Store& store, const Bytes& session, uint64_t consumer) {
     const std::string key = key_of(Kind::Consumer, session, consumer);
-    if (store.find<Consumer>(key)) remove_consumer(store, key);
+    if (!store.find<Consumer>(key)) return;
+    remove_consumer(store, key);
+    const Session& own = session_at(store, session.view());
+    for (const kv::Pair& pair :
+         store.range(key_of(Kind::Claim, session, own.received),
+                     key_of(Kind::Claim, session, own.next_claim), kWindow)) {
+        auto claim = decoded<Claim>(pair.value);
+        if (claim.consumer != consumer || claim.is_cancelled) continue;
+        remove_claim(store, session.view(), claim);
+        store.put(pair.key.view(), encode(Claim{claim.number, consumer, false, true}));
+        give_back(store, std::move(claim.message), Return::Unseen);
+    }
 }
 
 uint64_t claim_one(Store& store, const Bytes& session, const Queue& queue) {
@@ -175,22 +186,25 @@ uint64_t claim_one(Store& store, const Bytes& session, const Queue& queue) {
     return number;
 }
 
-void settle(Store& store, const Bytes& session, const Step& step) {
+bool settle(Store& store, const Bytes& session, const Step& step,
+            const std::function<bool()>& is_enough) {
     const uint64_t count = std::min(step.count, kSettledMax);
     for (const kv::Pair& pair :
          store.range(key_of(Kind::Claim, session, step.number),
                      key_of(Kind::Claim, session, step.number + count), count)) {
+        if (is_enough()) return false;
         auto claim = decoded<Claim>(pair.value);
         remove_claim(store, session.view(), claim);
         if (claim.is_cancelled) continue;
         if (step.verb == Verb::Ack && !MUTANT(queue_ack_requeues))
             acknowledge(store, claim.message);
         else if (step.verb == Verb::Reject)
-            reject(store, std::move(claim.message));
+            reject(store, std::move(claim.message), DeadLetters::Nowhere);
         else
             give_back(store, std::move(claim.message),
                       step.verb == Verb::Return ? Return::Unseen : Return::Requeued);
     }
+    return true;
 }
 
 std::vector<Claim> claims_from(Store& store, const Bytes& session, uint64_t first) {

@@ -10,11 +10,14 @@
 namespace asterias::queue {
 
 Checked<> consume(Store& store, const Bytes& session, const Queue& queue, const Step& step);
-void cancel(Store& store, std::string_view session, uint64_t consumer);
+// The messages that the gateway has not taken yet go back at once, so the next consumer gets them
+// before later ones. Their claims stay as notices, which keeps the numbers without a gap.
+void cancel(Store& store, const Bytes& session, uint64_t consumer);
 // Returns the number of the claim, or 0 if the queue has no message.
 uint64_t claim_one(Store& store, const Bytes& session, const Queue& queue);
-// Acknowledges, rejects or gives back claims.
-void settle(Store& store, const Bytes& session, const Step& step);
+// Acknowledges, rejects or gives back claims. False if it has stopped early, because `is_enough`.
+bool settle(Store& store, const Bytes& session, const Step& step,
+            const std::function<bool()>& is_enough);
 // The claims from that number on, as many as a reply should carry.
 std::vector<Claim> claims_from(Store& store, const Bytes& session, uint64_t first);
 

@@ -38,6 +38,15 @@ size_t Message::bytes_expected() const {
     return bytes;
 }
 
+std::vector<Bytes> keys_in(const amqp::Table& headers, std::string_view name) {
+    std::vector<Bytes> keys;
+    if (const Field* field = find_field(headers, name); field && field->type == 'A')
+        for (const Field& key : amqp::read_array(field->value))
+            if (key.is_text() && key.value.size() <= amqp::kShortTextBytesMax)
+                keys.push_back(key.value);
+    return keys;
+}
+
 Bytes delivered_properties(const Message& message) {
     if (message.deaths.empty() && message.deliveries <= 1) return message.content.properties;
     auto properties = amqp::Properties::read(message.content.properties);

@@ -50,8 +50,9 @@ struct Message {
     int64_t expires_ms = 0;  // 0: never
     int64_t timer_ms = 0;    // of its present place; 0: there is none
     uint64_t body_bytes = 0;
-    uint64_t apart = 0;      // if not 0, the content is the record with this number
-    bool is_shared = false;  // other messages may name that record, too
+    uint64_t apart = 0;       // if not 0, the content is the record with this number
+    bool is_shared = false;   // other messages may name that record, too
+    bool has_copies = false;  // its header CC has further routing keys
     Bytes exchange{}, routing_key{};
     Content content{};
     std::vector<Death> deaths{};  // the latest first
@@ -59,12 +60,14 @@ struct Message {
     auto fields(this auto& m) {
         return std::tie(m.id, m.queue, m.position, m.priority, m.deliveries, m.has_returned,
                         m.since_ms, m.expires_ms, m.timer_ms, m.body_bytes, m.apart, m.is_shared,
-                        m.exchange, m.routing_key, m.content, m.deaths);
+                        m.has_copies, m.exchange, m.routing_key, m.content, m.deaths);
     }
     // About the size of its record.
     size_t bytes_expected() const;
 };
 
+// The routing keys in the header CC or BCC.
+std::vector<Bytes> keys_in(const amqp::Table& headers, std::string_view name);
 // The properties that a consumer of AMQP receives. Their headers tell the history of the message.
 // Requires: the message has its content.
 Bytes delivered_properties(const Message& message);

@@ -17,10 +17,14 @@ struct Arrival {
     bool has_any_priority = false;
 };
 
+// A queue that drops messages drops only ready ones, so the delayed ones do not count there.
 bool exceeds(const Queue& queue, uint64_t more_messages, uint64_t more_bytes) {
     const State& state = queue.state;
-    return state.ready + state.delayed + more_messages > queue.settings().max_length ||
-           state.bytes + more_bytes > queue.settings().max_bytes;
+    const bool drops = queue.settings().overflow == Overflow::DropHead;
+    return state.ready + (drops ? 0 : state.delayed) + more_messages >
+               queue.settings().max_length ||
+           state.bytes - (drops ? state.delayed_bytes : 0) + more_bytes >
+               queue.settings().max_bytes;
 }
 
 bool refuses(const Queue& queue, uint64_t body_bytes) {
@@ -85,11 +89,10 @@ bool is_cycle(const Message& message, const Queue& target) {
 
 // Also gives the message the exchange and the key with which it goes there.
 std::vector<uint64_t> dead_letter_queues(Store& store, const Queue& from, Message& message,
-                                         Reason reason) {
+                                         Reason reason, DeadLetters where) {
     const Settings& settings = from.settings();
     const Name name = Name::of(from.definition.name);
     const bool has_failed = reason == Reason::Rejected || reason == Reason::Exhausted;
-    const DeadLetters where = settings.dead_letters;
     if (where == DeadLetters::Nowhere || (where == DeadLetters::Beside && !has_failed)) return {};
     note_death(store, message, name, reason);
     message.exchange = settings.dead_exchange;
@@ -105,9 +108,11 @@ std::vector<uint64_t> dead_letter_queues(Store& store, const Queue& from, Messag
         const auto properties = amqp::Properties::read(delivered_properties(whole));
         return properties ? properties->headers() : amqp::Table();
     };
-    auto queues =
-        route(store, {name.beside(message.exchange.view()), {message.routing_key}, headers})
-            .value_or(std::vector<uint64_t>());
+    std::vector<Bytes> keys;
+    if (message.has_copies && where == DeadLetters::ToExchange) keys = keys_in(headers(), "CC");
+    keys.push_back(message.routing_key);
+    auto queues = route(store, {name.beside(message.exchange.view()), keys, headers})
+                      .value_or(std::vector<uint64_t>());
     std::erase_if(queues, [&](uint64_t id) { return is_cycle(message, *store.queue(id)); });
     if (queues.size() * (message.bytes_expected() - message.content.bytes()) > kCopiesBytesMax)
         queues.clear();
@@ -115,8 +120,11 @@ std::vector<uint64_t> dead_letter_queues(Store& store, const Queue& from, Messag
 }
 
 // A queue that rejects publishers still takes dead letters, because they would be lost otherwise.
-void bury(Store& store, const Queue& from, Message message, Reason reason) {
-    const std::vector<uint64_t> queues = dead_letter_queues(store, from, message, reason);
+void bury(Store& store, const Queue& from, Message message, Reason reason,
+          DeadLetters otherwise = DeadLetters::Nowhere) {
+    const DeadLetters set = from.settings().dead_letters;
+    const std::vector<uint64_t> queues = dead_letter_queues(
+        store, from, message, reason, set == DeadLetters::Nowhere ? otherwise : set);
     ++(queues.empty() ? from.state.dropped : from.state.dead);
     store.spend(1 + queues.size());
     if (queues.size() > 1 && !message.apart)
@@ -130,6 +138,7 @@ void bury(Store& store, const Queue& from, Message message, Reason reason) {
 Message message_of(Store& store, const Step& step, size_t copies) {
     Message message{.id = store.next_number(),
                     .priority = static_cast<uint8_t>(step.priority),
+                    .has_copies = step.has(flag::kHasCopies),
                     .exchange = Bytes::copy(Name::of(step.name).local),
                     .routing_key = step.key};
     attach_content(store, message, step.content, copies);
@@ -234,9 +243,9 @@ void acknowledge(Store& store, const Message& message) {
     release_content(store, message);
 }
 
-void reject(Store& store, Message message) {
+void reject(Store& store, Message message, DeadLetters otherwise) {
     if (const auto queue = end_delivery(store, message))
-        bury(store, *queue, std::move(message), Reason::Rejected);
+        bury(store, *queue, std::move(message), Reason::Rejected, otherwise);
 }
 
 void give_back(Store& store, Message message, Return why, uint64_t delay_ms) {

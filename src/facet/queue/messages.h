@@ -29,7 +29,8 @@ void bury_expired(Store& store, const Queue& queue, std::vector<Message> expired
 
 // These end a delivery. The queue may be gone.
 void acknowledge(Store& store, const Message& message);
-void reject(Store& store, Message message);
+// `otherwise` holds if the queue has no place for dead letters.
+void reject(Store& store, Message message, DeadLetters otherwise);
 enum class Return : uint8_t { Unseen, AtOnce, Requeued, Failed };
 void give_back(Store& store, Message message, Return why, uint64_t delay_ms = kNone);
 

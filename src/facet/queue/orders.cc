@@ -10,6 +10,13 @@ namespace {
 
 // Orders that are not atomic end early when they have written so much.
 constexpr size_t kRecordsEnough = 4096, kBytesEnough = 4 * 1024 * 1024;
+constexpr size_t kAtomicRecordsMax = 65'536;  // amqp-transaction-records-max
+constexpr size_t kAtomicBytesEnough = 40 * 1024 * 1024;
+
+bool is_large(const Store& store, const Orders& orders) {
+    return store.records() > (orders.is_atomic ? kAtomicRecordsMax : kRecordsEnough) ||
+           store.bytes() > (orders.is_atomic ? kAtomicBytesEnough : kBytesEnough);
+}
 
 Checked<Outcome> run_on_queue(Store& store, const Orders& orders, const Step& step) {
     const auto found = step.verb == Verb::DeclareQueue
@@ -75,13 +82,15 @@ Checked<Outcome> run_step(Store& store, const Orders& orders, Session& session, 
             return Outcome{.code = kQueueFull};
         }
         case Verb::Cancel:
-            cancel(store, orders.session.view(), step.number);
+            cancel(store, orders.session, step.number);
             break;
         case Verb::Ack:
         case Verb::Reject:
         case Verb::Requeue:
         case Verb::Return:
-            settle(store, orders.session, step);
+            // The gateway sends an unfinished step again, which passes over the settled claims.
+            session.steps_run -=
+                !settle(store, orders.session, step, [&] { return is_large(store, orders); });
             break;
         case Verb::Limit:
             session.prefetch = step.count;
@@ -114,8 +123,13 @@ Checked<> run_steps(Store& store, const Orders& orders, Session& session) {
         result->step = at;
         if (result->code != Code::Success || result->first || result->second)
             session.outcomes.push_back(*result);
-        const bool is_large = store.records() > kRecordsEnough || store.bytes() > kBytesEnough;
-        if (result->is_fatal() || session.is_closing || (is_large && !orders.is_atomic)) break;
+        if (result->is_fatal() || session.is_closing) break;
+        if (!is_large(store, orders) || session.steps_run == orders.steps.size()) continue;
+        if (!orders.is_atomic) break;
+        return fault(
+            Code::PreconditionFailed,
+            "with all copies of its messages, this transaction has more than 65536 records "
+            "or 40 MiB (amqp-transaction-records-max); commit more often");
     }
     session.oldest = std::clamp(orders.oldest, session.oldest, session.next_claim);
     if (session.parked > 0) store.want(Chore::Wake, orders.session.view());

@@ -96,6 +96,8 @@ inline constexpr uint16_t kInternal = 16, kIfUnused = 32, kIfEmpty = 64, kToExch
 inline constexpr uint16_t kNoAck = 256, kMandatory = 512;
 inline constexpr uint16_t kNamedByServer = 1024;
 inline constexpr uint16_t kAnyPriority = 2048;  // whatever x-max-priority the queue has
+inline constexpr uint16_t kAwaitsReply = 4096;  // its reply-to names a queue of direct reply-to
+inline constexpr uint16_t kHasCopies = 8192;    // it has the header CC
 }  // namespace flag
 
 // Its names are full names (names.h).
@@ -163,7 +165,7 @@ struct Claim {
     uint64_t number = 0;
     uint64_t consumer = 0;      // 0 for Verb::Get
     bool is_counted = false;    // against the prefetch
-    bool is_cancelled = false;  // it is no message, but says that the consumer's queue is gone
+    bool is_cancelled = false;  // it is no message, but says that the consumer is gone
     Message message{};
 
     auto fields(this auto& m) {

@@ -89,7 +89,7 @@ struct Head {
 
 enum class Origin : uint8_t {
     Implicit,  // a message has made it, and the first declaration replaces its definition
-    Created,   // by QUEUE.CREATE without arguments
+    Created,   // by QUEUE.CREATE, whose settings the first declaration completes
     Declared,
 };
 
@@ -123,7 +123,7 @@ struct State {
     uint32_t generation = 0;    // rises with each purge
     std::vector<Lane> lanes{};  // ascending by rank; none is empty
     uint64_t ready = 0, delayed = 0, unacked = 0;
-    uint64_t bytes = 0;  // of the bodies that are ready or delayed
+    uint64_t bytes = 0, delayed_bytes = 0;  // of the bodies that wait, and of the delayed ones
     uint64_t consumers = 0, idle = 0;
     uint64_t last_served = 0;  // the order of that consumer
     Bytes active{};            // the key of the single active consumer
@@ -132,9 +132,10 @@ struct State {
     uint64_t put = 0, delivered = 0, acked = 0, dead = 0, dropped = 0;
 
     auto fields(this auto& m) {
-        return std::tie(m.generation, m.lanes, m.ready, m.delayed, m.unacked, m.bytes, m.consumers,
-                        m.idle, m.last_served, m.active, m.is_consumed_alone, m.unused_at_ms, m.put,
-                        m.delivered, m.acked, m.dead, m.dropped);
+        return std::tie(m.generation, m.lanes, m.ready, m.delayed, m.unacked, m.bytes,
+                        m.delayed_bytes, m.consumers, m.idle, m.last_served, m.active,
+                        m.is_consumed_alone, m.unused_at_ms, m.put, m.delivered, m.acked, m.dead,
+                        m.dropped);
     }
 };
 

@@ -263,6 +263,8 @@ std::vector<Use> destinations_of(const Step& step) {
         std::vector<Use> queues{{name.beside(step.key.view())}};
         for (const Bytes& key : step.keys)
             queues.push_back({name.beside(key.view())});
+        // Only a caller that may write in the vhost gets a name that it could answer itself.
+        if (step.has(flag::kAwaitsReply)) return queues;
         std::erase_if(queues, [](const Use& use) { return Name::of(use.name).is_for_replies(); });
         return queues;
     }

@@ -34,7 +34,8 @@ struct Use {
     Bytes name;
     bool is_prefix = false;  // every name that begins so
 };
-// The right to write is needed for the places to which the step lets messages go.
+// The right to write is needed for the places to which the step lets messages go. Unless the step
+// publishes them, they are the messages of its own name, which it must be allowed to read.
 std::vector<Use> destinations_of(const Step& step);
 
 }  // namespace asterias::queue

@@ -76,6 +76,7 @@ Checked<> read_argument(const Field& field, Settings& settings) {
         const auto overflow = overflow_named(text);
         if (!overflow) return invalid(field, "drop-head, reject-publish or reject-publish-dlx");
         settings.overflow = *overflow;
+        settings.has_chosen_overflow = true;
     } else if (name == "x-dead-letter-exchange") {
         settings.dead_exchange = TRY(name_in(field));
     } else if (name == "x-dead-letter-routing-key") {
@@ -124,6 +125,25 @@ Checked<Settings> settings_of(const Bytes& arguments) {
                             : has_exchange ? DeadLetters::ToExchange
                                            : DeadLetters::Nowhere;
     return settings;
+}
+
+Settings combined(Settings created, const Settings& declared) {
+    if (!created.has_chosen_overflow && !created.has_limit()) {
+        created.overflow = declared.overflow;
+        created.has_chosen_overflow = declared.has_chosen_overflow;
+    }
+    for (const auto limit : {&Settings::attempts, &Settings::max_length, &Settings::max_bytes,
+                             &Settings::max_age_ms, &Settings::unused_ms})
+        if (created.*limit == kNone) created.*limit = declared.*limit;
+    created.max_priority = declared.max_priority;
+    created.has_one_active = declared.has_one_active;
+    if (created.dead_letters == DeadLetters::Beside &&
+        declared.dead_letters != DeadLetters::Nowhere) {
+        created.dead_letters = declared.dead_letters;
+        created.dead_exchange = declared.dead_exchange;
+        created.dead_key = declared.dead_key;
+    }
+    return created;
 }
 
 std::optional<std::string> differing_argument(const Bytes& arguments, const Bytes& others) {

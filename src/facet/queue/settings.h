@@ -28,6 +28,7 @@ struct Settings {
     uint64_t attempts = kNone;
     uint64_t max_length = kNone, max_bytes = kNone, max_age_ms = kNone;
     Overflow overflow = Overflow::Reject;
+    bool has_chosen_overflow = false;
     uint8_t max_priority = UINT8_MAX;
     uint64_t dedup_ms = 300'000;
     uint64_t unused_ms = kNone;   // after which the queue is deleted
@@ -35,16 +36,20 @@ struct Settings {
     DeadLetters dead_letters = DeadLetters::Beside;
     Bytes dead_exchange{}, dead_key{};  // without their virtual host
 
+    bool has_limit() const { return max_length != kNone || max_bytes != kNone; }
     auto fields(this auto& m) {
         return std::tie(m.lease_ms, m.backoff_ms, m.backoff_max_ms, m.backs_off_claims, m.attempts,
-                        m.max_length, m.max_bytes, m.max_age_ms, m.overflow, m.max_priority,
-                        m.dedup_ms, m.unused_ms, m.has_one_active, m.dead_letters, m.dead_exchange,
-                        m.dead_key);
+                        m.max_length, m.max_bytes, m.max_age_ms, m.overflow, m.has_chosen_overflow,
+                        m.max_priority, m.dedup_ms, m.unused_ms, m.has_one_active, m.dead_letters,
+                        m.dead_exchange, m.dead_key);
     }
 };
 
 // An argument that begins with "x-" and has no meaning here is refused by its name.
 Checked<Settings> settings_of(const Bytes& arguments);
+// The settings of a queue that QUEUE.CREATE has made, after its first declaration. The arguments
+// decide only what the command has left at its default.
+Settings combined(Settings created, const Settings& declared);
 // The first argument with a meaning in which the two tables differ, or nothing.
 std::optional<std::string> differing_argument(const Bytes& arguments, const Bytes& others);
 

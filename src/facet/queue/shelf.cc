@@ -82,6 +82,7 @@ void shelve(Store& store, const Queue& queue, Message message) {
 
 void shelve_until(Store& store, const Queue& queue, Message message, int64_t at_ms) {
     ++queue.state.delayed;
+    queue.state.delayed_bytes += message.body_bytes;
     message.timer_ms = at_ms;
     place(store, queue, kDelayedRank, message);
 }
@@ -95,6 +96,7 @@ void unshelve(Store& store, const Queue* queue, std::string_view key, Message& m
     const auto rank = number_at<uint16_t>(key, kRankAt);
     if (rank == kDelayedRank) {
         --state.delayed;
+        state.delayed_bytes -= message.body_bytes;
         return;
     }
     const auto lane = std::ranges::find(state.lanes, rank, &Lane::rank);
@@ -158,7 +160,7 @@ uint64_t purge(Store& store, const Queue& queue) {
     if (messages == 0) return 0;
     store.want(Chore::Sweep, key_of(Kind::Shelf, queue.id, state.generation++));
     state.lanes.clear();
-    state.ready = state.delayed = state.bytes = 0;
+    state.ready = state.delayed = state.bytes = state.delayed_bytes = 0;
     return messages;
 }
 

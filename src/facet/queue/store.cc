@@ -6,6 +6,8 @@ namespace asterias::queue {
 namespace {
 
 constexpr size_t kBudget = 512;
+// A command with many writes leaves the event loop, like one with many reads.
+constexpr uint64_t kWorkOfWrite = 256;
 // An event carries no more. The gateways of further sessions fetch their claims.
 constexpr size_t kNewsBytesMax = 3900, kSessionsWithNewsMax = 256;
 
@@ -95,6 +97,7 @@ void Store::begin_change() {
 
 void Store::put(std::string_view key, Bytes value) {
     begin_change();
+    run_.elements.expect(kWorkOfWrite);
     ++records_;
     bytes_ += key.size() + value.size();
     run_.elements.put(kv::element_key(prefix_, key), std::move(value));
@@ -102,6 +105,7 @@ void Store::put(std::string_view key, Bytes value) {
 
 void Store::remove(std::string_view key) {
     begin_change();
+    run_.elements.expect(kWorkOfWrite);
     ++records_;
     run_.elements.remove(kv::element_key(prefix_, key));
 }

@@ -58,7 +58,7 @@ Checked<Queue> create_queue(Store& store, Definition definition) {
     return *store.queue(id);
 }
 
-// A queue that the Redis port has made takes any declaration without arguments.
+// A queue that was never declared has no flags to compare.
 Checked<> compare_queue(const Definition& asked, const Definition& stored) {
     const std::string thing = Name::of(stored.name).shown("queue");
     if (asked.owner != stored.owner) return locked(stored.name);
@@ -192,11 +192,13 @@ Checked<Queue> declare_queue(Store& store, const Step& step, const Bytes& connec
         if (const Session* owner = store.session(connection.view()); !owner || owner->is_closing)
             return locked(step.name);
     if (!stored) return create_queue(store, std::move(asked));
-    if (stored->definition.origin == Origin::Implicit && asked.owner.empty() &&
-        stored->state.consumers == 0)
-        *store.find<Definition>(key_of(Kind::Definition, stored->id)) = std::move(asked);
-    else
+    const Origin origin = stored->definition.origin;
+    if (origin == Origin::Declared || !asked.owner.empty() || stored->state.consumers > 0) {
         TRY(compare_queue(asked, stored->definition));
+        return *stored;
+    }
+    if (origin == Origin::Created) asked.settings = combined(stored->settings(), asked.settings);
+    *store.find<Definition>(key_of(Kind::Definition, stored->id)) = std::move(asked);
     return *stored;
 }
 

@@ -133,9 +133,17 @@ Verdict check_registration(const users::Rights& rights, const Request& request) 
     return Denial{Reason::Command, "service.check"};
 }
 
-bool may_write(const Grant& grant, const queue::Use& use) {
-    return use.is_prefix ? grant.covers(Space::Key, users::kWrite, use.name.view())
-                         : grant.allows(Space::Key, users::kWrite, use.name.view());
+// The first name that the grant lacks, for a step that lets messages go to these places.
+std::optional<std::string> lacking_name(const Grant& grant, const queue::Step& step,
+                                        const std::vector<queue::Use>& uses) {
+    if (!uses.empty() && step.verb != queue::Verb::Publish &&
+        !grant.allows(Space::Key, users::kRead, step.name.view()))
+        return step.name.str();
+    for (const auto& [name, is_prefix] : uses)
+        if (is_prefix ? !grant.covers(Space::Key, users::kWrite, name.view())
+                      : !grant.allows(Space::Key, users::kWrite, name.view()))
+            return name.str() + (is_prefix ? "*" : "");
+    return std::nullopt;
 }
 
 // Words that cannot be read are refused later.
@@ -151,9 +159,8 @@ Verdict check_queue(const Grant& grant, const CommandSpec& spec, const Request& 
                    : Denial{Reason::AllKeys, spec.name};
     std::vector<queue::Use> uses = queue::destinations_of(read->step);
     if (!read->dead_queue.empty()) uses.push_back({read->dead_queue});
-    const auto is_allowed = [&grant](const queue::Use& use) { return may_write(grant, use); };
-    return std::ranges::all_of(uses, is_allowed) ? Verdict()
-                                                 : Denial{Reason::Key, request[1].view(), 1};
+    if (!lacking_name(grant, read->step, uses)) return {};
+    return Denial{Reason::Key, request[1].view(), 1};
 }
 
 Verdict check_arguments(const Grant& grant, const CommandSpec& spec, const Request& request) {
@@ -252,13 +259,11 @@ std::optional<std::string> check_step(const users::Rights& rights, CommandId com
     for (const Grant& grant : rights.grants()) {
         if (is_passive && grant.allows(Space::Key, users::kAny, step.name.view())) return {};
         if (!grant.runs(static_cast<size_t>(command))) continue;
-        const auto lacking =
-            std::ranges::find_if(uses, [&](const auto& use) { return !may_write(grant, use); });
         if (step.verb != queue::Verb::Publish &&
             !grant.allows(Space::Key, needs_of(spec).first, step.name.view()))
             refused = step.name.str();
-        else if (lacking != uses.end())
-            refused = lacking->name.str() + (lacking->is_prefix ? "*" : "");
+        else if (auto lacking = lacking_name(grant, step, uses))
+            refused = std::move(*lacking);
         else
             return {};
     }
