@@ -11,7 +11,7 @@ constexpr Duration kRenewalInterval = queue::kHolderTime / 6, kRenewAgain = mill
 }  // namespace
 
 Holder::Holder(edge::Gateway& owner)
-    : gateway(owner), renewal_(owner.shard), expiry_(owner.shard), stream_(owner.new_client_id()) {}
+    : gateway(owner), renewal_(owner.shard), expiry_(owner.shard) {}
 
 Session& Holder::open(Session::Listener& listener, Bytes connection) {
     if (id_.empty()) begin();
@@ -28,26 +28,6 @@ void Holder::remove(const Bytes& id) {
     sessions_.erase(found);
 }
 
-bool Holder::is_busy() const {
-    return gateway.command_budget.full() || gateway.reply_budget.full();
-}
-
-void Holder::execute(kv::Command command, execute::StreamId stream,
-                     std::move_only_function<void(kv::Reply)> done) {
-    const size_t bytes = execute::bytes_of(command);
-    gateway.command_budget.charge(bytes);
-    gateway.reply_budget.asked();
-    gateway.strategy.execute(
-        {std::move(command), execute::Bound::Linearizable, gateway.options.command_timeout, stream},
-        [owner = gateway.anchor.weak(), self = anchor_.weak(), bytes,
-         then = std::move(done)](execute::Outcome outcome) mutable {
-            if (!owner.get()) return;
-            owner.get()->command_budget.release(bytes);
-            owner.get()->reply_budget.answered(outcome.reply.content_bytes());
-            if (self.get()) then(std::move(outcome.reply));
-        });
-}
-
 void Holder::begin() {
     id_ = amqp::Writer().u64(gateway.shard.entropy().next()).take();
     last_error_.clear();
@@ -62,11 +42,11 @@ void Holder::begin() {
 }
 
 void Holder::renew() {
-    execute(is_held_ ? kv::lease_command(kv::Facet::Queues, kv::LeaseStep::Renew, id_)
-                     : queue::command_of(queue::Call::Hold, {id_}),
-            stream_, [this, id = id_, sent = gateway.now()](kv::Reply reply) {
-                if (id == id_) on_renewed(reply, sent);
-            });
+    courier.send_urgent(is_held_ ? kv::lease_command(kv::Facet::Queues, kv::LeaseStep::Renew, id_)
+                                 : queue::command_of(queue::Call::Hold, {id_}),
+                        [this, id = id_, sent = gateway.now()](const kv::Reply& reply) {
+                            if (id == id_) on_renewed(reply, sent);
+                        });
 }
 
 void Holder::on_renewed(const kv::Reply& reply, Instant sent) {
@@ -86,7 +66,7 @@ void Holder::on_renewed(const kv::Reply& reply, Instant sent) {
 
 void Holder::release() {
     if (!id_.empty())
-        execute(queue::command_of(queue::Call::Timer, {id_}), stream_, [](const kv::Reply&) {});
+        courier.send_urgent(queue::command_of(queue::Call::Timer, {id_}), [](const kv::Reply&) {});
     id_ = {};
     is_held_ = false;
     renewal_.cancel();

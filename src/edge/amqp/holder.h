@@ -26,13 +26,9 @@ public:
     // For the sessions.
     bool is_held() const { return is_held_; }
     void remove(const Bytes& id);
-    // `done` is not called if the holder is destroyed first.
-    void execute(kv::Command command, execute::StreamId stream,
-                 std::move_only_function<void(kv::Reply)> done);
-    // Whether a command has to wait for room in the budgets of the gateway.
-    bool is_busy() const;
 
     edge::Gateway& gateway;
+    Courier courier{gateway};
     size_t queued_bytes = 0;  // of the steps of all sessions
 
 private:
@@ -53,8 +49,6 @@ private:
     std::map<Bytes, std::unique_ptr<Session>> sessions_;
     std::optional<feed::Subscription> bells_;
     edge::Timer renewal_, expiry_;
-    const execute::StreamId stream_;
-    edge::Anchor<Holder> anchor_{*this};
 };
 
 }  // namespace asterias::edge_amqp

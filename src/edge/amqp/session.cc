@@ -11,6 +11,7 @@ namespace {
 
 // Of one command. A larger one would hold up the other users of the leader's thread.
 constexpr size_t kStepsMax = 256, kCommandBytes = 512 * 1024;
+constexpr size_t kSmallMessages = 8, kSmallCommandBytes = 8 * 1024;  // these share a command
 constexpr Duration kFirstPause = milliseconds(20), kLongestPause = seconds(1);
 constexpr Duration kLongestPauseOfRetry = milliseconds(160), kRoomPause = milliseconds(2);
 
@@ -23,7 +24,6 @@ Session::Session(Holder& holder, Bytes id, Bytes connection, Listener& listener)
     : holder_(holder),
       id_(std::move(id)),
       connection_(std::move(connection)),
-      stream_(holder.gateway.new_client_id()),
       listener_(&listener),
       retry_(holder.gateway.shard) {}
 
@@ -109,7 +109,7 @@ void Session::flush() {
                           listener_->wants_claims();
     if (steps == 0 && !will_close_ && !has_news && received_ - reported_ < queue::kWindow / 2)
         return;
-    if (holder_.is_busy()) return retry_.start(kRoomPause, [this] { flush(); });
+    if (holder_.courier.is_busy()) return retry_.start(kRoomPause, [this] { flush(); });
     form_command(steps);
     send();
 }
@@ -123,7 +123,7 @@ void Session::form_command(size_t steps) {
                          .wants_claims = !will_close_ && listener_ && listener_->wants_claims()};
     if (listener_) orders.oldest = std::min(received_, listener_->oldest_claim());
     orders.steps.reserve(steps);
-    size_t bytes = 128;
+    size_t bytes = 128, messages = 0;
     bool grows = false;
     takes_news_ = true;
     for (size_t i = 0; i < items_.size(); ++i) {
@@ -132,6 +132,7 @@ void Session::form_command(size_t steps) {
         if (i >= steps) continue;
         orders.steps.push_back(step);
         bytes += step.bytes() - sizeof step + 48;
+        messages += settles(step.verb) ? step.count : 1;
         grows |= step.verb == Verb::Publish;
         takes_news_ &= step.verb == Verb::Publish || settles(step.verb);
     }
@@ -141,16 +142,18 @@ void Session::form_command(size_t steps) {
     if (writes) orders.sequence = ++sequence_;
     sent_received_ = writes ? received_ : reported_;
     sent_steps_ = steps;
-    command_ = queue::command_of(grows    ? queue::Call::GrowingOrders
-                                 : writes ? queue::Call::Orders
-                                          : queue::Call::Fetch,
-                                 {queue::encode(orders, bytes)});
+    command_ =
+        Parcel{grows    ? queue::Call::GrowingOrders
+               : writes ? queue::Call::Orders
+                        : queue::Call::Fetch,
+               queue::encode(orders, bytes),
+               !orders.is_atomic && messages <= kSmallMessages && bytes <= kSmallCommandBytes};
 }
 
 // The reply tells of all claims that were made before it.
 void Session::send() {
     was_rung_ = false;
-    holder_.execute(*command_, stream_, [self = anchor_.weak()](const kv::Reply& reply) {
+    holder_.courier.send(*command_, [self = anchor_.weak()](const kv::Reply& reply) {
         if (self.get() && !self.get()->has_ended_) self.get()->on_reply(reply);
     });
 }
@@ -163,7 +166,7 @@ void Session::on_reply(const kv::Reply& reply) {
     const auto report = queue::decode<queue::Report>(reply.text);
     if (!report || report->steps_run > sent_steps_)
         return on_error("ERR the leader of the queues has sent a reply that this node cannot read");
-    if (command_->grows()) set_blocked({});
+    if (is_growing()) set_blocked({});
     is_open_ = true;
     is_in_doubt_ = false;
     pause_ = {};
@@ -234,8 +237,7 @@ void Session::on_error(std::string_view error) {
                                "the store has ended this session; connect again"};
         return end(is_closing_ ? nullptr : &lost);
     }
-    const bool is_full =
-        command_->grows() && (error.starts_with("OOM") || error == execute::kDiskFull);
+    const bool is_full = is_growing() && (error.starts_with("OOM") || error == execute::kDiskFull);
     const bool passes =
         is_full || error.starts_with("TRYAGAIN") || error.starts_with("CLUSTERDOWN");
     is_in_doubt_ |= error.starts_with("UNKNOWN");

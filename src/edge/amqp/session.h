@@ -10,13 +10,7 @@
 
 #include <deque>
 
-#include "edge/shared/lifetime.h"
-#include "facet/queue/orders.h"
-#include "service/execute/execute.h"
-
-namespace asterias::edge {
-class Gateway;
-}  // namespace asterias::edge
+#include "edge/amqp/courier.h"
 
 namespace asterias::edge_amqp {
 
@@ -81,16 +75,16 @@ private:
     void take_claims(const queue::Report& report);
     void fail(const amqp::Fault& fault);
     void pop_item();
+    bool is_growing() const { return command_->call == queue::Call::GrowingOrders; }
     void set_blocked(std::string_view why);
 
     Holder& holder_;
     const Bytes id_, connection_;
-    const execute::StreamId stream_;
     Listener* listener_;
     std::deque<Item> items_;
     size_t queued_bytes_ = 0;
     // The command that is under way, or is to be sent again. It has the first `sent_steps_` items.
-    std::optional<kv::Command> command_;
+    std::optional<Parcel> command_;
     size_t sent_steps_ = 0;
     bool is_in_doubt_ = false;
     bool takes_news_ = true;  // no claim has to wait for a result of that command

@@ -6,7 +6,6 @@
 namespace asterias::queue {
 namespace {
 
-constexpr size_t kFetchedBytesMax = 1024 * 1024;
 constexpr size_t kFetchStep = 128;
 constexpr size_t kRankAtInIndex = 9;
 
@@ -207,7 +206,8 @@ bool settle(Store& store, const Bytes& session, const Step& step,
     return true;
 }
 
-std::vector<Claim> claims_from(Store& store, const Bytes& session, uint64_t first) {
+std::vector<Claim> claims_from(Store& store, const Bytes& session, uint64_t first,
+                               size_t bytes_max) {
     const uint64_t end = session_at(store, session.view()).next_claim;
     std::vector<Claim> claims;
     for (size_t bytes = 0; first < end; first += kFetchStep)
@@ -215,7 +215,7 @@ std::vector<Claim> claims_from(Store& store, const Bytes& session, uint64_t firs
                  key_of(Kind::Claim, session, first),
                  key_of(Kind::Claim, session, std::min(end, first + kFetchStep)), kFetchStep)) {
             auto claim = decoded<Claim>(pair.value);
-            if (bytes > 0 && bytes + claim.message.body_bytes > kFetchedBytesMax) return claims;
+            if (bytes > 0 && bytes + claim.message.body_bytes > bytes_max) return claims;
             load_content(store, claim.message);
             bytes += claim.message.bytes_expected();
             claims.push_back(std::move(claim));

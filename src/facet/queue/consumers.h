@@ -18,8 +18,9 @@ uint64_t claim_one(Store& store, const Bytes& session, const Queue& queue);
 // Acknowledges, rejects or gives back claims. False if it has stopped early, because `is_enough`.
 bool settle(Store& store, const Bytes& session, const Step& step,
             const std::function<bool()>& is_enough);
-// The claims from that number on, as many as a reply should carry.
-std::vector<Claim> claims_from(Store& store, const Bytes& session, uint64_t first);
+// The claims from that number on, up to about so many bytes, and at least one.
+std::vector<Claim> claims_from(Store& store, const Bytes& session, uint64_t first,
+                               size_t bytes_max);
 
 // Hands a new message straight to a consumer. False if none can take it.
 bool offer(Store& store, const Queue& queue, Message& message);

@@ -12,6 +12,7 @@ namespace {
 constexpr size_t kRecordsEnough = 4096, kBytesEnough = 4 * 1024 * 1024;
 constexpr size_t kAtomicRecordsMax = 65'536;  // amqp-transaction-records-max
 constexpr size_t kAtomicBytesEnough = 40 * 1024 * 1024;
+constexpr size_t kFetchedBytes = 1024 * 1024;  // for all sessions of a command
 
 bool is_large(const Store& store, const Orders& orders) {
     return store.records() > (orders.is_atomic ? kAtomicRecordsMax : kRecordsEnough) ||
@@ -148,18 +149,89 @@ Session* open_session(Store& store, const Orders& orders) {
     return session && !session->is_closing ? session : nullptr;
 }
 
-kv::Reply reply_of(Store& store, const Orders& orders, Report report) {
-    const Session* session = store.session(orders.session.view());
-    if (session && !session->is_closing) {
-        report.next_claim = session->next_claim;
-        if (orders.wants_claims)
-            report.claims = claims_from(store, orders.session, orders.received);
+// The orders of one command, and what has become of each.
+class Round {
+public:
+    explicit Round(kv::Run& run) : store_(run) {}
+
+    kv::Reply write() {
+        for (const Bytes& encoded : store_.run().c.values) {
+            Entry& entry = add(encoded);
+            if (entry.orders.is_atomic && store_.run().c.values.size() > 1)
+                return kv::Reply::error(kv::kSyntaxError);
+            if (is_large(store_, entry.orders)) {
+                entry.refusal = kOrdersPutOff;
+            } else if (const auto done = run(entry); !done) {
+                return kv::error_of(std::string(kFaultPrefix) +
+                                    std::to_string(std::to_underlying(done.error().code)) + " " +
+                                    done.error().text);
+            }
+        }
+        conclude(store_);
+        return reply();
     }
-    size_t bytes = 64;
-    for (const Claim& claim : report.claims)
-        bytes += claim.message.bytes_expected();
-    return kv::Reply::bulk(encode(report, bytes));
-}
+
+    kv::Reply read() {
+        for (const Bytes& encoded : store_.run().c.values) {
+            Entry& entry = add(encoded);
+            entry.orders.may_open = false;
+            if (!open_session(store_, entry.orders)) entry.refusal = kSessionLost;
+        }
+        return reply();
+    }
+
+private:
+    struct Entry {
+        Orders orders;
+        Report report{};
+        std::string_view refusal{};  // a literal
+    };
+
+    // Orders that cannot be read name no session.
+    Entry& add(const Bytes& encoded) {
+        return entries_.emplace_back(decode<Orders>(encoded).value_or(Orders()));
+    }
+
+    Checked<> run(Entry& entry) {
+        const Orders& orders = entry.orders;
+        Session* session = open_session(store_, orders);
+        if (!session || orders.sequence < session->sequence) {
+            entry.refusal = kSessionLost;
+            return {};
+        }
+        store_.senders.insert(orders.session);
+        if (orders.sequence > session->sequence || MUTANT(queue_orders_run_twice))
+            TRY(run_steps(store_, orders, *session));
+        entry.report = {session->steps_run, session->outcomes};
+        return {};
+    }
+
+    // A session that gets no claims here learns that it has some, and fetches them.
+    kv::Reply reply() {
+        kv::Reply all = kv::Reply::list();
+        size_t all_bytes = 0;
+        for (auto& [orders, report, refusal] : entries_) {
+            const Session* session =
+                refusal.empty() ? store_.session(orders.session.view()) : nullptr;
+            if (session && !session->is_closing) {
+                report.next_claim = session->next_claim;
+                if (orders.wants_claims && all_bytes < kBytesEnough)
+                    report.claims = claims_from(store_, orders.session, orders.received,
+                                                kFetchedBytes / entries_.size());
+            }
+            size_t bytes = 32;
+            for (const Claim& claim : report.claims)
+                bytes += claim.message.bytes_expected();
+            all_bytes += bytes;
+            all.items.push_back(refusal.empty() ? kv::Reply::bulk(encode(report, bytes))
+                                                : kv::Reply::error(refusal));
+        }
+        return all;
+    }
+
+    Store store_;
+    std::deque<Entry> entries_;
+};
 
 }  // namespace
 }  // namespace asterias::queue
@@ -191,33 +263,8 @@ Reply queue_hold(Run& run) {
     return Reply::ok();
 }
 
-Reply queue_orders(Run& run) {
-    const auto orders = queue::decode<queue::Orders>(run.c.values[0]);
-    if (!orders) return Reply::error(kSyntaxError);
-    queue::Store store(run);
-    queue::Session* session = queue::open_session(store, *orders);
-    if (!session || orders->sequence < session->sequence) return Reply::error(queue::kSessionLost);
-    if (orders->sequence == session->sequence && !MUTANT(queue_orders_run_twice))
-        return queue::reply_of(store, *orders, {session->steps_run, session->outcomes});
-    store.sender = orders->session;
-    if (const auto done = queue::run_steps(store, *orders, *session); !done)
-        return error_of(std::string(queue::kFaultPrefix) +
-                        std::to_string(std::to_underlying(done.error().code)) + " " +
-                        done.error().text);
-    queue::Report report{session->steps_run, session->outcomes};
-    queue::conclude(store);
-    return queue::reply_of(store, *orders, std::move(report));
-}
-
+Reply queue_orders(Run& run) { return queue::Round(run).write(); }
 Reply queue_orders_growing(Run& run) { return queue_orders(run); }
-
-Reply queue_fetch(Run& run) {
-    auto orders = queue::decode<queue::Orders>(run.c.values[0]);
-    if (!orders) return Reply::error(kSyntaxError);
-    orders->may_open = false;
-    queue::Store store(run);
-    if (!queue::open_session(store, *orders)) return Reply::error(queue::kSessionLost);
-    return queue::reply_of(store, *orders, {});
-}
+Reply queue_fetch(Run& run) { return queue::Round(run).read(); }
 
 }  // namespace asterias::kv

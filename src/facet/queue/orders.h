@@ -3,6 +3,7 @@
 //    holder. The end of a session gives back its messages, and deletes its exclusive queues.
 // 2. A session has one command with Orders under way. If the same sequence comes again, the store
 //    does nothing, and repeats its results.
+//    A command may have the Orders of several sessions, and answers each of them.
 // 3. The store hands a message to a consumer by making it a claim of the consumer's session, under
 //    the next number. A claim stays until a step settles it, so a gateway can fetch it again.
 // 4. The bell of a session rings when it has new claims that it has not asked for. Its news are a
@@ -184,7 +185,10 @@ struct Report {
 };
 
 inline constexpr std::string_view kSessionLost = "NOLEASE this session of AMQP has ended";
-// The error of atomic orders is this word, the code in three digits, a blank and the text.
+inline constexpr std::string_view kOrdersPutOff =
+    "TRYAGAIN nothing was done: other sessions have filled the command";
+// Atomic orders are alone in their command. Its error is this word, the code in three digits, a
+// blank and the text.
 inline constexpr std::string_view kFaultPrefix = "AMQP ";
 
 }  // namespace asterias::queue

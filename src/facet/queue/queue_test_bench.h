@@ -72,8 +72,8 @@ struct TestChannel {
     // An error shows as a report without steps.
     Report again() {
         const kv::Reply reply = bench.store.run(command_of(Call::Orders, {encode(orders)}));
-        if (reply.kind == kv::Reply::Kind::Error) return {};
-        auto report = decoded<Report>(reply.text);
+        if (reply.items.empty() || reply.items[0].kind == kv::Reply::Kind::Error) return {};
+        auto report = decoded<Report>(reply.items[0].text);
         orders.may_open = false;
         for (const Claim& claim : report.claims)
             if (claim.number == orders.received) {

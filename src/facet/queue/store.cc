@@ -145,7 +145,7 @@ void Store::clear_timer(int64_t at_ms, std::string_view key) {
 }
 
 void Store::announce(std::string_view session, const Claim& claim) {
-    if (session == sender.view()) return;
+    if (senders.contains(Bytes::literal(session))) return;
     auto at = news_.find(session);
     if (at == news_.end()) at = news_.emplace(session, News()).first;
     News& news = at->second;

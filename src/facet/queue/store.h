@@ -105,7 +105,7 @@ public:
     Head head;
     size_t budget;  // in messages, consumers or bindings
     std::set<std::pair<Chore, std::string>> wanted;
-    Bytes sender;  // the session of the command
+    std::set<Bytes> senders;  // the sessions of the command
 
 private:
     static constexpr size_t kBudgetBytes = 20 * 1024 * 1024;  // above the largest message

@@ -1,0 +1,60 @@
+#include "edge/amqp/courier.h"
+
+#include "edge/shared/gateway.h"
+
+namespace asterias::edge_amqp {
+namespace {
+
+constexpr size_t kParcelsMax = 64;  // of one command
+
+}  // namespace
+
+Courier::Courier(edge::Gateway& gateway)
+    : gateway_(gateway),
+      stream_(gateway.new_client_id()),
+      urgent_stream_(gateway.new_client_id()) {}
+
+bool Courier::is_busy() const {
+    return gateway_.command_budget.full() || gateway_.reply_budget.full();
+}
+
+void Courier::send(const Parcel& parcel, Done done) {
+    if (parcel.is_small && waiting_.empty())
+        gateway_.shard.post([self = anchor_.weak()] {
+            if (!self.get()) return;
+            for (auto& [call, load] : std::exchange(self.get()->waiting_, {}))
+                self.get()->depart(call, std::move(load));
+        });
+    Load alone;
+    Load& load = parcel.is_small ? waiting_[parcel.call] : alone;
+    load.orders.push_back(parcel.orders);
+    load.done.push_back(std::move(done));
+    if (!parcel.is_small || load.orders.size() == kParcelsMax)
+        depart(parcel.call, std::exchange(load, {}));
+}
+
+void Courier::depart(queue::Call call, Load load) {
+    if (load.orders.empty()) return;
+    execute(queue::command_of(call, std::move(load.orders)), stream_,
+            [all = std::move(load.done)](const kv::Reply& reply) mutable {
+                for (size_t i = 0; i < all.size(); ++i)
+                    all[i](i < reply.items.size() ? reply.items[i] : reply);
+            });
+}
+
+void Courier::execute(kv::Command command, execute::StreamId stream, Done done) {
+    const size_t bytes = execute::bytes_of(command);
+    gateway_.command_budget.charge(bytes);
+    gateway_.reply_budget.asked();
+    gateway_.strategy.execute({std::move(command), execute::Bound::Linearizable,
+                               gateway_.options.command_timeout, stream},
+                              [owner = gateway_.anchor.weak(), self = anchor_.weak(), bytes,
+                               then = std::move(done)](const execute::Outcome& outcome) mutable {
+                                  if (!owner.get()) return;
+                                  owner.get()->command_budget.release(bytes);
+                                  owner.get()->reply_budget.answered(outcome.reply.content_bytes());
+                                  if (self.get()) then(outcome.reply);
+                              });
+}
+
+}  // namespace asterias::edge_amqp

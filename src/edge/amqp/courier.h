@@ -1,0 +1,54 @@
+// edge/amqp/courier.h: takes the commands of one door to the store, within the budgets of the
+// gateway. The small orders of all sessions in one turn share a command, so the leader reads and
+// writes their queues once. Threading: one shard.
+#pragma once
+
+#include <map>
+
+#include "edge/shared/lifetime.h"
+#include "facet/queue/orders.h"
+#include "service/execute/execute.h"
+
+namespace asterias::edge {
+class Gateway;
+}  // namespace asterias::edge
+
+namespace asterias::edge_amqp {
+
+struct Parcel {
+    queue::Call call;
+    Bytes orders;
+    bool is_small = false;
+};
+
+class Courier {
+public:
+    // It is not called if the courier is destroyed first.
+    using Done = std::move_only_function<void(const kv::Reply&)>;
+
+    explicit Courier(edge::Gateway& gateway);
+
+    // Whether new orders have to wait for room in the budgets.
+    bool is_busy() const;
+    // `done` receives the report, or an error.
+    void send(const Parcel& parcel, Done done);
+    // For the lease, which must not wait behind orders.
+    void send_urgent(kv::Command command, Done done) {
+        execute(std::move(command), urgent_stream_, std::move(done));
+    }
+
+private:
+    struct Load {
+        std::vector<Bytes> orders;
+        std::vector<Done> done;
+    };
+    void depart(queue::Call call, Load load);
+    void execute(kv::Command command, execute::StreamId stream, Done done);
+
+    edge::Gateway& gateway_;
+    const execute::StreamId stream_, urgent_stream_;
+    std::map<queue::Call, Load> waiting_;
+    edge::Anchor<Courier> anchor_{*this};
+};
+
+}  // namespace asterias::edge_amqp
