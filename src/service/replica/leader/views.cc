@@ -11,6 +11,10 @@ constexpr uint64_t kFindWork = 512, kPairWork = 64;           // in the overlay
 constexpr uint64_t kReadWork = 2048, kScannedPairWork = 256;  // in the engine
 // Of one read of the engine. It reads ahead, because the next command often goes on from there.
 constexpr size_t kScannedLeast = 32, kScannedMost = 1024, kScannedBytesMost = 256 * 1024;
+// To leave the shard costs a copy of all unwritten changes. So a command that reads at least so
+// many records in a row, as the consumers of a backlog do, fetches for the next commands, too.
+constexpr size_t kRunLeast = 16, kRunFactor = 32;
+constexpr port::ScanLimit kRunMost{.entries = 4096, .bytes = 1024 * 1024};
 
 uint64_t big_endian(std::string_view bytes) {
     uint64_t number = 0;
@@ -43,6 +47,11 @@ std::optional<Bytes> PagedView::shown(Known known) {
     return std::move(known.value);
 }
 
+port::ScanLimit PagedView::scan_limit(const Pages::Reading& reading) const {
+    return {std::clamp(reading.limit - reading.found.size(), kScannedLeast, kScannedMost),
+            kScannedBytesMost};
+}
+
 bool PagedView::step(Pages::Reading& reading) {
     const size_t before = reading.found.size();
     const bool complete = pages_.read(reading);
@@ -50,9 +59,7 @@ bool PagedView::step(Pages::Reading& reading) {
     expect(kFindWork + (reading.found.size() - before) * kPairWork +
            std::exchange(reading.bytes, 0));
     if (complete) return true;
-    const port::ScanLimit limit{
-        .entries = std::clamp(reading.limit - reading.found.size(), kScannedLeast, kScannedMost),
-        .bytes = kScannedBytesMost};
+    const port::ScanLimit limit = scan_limit(reading);
     std::vector<port::KeyValue> pairs = scan(reading, limit);
     const bool more = limit.reached_by(pairs);
     if (reading.direction == kv::Direction::Up) {
@@ -126,6 +133,11 @@ std::optional<Bytes> FrozenView::get(const Bytes& key) {
         frozen_.has_grown = true;
     }
     return std::move(*got);
+}
+
+port::ScanLimit FrozenView::scan_limit(const Pages::Reading& reading) const {
+    if (reading.limit < kRunLeast) return PagedView::scan_limit(reading);
+    return {std::min(reading.limit, kRunMost.entries / kRunFactor) * kRunFactor, kRunMost.bytes};
 }
 
 std::vector<port::KeyValue> FrozenView::scan(const Pages::Reading& reading, port::ScanLimit limit) {

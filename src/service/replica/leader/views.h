@@ -43,6 +43,7 @@ protected:
 
     bool is_new(const Bytes& key) const { return fresh_.has(key.view()); }
     std::optional<Bytes> shown(Known known);
+    virtual port::ScanLimit scan_limit(const Pages::Reading& reading) const;
     // As the engine has it, in the order of the reading.
     virtual std::vector<port::KeyValue> scan(const Pages::Reading& reading,
                                              port::ScanLimit limit) = 0;
@@ -91,6 +92,7 @@ public:
     std::optional<Bytes> get(const Bytes& key) override;
 
 private:
+    port::ScanLimit scan_limit(const Pages::Reading& reading) const override;
     std::vector<port::KeyValue> scan(const Pages::Reading& reading, port::ScanLimit limit) override;
 
     Overlay::Frozen& frozen_;
