@@ -119,7 +119,8 @@ class AmqpChurn(Churn):
 
 
 def queues_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
-    with start_broker(chosen) as cluster:
+    # A large cache would still be filling at the end of the run, which looks like a leak.
+    with start_broker(chosen, "--cache", "32MiB") as cluster:
         with cluster.nodes[0].resp_client() as client:
             client.call("QUEUE.CREATE", "dead")
         expiring = Churn("queues with timers", EXPIRING_STEPS, True)
