@@ -35,13 +35,34 @@ def port_is_free(port):
     return True
 
 
+PORT_BLOCK = 16
+LATEST_CLAIMS = []
+
+
+def claim_ports(first, count):
+    """Keeps tests in other processes from drawing ports that a node has yet to bind."""
+    claims = []
+    for block in range(first // PORT_BLOCK, (first + count - 1) // PORT_BLOCK + 1):
+        claims.append(socket.socket(socket.AF_UNIX))
+        try:
+            claims[-1].bind(f"\0asterias-test-ports-{block}")
+        except OSError:
+            for claim in claims:
+                claim.close()
+            return False
+    LATEST_CLAIMS.extend(claims)
+    while len(LATEST_CLAIMS) > 64:
+        LATEST_CLAIMS.pop(0).close()
+    return True
+
+
 def free_ports(count):
     """A run of free ports below those that the kernel gives to outgoing connections, so that nobody
     takes the port of a node that is down for a moment."""
     draw = random.SystemRandom()
     for _ in range(1000):
         first = draw.randrange(10000, 32000 - count)
-        if all(port_is_free(first + i) for i in range(count)):
+        if all(port_is_free(first + i) for i in range(count)) and claim_ports(first, count):
             return list(range(first, first + count))
     raise RuntimeError("no free ports")
 
