@@ -4,6 +4,7 @@
 // The test is conservative: a command that is not known to be monotone needs coordination.
 #include <algorithm>
 
+#include "core/dynamo/effects.h"
 #include "lab/experiments/experiments.h"
 #include "proto/resp/command_table.h"
 #include "proto/resp/inline_split.h"
@@ -12,53 +13,7 @@
 namespace asterias::lab {
 namespace {
 
-enum class Effect : uint8_t {
-    // Writes. Those of one kind commute, and so do Raises and Lowers.
-    Adds,
-    Removes,
-    Raises,
-    Lowers,
-    Maximum,
-    Minimum,
-    Deletes,
-    // Writes that do not commute.
-    Overwrites,
-    Orders,
-    Decides,
-    // No writes.
-    Collects,
-    ReadsValue,
-    Negates,
-    Transaction,
-    None,
-};
-
-struct Group {
-    Effect effect;
-    std::string_view commands, reason;
-};
-// In the order of Effect.
-constexpr Group kGroups[] = {
-    {Effect::Adds, " sadd ", "the set only grows, and unions commute"},
-    {Effect::Removes, " srem hdel zrem ", "the key only shrinks, and removals commute"},
-    {Effect::Raises, " incr incrby hincrby ", "additions commute"},
-    {Effect::Lowers, " decr decrby ", "additions commute"},
-    {Effect::Maximum, "", "a maximum is the same in any order"},
-    {Effect::Minimum, "", "a minimum is the same in any order"},
-    {Effect::Deletes, " del unlink ", "no command writes the key again"},
-    {Effect::Overwrites, " set mset hset hmset zadd ", "no command writes another value"},
-    {Effect::Orders, " lpush rpush append ", "the result depends on the order of arrival"},
-    {Effect::Decides, "", "its effect depends on the current state or time"},
-    {Effect::Collects,
-     " smembers sismember smismember scard sunion sinter sintercard exists "
-     "hexists hkeys hlen zcard ",
-     "the answer only grows: what it shows stays true"},
-    {Effect::ReadsValue, " get mget hget hmget hgetall hvals zscore zmscore ",
-     "the value moves one way, so the answer is a bound"},
-    {Effect::Negates, "", "no command writes what it reads"},
-    {Effect::Transaction, "", "a transaction has to exclude all other writers"},
-    {Effect::None, "", "it reads and writes no key"},
-};
+using crdt::Effect;
 
 constexpr std::string_view kBlanks = " \t\v\f";
 
@@ -92,11 +47,10 @@ Effect effect_of(const resp::CommandSpec& spec, const std::vector<std::string>& 
     if (spec.by == resp::CommandClass::Batch) return Effect::Transaction;
     if (spec.name == "zadd") return effect_of_zadd(words);
     if (spec.name == "set" && words.size() > 3) return Effect::Decides;
-    for (const Group& group : kGroups) {
-        if (!group.commands.contains(" " + std::string(spec.name) + " ")) continue;
-        if (!counts(group.effect) || words.size() == 2 || !words.back().starts_with('-'))
-            return group.effect;
-        return group.effect == Effect::Raises ? Effect::Lowers : Effect::Raises;
+    if (const crdt::EffectRow* row = crdt::row_listing(spec.name)) {
+        if (!counts(row->effect) || words.size() == 2 || !words.back().starts_with('-'))
+            return row->effect;
+        return row->effect == Effect::Raises ? Effect::Lowers : Effect::Raises;
     }
     if (spec.by == resp::CommandClass::Local || spec.by == resp::CommandClass::Message)
         return Effect::None;
@@ -268,9 +222,7 @@ struct Judgement {
 
 Judgement judge(const Command& command, const Writes& program, bool in_transaction) {
     using enum Effect;
-    const auto reason = [](Effect effect) {
-        return std::string(kGroups[static_cast<size_t>(effect)].reason);
-    };
+    const auto reason = [](Effect effect) { return std::string(crdt::row_of(effect).reason); };
     const Effect effect = in_transaction ? Transaction : command.effect;
     if (effect == Orders || effect == Decides || effect == Transaction)
         return {true, reason(effect)};

@@ -1,8 +1,8 @@
 // Experiments on finding the owner of a key. Members start with the tables of a settled overlay.
 #include <algorithm>
 
+#include "core/dynamo/ring.h"
 #include "lab/experiments/experiments.h"
-#include "lab/protocols/dynamo/ring.h"
 #include "lab/protocols/lookup/kademlia.h"
 #include "lab/protocols/lookup/router.h"
 #include "lab/world/overlay.h"

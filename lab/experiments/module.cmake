@@ -1,4 +1,4 @@
 module(COLD
-       DEPS base proto/resp lab/protocols/crdt lab/protocols/cut lab/protocols/dynamo
+       DEPS base core/dynamo proto/resp lab/protocols/crdt lab/protocols/cut lab/protocols/dynamo
             lab/protocols/gossip lab/protocols/lookup lab/protocols/spread lab/protocols/swim
             lab/protocols/two_phase lab/world)

@@ -32,7 +32,7 @@ public:
     // Labels only: never compared to decide anything that the log does not decide.
     virtual WallTime wall() const = 0;
     // A function that reads monotonic time at the moment of its call, on any thread. Null if time
-    // passes only between turns, as in the simulator. Only for ending work that takes too long.
+    // passes only between turns, as in the simulator. For the age of a proof, and to end long work.
     using Stopwatch = Instant (*)();
     virtual Stopwatch stopwatch() const { return nullptr; }
 };

@@ -5,28 +5,6 @@
 
 namespace asterias::crdt {
 
-Counter Counter::add(Actor actor, int64_t amount) {
-    if (MUTANT(crdt_counter_slot_reused)) actor.epoch = 0;
-    Slot& slot = slots_[actor];
-    slot = {slot.changes + 1, slot.sum + static_cast<uint64_t>(amount)};
-    Counter delta;
-    delta.slots_[actor] = slot;
-    return delta;
-}
-
-int64_t Counter::value() const {
-    uint64_t sum = 0;
-    for (const auto& [actor, slot] : slots_)
-        sum += slot.sum;
-    return static_cast<int64_t>(sum);
-}
-
-void Counter::merge(const Counter& other) {
-    for (const auto& [actor, slot] : other.slots_)
-        if (slot.changes > slots_[actor].changes || MUTANT(crdt_merge_overwrites))
-            slots_[actor] = slot;
-}
-
 LastWriterRegister LastWriterRegister::write(Actor actor, HybridTime label, std::string value) {
     LastWriterRegister delta;
     delta.label_ = label;

@@ -14,26 +14,9 @@
 #include <string>
 #include <vector>
 
-#include "lab/protocols/crdt/clocks.h"
+#include "core/dynamo/counter.h"
 
 namespace asterias::crdt {
-
-// Counts up and down, modulo 2^64. It has no reset: subtract the value that you have read, and
-// concurrent additions survive.
-class Counter {
-public:
-    Counter add(Actor actor, int64_t amount);
-    int64_t value() const;
-    void merge(const Counter& other);
-    bool operator==(const Counter&) const = default;
-
-private:
-    struct Slot {
-        uint64_t changes = 0, sum = 0;
-        bool operator==(const Slot&) const = default;
-    };
-    std::map<Actor, Slot> slots_;
-};
 
 // The write with the highest label wins, and the actor breaks a tie. Concurrent writes are lost.
 class LastWriterRegister {

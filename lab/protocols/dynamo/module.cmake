@@ -1,1 +1,1 @@
-module(COLD DEPS base wire lab/protocols/crdt lab/protocols/peer)
+module(COLD DEPS base core/dynamo wire lab/protocols/peer)

@@ -13,9 +13,10 @@
 #include <memory>
 #include <set>
 
+#include "core/dynamo/ring.h"
+#include "core/dynamo/versions.h"
 #include "lab/protocols/dynamo/merkle.h"
-#include "lab/protocols/dynamo/ring.h"
-#include "lab/protocols/dynamo/versions.h"
+#include "lab/protocols/peer/peer.h"
 
 namespace asterias::quorum {
 

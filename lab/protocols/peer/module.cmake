@@ -1,1 +1,1 @@
-module(COLD DEPS base)
+module(COLD DEPS base core/dynamo)

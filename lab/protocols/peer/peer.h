@@ -17,6 +17,7 @@
 
 #include "base/ids.h"
 #include "base/prng.h"
+#include "core/dynamo/ring.h"
 
 namespace asterias::peer {
 
@@ -25,15 +26,7 @@ using Members = std::vector<NodeId>;
 // Returns a random other member, for example from gossip::Cyclon.
 using Sampler = std::function<NodeId()>;
 
-// The place of a member among 2^64 positions. Different members have different places.
-constexpr uint64_t position_of(NodeId member) {
-    uint64_t mixed = member.value;
-    for (int round = 0; round < 3; ++round) {
-        mixed *= 0x9E37'79B9'7F4A'7C15ull;
-        mixed ^= mixed >> 32;
-    }
-    return mixed;
-}
+using quorum::position_of;
 
 inline bool contains(const Members& members, NodeId wanted) {
     for (const NodeId member : members)

@@ -100,6 +100,8 @@ Result<node::KeyspaceChange> keyspace_change_of(const Arguments& arguments) {
     if (sets_nothing(arguments))
         return invalid(
             "there is nothing to set: give copies, partitions, bytes_max, evict or history");
+    for (const dial::Mode mode : {dial::Mode::Ap, dial::Mode::Sync, dial::Mode::Async})
+        if (resp::equals_ignoring_case(name_of(mode), arguments.text("mode"))) change.mode = mode;
     change.on = TRY(nodes_in(arguments.text("on")));
     change.auto_copies = arguments.text("copies") == "auto";
     if (const std::string text = arguments.text("copies"); !text.empty() && !change.auto_copies) {
@@ -263,6 +265,9 @@ AdminCommand keyspace_command() {
         .name = "partitions",
         .help = "Number of groups that share its keys, or auto to follow its size and load"};
     std::vector<Parameter> create{
+        {.name = "mode",
+         .help = "What it does in a partition",
+         .choices = {"cp", "ap", "sync", "async"}},
         partitions,
         {.name = "copies",
          .type = Type::Number,

@@ -10,6 +10,7 @@
 #include "core/catalogue/boundary.h"
 #include "core/catalogue/nodes.h"
 #include "core/catalogue/partitions.h"
+#include "core/catalogue/rings.h"
 #include "core/store/fence.h"
 #include "core/store/record.h"
 
@@ -72,6 +73,17 @@ const Keyspace* Catalogue::find(KeyspaceId id) const {
 
 const Keyspace* Catalogue::of(GroupId group) const { return find(keyspace_of(group)); }
 
+const Keyspace* Catalogue::ring_with(KeyspaceId copy) const {
+    for (const Keyspace& k : keyspaces)
+        if (std::ranges::binary_search(k.ring.copies, copy, {}, &RingCopy::id)) return &k;
+    return nullptr;
+}
+
+const RingCopy* Catalogue::ring_copy(GroupId group) const {
+    const Keyspace* k = ring_with(keyspace_of(group));
+    return k ? &*std::ranges::find(k->ring.copies, group, &RingCopy::group) : nullptr;
+}
+
 std::vector<const Keyspace*> Catalogue::parts_of(KeyspaceId owner) const {
     std::vector<const Keyspace*> parts;
     for (const Keyspace& k : keyspaces)
@@ -100,10 +112,13 @@ bool Catalogue::belongs_to(KeyspaceId id, std::string_view key) const {
 
 Settings Catalogue::settings_of(KeyspaceId id) const {
     const Keyspace* k = find(id);
+    if (!k) k = ring_with(id);
     return k ? find(k->owner_or_self())->settings : Settings();
 }
 
-bool Catalogue::has_removed(GroupId group) const { return keyspace_of(group) < next && !of(group); }
+bool Catalogue::has_removed(GroupId group) const {
+    return keyspace_of(group) < next && !of(group) && !ring_copy(group);
+}
 
 std::vector<KeyspaceId> Catalogue::unsettled() const {
     std::set<KeyspaceId> owners;
@@ -200,6 +215,7 @@ Result<Catalogue> with(const Catalogue& catalogue, std::string_view name, Settin
             "this cluster was upgraded, and the earlier version does not know these settings "
             "of keyspaces. Run asterias upgrade finalize first; after that, the earlier "
             "version can no longer be started");
+    TRY(check_mode(catalogue, *there, settings));
     Catalogue next = changed(catalogue);
     in(next, there->id).settings = std::move(settings);
     return next;

@@ -27,6 +27,7 @@
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "base/result.h"
+#include "core/dial/dial.h"
 #include "core/store/facet.h"
 #include "core/store/level.h"
 #include "core/store/slot.h"
@@ -72,7 +73,32 @@ struct Settings {
     std::string restore{};
     // How long and how many events are kept for the feed. With 0 milliseconds, none are.
     uint64_t history_ms = 0, history_bytes = 0;
+    dial::Mode mode = dial::Mode::Cp;  // chosen when it is created
+    dial::Terms terms{};
     bool operator==(const Settings&) const = default;
+};
+
+// A copy of a keyspace of the mode `ap`: a hidden group with one voter (rings.h).
+struct RingCopy {
+    enum class Standing : uint8_t { Member, Joining, Leaving, Left };
+    KeyspaceId id;
+    NodeId node;
+    uint32_t life = 0;
+    std::string zone{};  // of its node when it was made
+    Standing standing = Standing::Member;
+
+    GroupId group() const { return GroupId(id.value + 1); }
+    bool operator==(const RingCopy&) const = default;
+    auto fields(this auto& m) { return std::tie(m.id, m.node, m.life, m.zone, m.standing); }
+};
+
+struct Ring {
+    std::vector<RingCopy> copies{};  // ascending by number
+    // The owners of each key, now and after the change that is under way, or else 0.
+    uint32_t owners = 0, next_owners = 0;
+
+    bool operator==(const Ring&) const = default;
+    auto fields(this auto& m) { return std::tie(m.copies, m.owners, m.next_owners); }
 };
 
 struct Keyspace {
@@ -96,6 +122,7 @@ struct Keyspace {
     uint32_t partitions = 1;  // that an owner wants; 0: they follow size and load (sizing.h)
     // Clients see the entries of its group numbered from here on, so revisions rise over a move.
     uint64_t entries_before = 0;
+    Ring ring{};  // if the mode is `ap`; its own group then has no keys
 
     KeyspaceId owner_or_self() const { return owner ? owner : id; }
     bool holds() const { return tenure == Tenure::Holds; }
@@ -169,6 +196,9 @@ struct Catalogue {
     const Keyspace* find(std::string_view name) const;
     const Keyspace* find(KeyspaceId id) const;
     const Keyspace* of(GroupId group) const;
+    // The copies of rings are no keyspaces, so the functions above do not find them.
+    const Keyspace* ring_with(KeyspaceId copy) const;
+    const RingCopy* ring_copy(GroupId group) const;
     // The keyspace and its partitions, in any tenure, ascending by number.
     std::vector<const Keyspace*> parts_of(KeyspaceId owner) const;
     // Those that serve its keys, ascending by slot. Together they have each slot once.

@@ -3,7 +3,9 @@
 
 #include "core/catalogue/nodes.h"
 #include "core/catalogue/partitions.h"
+#include "core/catalogue/rings.h"
 #include "wire/fields.h"
+#include "wire/members.h"
 
 namespace asterias::catalogue {
 namespace {
@@ -15,6 +17,7 @@ constexpr uint8_t kFirstFormat = 1, kCodecFormat = 3;
 constexpr uint32_t kBytesMax = 1, kEvict = 2, kRestore = 8, kHistoryMs = 9, kHistoryBytes = 10;
 constexpr uint32_t kOwner = 11, kFirstSlot = 12, kEndSlot = 13, kTenure = 14, kRetiredAt = 15,
                    kPartitions = 16, kEntriesBefore = 24;
+constexpr uint32_t kMode = 25, kTerms = 26, kRing = 27;
 constexpr uint32_t kLevel = 1;
 constexpr uint8_t kMove = 1, kForce = 2, kServed = 4, kChosen = 8, kPinned = 16;
 
@@ -33,7 +36,7 @@ bool plausible(const Catalogue& c) {
             if (!k.members[m].node || (m && k.members[m].node <= k.members[m - 1].node))
                 return false;
     }
-    return c.next.value <= kNumberMax && has_each_slot_once(c);
+    return c.next.value <= kNumberMax && has_each_slot_once(c) && has_sound_rings(c);
 }
 
 Bytes encode_fields(const Keyspace& k) {
@@ -53,7 +56,27 @@ Bytes encode_fields(const Keyspace& k) {
     if (k.retired_at) wire::field(out, kRetiredAt, k.retired_at.value);
     if (k.partitions != 1) wire::field(out, kPartitions, uint64_t{k.partitions});
     if (k.entries_before) wire::field(out, kEntriesBefore, k.entries_before);
+    if (settings.mode != dial::Mode::Cp)
+        wire::field(out, kMode, static_cast<uint64_t>(settings.mode));
+    if (settings.terms != dial::Terms())
+        wire::field(out, kTerms, members::encode(settings.terms).view());
+    if (k.ring != Ring()) wire::field(out, kRing, members::encode(k.ring).view());
     return out.take();
+}
+
+template <typename T>
+bool read_into(const Bytes& body, T& value) {
+    auto decoded = members::decode<T>(body);
+    if (decoded) value = std::move(*decoded);
+    return decoded.has_value();
+}
+
+bool read_mode_field(wire::Fields& fields, Keyspace& k) {
+    if (fields.id() == kTerms) return read_into(fields.body(), k.settings.terms);
+    if (fields.id() == kRing) return read_into(fields.body(), k.ring);
+    const uint64_t mode = fields.number();
+    k.settings.mode = static_cast<dial::Mode>(mode);
+    return mode <= static_cast<uint64_t>(dial::Mode::Async);
 }
 
 bool read_partition_field(uint32_t id, uint64_t number, Keyspace& k) {
@@ -91,7 +114,9 @@ bool read_fields(wire::Reader& reader, Keyspace& k) {
             settings.history_ms = fields.number();
         else if (fields.id() == kHistoryBytes)
             settings.history_bytes = fields.number();
-        else if (!read_partition_field(fields.id(), fields.number(), k))
+        else if (fields.id() >= kMode && fields.id() <= kRing
+                     ? !read_mode_field(fields, k)
+                     : !read_partition_field(fields.id(), fields.number(), k))
             return false;
     }
     return fields.ok();

@@ -1,1 +1,1 @@
-module(DEPS base wire core/store TEST_DEPS facet/all)
+module(DEPS base wire core/dial core/store TEST_DEPS facet/all)

@@ -110,6 +110,10 @@ Result<Catalogue> with_partitions(const Catalogue& catalogue, std::string_view n
     if (partitions == there->partitions) return next;
     if (there->is_of_facet())
         return fail(Errc::InvalidArgument, "keyspace " + there->name + " cannot have partitions");
+    if (there->settings.mode == dial::Mode::Ap)
+        return fail(Errc::InvalidArgument,
+                    "a keyspace of the mode ap needs no partitions: its ring spreads the keys "
+                    "over all nodes");
     if (catalogue.level < kv::Level::Sections)
         return fail(Errc::Conflict,
                     "this cluster was upgraded, and the earlier version does not know partitions. "

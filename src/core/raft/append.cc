@@ -123,11 +123,21 @@ LogIndex Core::Impl::own_match() const {
     return MUTANT(raft_leader_counts_unsynced) ? log.last() : durability.index();
 }
 
+bool Core::Impl::is_required(const Progress& p) const {
+    return all_but && membership().votes(p.member().replica) &&
+           std::ranges::count(*all_but, p.member().node) == 0;
+}
+
 void Core::Impl::advance_commit_by_quorum() {
-    const LogIndex index(reached([this](ReplicaId replica) {
+    LogIndex index(reached([this](ReplicaId replica) {
         const Progress* p = peer(replica);
         return (p ? p->match() : replica == config.self ? own_match() : LogIndex(0)).value;
     }));
+    if (all_but) {
+        index = std::min(index, own_match());
+        for (const Progress& p : leading()->peers)
+            if (is_required(p)) index = std::min(index, p.match());
+    }
     if (index <= commit) return;
     // Figure 8: an entry of an earlier term on a quorum may still be overwritten (rule 3).
     if (log.term(index) != term && !MUTANT(raft_commit_old_term)) return;

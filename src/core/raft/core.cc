@@ -439,6 +439,18 @@ bool Core::begin_install(Instant now, const SnapshotMeta& meta) {
     impl_->advance_clock(now);
     return impl_->begin_install(meta);
 }
+void Core::require_all_but(std::vector<NodeId> excused) {
+    impl_->all_but = std::move(excused);
+    if (impl_->leading()) impl_->advance_commit_by_quorum();
+}
+NodeId Core::missing_voter() const {
+    if (!impl_->all_but || !impl_->leading()) return {};
+    for (const Progress& p : impl_->leading()->peers)
+        if (impl_->is_required(p) && !impl_->heard_lately(p.member().replica))
+            return p.member().node;
+    return {};
+}
+LogIndex Core::durable() const { return impl_->durability.index(); }
 Output Core::take_output() { return impl_->take_output(); }
 bool Core::has_output() const { return impl_->has_output(); }
 Role Core::role() const { return impl_->role_name(); }

@@ -318,11 +318,18 @@ public:
     // this core keeps of it comes once more in Output::append.
     bool holds(LogIndex index, Term term) const;
 
+    // From now on a commit needs, beside its majority, every voter that is not on one of these
+    // nodes. This only delays commits, so replicas need not agree on it.
+    void require_all_but(std::vector<NodeId> excused);
+    // Of such a leader: a node whose voter it needs and has not heard lately, or 0.
+    NodeId missing_voter() const;
+
     Role role() const;
     Term term() const;
     NodeId leader() const;
     LogIndex commit() const;
     LogIndex last_index() const;
+    LogIndex durable() const;          // as in Status
     bool is_quiet() const;             // rule 40
     size_t uncommitted_bytes() const;  // payload, changes of membership included; leading only
     // Leader whose no-op of this term is applied: may evaluate, propose and read.

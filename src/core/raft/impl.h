@@ -136,6 +136,7 @@ struct Core::Impl {
     void send_unloaded(EntriesRead& read);
     LogIndex own_match() const;
     void advance_commit_by_quorum();
+    bool is_required(const Progress& p) const;
     void commit_to(LogIndex index);
 
     // read.cc
@@ -264,7 +265,8 @@ struct Core::Impl {
     Instant last_use;    // somebody needed the group: a leader's
     // A follower's: the leader said last that the group is idle, and no client has asked since.
     bool told_to_rest = false;
-    Instant next_question;          // a follower asks for a heartbeat then
+    Instant next_question;                       // a follower asks for a heartbeat then
+    std::optional<std::vector<NodeId>> all_but;  // Core::require_all_but()
     std::vector<Suspect> suspects;  // of the failure detector, also nodes without a member
 
     Instant disk_moved;  // no write was under way, or one completed

@@ -20,6 +20,7 @@ struct Write {
     bool operator==(const Write&) const = default;
 };
 
+class Sequence;
 struct ScriptHost;
 
 // One thing that a command did to a key, as Redis' keyspace notifications name it.
@@ -42,7 +43,8 @@ struct Context {
     Level level = kNewestLevel;
     ScriptHost* scripts = nullptr;  // facet/script/host.h; nullptr: evaluate() makes one
     bool wants_notices = false;
-    uint64_t era = 0;  // of tokens (fence.h), as far as the leader knows
+    uint64_t era = 0;              // of tokens (fence.h), as far as the leader knows
+    Sequence* sequence = nullptr;  // facet/parse/sequence.h; evaluate() sets it for a ring's copy
 };
 
 // A message of a script, which the leader publishes when the writes are committed.

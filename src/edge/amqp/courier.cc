@@ -46,8 +46,7 @@ void Courier::execute(kv::Command command, execute::StreamId stream, Done done) 
     const size_t bytes = execute::bytes_of(command);
     gateway_.command_budget.charge(bytes);
     gateway_.reply_budget.asked();
-    gateway_.strategy.execute({std::move(command), execute::Bound::Linearizable,
-                               gateway_.options.command_timeout, stream},
+    gateway_.strategy.execute({std::move(command), {}, gateway_.options.command_timeout, stream},
                               [owner = gateway_.anchor.weak(), self = anchor_.weak(), bytes,
                                then = std::move(done)](const execute::Outcome& outcome) mutable {
                                   if (!owner.get()) return;

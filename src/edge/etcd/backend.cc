@@ -84,8 +84,10 @@ void Backend::send(Waiting waiting) {
     gateway_.reply_budget.asked();
     const bool is_of_store = waiting.command.facet == kv::Facet::Etcd;
     gateway_.strategy.execute(
-        {std::move(waiting.command), execute::Bound::Linearizable,
-         waiting.deadline - gateway_.now(), execute::StreamId(gateway_.new_client_id())},
+        {std::move(waiting.command),
+         {},
+         waiting.deadline - gateway_.now(),
+         execute::StreamId(gateway_.new_client_id())},
         [owner = gateway_.anchor.weak(), self = anchor_.weak(), bytes = waiting.bytes, is_of_store,
          done = std::move(waiting.done)](execute::Outcome outcome) mutable {
             if (!owner.get()) return;

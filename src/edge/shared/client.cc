@@ -182,8 +182,10 @@ void Client::execute(uint32_t tag, kv::Command&& command, size_t held) {
     const bool info = command.op == kv::Op::Count && command.number == 1;
     const Duration most = gateway.options.command_timeout;
     gateway.script_sources.execute(
-        {std::move(command), execute::Bound::Linearizable,
-         info ? std::min(most, kInfoPatience) : most, execute::StreamId(id)},
+        {std::move(command),
+         {},
+         info ? std::min(most, kInfoPatience) : most,
+         execute::StreamId(id)},
         [owner = gateway.anchor.weak(), client = anchor.weak(), tag,
          bytes](execute::Outcome&& outcome) {
             if (!owner.get()) return;

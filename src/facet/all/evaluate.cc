@@ -12,6 +12,7 @@
 #include "core/store/span.h"
 #include "facet/all/notices.h"
 #include "facet/all/translate.h"
+#include "facet/ap/orders.h"
 #include "facet/keys/operations.h"
 #include "facet/script/call.h"
 #include "facet/script/host.h"
@@ -142,6 +143,21 @@ public:
         context_.scripts->sequence = this;
         try {
             return run();
+        } catch (Aborted& aborted) {
+            return {std::move(aborted.error), {}};
+        }
+    }
+
+    // The rows of such a command say whether it grows, whatever its steps do.
+    Evaluation run_on_copy() {
+        context_.sequence = this;
+        const std::vector<Bytes> keys{state_.begin()->first};
+        const std::vector<const Record*> records{state_.begin()->second.record};
+        try {
+            Evaluation out = concluded(step(batch_, handle, keys, records));
+            out.grows = false;
+            out.work = written_;
+            return out;
         } catch (Aborted& aborted) {
             return {std::move(aborted.error), {}};
         }
@@ -330,8 +346,13 @@ private:
         records_.clear();
         for (const auto& key : keys_)
             records_.push_back(state_[key].record);
+        return step(command, function, keys_, records_);
+    }
+
+    Reply step(const Command& command, Reply (*function)(Run&), const std::vector<Bytes>& keys,
+               const std::vector<const Record*>& records) {
         Layer elements(static_cast<View&>(elements_));  // over them, and no copy of them
-        Run run(command, batch_.keyspace, keys_, records_, context_, allowance_, elements);
+        Run run(command, batch_.keyspace, keys, records, context_, allowance_, elements);
         Reply reply = function(run);
         run.finish(reply);
         function == run_due ? add_due_notices(run, notices_) : add_notices(run, notices_);
@@ -477,6 +498,7 @@ Evaluation evaluate(const Command& command, const std::vector<Bytes>& keys,
     view_of(context).expect(work_of(command));
     if (uses_scripts(command) && count_keys(command) <= kKeysMax)
         return BatchRun(command, keys, records, context).run_with_scripts();
+    if (ap::is_for_copy(command)) return BatchRun(command, keys, records, context).run_on_copy();
     if (command.op == Op::Batch) {
         if (count_keys(command) > kKeysMax) return {Reply::error(kTooManyKeys), {}};
         return BatchRun(command, keys, records, context).run();

@@ -2,10 +2,13 @@
 // place: it is delayed, ready, leased or claimed.
 #pragma once
 
-#include "facet/queue/codec.h"
 #include "proto/amqp/properties.h"
+#include "wire/members.h"
 
 namespace asterias::queue {
+
+using members::decode;
+using members::encode;
 
 inline constexpr size_t kBodyBytesMax = 16 * 1024 * 1024;  // queue-message-bytes-max
 inline constexpr size_t kPropertiesBytesMax = 128 * 1024;  // queue-properties-bytes-max

@@ -8,27 +8,13 @@
 
 #include "base/time.h"
 #include "facet/lua/interpreter.h"
-#include "facet/parse/request.h"
+#include "facet/parse/sequence.h"
 
 namespace asterias::kv {
 
 // A script that only reads never sees the variables of a library that one with more rights has set.
 struct Interpreters {
     lua::Interpreter writing, reading;
-};
-
-// The commands of one evaluation, each of which sees the writes of those before it.
-class Sequence {
-public:
-    virtual Translation translate(const CommandWords& asked) = 0;
-    // Throws Aborted if the evaluation exceeds a limit.
-    virtual Reply run(const Translated& translated) = 0;
-    virtual void publish(Published message) = 0;
-    // The state with all writes so far. What is put into it stays, whatever the reply is.
-    virtual Layer& records() = 0;
-
-protected:
-    ~Sequence() = default;
 };
 
 // The user key at which a SCAN of a script goes on, by its cursor.

@@ -33,12 +33,15 @@ enum class CommandId : uint16_t {
     AclWhoAmI,
     Asking,
     AsteriasBackup,
+    AsteriasConsistency,
+    AsteriasEvidence,
     AsteriasFeed,
     AsteriasFence,
     AsteriasId,
     AsteriasRequest,
     AsteriasRestore,
     AsteriasTime,
+    AsteriasWith,
     Auth,
     Client,
     ClientCaching,
@@ -221,8 +224,11 @@ struct CommandSpec {
     }
     // Another command follows from its fourth word on.
     constexpr bool wraps_command() const {
-        return id == CommandId::AsteriasRequest || id == CommandId::AsteriasFence;
+        return id == CommandId::AsteriasRequest || id == CommandId::AsteriasFence ||
+               id == CommandId::AsteriasWith;
     }
+    // Where the wrapped command begins among the words.
+    size_t wrapped_at() const { return id == CommandId::AsteriasWith ? 2 : 3; }
     constexpr bool is_subcommand() const { return container != id; }
     constexpr bool arity_fits(size_t arguments) const {
         const auto n = static_cast<int64_t>(arguments);

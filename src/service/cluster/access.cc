@@ -156,12 +156,12 @@ port::Task<std::vector<execute::Outcome>> ClusterAccess::ask_all(Questions quest
     for (size_t i = 0; i < questions.size(); ++i) {
         auto& [group, command] = questions[i];
         command.keyspace = catalogue::keyspace_of(group);
-        first().router().execute_in(
-            group, {std::move(command), execute::Bound::Linearizable, within, stream},
-            [waiter, i](execute::Outcome outcome) {
-                waiter->outcomes[i] = std::move(outcome);
-                if (++waiter->answered == waiter->outcomes.size()) waiter->changed.notify();
-            });
+        first().router().execute_in(group, {std::move(command), {}, within, stream},
+                                    [waiter, i](execute::Outcome outcome) {
+                                        waiter->outcomes[i] = std::move(outcome);
+                                        if (++waiter->answered == waiter->outcomes.size())
+                                            waiter->changed.notify();
+                                    });
     }
     while (waiter->answered < questions.size() && !closing_)
         co_await waiter->changed.wait();

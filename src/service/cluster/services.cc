@@ -76,6 +76,7 @@ void ClusterServices::start() {
     const Options& options = access_.options();
     port::Scope& scope = access_.scope();
     scope.spawn("node.mover", mover_.run());
+    scope.spawn("node.ring_keeper", ring_keeper_.run());
     scope.spawn("node.sizer", sizer_.run());
     scope.spawn("node.gossip", gossip_.run());
     scope.spawn("node.locator", locator_.run());

@@ -10,6 +10,7 @@
 #include "service/cluster/keyspaces/keyspace_changer.h"
 #include "service/cluster/keyspaces/lender.h"
 #include "service/cluster/keyspaces/mover.h"
+#include "service/cluster/keyspaces/ring_keeper.h"
 #include "service/cluster/keyspaces/sizer.h"
 #include "service/cluster/membership/locator.h"
 #include "service/cluster/membership/replacer.h"
@@ -49,6 +50,7 @@ private:
     Log log_;
     BalanceOptions balance_;  // as tune() left them; other shards read Options::balance
     KeyspaceMover mover_;
+    RingKeeper ring_keeper_{access_, log_};
     CatalogueGossip gossip_;
     ClockWatch clocks_;
     Surveyor surveyor_;

@@ -12,12 +12,25 @@
 
 #include "base/ids.h"
 #include "base/time.h"
+#include "core/dial/dial.h"
 #include "core/store/command.h"
 
 namespace asterias::execute {
 
-// How fresh an answer has to be.
-enum class Bound : uint8_t { Linearizable };
+// What a client has chosen for its connection or its request.
+struct Wish {
+    dial::Choice choice{};
+    std::optional<dial::Token> token{};  // its reads see at least this
+    // Of a string with siblings: a SET or DEL replaces only the values that came with the context.
+    Bytes context{};
+};
+
+// How consistent the answer has to be.
+struct Demand {
+    // False: a read is linearizable if the keyspace has a leader, whatever was chosen.
+    bool may_be_stale = false;
+    std::shared_ptr<const Wish> wish{};  // null: as the keyspace says
+};
 
 // The memory that the command holds. This is never less than its size in a frame.
 inline size_t bytes_of(const kv::Command& command) {
@@ -37,6 +50,14 @@ struct Evidence {
     LogIndex index;               // the entry of a write, or the newest entry that a read saw
     bool durable = false;         // true if that entry is on the disks of a quorum
     uint64_t entries_before = 0;  // of the groups that had its keys earlier
+    GroupId group{};              // of `index`, or 0 if the command ran in several
+    dial::Mode mode = dial::Mode::Cp;
+    // Of a bounded read: it saw all writes that were acknowledged so long before, but for `lag`.
+    bool is_bounded = false;
+    uint32_t age_ms = 0, lag = 0;
+    // Of Mode::Ap: the copies that had answered, and whether enough of them were owners.
+    uint8_t copies = 0;
+    bool is_strict = false;
 
     // What clients are told. It rises over a move, too.
     uint64_t revision() const { return entries_before + index.value; }
@@ -69,7 +90,7 @@ using StreamId = TaggedId<struct StreamIdTag>;
 
 struct Request {
     kv::Command command;
-    Bound bound = Bound::Linearizable;
+    Demand demand{};
     Duration remaining = seconds(5);  // above 0; the completion is called at most a tick later
     StreamId stream;
 };
@@ -141,6 +162,15 @@ inline constexpr std::string_view kTooLarge =
 inline constexpr std::string_view kDiskFull =
     "TRYAGAIN nothing was done: the disk of the leader is full. Delete keys, or make room on that "
     "disk. Reads and deletions are served";
+inline constexpr std::string_view kCopyMissing =
+    "CLUSTERDOWN nothing was done: this keyspace has the mode sync, and one of its copies does not "
+    "answer. Run asterias why to see how to go on without it";
+inline constexpr std::string_view kAsyncAlone =
+    "COORDINATION nothing was done: a keyspace of the mode async may lose acknowledged writes, so "
+    "it takes no fencing token and no part in a command over several keyspaces or partitions";
+inline constexpr std::string_view kApAlone =
+    "COORDINATION nothing was done: a keyspace of the mode ap takes no part in a command over "
+    "several keyspaces. Send one command for each keyspace";
 inline constexpr std::string_view kCrossKeyspace =
     "CROSSKEYSPACE nothing was done: all keys of a command or transaction must be in one keyspace";
 

@@ -1,1 +1,1 @@
-module(DEPS base core/store)
+module(DEPS base core/dial core/store)

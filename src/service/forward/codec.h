@@ -24,6 +24,14 @@ struct GroupMessage {
 // bad bytes. Entries are not verified here.
 bool read_message(wire::Reader& in, GroupMessage& out);
 
+// The epoch of bounded reads, which any replica may answer. Those of the router begin at 1.
+inline constexpr uint64_t kNearEpoch = 0;
+// What the replica has to prove for such a read (dial::Choice).
+struct Freshness {
+    uint32_t age_ms = 0, lag = 0;
+    LogIndex at_least{};
+};
+
 // One command on its way from a gateway to the leader of its group.
 struct Forwarded {
     uint64_t ticket = 0;    // the gateway's name for it
@@ -46,6 +54,9 @@ void write_forwarded(wire::Writer& out, uint64_t ticket, uint64_t sequence, uint
                      const kv::Command& command, uint64_t stream = 0);
 ForwardHead read_head(wire::Reader& in);
 Forwarded read_forwarded(wire::Reader& in);
+// Behind each command of kNearEpoch.
+void write_freshness(wire::Writer& out, const Freshness& freshness);
+Freshness read_freshness(wire::Reader& in);
 
 // What became of it at the replica that was asked.
 struct Answer {
@@ -57,12 +68,14 @@ struct Answer {
         Refused = 4,  // certainly not evaluated and never will be (overtaken, or past its deadline)
         Busy = 5,     // as Refused, because there was no room for it or for its answer
         Full = 6,     // as Refused, because a disk is full and it would take more of it
+        Short = 7,    // as Refused, because the group needs every copy, and one does not answer
     };
     Kind kind = Kind::Refused;
     NodeId leader;
     Term term;
     LogIndex index;
     kv::Reply reply;
+    uint32_t age_ms = 0, lag = 0;  // of a bounded read
 };
 struct Answered {
     uint64_t ticket = 0;

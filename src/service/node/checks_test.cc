@@ -152,7 +152,9 @@ TEST(Checks, AnAnswerThatNoLeaderGaveIsNone) {
     for (size_t i = 0; i < 30'000; ++i) {
         p->node->strategy(ShardId(0))
             .execute({command(kv::Op::Set, {"k"}, {Bytes::literal("v")}),
-                      execute::Bound::Linearizable, seconds(60), execute::StreamId(i + 1)},
+                      {},
+                      seconds(60),
+                      execute::StreamId(i + 1)},
                      [](execute::Outcome) {});
     }
     EXPECT_TRUE(says(not_ready(c, 0), "keyspaces: default: no leader"));

@@ -596,7 +596,9 @@ TEST(Node, WhatFillsSeveralFramesKeepsItsOrder) {
                     .execute(
                         {command(kv::Op::Append, {"log" + std::to_string(i)},
                                  {Bytes::copy(std::string(kBytes, 'x'))}),
-                         execute::Bound::Linearizable, seconds(10), execute::StreamId(1)},
+                         {},
+                         seconds(10),
+                         execute::StreamId(1)},
                         [&lengths](execute::Outcome o) { lengths.push_back(o.reply.integer); });
         });
         ASSERT_TRUE(c.world.run_until([&] { return lengths.size() == kCommands; }, seconds(15)));

@@ -173,9 +173,8 @@ public:
         Process* p = processes[i];
         p->shards[shard]->post([p, shard, reply, c = std::move(command)]() mutable {
             p->node->strategy(ShardId(shard))
-                .execute(
-                    {std::move(c), execute::Bound::Linearizable, seconds(10), execute::StreamId(1)},
-                    [reply](execute::Outcome o) { *reply = std::move(o.reply); });
+                .execute({std::move(c), {}, seconds(10), execute::StreamId(1)},
+                         [reply](execute::Outcome o) { *reply = std::move(o.reply); });
         });
         EXPECT_TRUE(world.run_until([&] { return reply->has_value(); }, seconds(15)));
         return reply->value_or(kv::Reply::error("no answer at all"));

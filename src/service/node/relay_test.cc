@@ -33,9 +33,9 @@ struct Bridge : Cluster {
             ++sent;
             p->shards[0]->post([this, p] {
                 p->node->strategy(ShardId(0))
-                    .execute({command(kv::Op::IncrBy, {"n"}), execute::Bound::Linearizable,
-                              seconds(10), execute::StreamId(1)},
-                             [this](execute::Outcome o) { replies.push_back(std::move(o.reply)); });
+                    .execute(
+                        {command(kv::Op::IncrBy, {"n"}), {}, seconds(10), execute::StreamId(1)},
+                        [this](execute::Outcome o) { replies.push_back(std::move(o.reply)); });
             });
             world.run_for(milliseconds(2));
         }

@@ -8,11 +8,11 @@
 namespace asterias::router {
 
 std::vector<Partition> Keyspace::holders() const {
-    return partitions.empty() ? std::vector<Partition>{{id, group}} : partitions;
+    return partitions.empty() ? std::vector<Partition>{{id, group, {}, mode}} : partitions;
 }
 
 Partition Keyspace::holder_of(std::string_view key) const {
-    if (partitions.empty()) return {id, group};
+    if (partitions.empty()) return {id, group, {}, mode};
     return *std::ranges::upper_bound(partitions, kv::slot_of(key), {},
                                      [](const Partition& one) { return one.slots.end; });
 }

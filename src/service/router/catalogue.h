@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "core/dial/dial.h"
 #include "core/store/command.h"
 #include "core/store/slot.h"
 
@@ -18,6 +19,7 @@ struct Partition {
     KeyspaceId id;
     GroupId group;  // 0: on its way
     kv::Slots slots{};
+    dial::Mode mode = dial::Mode::Cp;
     bool operator==(const Partition&) const = default;
 };
 
@@ -26,6 +28,8 @@ struct Keyspace {
     std::string name;
     GroupId group;                        // 0: on its way
     std::vector<Partition> partitions{};  // ascending by slot; none if its own group has the keys
+    dial::Mode mode = dial::Mode::Cp;
+    dial::Choice usual{};
     bool operator==(const Keyspace&) const = default;
 
     // The groups that serve its keys, ascending by slot.
@@ -40,6 +44,7 @@ struct Catalogue {
     bool has_transactions = false;    // all nodes understand transactions over groups
     std::map<GroupId, uint64_t> entries_before{};  // as in core/catalogue, if not 0
     std::map<kv::Facet, Partition> facets{};  // their keyspaces, which are not among the others
+    std::map<NodeId, std::string> zones{};    // of all nodes
     bool operator==(const Catalogue&) const = default;
 
     // The key's keyspace, for every key, the empty one too; `keyspaces` is not empty. Linear in the

@@ -26,6 +26,8 @@ Router::Wanted Router::look_at(const kv::Command& command) const {
     const auto add = [&wanted](const Partition& holder) {
         wanted.crosses |= wanted.to && wanted.to->id != holder.id;
         wanted.waits |= !holder.group;
+        wanted.has_ap |= holder.mode == dial::Mode::Ap;
+        wanted.has_async |= holder.mode == dial::Mode::Async;
         wanted.to = holder;
     };
     const auto add_command = [&](const kv::Command& one) {
@@ -100,11 +102,16 @@ void Router::list_keyspaces() {
     }
     for (const Keyspace& k : catalogue_->keyspaces) {
         if (!k.partitions.empty() && !listing->layout) listing->layout = stable_hash(numbers) | 1;
-        for (const Partition& holder : k.holders())
-            if (const auto g = groups_.find(holder.group);
-                g != groups_.end() && !g->second.durations)
-                g->second.durations = &durations_of(registry_, k.name);
+        for (const Partition& holder : k.holders()) {
+            const auto found = groups_.find(holder.group);
+            if (found == groups_.end()) continue;
+            Group& g = found->second;
+            if (!g.durations) g.durations = &durations_of(registry_, k.name);
+            g.mode = k.mode;
+            g.usual = k.usual;
+        }
     }
+    near_reads_.set_zones(catalogue_->zones);
     listing_ = std::move(listing);
     for (const auto& [group, entries] : catalogue_->entries_before)
         if (const auto g = groups_.find(group); g != groups_.end())
@@ -146,6 +153,7 @@ void Router::park(uint64_t serial, Parked what) {
 
 void Router::mark_resolved(Flight& f) {
     f.resolved = true;
+    if (f.write && writing_ && --writing_->at(f.stream.value) == 0) writing_->erase(f.stream.value);
     if (std::exchange(f.stray, false) && --held_.at(f.stream).strays == 0) look_again(f.stream);
 }
 
@@ -154,8 +162,8 @@ void Router::park_moved(Group& g, size_t index, bool for_good) {
     moved_.add();
     Flight& f = g.flights[index];
     mark_resolved(f);
-    park(f.serial, {f.deadline, f.stream, std::move(f.command), std::move(f.done), g.id,
-                    f.generation, for_good});
+    park(f.serial, {f.deadline, f.stream, std::move(f.command), std::move(f.done),
+                    std::move(f.demand), g.id, f.generation, for_good});
 }
 
 // The group is gone. What nobody there can have done finds its way anew, and so does what cannot be
@@ -211,11 +219,12 @@ void Router::settle(execute::StreamId stream) {
     Held& held = found->second;
     while (held.strays == 0 && !held.is_crossing) {
         if (held.parked.empty()) {
-            held_.erase(found);
+            if (held.near_reads == 0) held_.erase(found);
             return;
         }
-        const Wanted wanted = look_at(held.parked.begin()->second.command);
-        if (must_wait(wanted, held.parked.begin()->second)) return;
+        const Parked& next = held.parked.begin()->second;
+        const Wanted wanted = look_at(next.command);
+        if (must_wait(wanted, next) || (held.near_reads > 0 && !freshness_of(next, wanted))) return;
         auto node = held.parked.extract(held.parked.begin());
         --parked_;
         node.mapped().deadline += held.served;
@@ -224,6 +233,10 @@ void Router::settle(execute::StreamId stream) {
 }
 
 void Router::release(uint64_t serial, Parked what, const Wanted& wanted) {
+    if (wanted.has_ap && (wanted.crosses || !rings_))
+        return fail_later(std::move(what.done), execute::kApAlone);
+    if (wanted.has_async && (wanted.crosses || !what.command.fence.empty()))
+        return fail_later(std::move(what.done), execute::kAsyncAlone);
     if (wanted.crosses && crossings_ && catalogue_->has_transactions)
         return cross(serial, std::move(what));
     if (wanted.crosses)
@@ -238,14 +251,15 @@ void Router::release(uint64_t serial, Parked what, const Wanted& wanted) {
     if (what.refused_by == wanted.to->group && !what.command.on_all_keys())
         return fail_later(std::move(what.done), execute::kKeyspaceChanged);
     what.command.keyspace = wanted.to->id;
-    depart(groups_.at(wanted.to->group), serial, std::move(what), false);
+    if (wanted.has_ap) return run_in_ring(std::move(what), wanted.to->group);
+    if (!read_near(serial, what, wanted))
+        depart(groups_.at(wanted.to->group), serial, std::move(what), false);
 }
 
 void Router::cross(uint64_t serial, Parked what) {
     const Instant begun = shard_.clock().now();
     held_[what.stream].is_crossing = true;
-    execute::Request request{what.command, execute::Bound::Linearizable, what.deadline - begun,
-                             what.stream};
+    execute::Request request{what.command, {}, what.deadline - begun, what.stream};
     const Bytes* key = what.command.first_key();
     Histogram* durations =
         groups_.at(catalogue_->holder_of(key ? key->view() : "").group).durations;

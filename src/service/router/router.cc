@@ -27,6 +27,7 @@ Router::Router(port::Shard& shard, NodeId self, Catalogue catalogue,
       options_(options),
       registry_(registry),
       log_(log.named("router")),
+      near_reads_(shard, self, outlet, registry, std::bind_front(&Router::on_near_read, this)),
       commands_(registry.counter("asterias_router_commands_total",
                                  "Commands routed to the leader of their keyspace.")),
       resent_(registry.counter("asterias_router_resent_total", "Commands sent to a leader again.")),
@@ -77,14 +78,19 @@ void Router::execute(execute::Request request, execute::Completion done) {
     commands_.add();
     const uint64_t serial = next_serial_++;
     Parked what{shard_.clock().now() + request.remaining, request.stream,
-                std::move(request.command), std::move(done)};
+                std::move(request.command), std::move(done), std::move(request.demand)};
     // Before it has a number: nobody will ever hear of it.
     if (execute::bytes_of(what.command) > kCommandBytesMax)
         return fail_later(std::move(what.done), execute::kTooLarge);
     if (!catalogue_->has_transactions && (what.command.has_facet() || !what.command.fence.empty()))
         return fail_later(std::move(what.done), kv::kNotReleased);
-    if (!held_.empty() && held_.contains(what.stream)) return park(serial, std::move(what));
     const Wanted wanted = look_at(what.command);
+    if (const auto found = held_.find(what.stream); found != held_.end()) {
+        const Held& held = found->second;
+        const bool is_first = held.parked.empty() && held.strays == 0 && !held.is_crossing;
+        if (!is_first || !read_near(serial, what, wanted)) park(serial, std::move(what));
+        return;
+    }
     if (must_wait(wanted, what)) return park(serial, std::move(what));
     release(serial, std::move(what), wanted);
 }
@@ -110,7 +116,9 @@ void Router::depart(Group& g, uint64_t serial, Parked what, bool internal) {
     f.stream = what.stream;
     f.command = std::move(what.command);
     f.done = std::move(what.done);
+    f.demand = std::move(what.demand);
     f.internal = internal;
+    if (f.write && writing_) ++(*writing_)[f.stream.value];
     f.serial = serial;
     f.generation = catalogue_->generation;
     if (f.command.spans() && !internal) f.command.generation = catalogue_->generation;
@@ -134,6 +142,7 @@ void Router::run() {
     if (!unsettled_.empty())
         for (const execute::StreamId stream : std::exchange(unsettled_, {}))
             settle(stream);
+    near_reads_.send();
     // An answer from this node may come at once, and make another group busy.
     for (size_t i = 0; i < busy_.size(); ++i)
         if (Group& g = *busy_[i]; g.unsent < g.flights.size() && !g.suspended) send_waiting(g);
@@ -234,6 +243,7 @@ void Router::resolve(Group& g, size_t index, Outcome outcome) {
 }
 
 void Router::on_answer(GroupId group, NodeId from, replica::Answered answered) {
+    if (answered.epoch == replica::kNearEpoch) return near_reads_.on_answer(std::move(answered));
     const auto it = groups_.find(group);
     if (it == groups_.end()) return;
     Group& g = it->second;
@@ -259,12 +269,15 @@ void Router::on_answer(GroupId group, NodeId from, replica::Answered answered) {
                 return drop_resolved(g);
             }
             f.told = !f.write;
-            return resolve(
-                g, index,
-                {std::move(a.reply), {from, a.term, a.index, true, g.entries_before}, f.listing});
+            return resolve(g, index,
+                           {std::move(a.reply),
+                            {from, a.term, a.index, g.mode != dial::Mode::Async, g.entries_before,
+                             g.id, g.mode},
+                            f.listing});
         case Answer::Kind::Refused:
         case Answer::Kind::Busy:
         case Answer::Kind::Full:
+        case Answer::Kind::Short:
             return refused(g, index, answered);
         case Answer::Kind::NotLeader:
             if (answered.epoch == f.epoch) f.refused = true;
@@ -282,6 +295,7 @@ void Router::on_answer(GroupId group, NodeId from, replica::Answered answered) {
 std::string_view Router::why_refused(const Flight& f, Answer::Kind kind) const {
     if (kind == Answer::Kind::Busy) return execute::kBusyLeader;
     if (kind == Answer::Kind::Full) return execute::kDiskFull;
+    if (kind == Answer::Kind::Short) return execute::kCopyMissing;
     if (f.deadline <= shard_.clock().now()) return execute::kOverdue;
     return f.unheard ? execute::kSilentLeader : execute::kTryAgain;
 }
@@ -322,6 +336,7 @@ void Router::on_leader(GroupId group, NodeId leader) {
 }
 
 void Router::on_peer_down(NodeId peer) {
+    near_reads_.on_peer_down(peer);
     for (auto& [id, g] : groups_)
         if (g.target == peer && !g.suspended) {
             g.silent = peer;
@@ -341,6 +356,7 @@ void Router::set_nodes(std::vector<NodeId> nodes) {
 void Router::tick() {
     const Instant now = shard_.clock().now();
     expire_parked(now);
+    near_reads_.tick();
     std::erase_if(busy_, [](Group* g) { return !(g->is_busy = !g->flights.empty()); });
     for (size_t n = 0; n < busy_.size(); ++n) {
         Group& g = *busy_[n];
@@ -380,7 +396,7 @@ void Router::tick() {
 }
 
 size_t Router::in_flight() const {
-    size_t n = parked_;
+    size_t n = parked_ + near_reads_.size();
     for (const Group* g : busy_)
         n += g->flights.size();
     return n;

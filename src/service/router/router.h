@@ -15,20 +15,21 @@
 // a group that no longer has its keys, or runs over several groups. Its commands then go on in the
 // order of execute(). What a group refused for a catalogue that this router had outlived goes to
 // another group, or is answered TRYAGAIN; (R6) a command on all keys waits while any keys change
-// their keyspace. Threading: one shard.
+// their keyspace; (R7) a bounded read goes to a near copy only while its connection has no
+// unanswered write, and the connection's other commands wait for its answer. Threading: one shard.
 #pragma once
 
 #include <deque>
 #include <map>
 #include <set>
+#include <unordered_map>
 #include <vector>
 
 #include "base/log.h"
 #include "base/metrics.h"
 #include "port/shard.h"
-#include "service/execute/execute.h"
-#include "service/forward/codec.h"
 #include "service/router/catalogue.h"
+#include "service/router/near_reads.h"
 
 namespace asterias::router {
 
@@ -46,29 +47,6 @@ struct Options {
 // The metric in which the routers of a node record the commands of clients to this keyspace.
 Histogram& durations_of(Registry& registry, const std::string& keyspace);
 
-// One command on its way out; the command is the router's and holds until forward() returns.
-struct Departure {
-    uint64_t ticket;
-    uint64_t sequence;
-    uint32_t remaining_ms;
-    const kv::Command* command;
-    execute::StreamId stream{};
-};
-
-// The way to a replica, here or elsewhere. Between two calls that return true for one node the way
-// there is the same, or Router::on_peer_down was called: an epoch goes one way (R1).
-class Outlet {
-public:
-    virtual ~Outlet() = default;
-    // False: no way there now; nothing was sent.
-    virtual bool forward(NodeId to, const replica::ForwardHead& head,
-                         const std::vector<Departure>& commands) = 0;
-    // Asks for run() at the end of this turn.
-    virtual void wake_router() = 0;
-    // Commands wait for the keyspace of this facet, which does not exist. Repeated while they do.
-    virtual void want_keyspace(kv::Facet) {}
-};
-
 // Runs commands whose keys lie in several groups.
 class Crossings {
 public:
@@ -78,6 +56,16 @@ public:
 
 protected:
     ~Crossings() = default;
+};
+
+// Runs the commands of keyspaces of the mode `ap`.
+class Rings {
+public:
+    // As execute::Strategy::execute(). `request.command.keyspace` is filled in.
+    virtual void run(execute::Request request, execute::Completion done) = 0;
+
+protected:
+    ~Rings() = default;
 };
 
 class Router : public execute::Strategy {
@@ -100,6 +88,7 @@ public:
     void set_catalogue(Catalogue catalogue, const std::map<GroupId, std::vector<NodeId>>& members);
     // Without them such commands are refused. They outlive this router's last run().
     void set_crossings(Crossings& crossings) { crossings_ = &crossings; }
+    void set_rings(Rings& rings) { rings_ = &rings; }
 
     void on_answer(GroupId group, NodeId from, replica::Answered answered);
     // What a local replica believes; 0: nobody leads.
@@ -138,6 +127,7 @@ private:
         uint64_t serial = 0;                              // of execute()
         uint64_t generation = 0;                          // of the catalogue that it was sent by
         std::shared_ptr<const execute::Listing> listing;  // of that catalogue, if it is on all keys
+        execute::Demand demand;
         bool maybe_done() const { return doubtful || (epoch && !refused); }
     };
     struct Group {
@@ -161,6 +151,8 @@ private:
         uint64_t entries_before = 0;
         bool is_busy = false;            // it is in busy_
         Histogram* durations = nullptr;  // null unless it holds a keyspace of clients
+        dial::Mode mode = dial::Mode::Cp;
+        dial::Choice usual{};
     };
 
     // One that waits to be sent.
@@ -169,13 +161,14 @@ private:
         execute::StreamId stream;
         kv::Command command;
         execute::Completion done;
+        execute::Demand demand{};
         GroupId refused_by{};   // 0: it was not sent yet, or to several groups
         uint64_t above = 0;     // the catalogue has to be newer
         bool for_good = false;  // that group will never take it
     };
     struct Held {                           // a connection (R5)
         std::map<uint64_t, Parked> parked;  // by serial
-        size_t strays = 0;
+        size_t strays = 0, near_reads = 0;
         bool is_crossing = false;
         // The time of its commands over several groups that were answered. It does not count for
         // those that wait behind them, so the deadlines in `parked` are stored less this.
@@ -184,6 +177,7 @@ private:
     struct Wanted {                   // where a command's keys live
         std::optional<Partition> to;  // none: the keyspace is gone, and all its keys
         bool crosses = false, waits = false;
+        bool has_ap = false, has_async = false;  // among the modes of its keyspaces
     };
 
     void depart(Group& group, uint64_t serial, Parked what, bool internal);
@@ -203,6 +197,12 @@ private:
     void release(uint64_t serial, Parked what, const Wanted& wanted);
     void cross(uint64_t serial, Parked what);
     void expire_parked(Instant now);
+    // modes.cc
+    std::optional<replica::Freshness> freshness_of(const Parked& what, const Wanted& wanted);
+    bool is_writing(execute::StreamId stream);
+    bool read_near(uint64_t serial, Parked& what, const Wanted& wanted);
+    void on_near_read(NearReads::Read read, std::optional<execute::Outcome> outcome);
+    void run_in_ring(Parked what, GroupId group);
     void send_again(Group& group, NodeId hint);
     void give_up_overtaken_reads(Group& group);
     void accepted(Group& group);
@@ -229,6 +229,10 @@ private:
     std::map<GroupId, Group> groups_;
     std::vector<Group*> busy_;  // all that have flights, and until the next tick some others
     Crossings* crossings_ = nullptr;
+    Rings* rings_ = nullptr;
+    NearReads near_reads_;
+    // The unanswered writes of each connection, from the first bounded read on.
+    std::optional<std::unordered_map<uint64_t, size_t>> writing_;
     std::vector<Departure> batch_;  // reused
     bool awake_ = false;
     uint64_t next_serial_ = 1;

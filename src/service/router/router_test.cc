@@ -77,13 +77,12 @@ public:
         c.op = op;
         c.keys = {Bytes::copy(key)};
         if (op == kv::Op::Set) c.values = {Bytes::copy("v")};
-        router->execute(
-            {std::move(c), execute::Bound::Linearizable, remaining, execute::StreamId(stream)},
-            [this, name](execute::Outcome outcome) {
-                EXPECT_FALSE(outcomes.contains(name)) << "completed twice";
-                replies.emplace_back(name, outcome.reply.text.str());
-                outcomes[name] = std::move(outcome);
-            });
+        router->execute({std::move(c), {}, remaining, execute::StreamId(stream)},
+                        [this, name](execute::Outcome outcome) {
+                            EXPECT_FALSE(outcomes.contains(name)) << "completed twice";
+                            replies.emplace_back(name, outcome.reply.text.str());
+                            outcomes[name] = std::move(outcome);
+                        });
         shard.touch();
     }
     void write(int name, uint64_t stream = 1) { command(name, kv::Op::Set, "k", stream); }
@@ -140,9 +139,8 @@ TEST(Router, WhatIsTooLargeForAFrameIsRefusedAndIsNoPartOfTheSession) {
     c.keys = {Bytes::copy("k")};
     c.values = {Bytes::copy(std::string(kCommandBytesMax, 'x'))};
     std::string heard;
-    b.router->execute(
-        {std::move(c), execute::Bound::Linearizable, seconds(5), execute::StreamId(1)},
-        [&heard](execute::Outcome outcome) { heard = outcome.reply.text.str(); });
+    b.router->execute({std::move(c), {}, seconds(5), execute::StreamId(1)},
+                      [&heard](execute::Outcome outcome) { heard = outcome.reply.text.str(); });
     b.command(1, kv::Op::Set, "a");
     b.turn();
     EXPECT_EQ(heard, execute::kTooLarge);

@@ -21,10 +21,8 @@ void Exchange::send(Question question, Instant deadline, execute::Completion don
     const execute::StreamId stream =
         question.stream ? *question.stream : execute::StreamId(kOwnStreams + ++streams_);
     const Duration remaining = std::max<Duration>(deadline - now(), milliseconds(1));
-    router_.execute_in(
-        question.group,
-        {std::move(question.command), execute::Bound::Linearizable, remaining, stream},
-        std::move(done));
+    router_.execute_in(question.group, {std::move(question.command), {}, remaining, stream},
+                       std::move(done));
 }
 
 port::Task<std::vector<execute::Outcome>> Exchange::ask(std::vector<Question> questions,

@@ -163,8 +163,7 @@ void ScriptSources::on_sources(execute::StreamId stream, size_t served,
 }
 
 void ScriptSources::send(kv::Command command, execute::StreamId stream, execute::Completion done) {
-    gateway_.strategy.execute({std::move(command), execute::Bound::Linearizable,
-                               gateway_.options.command_timeout, stream},
+    gateway_.strategy.execute({std::move(command), {}, gateway_.options.command_timeout, stream},
                               std::move(done));
 }
 

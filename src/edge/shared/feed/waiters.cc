@@ -59,8 +59,7 @@ public:
         if (!translated) return;
         is_counting_ = true;
         all_.gateway_.strategy.execute(
-            {std::move(translated->command), execute::Bound::Linearizable,
-             all_.gateway_.options.command_timeout},
+            {std::move(translated->command), {}, all_.gateway_.options.command_timeout},
             [self = anchor_.weak(), first = std::move(places)](execute::Outcome outcome) mutable {
                 if (self.get()) self.get()->on_count(outcome.reply.integer, std::move(first));
             });
@@ -70,13 +69,13 @@ public:
         if (is_bell() || waiting.empty() || std::exchange(looking_, true)) return;
         kv::Command exists{
             .op = kv::Op::Exists, .database = awaited_.database, .keys = {awaited_.key}};
-        all_.gateway_.strategy.execute({std::move(exists), execute::Bound::Linearizable,
-                                        all_.gateway_.options.command_timeout},
-                                       [self = anchor_.weak()](const execute::Outcome& outcome) {
-                                           if (!self.get()) return;
-                                           self.get()->looking_ = false;
-                                           if (outcome.reply.integer > 0) self.get()->call_first();
-                                       });
+        all_.gateway_.strategy.execute(
+            {std::move(exists), {}, all_.gateway_.options.command_timeout},
+            [self = anchor_.weak()](const execute::Outcome& outcome) {
+                if (!self.get()) return;
+                self.get()->looking_ = false;
+                if (outcome.reply.integer > 0) self.get()->call_first();
+            });
     }
 
     std::map<uint64_t, Waiter*> waiting;  // by ticket

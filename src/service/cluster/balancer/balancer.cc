@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/catalogue/rings.h"
 #include "service/cluster/calls.h"
 #include "service/cluster/membership/leader_change.h"
 #include "service/cluster/membership/replica_change.h"
@@ -253,7 +254,8 @@ void Balancer::note_findings(const ClusterView& seen) {
 port::Task<> Balancer::remove_empty(const ClusterView& seen) {
     if (!seen.agreed) co_return;
     for (const catalogue::Member& member : seen.catalogue->nodes) {
-        if (member.state != catalogue::NodeState::Leaving || !is_empty(seen.view, member.node))
+        if (member.state != catalogue::NodeState::Leaving || !is_empty(seen.view, member.node) ||
+            has_ring_copy_on(*seen.catalogue, member.node))
             continue;
         if (co_await store_on_top(access_, seen, removed(*seen.catalogue, member.node).value()))
             log_.info("node " + to_string(member.node) + " was removed from the cluster");

@@ -4,6 +4,7 @@
 
 #include "core/catalogue/partitions.h"
 #include "core/catalogue/restore.h"
+#include "core/catalogue/rings.h"
 #include "core/feed/history.h"
 
 namespace asterias::node {
@@ -68,6 +69,16 @@ admin::KeyspaceList keyspace_list(const Catalogue& known, const std::string& nam
     return list;
 }
 
+dial::Terms terms_of(const KeyspaceChange& change, dial::Terms terms) {
+    terms.usual = change.forgets_choice ? change.usual : change.usual.over(terms.usual);
+    terms.keeps_siblings = change.keeps_siblings.value_or(terms.keeps_siblings);
+    terms.unsynced_max = change.unsynced_max.value_or(terms.unsynced_max);
+    terms.lag_ms = change.lag_ms.value_or(terms.lag_ms);
+    terms.excused = change.excused.value_or(terms.excused);
+    std::ranges::sort(terms.excused);
+    return terms;
+}
+
 // With what the change says of the settings; the others stay.
 Result<Catalogue> settings_of(const KeyspaceChange& change, const Catalogue& now) {
     const catalogue::Keyspace* there = TRY(owner_named(now, change.name));
@@ -86,6 +97,7 @@ Result<Catalogue> settings_of(const KeyspaceChange& change, const Catalogue& now
         settings.history_ms = change.history_ms.value_or(old.millis);
         settings.history_bytes = settings.history_ms ? change.history_bytes.value_or(old.bytes) : 0;
     }
+    settings.terms = terms_of(change, settings.terms);
     Catalogue next = TRY(catalogue::with(now, change.name, settings));
     if (!change.copies && !change.auto_copies) return next;
     return with_copies(next, change.name, change.copies);
@@ -169,8 +181,10 @@ Result<Catalogue> KeyspaceChanger::wished(const KeyspaceChange& change,
                     std::to_string(wish.copies) + " copies need as many nodes, but only " +
                         std::to_string(nodes.size()) + " of " + std::to_string(all) +
                         " are connected. Start the others, or ask for fewer copies with --copies");
-    wish.members = catalogue::choose(now, std::move(nodes), wish.copies);
+    wish.members = catalogue::choose(now, nodes, wish.copies);
     Catalogue next = TRY(catalogue::with(now, wish));
+    in(next, next.find(change.name)->id).settings.terms = terms_of(change, {});
+    TRY(set_mode(next, change.name, change.mode, nodes));
     // Every lease belongs to an era.
     if (facet == kv::Facet::None || era_of(next) != 0) return next;
     return with_next_era(next, access_.shard().clock().wall().millis());

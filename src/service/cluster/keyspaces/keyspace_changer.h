@@ -29,6 +29,14 @@ struct KeyspaceChange {
     bool auto_copies = false;              // their number follows the number of nodes again
     std::string restore{};                 // Create: the label of a restore that it waits for
     std::optional<uint32_t> partitions{};  // Create and Set; 0 is `auto`
+    dial::Mode mode = dial::Mode::Cp;      // Create
+    // Create and Set. Only members that are set change, and `forgets_choice` unsets the others.
+    dial::Choice usual{};
+    bool forgets_choice = false;
+    std::optional<bool> keeps_siblings{};
+    std::optional<uint64_t> unsynced_max{};
+    std::optional<uint32_t> lag_ms{};
+    std::optional<std::vector<NodeId>> excused{};
     bool operator==(const KeyspaceChange&) const = default;
 };
 

@@ -1,6 +1,7 @@
 #include "service/cluster/keyspaces/lifecycle.h"
 
 #include "base/mutant.h"
+#include "core/catalogue/rings.h"
 #include "core/transaction/step.h"
 #include "service/node/identity/keyspaces.h"
 
@@ -33,6 +34,13 @@ Orders::Sides groups_in_use(const catalogue::Catalogue& now, KeyspaceId owner) {
     return groups;
 }
 
+Orders::Sides ring_of(const catalogue::Catalogue& now, const catalogue::Keyspace& k) {
+    Orders::Sides groups;
+    for (const catalogue::RingCopy& copy : k.ring.copies)
+        if (!is_lost(now, copy)) groups.push_back({copy.group()});
+    return groups;
+}
+
 }  // namespace
 
 // All that are stored. One that is past its deadline counts until its leader has deleted it: only
@@ -45,7 +53,8 @@ port::Task<std::optional<uint64_t>> Lifecycle::count_keys(Orders::Sides groups, 
         do {
             const auto slice = co_await read_slice(access_, what);
             if (!slice) co_return std::nullopt;
-            keys += slice->pairs.size();
+            for (const port::KeyValue& pair : slice->pairs)
+                keys += kv::database_of(pair.key) != ap::kCopyDatabase;
             what.from = slice->next;
         } while (!what.from.empty());
     }
@@ -180,7 +189,14 @@ Lifecycle::Next Lifecycle::close(const Case& c) {
     for (const execute::Outcome& one : unfinished)
         if (one.reply != kv::Reply::bulk({})) co_return std::nullopt;
     const bool blind = k.force || MUTANT(node_drop_uncounted);
-    const auto keys = blind ? 0 : co_await count_keys(std::move(holders), {}, std::move(stopped));
+    if (!blind && k.settings.mode == dial::Mode::Ap) {
+        holders = ring_of(c.now, k);
+        closed = co_await c.orders.give(holders, What::Close, k.name);
+        if (!closed) co_return std::nullopt;
+        stopped = std::move(*closed);
+    }
+    auto keys = blind ? 0 : co_await count_keys(std::move(holders), {}, std::move(stopped));
+    if (keys && k.ring.owners) keys = (*keys + k.ring.owners - 1) / k.ring.owners;
     if (!keys || access_.closing()) co_return std::nullopt;
     if (*keys == 0) co_return catalogue::advanced(c.now, k.id);
     co_return catalogue::refused(
@@ -207,6 +223,9 @@ Lifecycle::Next Lifecycle::next_of(const Case& c) {
         case State::Opening:
             is_done = (co_await c.orders.give(groups_in_use(c.now, k.id), What::Open, k.name))
                           .has_value();
+            if (is_done && k.served)
+                is_done =
+                    (co_await c.orders.give(ring_of(c.now, k), What::Open, k.name)).has_value();
             break;
         case State::Clearing:
             // `default` never had keys of a facet, or of a keyspace that the cluster was born with.

@@ -67,6 +67,8 @@ router::Catalogue routes_of(const catalogue::Catalogue& catalogue) {
     routes.generation = catalogue.generation;
     routes.moving = catalogue.moving();
     routes.has_transactions = catalogue.level >= kv::Level::Sections;
+    for (const catalogue::Member& member : catalogue.nodes)
+        routes.zones[member.node] = member.zone;
     for (const auto& k : catalogue.keyspaces) {
         if (k.entries_before) routes.entries_before[k.group()] = k.entries_before;
         if (k.owner) continue;
@@ -78,11 +80,16 @@ router::Catalogue routes_of(const catalogue::Catalogue& catalogue) {
             routes.facets[k.facet()] = {k.id, serves ? k.group() : GroupId()};
             continue;
         }
-        routes.keyspaces.push_back({k.id, k.name, serves ? k.group() : GroupId()});
+        routes.keyspaces.push_back({k.id,
+                                    k.name,
+                                    serves ? k.group() : GroupId(),
+                                    {},
+                                    k.settings.mode,
+                                    k.settings.terms.usual});
         if (k.holds() || !serves) continue;
         for (const catalogue::Keyspace* holder : catalogue.holders_of(k.id))
             routes.keyspaces.back().partitions.push_back(
-                {holder->id, holder->group(), holder->slots});
+                {holder->id, holder->group(), holder->slots, k.settings.mode});
     }
     return routes;
 }
@@ -94,9 +101,18 @@ std::vector<GroupId> groups_of(const catalogue::Catalogue& catalogue) {
     return groups;
 }
 
+std::vector<GroupId> groups_with_rings(const catalogue::Catalogue& catalogue) {
+    std::vector<GroupId> groups = groups_of(catalogue);
+    for (const auto& k : catalogue.keyspaces)
+        for (const catalogue::RingCopy& copy : k.ring.copies)
+            groups.push_back(copy.group());
+    return groups;
+}
+
 std::string keyspace_name(const catalogue::Catalogue& catalogue, GroupId group) {
     if (group == kSystemGroup) return "system";
     const auto* k = catalogue.of(group);
+    if (!k) k = catalogue.ring_with(catalogue::keyspace_of(group));
     return k ? k->name : "";
 }
 
@@ -110,6 +126,7 @@ bool is_founding_group(const Founding& founding, GroupId group) {
 std::vector<catalogue::Birth> births_of(const Founding& founding,
                                         const catalogue::Catalogue& catalogue, GroupId group) {
     if (const auto* k = catalogue.of(group)) return k->members;
+    if (const auto* copy = catalogue.ring_copy(group)) return {{copy->node, copy->life}};
     std::vector<catalogue::Birth> births;
     if (group == kSystemGroup)
         for (const NodeId node : members_of(founding, group))
@@ -120,7 +137,7 @@ std::vector<catalogue::Birth> births_of(const Founding& founding,
 std::map<GroupId, std::vector<NodeId>> members_of(const Founding& founding,
                                                   const catalogue::Catalogue& catalogue) {
     std::map<GroupId, std::vector<NodeId>> all;
-    for (const GroupId group : groups_of(catalogue))
+    for (const GroupId group : groups_with_rings(catalogue))
         for (const auto& birth : births_of(founding, catalogue, group))
             all[group].push_back(birth.node);
     return all;

@@ -28,6 +28,8 @@ trust::Trust trust_in(const Identity& identity);
 router::Catalogue routes_of(const catalogue::Catalogue& catalogue);
 // The system group first, then those of the keyspaces, ascending.
 std::vector<GroupId> groups_of(const catalogue::Catalogue& catalogue);
+// Those, and behind them the copies of rings, which no balancer, vote or recovery concerns.
+std::vector<GroupId> groups_with_rings(const catalogue::Catalogue& catalogue);
 std::string keyspace_name(const catalogue::Catalogue& catalogue, GroupId group);
 // Was the group there when the cluster was born?
 bool is_founding_group(const Founding& founding, GroupId group);

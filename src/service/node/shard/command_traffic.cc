@@ -35,6 +35,8 @@ bool CommandTraffic::forward(NodeId to, const replica::ForwardHead& head,
                 const auto& c = commands[i];
                 replica::write_forwarded(b.body(), c.ticket, c.sequence, c.remaining_ms, *c.command,
                                          stream_of(c));
+                if (head.epoch == replica::kNearEpoch)
+                    replica::write_freshness(b.body(), c.freshness);
             }
             frames.push_back(b.finish(header));
         }
@@ -62,6 +64,7 @@ bool CommandTraffic::forward(NodeId to, const replica::ForwardHead& head,
                             *c.command});
         requests.back().given_up = head.given_up;
         requests.back().stream = stream_of(c);
+        requests.back().freshness = c.freshness;
     }
     deliver(head.group, std::move(requests));
     return true;
@@ -83,6 +86,8 @@ void CommandTraffic::receive_commands(const rpc::Peer& from, const Bytes& body) 
                             std::move(f.command)});
         requests.back().given_up = head.given_up;
         requests.back().stream = f.stream;
+        if (head.epoch == replica::kNearEpoch)
+            requests.back().freshness = replica::read_freshness(in);
     }
     // A frame that decodes in part was made by a broken peer: nothing of it is done.
     if (!in.ok()) return context_.bad_bodies.add();

@@ -1,5 +1,7 @@
 #include "service/node/shard/node_shard.h"
 
+#include "core/catalogue/rings.h"
+
 namespace asterias::node {
 namespace {
 
@@ -55,8 +57,20 @@ NodeShard::NodeShard(port::Shard& shard, const Identity& identity, CataloguePtr 
       coordinator_(
           shard, router_, engine, scope_, {identity.node, shard.id(), identity.incarnation},
           [this](GroupId group) { return catalogue_.known()->has_removed(group); }, registry),
+      rings_(shard, router_, scope_, identity.node, std::bind_front(&NodeShard::is_up, this),
+             registry),
       scope_(shard) {
     router_.set_crossings(coordinator_);
+    router_.set_rings(rings_);
+    rings_.set_catalogue(*catalogue_.known());
+}
+
+bool NodeShard::is_up(const catalogue::RingCopy& copy) const {
+    if (catalogue::is_lost(*catalogue_.known(), copy)) return false;
+    if (copy.node == context_.identity.node) return true;
+    const auto contact = peers_.contacts().find(copy.node);
+    return contact != peers_.contacts().end() && contact->second.connected &&
+           !replicas_.suspects(copy.node);
 }
 
 NodeShard::~NodeShard() {
@@ -87,6 +101,7 @@ port::Task<> NodeShard::close() {
     context_.closing = true;
     shard_.timers().cancel(ticker_);
     coordinator_.close();
+    rings_.close();
     co_await endpoint_.close();
     co_await scope_.close();
     co_await replicas_.close();
@@ -110,6 +125,7 @@ void NodeShard::on_turn_end() {
     if (context_.closing) return;
     // A subscription leaves before the commands of its turn, and events come before answers.
     if (feed_.has_work()) feed_.channel().flush();
+    rings_.flush();
     // What the router hands to a local replica is evaluated in this very turn end.
     commands_.run_router();
     if (replicas_.any_woken()) replicas_.run_woken();
@@ -118,7 +134,9 @@ void NodeShard::on_turn_end() {
     commands_.flush();
     messages_.flush();
     // Answers may have woken the router, too.
-    if (replicas_.any_woken() || commands_.router_awake() || feed_.has_work()) shard_.post([] {});
+    if (replicas_.any_woken() || commands_.router_awake() || feed_.has_work() ||
+        rings_.has_unsent())
+        shard_.post([] {});
 }
 
 void NodeShard::tick() {
@@ -126,6 +144,7 @@ void NodeShard::tick() {
     replicas_.tick();
     router_.tick();
     coordinator_.tick();
+    rings_.tick();
     feed_.channel().tick();
     messages_.tick();
     peers_.relay_around_silent();
@@ -139,6 +158,7 @@ void NodeShard::tick() {
 void NodeShard::on_catalogue(bool newer) {
     if (newer) {
         const catalogue::Catalogue& known = *catalogue_.known();
+        rings_.set_catalogue(known);
         router_.set_catalogue(routes_of(known), members_of(context_.identity.founding, known));
         for (const auto& [group, replica] : replicas_.all())
             if (const NodeId leader = replica->leader()) router_.on_leader(group, leader);

@@ -4,6 +4,7 @@
 // Shard::submit.
 #pragma once
 
+#include "service/ap/coordinator.h"
 #include "service/node/shard/replica_host.h"
 #include "service/pubsub/hub.h"
 
@@ -35,6 +36,7 @@ public:
     router::Router& router() { return router_; }
     rpc::Endpoint& endpoint() { return endpoint_; }
     pubsub::Hub& messages() { return messages_; }
+    ap::Coordinator& rings() { return rings_; }
 
     CataloguePtr known_catalogue() const { return catalogue_.known(); }
     catalogue::Settings settings_of(KeyspaceId keyspace) const {
@@ -72,6 +74,7 @@ private:
     // port::TurnHook
     void on_turn_end() override;
 
+    bool is_up(const catalogue::RingCopy& copy) const;
     void tick();
     void on_catalogue(bool newer);
     void receive_call(const rpc::Peer& from, const rpc::Frame& frame);
@@ -90,6 +93,7 @@ private:
     rpc::Endpoint endpoint_;
     pubsub::Hub messages_;
     txn::Coordinator coordinator_;
+    ap::Coordinator rings_;
     std::vector<NodeId> better_leaders_;
     port::TimerId ticker_;
     bool started_ = false, hooked_ = false;

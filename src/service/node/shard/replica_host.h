@@ -62,6 +62,14 @@ private:
     void on_doubt(GroupId group, const txn::Unfinished& transaction) override {
         coordinator_.resolver().on_doubt(group, transaction);
     }
+    void ask_leader(GroupId group, kv::Command command,
+                    std::function<void(replica::Replica&, const execute::Outcome&)> done) override {
+        context_.router.execute_in(
+            group, {std::move(command), {}, seconds(1), {}},
+            [this, group, done = std::move(done)](const execute::Outcome& outcome) {
+                if (replica::Replica* replica = replicas_.find(group)) done(*replica, outcome);
+            });
+    }
     void on_claim(GroupId group) override {
         context_.shard.submit(ShardId(0), [&node = context_.node, group] { node.on_claim(group); });
     }

@@ -19,6 +19,10 @@ ReplicaId first_replica(NodeId node) {
     return ReplicaId(node.value >> raft::kLifeBits ? node.value << raft::kLifeBits : node.value);
 }
 
+bool is_listed(const catalogue::Catalogue& catalogue, GroupId group) {
+    return group == kSystemGroup || catalogue.of(group) || catalogue.ring_copy(group);
+}
+
 }  // namespace
 
 ReplicaSet::ReplicaSet(ShardContext& context, const CatalogueFollower& catalogue,
@@ -53,7 +57,7 @@ port::Task<Result<void>> ReplicaSet::open_replicas(journal::Recovered recovered)
     for (const auto& [group, log] : recovered.groups)
         found[group] = log.vote.self;
     if (auto whole = co_await write_first_votes(std::move(found)); !whole) co_return whole;
-    for (GroupId group : groups_of(catalogue_.durable())) {
+    for (GroupId group : groups_with_rings(catalogue_.durable())) {
         if (!context_.is_home_of(group)) continue;
         auto done = co_await open_group(group, std::move(recovered.groups[group]));
         if (!done) co_return done;
@@ -65,7 +69,7 @@ port::Task<Result<void>> ReplicaSet::open_replicas(journal::Recovered recovered)
 port::Task<Result<void>> ReplicaSet::write_first_votes(std::map<GroupId, ReplicaId> found) {
     const journal::BatchId batch = journal_->current_batch();
     bool written = false;
-    for (GroupId group : groups_of(catalogue_.durable())) {
+    for (GroupId group : groups_with_rings(catalogue_.durable())) {
         if (!context_.is_home_of(group)) continue;
         const auto in_journal = found.find(group);
         const auto held = held_.find(group);
@@ -409,7 +413,7 @@ port::Task<> ReplicaSet::wait_for_journal() {
 void ReplicaSet::follow_catalogue() {
     if (context_.closing || catalogue_.durable().generation == 1) return;
     const bool is_settled = !follow_seeds() && changing_.empty() && unopened_.empty();
-    std::vector<GroupId> listed = groups_of(catalogue_.durable());
+    std::vector<GroupId> listed = groups_with_rings(catalogue_.durable());
     std::ranges::sort(listed);
     for (const GroupId group : listed) {
         if (group == kSystemGroup) continue;
@@ -425,9 +429,7 @@ void ReplicaSet::follow_catalogue() {
     next_catalogue_look_ =
         shard_.clock().now() + (is_settled ? 10 * kLookPauseEach * std::ssize(listed) : Duration());
     for (const auto& [group, why] : unopened_) {
-        if (group == kSystemGroup || catalogue_.durable().of(group) ||
-            !changing_.insert(group).second)
-            continue;
+        if (is_listed(catalogue_.durable(), group) || !changing_.insert(group).second) continue;
         context_.scope.spawn("node.destroy_unopened", destroy_unopened(group));
         break;  // it may be done; the next tick looks at the rest
     }
@@ -441,7 +443,7 @@ void ReplicaSet::create_if_new(GroupId group, ReplicaId replica) {
 // this node may have been there (ADR 0015).
 bool ReplicaSet::may_create(GroupId group, ReplicaId replica) const {
     if (context_.closing || changing_.contains(group)) return false;
-    if (group != kSystemGroup && !catalogue_.durable().of(group)) return false;
+    if (!is_listed(catalogue_.durable(), group)) return false;
     if (!context_.is_home_of(group)) return false;
     if (raft::life_of(replica) != life_of(context_.identity.incarnation)) return false;
     const auto it = highest_.find(group);

@@ -56,6 +56,7 @@ public:
     // Every replica gets the next tick.
     void rouse_all();
     void follow(const liveness::Verdict& verdict);
+    bool suspects(NodeId node) const { return suspects_.contains(node); }
     // Asks the engine for a flush if that would shorten a long journal.
     void pace_flushes();
     // Transfers each leadership to the best of `nodes`, which are ascending.

@@ -101,6 +101,10 @@ bool Applier::catch_up() {
     return false;
 }
 
+void Applier::hurry() {
+    if (!writing_ && !installing_ && !engine_stalled_ && has_unwritten()) begin_write();
+}
+
 port::Task<> Applier::poll() {
     for (Duration rest = kFirstPoll;
          writing_ && !group_.scope.stop_requested() && !group_.stopped();
@@ -241,6 +245,7 @@ void Applier::apply_effects(const wire::Entry& entry) {
         if (space == kv::Space::Data) history_.note_change(entry.index);
         if (space == kv::Space::History) history_.note(write);
         if (space == kv::Space::Garbage) collector_.note();
+        if (space == kv::Space::Prepared || write.key == boundary_key_) last_order_ = entry.index;
         if (space == kv::Space::Prepared) {
             const auto noted = ledger_.note(write);
             CHECK(noted.has_value(), "a committed record of a transaction decodes");

@@ -74,6 +74,10 @@ public:
     bool catch_up();
     // The same, but it holds up the shard until the engine has taken or refused it.
     bool write_to_engine();
+    // Begins to write what is applied, without waiting for a tick or for more.
+    void hurry();
+    // The last entry that changed the boundary or a prepared transaction.
+    LogIndex last_order() const { return last_order_; }
     bool is_writing() const { return writing_ != nullptr; }
     // A reader of the engine finds at least these entries there.
     LogIndex in_engine() const {
@@ -155,7 +159,7 @@ private:
     std::deque<std::pair<port::EngineSeq, LogIndex>> flushing_;
     LogIndex durable_applied_;
     bool installing_ = false;
-    LogIndex held_at_;
+    LogIndex held_at_, last_order_;
     Instant held_until_;
     Quarantine quarantine_{group_};
     Counter& applied_count_ =

@@ -59,6 +59,9 @@ public:
     // As of the last output of the core.
     bool leading = false;
     Term term_seen;
+    // As the catalogue had them at the last tick.
+    dial::Mode mode = dial::Mode::Cp;
+    dial::Terms terms;
 
 private:
     const std::function<void()> halted_;

@@ -115,6 +115,7 @@ Result<void> Replica::begin(journal::RecoveredGroup recovered) {
     evaluator_->answers().begin(drawn >> 1);
     group_->core =
         std::make_unique<raft::Core>(group_->config, std::move(core), Prng(drawn), group_->now());
+    follow_mode();
     group_->wake();
     return {};
 }

@@ -14,12 +14,14 @@
 #include "journal/journal.h"
 #include "port/engine.h"
 #include "port/shard.h"
+#include "service/execute/execute.h"
 #include "service/forward/codec.h"
 #include "service/replica/snapshot/snapshot_send.h"
 
 namespace asterias::replica {
 
 class OverlayMemory;
+class Replica;
 struct Lane;
 struct Work;
 
@@ -63,7 +65,8 @@ struct Incoming {
         bool has_key = false, has_waited = false;
     };
     std::shared_ptr<Awaited> awaited{};
-    Instant arrived{};  // filled in by the replica
+    Instant arrived{};      // filled in by the replica
+    Freshness freshness{};  // of a read in kNearEpoch
     void turn_away();
     size_t held() const;  // what `bytes` should be
 };
@@ -103,6 +106,10 @@ public:
     // The coordinator of a transaction is silent. Repeated until it is finished. Must not call the
     // replica.
     virtual void on_doubt(GroupId, const txn::Unfinished&) {}
+    // Sends a read to the leader of the group. `done` gets the replica that is here by then, if
+    // any, and is never called inside this call.
+    virtual void ask_leader(GroupId, kv::Command /*command*/,
+                            std::function<void(Replica&, const execute::Outcome&)> /*done*/) {}
     // A partition claims more of the size limit. Must not call the replica.
     virtual void on_claim(GroupId) {}
     // Bytes per second at which a new copy is filled, or 0 for no limit.

@@ -4,6 +4,7 @@
 
 #include "base/mutant.h"
 #include "service/replica/leader/evaluator.h"
+#include "service/replica/modes/near_reader.h"
 #include "service/replica/snapshot/new_copies.h"
 
 namespace asterias::replica {
@@ -28,6 +29,9 @@ Replica::Replica(const Parts& parts, KeyspaceId keyspace, raft::Config config, A
       new_copies_(std::make_unique<NewCopies>(*group_, stored_log_->sizes(), *outgoing_)),
       installer_(
           std::make_unique<Installer>(*group_, *applier_, *stored_log_, [this] { drain(); })),
+      near_reader_(std::make_unique<NearReader>(
+          *group_, *applier_,
+          [this](NearReader::Question question) { ask_position(question.asked, question.own); })),
       corrupt_entries_(
           group_->counter("asterias_group_corrupt_entries_total",
                           "Log entries from other nodes dropped because of a wrong checksum.")),
@@ -46,7 +50,27 @@ LogIndex Replica::in_engine() const { return applier_->in_engine(); }
 NodeId Replica::leader() const { return group_->stopped() ? NodeId() : group_->core->leader(); }
 bool Replica::is_faulty() const { return group_->stopped() || !group_->damage().empty(); }
 
-void Replica::submit(Incoming request) { evaluator_->submit(std::move(request)); }
+void Replica::submit(Incoming request) {
+    if (request.origin.epoch == kNearEpoch && request.freshness.age_ms)
+        return near_reader_->submit(std::move(request));
+    evaluator_->submit(std::move(request));
+}
+
+void Replica::ask_position(Instant asked, LogIndex own) {
+    group_->parts.host.ask_leader(group_->id(), position_question(group_->keyspace, own),
+                                  [asked, own](Replica& here, const execute::Outcome& outcome) {
+                                      here.near_reader_->on_position({asked, own}, outcome);
+                                  });
+}
+
+void Replica::follow_mode() {
+    catalogue::Settings settings = group_->parts.host.settings(group_->id());
+    if (settings.mode == group_->mode && settings.terms == group_->terms) return;
+    // A keyspace that has left the catalogue keeps its mode until its replicas are deleted.
+    if (settings.mode != dial::Mode::Cp) group_->mode = settings.mode;
+    group_->terms = std::move(settings.terms);
+    if (group_->mode == dial::Mode::Sync) group_->core->require_all_but(group_->terms.excused);
+}
 
 void Replica::receive_feed(NodeId node, const Origin& from, feed::Message message) {
     publisher_->receive(node, from, std::move(message));
@@ -75,6 +99,7 @@ void Replica::receive(NodeId from, const raft::Message& message) {
                                  " arrived with a wrong checksum; dropped");
                 return;
             }
+    if (std::holds_alternative<raft::TimeoutNow>(message.body)) failovers_.on_offer(message.term);
     // What is not taken is not acknowledged, and comes again.
     if (!space_->follower_has_space(message, stored_log_->sizes())) return;
     const uint64_t before = group_->core->malformed_messages();
@@ -92,6 +117,7 @@ void Replica::receive(NodeId from, const raft::Message& message) {
 
 void Replica::tick() {
     if (group_->stopped()) return;
+    follow_mode();
     group_->core->step({group_->now(), raft::Tick{}});
     ask_around();
     new_copies_->tick();
@@ -104,6 +130,7 @@ void Replica::tick() {
     space_->look_at_space();
     evaluator_->tick();
     publisher_->tick();
+    near_reader_->tick();
     if (group_->core->has_output() || applier_->waiting() || evaluator_->has_work()) group_->wake();
 }
 
@@ -111,6 +138,7 @@ bool Replica::may_rest(Duration time) const {
     if (group_->stopped()) return scope_.active() == 0;
     if (!group_->core->is_quiet() || group_->is_awake() || scope_.active() > 0) return false;
     if (stored_log_->is_writing() || !applier_->is_idle() || !outgoing_->is_idle()) return false;
+    if (!near_reader_->is_idle()) return false;
     if (!group_->leading) return true;
     if (!applier_->ledger().is_empty() || !evaluator_->leases().may_rest(time)) return false;
     const int64_t until_ms = group_->parts.shard.clock().wall().millis() + time / milliseconds(1);
@@ -119,7 +147,12 @@ bool Replica::may_rest(Duration time) const {
            (!group_->keyspace || evaluator_->removals().is_past(until_ms));
 }
 
-void Replica::on_persisted(journal::BatchId through) { stored_log_->on_persisted(through); }
+void Replica::on_persisted(journal::BatchId through) {
+    stored_log_->on_persisted(through);
+    if (group_->mode == dial::Mode::Async && group_->leading && !group_->stopped() &&
+        evaluator_->answers().answer_alone())
+        group_->wake();
+}
 
 void Replica::on_peer_down(NodeId peer) {
     if (group_->stopped()) return;
@@ -147,11 +180,15 @@ void Replica::run() {
     applier_->begin_turn();
     applier_->apply_committed();
     drain();
+    if (group_->mode == dial::Mode::Async && !group_->stopped() && group_->core->ready_to_lead())
+        failovers_.on_ready(applier_->applied().commit_time);
     if (!new_copies_->holds_writers()) evaluator_->evaluate_queue();
     drain();
     evaluator_->spans().start();
     if (group_->stopped()) return;
+    if (group_->mode == dial::Mode::Async) evaluator_->answers().answer_alone();
     publisher_->run();
+    near_reader_->run();
     if (applier_->end_turn()) evaluator_->removals().search();
     if (applier_->wants_turn()) group_->wake();
 }
@@ -223,8 +260,10 @@ void Replica::drain() {
             outgoing_->want(wanted);
         for (const auto& wanted : out.entries_wanted)
             stored_log_->read(wanted);
-        for (auto& entry : out.committed)
+        for (auto& entry : out.committed) {
+            failovers_.on_committed(entry);
             applier_->add(std::move(entry));
+        }
         applier_->apply_committed();
         if (group_->stopped()) return;
         evaluator_->answer(out);
@@ -234,8 +273,11 @@ void Replica::drain() {
 
 void Replica::note_role(const raft::RoleChange& change) {
     // Also when it was lost and won again since the last output.
-    if (group_->leading &&
-        (change.role != raft::Role::Leader || change.term != group_->term_seen)) {
+    const bool has_lost =
+        group_->leading && (change.role != raft::Role::Leader || change.term != group_->term_seen);
+    failovers_.on_role(
+        change, has_lost ? evaluator_->answers().uncommitted() : std::vector<Acknowledged>());
+    if (has_lost) {
         evaluator_->lose_leadership();
         publisher_->lose();
         outgoing_->end("this node lost its leadership");
@@ -352,6 +394,11 @@ Status Replica::status() const {
     s.script_timed_out = evaluator_->scripting().has_timed_out();
     s.bytes = evaluator_->quota().bytes();
     s.restoring = applier_->boundary().restoring.label;
+    s.failover = failovers_.last();
+    if (!group_->stopped()) s.missing = group_->core->missing_voter();
+    for (const Acknowledged& entry : evaluator_->answers().uncommitted())
+        s.lag_writes += entry.writes;
+    if (s.lag_writes > 0) s.lag = evaluator_->answers().lag();
     if (!group_->core) s.raft.membership = applier_->applied().membership;
     if (group_->stopped()) {  // its core stands still where it was, which may be in the lead
         s.raft.role = raft::Role::Follower;

@@ -27,6 +27,7 @@
 #include "service/replica/apply/state.h"
 #include "service/replica/driver/parts.h"
 #include "service/replica/leader/hot_keys.h"
+#include "service/replica/modes/failover.h"
 #include "service/replica/snapshot/snapshot_receive.h"
 
 namespace asterias::replica {
@@ -36,6 +37,7 @@ class DiskSpace;
 class Evaluator;
 class Group;
 class Installer;
+class NearReader;
 class NewCopies;
 class OutgoingSnapshots;
 class Publisher;
@@ -71,6 +73,11 @@ struct Status {
     uint64_t commands = 0;            // that this node has evaluated for the group
     uint64_t hottest_percent = 0;     // of the latest commands, that named one key or hash tag
     Duration in_doubt{};              // the age of the oldest transaction that is not finished
+    NodeId missing{};                 // it leads in the mode `sync`, and waits for this node
+    // It leads in the mode `async`: the acknowledged writes that no majority has, and their age.
+    uint64_t lag_writes = 0;
+    Duration lag{};
+    std::optional<Failover> failover{};  // the last one since this node started
 };
 
 class Replica {
@@ -109,7 +116,8 @@ public:
     std::optional<journal::RecoveredGroup> stop_for_recovery();
     recovery::Copy describe_copy() const;
 
-    // A command for the leader. Refused at once when this is none; else it waits in the queue.
+    // A command for the leader. Refused at once when this is none; else it waits in the queue. A
+    // read in kNearEpoch is for any replica.
     void submit(Incoming request);
     // A leader gave this node a replica of a higher number, which it does only once no member is on
     // it: this one was removed, although it may never hear of it. Also when it is stopped.
@@ -171,6 +179,8 @@ private:
     Result<void> begin(journal::RecoveredGroup recovered);
     port::Task<Result<void>> adopt_log(const std::vector<wire::Entry>& entries,
                                        const port::Scope& scope);
+    void follow_mode();
+    void ask_position(Instant asked, LogIndex own);
     void drain();
     void note_role(const raft::RoleChange& change);
     void send(const raft::Message& message);
@@ -189,6 +199,8 @@ private:
     const std::unique_ptr<OutgoingSnapshots> outgoing_;
     const std::unique_ptr<NewCopies> new_copies_;
     const std::unique_ptr<Installer> installer_;
+    const std::unique_ptr<NearReader> near_reader_;
+    FailoverWatch failovers_{*group_};
     bool removed_ = false;
     // Where replicas were last heard from, for answers to those that no membership here names.
     std::map<ReplicaId, NodeId> heard_from_;

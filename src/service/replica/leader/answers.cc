@@ -2,6 +2,8 @@
 // of what it saw.
 #include "service/replica/leader/answers.h"
 
+#include <algorithm>
+
 #include "base/mutant.h"
 
 namespace asterias::replica {
@@ -15,7 +17,8 @@ void Answers::hold_writes(Round& round, size_t entry_bytes) {
             overtaken_[{w.session, w.sequence}] = {w.sequence, round.index, at};
     proposed_bytes_ += entry_bytes;
     held_replies_ += round.write_bytes;
-    proposed_.push_back({round.index, std::move(round.writes), entry_bytes, round.write_bytes});
+    proposed_.push_back({round.index, std::move(round.writes), entry_bytes, round.write_bytes,
+                         false, round.needs_quorum, group_.now()});
 }
 
 uint64_t Answers::hold_reads(std::vector<PendingRead> reads, size_t reply_bytes) {
@@ -57,19 +60,70 @@ bool Answers::proposed_already(const Incoming& request, Cursor& found) {
     return false;
 }
 
+void Answers::answer_writes(Proposed& proposal) {
+    if (std::exchange(proposal.answered, true)) return;
+    for (auto& w : proposal.writes) {
+        for (const kv::Published& message : std::exchange(w.published, {}))
+            group_.parts.host.publish(message);
+        group_.answer(w.origin, group_.done(w.reply, proposal.index));
+    }
+}
+
+void Answers::hold_read_alone(PendingRead read) {
+    held_replies_ += read.reply.content_bytes();
+    const LogIndex at = read.depends_on;
+    waiting_for_disk_.emplace(at, std::move(read));
+}
+
+Duration Answers::lag() const {
+    const auto oldest = std::ranges::upper_bound(proposed_, committed_, {}, &Proposed::index);
+    return oldest == proposed_.end() ? Duration() : group_.now() - oldest->made;
+}
+
+bool Answers::answer_alone() {
+    // The core may have lost the lead since its last output, and its log may be another by now.
+    if (!group_.leading || group_.core->role() != raft::Role::Leader ||
+        group_.core->term() != group_.term_seen)
+        return false;
+    bool has_answered = false;
+    LogIndex through = group_.core->commit();
+    const bool is_within_lag = lag() <= milliseconds(group_.terms.lag_ms);
+    for (Proposed& p : proposed_) {
+        if (!p.answered && (!is_within_lag || p.needs_quorum || p.index > group_.core->durable()))
+            break;
+        has_answered |= !p.answered;
+        answer_writes(p);
+        through = std::max(through, p.index);
+    }
+    while (!waiting_for_disk_.empty() && waiting_for_disk_.begin()->first <= through) {
+        auto node = waiting_for_disk_.extract(waiting_for_disk_.begin());
+        held_replies_ -= node.mapped().reply.content_bytes();
+        group_.answer(node.mapped().origin,
+                      group_.done(std::move(node.mapped().reply), node.key()));
+        has_answered = true;
+    }
+    return has_answered;
+}
+
+std::vector<Acknowledged> Answers::uncommitted() const {
+    std::vector<Acknowledged> entries;
+    for (const Proposed& p : proposed_)
+        if (p.answered && p.index > committed_)
+            entries.push_back(
+                {p.index, group_.term_seen,
+                 static_cast<uint64_t>(std::ranges::count_if(p.writes, &PendingWrite::sequence))});
+    return entries;
+}
+
 // A commit may come before the entry is applied here (a quorum of others was faster than this
 // disk). Then the proposal stays, answered, until the session table knows its requests: one that is
 // delivered again meanwhile must not look as if it had been overtaken.
 void Answers::answer_committed(LogIndex applied) {
     const LogIndex commit = group_.core->commit();
+    if (group_.leading) committed_ = commit;
     for (auto& p : proposed_) {
         if (p.index > commit) break;
-        if (std::exchange(p.answered, true)) continue;
-        for (auto& w : p.writes) {
-            for (const kv::Published& message : std::exchange(w.published, {}))
-                group_.parts.host.publish(message);
-            group_.answer(w.origin, group_.done(w.reply, p.index));
-        }
+        answer_writes(p);
     }
     while (!proposed_.empty() && proposed_.front().answered && proposed_.front().index <= applied) {
         if (!overtaken_.empty())
@@ -121,8 +175,10 @@ void Answers::lose(const Answer& lost) {
     for (auto& [context, reads] : reads_)
         for (auto& r : reads)
             group_.answer(r.origin, Answer(lost));
-    for (auto& [index, r] : waiting_for_commit_)
-        group_.answer(r.origin, Answer(lost));
+    for (const auto* waiting : {&waiting_for_commit_, &waiting_for_disk_})
+        for (const auto& [index, r] : *waiting)
+            group_.answer(r.origin, Answer(lost));
+    waiting_for_disk_.clear();
     proposed_.clear();
     overtaken_.clear();
     reads_.clear();

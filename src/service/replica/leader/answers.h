@@ -6,6 +6,9 @@
 // after it came confirms that this replica led: then no other can have committed anything that
 // it missed (rule 22, ARCHITECTURE.md, Life of a read). A command of its session that was lost and
 // made again behind it would turn the order of its connection around.
+//
+// In the mode `async` the leader's own disk stands for the commit, and a client's read needs no
+// round. That holds only while the oldest uncommitted entry is younger than the bound on the lag.
 #pragma once
 
 #include <deque>
@@ -13,6 +16,7 @@
 
 #include "service/replica/driver/group.h"
 #include "service/replica/leader/round.h"
+#include "service/replica/modes/failover.h"
 
 namespace asterias::replica {
 
@@ -36,6 +40,12 @@ public:
     bool proposed_already(const Incoming& request, Cursor& found);
 
     void answer_committed(LogIndex applied);
+    // In the mode `async`. True if it has answered any.
+    bool answer_alone();
+    void hold_read_alone(PendingRead read);
+    // The entries that were answered so, and the age of the oldest that is not committed.
+    std::vector<Acknowledged> uncommitted() const;
+    Duration lag() const;
     void confirm_read(uint64_t context);
     void refuse_read(uint64_t context);
     void lose(const Answer& lost);
@@ -51,7 +61,11 @@ private:
         size_t bytes = 0;
         size_t reply_bytes = 0;
         bool answered = false;  // committed, but not applied here yet: the table does not know it
+        bool needs_quorum = false;
+        Instant made{};
     };
+
+    void answer_writes(Proposed& proposal);
 
     void answer_again(Proposed& proposal, size_t at, const Incoming& request);
 
@@ -64,6 +78,8 @@ private:
     std::map<uint64_t, std::vector<PendingRead>> reads_;  // by read context
     // Confirmed, but they saw writes that are not committed.
     std::multimap<LogIndex, PendingRead> waiting_for_commit_;
+    std::multimap<LogIndex, PendingRead> waiting_for_disk_;  // in the mode `async`
+    LogIndex committed_;                                     // as answer_committed() saw it
     uint64_t next_read_ = 0;
 };
 

@@ -196,6 +196,7 @@ void Evaluator::lose_leadership() {
     quota_.lose();
     recorder_.lose();
     hot_keys_ = {};
+    tally_ = {};
     last_label_ = {};
     noticed_era_ = 0;
     next_revision_ = {};
@@ -374,6 +375,12 @@ void Evaluator::log_removals(Round& round) {
 }
 
 void Evaluator::conclude(Round& round) {
+    if (group_.mode == dial::Mode::Async)
+        for (PendingRead& read : std::exchange(round.reads, {})) {
+            if (!read.needs_quorum) round.read_bytes -= read.reply.content_bytes();
+            read.needs_quorum ? round.reads.push_back(std::move(read))
+                              : answers_.hold_read_alone(std::move(read));
+        }
     if (!round.reads.empty() || !round.spans.empty()) {
         const uint64_t context = answers_.hold_reads(std::move(round.reads), round.read_bytes);
         if (!round.spans.empty()) spans_.hold(context, std::move(round.spans));
@@ -401,6 +408,7 @@ void Evaluator::propose(Round& round) {
     recorder_.conclude(round);
     Bytes payload = session::encode(round.effects);
     CHECK(payload.size() <= round.bytes + kEntryHeadBytes, "what is counted is no less than it is");
+    tally_.note(index, round.writes.size());
     answers_.hold_writes(round, payload.size());
     const auto outcome =
         group_.core->propose(group_.now(), wire::EntryKind::Effects, std::move(payload));
@@ -486,6 +494,16 @@ Evaluator::Step Evaluator::evaluate_one(Incoming& request, Round& round) {
         request.work = nullptr;
         return settle(request, {withheld(bounds(), command), {}}, stands_on(gateway, true), round);
     }
+    if (asks_position(command)) {
+        // In the mode `async`, entries that are not committed have acknowledged writes, too.
+        const bool is_alone = group_.mode == dial::Mode::Async;
+        kv::Reply lacking = tally_.answer(command);
+        round.read_bytes += lacking.content_bytes();
+        round.reads.push_back({request.origin,
+                               is_alone ? round.index.prev() : group_.core->commit(),
+                               std::move(lacking)});
+        return Step::Done;
+    }
     if (!lookups_.look_up(command, round)) return Step::GoesOn;
     const auto& found = lookups_.head().found;
     LogIndex depends_on = stands_on(gateway, false);
@@ -566,7 +584,8 @@ Evaluator::Step Evaluator::settle(Incoming& request, kv::Evaluation evaluation, 
         queue_.gateway(request).stands_on = depends_on;
         round.read_bytes += evaluation.reply.content_bytes();
         const LogIndex seen = std::max(depends_on, group_.core->commit());
-        round.reads.push_back({request.origin, seen, std::move(evaluation.reply)});
+        round.reads.push_back(
+            {request.origin, seen, std::move(evaluation.reply), request.command.for_group()});
         return Step::Done;
     }
     const NewCollections fresh(group_.id(),
@@ -776,6 +795,7 @@ void Evaluator::log_write(const Incoming& request, kv::Evaluation evaluation, Ne
     g.stands_on = round.index;
     const bool overtaken = request.sequence && request.lane;
     round.has_overtaken |= overtaken;
+    round.needs_quorum |= request.command.for_group();
     if (request.sequence) {
         g.highest = std::max(g.highest, request.sequence);
         g.logged = std::max(g.logged, request.sequence);

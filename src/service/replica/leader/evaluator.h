@@ -11,6 +11,7 @@
 #include "service/replica/leader/offload.h"
 #include "service/replica/leader/queue.h"
 #include "service/replica/leader/spans.h"
+#include "service/replica/modes/position.h"
 
 namespace asterias::replica {
 
@@ -102,6 +103,7 @@ private:
     Spans spans_;
     Recorder recorder_;
     HotKeys hot_keys_;
+    WriteTally tally_;
     catalogue::Boundary proposed_bounds_;
     LogIndex bounds_since_;  // the entry that has them, or 0 if this leader proposed none
     // A write on another thread that may use keys which it does not name. While it is under way no

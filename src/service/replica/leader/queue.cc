@@ -60,6 +60,8 @@ void Queue::submit(Incoming&& request) {
     // Those turned away wait, too; this ends the epoch and says nothing of what was done.
     if (size() >= 2 * group_.parts.queue_max) return refuse(request);
     g.epoch = request.origin.epoch;
+    if (group_.mode == dial::Mode::Sync && group_.core->missing_voter())
+        return decline(request, Answer::Kind::Short);
     const bool full = size() >= group_.parts.queue_max ||
                       queue_bytes_ + request.held() > group_.parts.queue_bytes_max;
     if (full && size() > 0) request.turn_away();

@@ -22,6 +22,7 @@ struct PendingRead {
     Origin origin;
     LogIndex depends_on;
     kv::Reply reply;
+    bool needs_quorum = true;  // also in the mode `async`
 };
 struct PendingSpan {  // a read of all keys
     Incoming request;
@@ -41,6 +42,7 @@ struct Round {  // one evaluation of the queue; becomes one entry
     size_t read_bytes = 0, write_bytes = 0;  // of the replies
     uint64_t work = 0;                       // bytes touched, or what takes as long
     bool has_overtaken = false;              // among its writes
+    bool needs_quorum = false;               // one of its writes, also in the mode `async`
     bool full = false;  // the next command has to wait until proposals are applied
     kv::Revision revision() const { return kv::revision_of(index, commands); }
 };

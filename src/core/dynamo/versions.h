@@ -1,4 +1,4 @@
-// lab/protocols/dynamo/versions.h: what is known of one key, as a dotted version vector: the
+// core/dynamo/versions.h: what is known of one key, as a dotted version vector: the
 // versions that no write has replaced, each under the dot of its write, and a clock of all writes
 // seen. Threading: values.
 #pragma once
@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "lab/protocols/crdt/clocks.h"
+#include "core/dynamo/clocks.h"
 
 namespace asterias::quorum {
 

@@ -1,4 +1,4 @@
-#include "lab/protocols/dynamo/versions.h"
+#include "core/dynamo/versions.h"
 
 #include <algorithm>
 

@@ -1,26 +1,32 @@
-// facet/queue/codec.h: the bytes of a struct that lists its members in fields(). A number is a
-// varint, and Bytes and vectors have their length before them. Members that the bytes lack keep
-// their defaults, so a later version may add some at the end of a record.
+// wire/members.h: the bytes of a struct that lists its members in fields(). A number or an id is a
+// varint. Bytes, strings, vectors and optionals have their length before them. Members that the
+// bytes lack keep their defaults, so a later version may add some at the end of a record.
 #pragma once
 
 #include <algorithm>
 #include <optional>
+#include <string>
 #include <tuple>
 #include <vector>
 
 #include "wire/reader.h"
 #include "wire/writer.h"
 
-namespace asterias::queue {
+namespace asterias::members {
 
 template <typename T>
 void write_member(wire::Writer& out, const T& value) {
-    if constexpr (std::is_same_v<T, Bytes>) {
+    if constexpr (std::is_same_v<T, Bytes> || std::is_same_v<T, std::string>) {
         out.bytes(value);
     } else if constexpr (std::is_scalar_v<T>) {
         out.varint(static_cast<uint64_t>(value));
     } else if constexpr (requires { value.fields(); }) {
         std::apply([&out](const auto&... all) { (write_member(out, all), ...); }, value.fields());
+    } else if constexpr (requires { value.has_value(); }) {
+        out.varint(value.has_value());
+        if (value) write_member(out, *value);
+    } else if constexpr (requires { T(value.value); }) {
+        out.varint(value.value);
     } else {
         out.varint(value.size());
         for (const auto& item : value)
@@ -32,10 +38,16 @@ template <typename T>
 void read_member(wire::Reader& in, T& value) {
     if constexpr (std::is_same_v<T, Bytes>) {
         value = in.bytes();
+    } else if constexpr (std::is_same_v<T, std::string>) {
+        value = in.bytes().str();
     } else if constexpr (std::is_scalar_v<T>) {
         value = static_cast<T>(in.varint());
     } else if constexpr (requires { value.fields(); }) {
         std::apply([&in](auto&... all) { (read_member(in, all), ...); }, value.fields());
+    } else if constexpr (requires { value.has_value(); }) {
+        if (in.varint() != 0) read_member(in, value.emplace());
+    } else if constexpr (requires { T(value.value); }) {
+        value = T(in.varint());
     } else {
         constexpr uint64_t kReservedMost = 512;
         uint64_t left = in.varint();
@@ -63,4 +75,4 @@ std::optional<T> decode(const Bytes& bytes) {
     return value;
 }
 
-}  // namespace asterias::queue
+}  // namespace asterias::members

@@ -1,4 +1,4 @@
-// lab/protocols/crdt/clocks.h: which event came before which, without trusting a wall clock.
+// core/dynamo/clocks.h: which event came before which, without trusting a wall clock.
 // Threading: values.
 #pragma once
 
@@ -34,6 +34,8 @@ public:
     bool contains(Dot dot) const { return dot.counter <= of(dot.actor); }
     Dot advance(Actor actor) { return {actor, ++counters_[actor]}; }
     void merge(const VectorClock& other);
+    // From now on it contains the dot, and the earlier ones of its actor.
+    void raise(Dot dot);
 
     const std::map<Actor, uint64_t>& counters() const { return counters_; }
     std::partial_ordering operator<=>(const VectorClock& other) const;

@@ -1,15 +1,17 @@
-#include "lab/protocols/dynamo/ring.h"
+#include "core/dynamo/ring.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "base/prng.h"
 
 namespace asterias::quorum {
 
-Ring::Ring(peer::Members members, uint32_t points_each) : members_(std::move(members)) {
+Ring::Ring(std::vector<NodeId> members, uint32_t points_each) : members_(std::move(members)) {
     for (const NodeId member : members_) {
-        Prng points(peer::position_of(member));
+        Prng points(position_of(member));
         for (uint32_t i = 0; i < points_each; ++i)
             points_.emplace_back(points.next(), member);
     }
@@ -17,13 +19,16 @@ Ring::Ring(peer::Members members, uint32_t points_each) : members_(std::move(mem
     std::sort(points_.begin(), points_.end());
 }
 
-peer::Members Ring::walk(std::string_view key, size_t count) const {
-    peer::Members found;
-    auto point =
-        std::lower_bound(points_.begin(), points_.end(), std::pair(stable_hash(key), NodeId()));
+std::vector<NodeId> Ring::walk(std::string_view key, size_t count) const {
+    return walk_from(stable_hash(key), count);
+}
+
+std::vector<NodeId> Ring::walk_from(uint64_t position, size_t count) const {
+    std::vector<NodeId> found;
+    auto point = std::lower_bound(points_.begin(), points_.end(), std::pair(position, NodeId()));
     for (; found.size() < std::min(count, members_.size()); ++point) {
         if (point == points_.end()) point = points_.begin();
-        if (!peer::contains(found, point->second)) found.push_back(point->second);
+        if (std::ranges::find(found, point->second) == found.end()) found.push_back(point->second);
     }
     return found;
 }

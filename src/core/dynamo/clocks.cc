@@ -1,4 +1,4 @@
-#include "lab/protocols/crdt/clocks.h"
+#include "core/dynamo/clocks.h"
 
 #include <algorithm>
 
@@ -13,7 +13,11 @@ uint64_t VectorClock::of(Actor actor) const {
 
 void VectorClock::merge(const VectorClock& other) {
     for (const auto& [actor, counter] : other.counters_)
-        if (counter > of(actor)) counters_[actor] = counter;
+        raise({actor, counter});
+}
+
+void VectorClock::raise(Dot dot) {
+    if (!contains(dot)) counters_[dot.actor] = dot.counter;
 }
 
 bool VectorClock::includes(const VectorClock& other) const {

@@ -1,0 +1,51 @@
+// facet/ap/cell.h: what copies know of one string, field or member, and how it merges.
+//
+// 1. A write or a removal replaces the versions that its copy has seen, and no others. Of
+//    concurrent versions the one with the latest label is shown.
+// 2. Increments add up on top of that version. A write or a removal takes back those it has seen.
+// 3. merge() is commutative, associative and idempotent, and equal cells have equal bytes.
+// Threading: values.
+#pragma once
+
+#include "core/dynamo/counter.h"
+#include "core/dynamo/versions.h"
+#include "facet/ap/ids.h"
+
+namespace asterias::ap {
+
+// The last byte of a version of a score. Concurrent scores that all have Highest merge by maximum.
+enum class ScoreRule : char { Latest = '=', Highest = '>', Lowest = '<' };
+
+struct Cell {
+    quorum::Versions versions;
+    crdt::Counter added, removed;
+    // Of a head: the deadline of the key, in decimal milliseconds.
+    quorum::Versions deadline;
+
+    bool operator==(const Cell&) const = default;
+    void merge(const Cell& other);
+    void remove_value();
+
+    bool has_value() const { return !versions.siblings.empty() || added != removed; }
+    bool is_tombstone() const {
+        return !has_value() && deadline.siblings.empty() && *this != Cell();
+    }
+    // Requires: has_value().
+    std::string value(Kind kind) const;
+    // 0 for none. A deadline does not hold for a string that was set later.
+    int64_t deadline_ms() const;
+};
+
+// The dot of the latest version, or the end.
+std::map<crdt::Dot, quorum::Version>::const_iterator latest_of(const quorum::Versions& versions);
+
+// Empty for a cell that was never written.
+Bytes encode(const Cell& cell);
+std::optional<Cell> decode_cell(const Bytes& state);
+
+// The versions that a client has seen of one key, as text.
+Bytes context_of(const Bytes& key, const crdt::VectorClock& seen);
+// Nothing if the text is not a context of this key.
+std::optional<crdt::VectorClock> parse_context(const Bytes& key, std::string_view text);
+
+}  // namespace asterias::ap

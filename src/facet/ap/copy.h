@@ -1,0 +1,76 @@
+// facet/ap/copy.h: the records of one copy, while a call is evaluated. They are the elements of one
+// collection, on shelves (docs/internals/formats/rings.md).
+#pragma once
+
+#include "base/check.h"
+#include "base/prng.h"
+#include "core/collection/collection.h"
+#include "facet/ap/orders.h"
+
+namespace asterias::ap {
+
+enum class Shelf : char {
+    BucketSums = 'b',
+    Elements = 'e',
+    Keys = 'k',
+    SegmentSums = 's',
+    Unsynced = 'u',
+    Due = 'x',
+    Tombstones = 'z',
+};
+
+template <typename T>
+T decoded(const Bytes& bytes) {
+    auto value = members::decode<T>(bytes);
+    CHECK(value.has_value(), "a record of a copy can be decoded");
+    return std::move(*value);
+}
+
+class Copy {
+public:
+    struct Head {
+        uint64_t unsynced = 0;  // writes
+        bool is_sealed = false;
+        auto fields(this auto& m) { return std::tie(m.unsynced, m.is_sealed); }
+    };
+
+    explicit Copy(kv::Run& run);
+    // Stores the head, if anything has changed.
+    void finish();
+
+    std::optional<Bytes> get(Shelf shelf, const Bytes& id);
+    void put(Shelf shelf, const Bytes& id, Bytes value);
+    void remove(Shelf shelf, const Bytes& id);
+    void add_to_sum(Shelf shelf, const Bytes& id, uint64_t change);
+    static uint64_t sum_in(const Bytes& record) { return wire::Reader(record).u64(); }
+
+    // These give the id and the value of each record to `visit`, until that returns false. They
+    // begin at `from`, and return the id at which they were stopped, or nothing at the end.
+    using Visit = std::function<bool(const Bytes& id, const Bytes& value)>;
+    std::optional<Bytes> each_below(Shelf shelf, const Bytes& prefix, const Bytes& from,
+                                    const Visit& visit);
+    std::optional<Bytes> each_in(Shelf shelf, const Mask& mask, Bytes from, const Visit& visit);
+
+    // Work that may be left for another call ends when the budget is spent.
+    void spend(size_t cells, size_t bytes);
+    bool has_budget() const { return cells_ < 2 * kPageCells && bytes_ < 2 * kPageBytes; }
+    // Runs an ordinary command on the ordinary keys.
+    kv::Reply run(kv::Command command);
+    const kv::Context& context() const { return run_.context; }
+    uint64_t draw() { return random_.next() | 1; }
+
+    Head head;
+
+private:
+    Bytes key_of(Shelf shelf, const Bytes& id) const;
+    void begin_change();
+
+    kv::Run& run_;
+    kv::Collection collection_;
+    Bytes prefix_;
+    Prng random_;
+    size_t cells_ = 0, bytes_ = 0;
+    bool has_changed_ = false, was_sealed_ = false;
+};
+
+}  // namespace asterias::ap

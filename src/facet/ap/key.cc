@@ -1,0 +1,269 @@
+#include "facet/ap/key.h"
+
+#include <algorithm>
+
+namespace asterias::ap {
+namespace {
+
+// A key with more cells keeps a sum for each bucket.
+constexpr uint64_t kUnbucketedMax = 128;
+constexpr size_t kScannedForCell = 16;  // tombstones that cost as much as one change
+
+Cell cell_in(const Bytes& state) {
+    auto cell = decode_cell(state);
+    CHECK(cell.has_value(), "the state of a cell can be decoded");
+    return std::move(*cell);
+}
+
+Bytes due_id(int64_t at_ms, const Bytes& key) {
+    BytesBuilder id(8 + key.size());
+    kv::append_big_endian(id, static_cast<uint64_t>(at_ms), 8);
+    id.append(key.view());
+    return id.take();
+}
+
+struct Rows {
+    int64_t add, remove;
+};
+Rows rows_of(Kind kind) {
+    constexpr Rows kHsetHdel{13, 1}, kSaddSrem{90, 103}, kZaddZrem{133, 153};
+    return kind == Kind::Hash ? kHsetHdel : kind == Kind::Set ? kSaddSrem : kZaddZrem;
+}
+
+}  // namespace
+
+Key::Key(Copy& copy, Bytes id) : copy_(copy), id_(std::move(id)) {
+    stored_ = copy.get(Shelf::Keys, id_).value_or(Bytes());
+    if (stored_.empty()) return;
+    record_ = decoded<KeyRecord>(stored_);
+    const Cell head = cell_in(record_.head.state);
+    has_string_ = head.has_value();
+    deadline_before_ = deadline_ms_ = head.deadline_ms();
+    digest_before_ = record_.digest;
+    living_before_ = record_.living;
+    kind_before_ = kind();
+}
+
+Kind Key::kind() const {
+    for (size_t i = record_.living.size(); i-- > 0;)
+        if (record_.living[i] > 0) return static_cast<Kind>(i + 2);
+    return has_string_ ? Kind::String : Kind::None;
+}
+
+kv::Reply Key::version() const {
+    constexpr int kDroppedBits = 12;  // so that JavaScript holds the number
+    const bool exists = kind() != Kind::None && !is_expired();
+    kv::Reply reply = kv::Reply::list();
+    reply.items.push_back(
+        kv::Reply::number(exists ? static_cast<int64_t>(record_.digest >> kDroppedBits) + 1 : -1));
+    return reply;
+}
+
+Stored Key::stored(const Bytes& cell) {
+    if (cell.size() == id_.size()) return record_.head;
+    const auto found = record_.elements ? copy_.get(Shelf::Elements, cell) : std::nullopt;
+    return found ? decoded<Stored>(*found) : Stored();
+}
+
+Key::Open Key::open(const Bytes& cell) {
+    Stored before = stored(cell);
+    Open open{cell, cell_in(before.state), before.own, std::move(before)};
+    open.had_value = open.cell.has_value();
+    open.was_tombstone = open.cell.is_tombstone();
+    return open;
+}
+
+bool Key::save(Open& open, bool is_tracked) {
+    Stored now{open.own, encode(open.cell)};
+    const bool has_changed = now.state != open.before.state;
+    if (has_changed && is_tracked) {
+        ++now.own.writes;
+        now.own.mark = copy_.draw();
+    }
+    if (now.state.empty()) now.own = {};
+    if (!has_changed && now.own == open.before.own) return false;
+    copy_.spend(1, open.id.size() + now.state.size());
+    index(open, now);
+    const uint64_t change =
+        has_changed ? digest_of(open.id, now.state) - digest_of(open.id, open.before.state) : 0;
+    record_.digest += change;
+    const Kind kind = kind_of(open.id);
+    std::optional<Bytes> value;
+    if (has_changed && open.cell.has_value()) value = Bytes::copy(open.cell.value(kind));
+    if (kind == Kind::String) {
+        has_string_ = open.cell.has_value();
+        deadline_ms_ = open.cell.deadline_ms();
+        if (has_changed) string_ = std::move(value);
+        record_.head = std::move(now);
+        return has_changed;
+    }
+    count_element(open, now, change);
+    if (!has_changed) return false;
+    if (value || open.had_value) to_show_[open.id] = {kind, std::move(value)};
+    changed_[open.id] = std::move(now.state);
+    return true;
+}
+
+void Key::index(const Open& open, const Stored& now) {
+    const uint64_t writes_before = open.before.own.writes;
+    copy_.head.unsynced += now.own.writes - writes_before;
+    if (now.own.writes && !writes_before) copy_.put(Shelf::Unsynced, open.id, kv::kPresent);
+    if (!now.own.writes && writes_before) copy_.remove(Shelf::Unsynced, open.id);
+    if (now.state == open.before.state) return;
+    if (open.cell.is_tombstone()) {
+        wire::Writer since(10);
+        copy_.put(Shelf::Tombstones, open.id, since.varint(copy_.context().revision.value).take());
+    } else if (open.was_tombstone) {
+        copy_.remove(Shelf::Tombstones, open.id);
+    }
+}
+
+void Key::count_element(const Open& open, const Stored& now, uint64_t change) {
+    if (now.state.empty())
+        copy_.remove(Shelf::Elements, open.id);
+    else
+        copy_.put(Shelf::Elements, open.id, members::encode(now, 32 + now.state.size()));
+    record_.elements += uint64_t{!now.state.empty()} - uint64_t{!open.before.state.empty()};
+    living(kind_of(open.id)) += uint64_t{open.cell.has_value()} - uint64_t{open.had_value};
+    if (record_.has_buckets) {
+        copy_.add_to_sum(Shelf::BucketSums, bucket_of(open.id), change);
+    } else if (record_.elements > kUnbucketedMax) {
+        record_.has_buckets = true;
+        copy_.each_below(Shelf::Elements, id_, {}, [this](const Bytes& id, const Bytes& value) {
+            copy_.add_to_sum(Shelf::BucketSums, bucket_of(id),
+                             digest_of(id, decoded<Stored>(value).state));
+            return true;
+        });
+    }
+    record_.has_buckets &= record_.elements > 0;
+}
+
+std::optional<Bytes> Key::remove_elements(const Bytes& from, bool is_tracked) {
+    size_t seen = 0;
+    const auto is_empty = [this] { return kind() <= Kind::String; };
+    if (is_empty()) return std::nullopt;
+    auto next =
+        copy_.each_below(Shelf::Elements, id_, from, [&](const Bytes& id, const Bytes& value) {
+            if (is_empty() || (seen > 0 && !copy_.has_budget())) return false;
+            copy_.spend(++seen % kScannedForCell == 0, value.size());
+            if (!cell_in(decoded<Stored>(value).state).has_value()) return true;
+            Open element = open(id);
+            element.cell.remove_value();
+            save(element, is_tracked);
+            return true;
+        });
+    return is_empty() ? std::nullopt : next;
+}
+
+std::optional<Bytes> Key::remove_all(const Bytes& from, bool is_tracked) {
+    if (auto next = remove_elements(from, is_tracked)) return next;
+    Open head = open(id_);
+    head.cell.remove_value();
+    head.cell.deadline.siblings.clear();
+    save(head, is_tracked);
+    return std::nullopt;
+}
+
+// Each copy does this by itself. A removal has no dot, so all arrive at the same cells.
+bool Key::expire() {
+    const auto next = is_expired() ? remove_all(record_.expired_to, false) : std::nullopt;
+    record_.expired_to = next.value_or(Bytes());
+    return !next;
+}
+
+std::vector<Item> Key::changes() const {
+    std::vector<Item> items;
+    if (record_.digest == digest_before_) return items;
+    if (!record_.head.state.empty()) items.push_back({id_, record_.head.state});
+    for (const auto& [id, state] : changed_)
+        items.push_back({id, state});
+    return items;
+}
+
+kv::Reply Key::run(kv::Command command) {
+    command.database = database_of(id_);
+    command.keys = {user_key_of(id_)};
+    kv::Reply reply = copy_.run(std::move(command));
+    CHECK(reply.kind != kv::Reply::Kind::Error, "the ordinary key agrees with its cells");
+    return reply;
+}
+
+void Key::show_elements(Kind kind) {
+    const Rows rows = rows_of(kind);
+    kv::Command add{.op = kv::Op::Call, .number = rows.add};
+    kv::Command remove{.op = kv::Op::Call, .number = rows.remove};
+    for (auto& [id, shown] : std::exchange(to_show_, {})) {
+        if (shown.kind != kind) continue;
+        if (shown.value && kind == Kind::SortedSet) add.values.push_back(*shown.value);
+        (shown.value ? add : remove).values.push_back(element_of(id));
+        if (shown.value && kind == Kind::Hash) add.values.push_back(*shown.value);
+    }
+    if (!add.values.empty()) run(std::move(add));
+    if (!remove.values.empty()) run(std::move(remove));
+}
+
+// A slice of it. Requires: built_to is set.
+void Key::rebuild(Kind kind) {
+    size_t cells = 0, bytes = 0;
+    const auto add = [&](const Bytes& id, const Bytes& value) {
+        if (++cells > 16 * kPageCells || bytes > kPageBytes) return false;
+        bytes += value.size();
+        const Cell cell = cell_in(decoded<Stored>(value).state);
+        if (kind_of(id) == kind && cell.has_value())
+            to_show_[id] = {kind, Bytes::copy(cell.value(kind))};
+        return true;
+    };
+    record_.built_to =
+        copy_.each_below(Shelf::Elements, id_, record_.built_to, add).value_or(Bytes());
+    copy_.spend(cells, bytes);
+}
+
+void Key::show() {
+    const Kind kind = is_expired() ? Kind::None : this->kind();
+    // The leader deletes the ordinary key at its deadline, and its clock may go back afterwards.
+    const bool is_there = kind_before_ != Kind::None &&
+                          (!deadline_before_ || run({.op = kv::Op::Exists}).integer != 0);
+    const bool is_whole = is_there || (kind_before_ != Kind::None && !record_.built_to.empty() &&
+                                       deadline_before_ > copy_.context().now_ms);
+    const bool is_anew = !is_whole || kind != kind_before_;
+    if (is_anew) record_.built_to = {};
+    if (is_there && is_anew) run({.op = kv::Op::Del});
+    if (kind == Kind::None) return;
+    if (kind == Kind::String) {
+        if (!is_anew && !string_) return;
+        if (!string_) string_ = Bytes::copy(cell_in(record_.head.state).value(kind));
+        run({.op = kv::Op::Set,
+             .flags = deadline_ms_ ? kv::flag::kExpire : uint16_t{0},
+             .number = deadline_ms_,
+             .values = {*string_}});
+        return;
+    }
+    if (is_anew && living_before_[static_cast<size_t>(kind) - 2] > 0) record_.built_to = id_;
+    if (!record_.built_to.empty()) rebuild(kind);
+    show_elements(kind);
+    if (deadline_ms_)
+        run({.op = kv::Op::ExpireAt, .number = deadline_ms_});
+    else if (deadline_before_)
+        run({.op = kv::Op::Persist});
+}
+
+void Key::finish() {
+    if (record_.digest != digest_before_ || !record_.built_to.empty()) show();
+    copy_.add_to_sum(Shelf::SegmentSums, id_.slice(0, kSegmentBytes),
+                     record_.digest - digest_before_);
+    if (!is_expired()) record_.expired_to = {};
+    const int64_t due_ms = record_.built_to.empty() ? deadline_ms_ : 1;
+    if (due_ms != record_.due_ms) {
+        if (record_.due_ms) copy_.remove(Shelf::Due, due_id(record_.due_ms, id_));
+        if (due_ms) copy_.put(Shelf::Due, due_id(due_ms, id_), kv::kPresent);
+        record_.due_ms = due_ms;
+    }
+    if (record_.elements == 0 && record_.head.state.empty()) {
+        if (!stored_.empty()) copy_.remove(Shelf::Keys, id_);
+    } else if (Bytes now = members::encode(record_, 64 + record_.head.state.size());
+               now != stored_) {
+        copy_.put(Shelf::Keys, id_, std::move(now));
+    }
+}
+
+}  // namespace asterias::ap

@@ -1,0 +1,247 @@
+// Evaluates the orders of one call.
+#include "facet/ap/orders.h"
+
+#include <algorithm>
+
+#include "base/hash.h"
+#include "core/store/facet.h"
+#include "facet/ap/pages.h"
+#include "facet/ap/rules.h"
+#include "facet/ap/writes.h"
+
+namespace asterias::ap {
+namespace {
+
+using kv::Reply;
+
+constexpr std::string_view kNoSiblings =
+    "ERR this keyspace keeps no siblings. Create one with asterias keyspace create NAME --mode ap "
+    "--conflicts siblings";
+
+std::vector<kv::Command> commands_of(const Order& order) {
+    std::vector<kv::Command> commands;
+    for (const Bytes& bytes : order.commands) {
+        wire::Reader in(bytes);
+        const kv::Command& command = commands.emplace_back(kv::decode_command(in));
+        CHECK(in.ok() && main_of(command).keys.size() == 1, "an order has commands on one key");
+        CHECK(order.verb == Verb::Digest || command.is_write() == (order.verb == Verb::Write),
+              "the commands of an order fit its verb");
+    }
+    CHECK(!commands.empty(), "such an order has commands");
+    return commands;
+}
+
+Reply siblings_of(Key& key, const Rules& rules) {
+    if (!rules.keeps_siblings) return Reply::error(kNoSiblings);
+    const bool exists = key.kind() != Kind::None && !key.is_expired();
+    if (exists && key.kind() != Kind::String) return Reply::error(kv::kWrongType);
+    Cell head = key.open(key.id()).cell;
+    Reply values = Reply::list();
+    const Bytes context = context_of(key.id(), head.versions.seen);
+    // Increments show on the first.
+    for (; exists && head.has_value(); head.removed = head.added) {
+        values.items.push_back(Reply::bulk(Bytes::copy(head.value(Kind::String))));
+        if (!head.versions.siblings.empty()) head.versions.siblings.erase(latest_of(head.versions));
+    }
+    return {Reply::Kind::Array, 0, {}, {Reply::bulk(context), std::move(values)}};
+}
+
+Report read(Copy& copy, const Order& order) {
+    const std::vector<kv::Command> commands = commands_of(order);
+    const kv::Command& first = main_of(commands.front());
+    Key key(copy, key_id(first.database, first.keys[0].view()));
+    Report report{.is_large = key.record().has_buckets};
+    for (const kv::Command& command : commands)
+        for (const Bytes& part : parts_of(command))
+            report.number += part == key.id() ? key.record().digest
+                                              : digest_of(key.id(), key.record().head.state) +
+                                                    digest_of(part, key.stored(part).state);
+    if (order.verb == Verb::Digest) return report;
+    for (const kv::Command& command : commands) {
+        if (!report.replies.empty() && !copy.has_budget()) break;
+        const kv::Command& main = main_of(command);
+        const bool wants_siblings = main.op == kv::Op::Call && main.number == kSiblingsRow;
+        Reply reply = wants_siblings ? siblings_of(key, order.rules) : copy.run(main);
+        if (reply.content_bytes() > kv::kReplyBytesMax) reply = Reply::error(kv::kReplyTooLong);
+        if (command.op == kv::Op::Batch)
+            reply = Reply{Reply::Kind::Array, 0, {}, {std::move(reply), key.version()}};
+        copy.spend(1, report.replies.emplace_back(encode(reply)).size());
+    }
+    return report;
+}
+
+// Gives each item to `change` with its open cell. Returns how many states have changed.
+template <typename Change>
+Report change_cells(Copy& copy, const Order& order, Change change) {
+    Report report;
+    for (auto next = order.items.begin(); next != order.items.end();) {
+        Key key(copy, key_of(next->id));
+        if (order.verb == Verb::Merge) key.expire();
+        const auto first = next;
+        while (next != order.items.end() && key_of(next->id) == key.id())
+            ++next;
+        // Backwards, so that a head is dropped after its elements.
+        for (auto item = next; item-- != first;) {
+            Key::Open open = key.open(item->id);
+            change(key, open, *item);
+            report.number += key.save(open);
+        }
+        key.finish();
+    }
+    return report;
+}
+
+void merge(const Key&, Key::Open& open, const Item& item) {
+    if (item.state == open.before.state) return;
+    auto other = decode_cell(item.state);
+    CHECK(other.has_value(), "a cell of another copy can be decoded");
+    open.cell.merge(*other);
+}
+
+void confirm(const Key&, Key::Open& open, const Item& item) {
+    if (open.own.mark == item.mark) open.own = {open.own.epoch};
+}
+
+void drop(const Key& key, Key::Open& open, const Item& item) {
+    const bool has_deadline_of_others =
+        open.id == key.id() && key.record().elements > 0 && !open.was_tombstone;
+    if (digest_of(open.id, open.before.state) == item.mark && !has_deadline_of_others)
+        open.cell = {};
+}
+
+Report sweep(Copy& copy) {
+    constexpr size_t kTimeBytes = 8;
+    BytesBuilder end(kTimeBytes);
+    kv::append_big_endian(end, static_cast<uint64_t>(copy.context().now_ms) + 1, kTimeBytes);
+    Report report;
+    copy.each_below(Shelf::Due, {}, {}, [&](const Bytes& id, const Bytes&) {
+        if (id.view() >= end.view()) return false;
+        if (!copy.has_budget()) report.stop = Stop::More;
+        if (!copy.has_budget()) return false;
+        Key key(copy, id.suffix(kTimeBytes));
+        key.expire();
+        key.finish();
+        if (key.is_expired() || !key.record().built_to.empty()) report.stop = Stop::More;
+        return true;
+    });
+    return report;
+}
+
+Report flush(Copy& copy, const Order& order) {
+    std::optional<Bytes> within;
+    size_t seen = 0;
+    const auto remove = [&](const Bytes& id, const Bytes& value) {
+        if (!copy.has_budget()) return false;
+        copy.spend(++seen % 8 == 0, value.size());
+        if (order.number != kCopyDatabase && order.number != database_of(id)) return true;
+        Key key(copy, id);
+        within = key.remove_all(order.from, false);
+        key.finish();
+        return !within;
+    };
+    const Bytes first = order.from.empty() ? Bytes() : key_of(order.from);
+    const auto next = copy.each_below(Shelf::Keys, {}, first, remove);
+    if (!next) return {};
+    return {.stop = Stop::More, .next = within.value_or(*next)};
+}
+
+Report seal(Copy& copy) {
+    copy.head.is_sealed |=
+        !copy.each_below(Shelf::Keys, {}, {}, [](const Bytes&, const Bytes&) { return false; });
+    return {.stop = copy.head.is_sealed ? Stop::Sealed : Stop::Done};
+}
+
+Report evaluate(Copy& copy, const Order& order) {
+    if (copy.head.is_sealed && order.verb >= Verb::Write) return {.stop = Stop::Sealed};
+    // The sender of these has bounded them, and would have to send them again.
+    const bool is_whole = order.verb == Verb::Digest || order.verb == Verb::Branches ||
+                          order.verb == Verb::Segments || order.verb == Verb::Buckets ||
+                          (order.verb >= Verb::Merge && order.verb <= Verb::Drop);
+    if (!is_whole && !copy.has_budget()) return {.stop = Stop::More, .next = order.from};
+    switch (order.verb) {
+        case Verb::Read:
+        case Verb::Digest:
+            return read(copy, order);
+        case Verb::Branches:
+            return branch_sums(copy, Mask(order.mask));
+        case Verb::Segments:
+            return segment_sums(copy, Mask(order.mask));
+        case Verb::Keys:
+            return key_sums(copy, Mask(order.mask), order.from);
+        case Verb::Buckets:
+            CHECK(order.items.size() == 1, "buckets are of one key");
+            return bucket_sums(copy, key_of(order.items.front().id));
+        case Verb::Fetch:
+            return fetch_cells(copy, order.items, order.from);
+        case Verb::Unsynced:
+            return unsynced_cells(copy, Mask(order.mask), order.from);
+        case Verb::Tombstones:
+            return tombstones(copy, Mask(order.mask), order.from, order.number);
+        case Verb::Write:
+            return write(copy, order, commands_of(order));
+        case Verb::Merge:
+            return change_cells(copy, order, merge);
+        case Verb::Confirm:
+            return change_cells(copy, order, confirm);
+        case Verb::Drop:
+            return change_cells(copy, order, drop);
+        case Verb::Sweep:
+            return sweep(copy);
+        case Verb::Flush:
+            return flush(copy, order);
+        case Verb::Seal:
+            return seal(copy);
+    }
+    CHECK(false, "the verb of an order is known");
+}
+
+}  // namespace
+
+uint64_t digest_of(const Bytes& id, const Bytes& state) {
+    if (state.empty()) return 0;
+    const std::array<uint64_t, 2> both{stable_hash(id.view()), stable_hash(state.view())};
+    return stable_hash({reinterpret_cast<const char*>(both.data()), sizeof both}) | 1;
+}
+
+kv::Command call_of(Call call, KeyspaceId copy, std::vector<Bytes> orders) {
+    return {.op = kv::Op::Call,
+            .database = kCopyDatabase,
+            .keyspace = copy,
+            .number = static_cast<int64_t>(call),
+            .keys = {kv::kFacetKey},
+            .values = std::move(orders)};
+}
+
+Bytes encode(const kv::Command& command) {
+    wire::Writer out(64 + (command.values.empty() ? 0 : command.values.back().size()));
+    kv::encode(out, command);
+    return out.take();
+}
+
+Bytes encode(const Reply& reply) {
+    wire::Writer out(16 + reply.text.size());
+    kv::encode(out, reply);
+    return out.take();
+}
+
+}  // namespace asterias::ap
+
+namespace asterias::kv {
+
+Reply ring_orders(Run& run) {
+    ap::Copy copy(run);
+    Reply reports = Reply::list();
+    for (const Bytes& bytes : run.c.values) {
+        const auto order = ap::decoded<ap::Order>(bytes);
+        CHECK(order.verb < ap::Verb::Write || run.c.is_write(), "a call that reads has no writes");
+        reports.items.push_back(
+            Reply::bulk(members::encode(ap::evaluate(copy, order), bytes.size() + 96)));
+    }
+    copy.finish();
+    return reports;
+}
+
+// A copy answers this command itself, so here the keyspace has another mode.
+Reply siblings(Run&) { return Reply::error(ap::kNoSiblings); }
+
+}  // namespace asterias::kv

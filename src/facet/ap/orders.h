@@ -1,0 +1,110 @@
+// facet/ap/orders.h: what a coordinator asks of one copy, and what the copy reports. A call has
+// several orders, and its reply has a report for each. Threading: values.
+#pragma once
+
+#include "core/store/command.h"
+#include "facet/ap/ids.h"
+#include "wire/members.h"
+
+namespace asterias::ap {
+
+// The key `store` of this database has the cells. Clients cannot select it.
+inline constexpr uint16_t kCopyDatabase = 0xFF00;
+// A page of cells ends at either.
+inline constexpr size_t kPageCells = 128, kPageBytes = 512 * 1024;
+
+// A cell with its state, or any id with its digest as the mark.
+struct Item {
+    Bytes id{}, state{};
+    uint64_t mark = 0;
+    auto fields(this auto& m) { return std::tie(m.id, m.state, m.mark); }
+};
+// Never 0, except for a cell without a state.
+uint64_t digest_of(const Bytes& id, const Bytes& state);
+
+enum class Verb : uint8_t {
+    // `commands` of one key: their replies, and as `number` the digest of what they concern.
+    Read,
+    Digest,  // the same without the replies
+    // The Merkle tree, from its top. A digest is the sum of those below it, and 0 is left out.
+    Branches,  // of the segments in `mask`
+    Segments,  // those in `mask`
+    Keys,      // in these segments, behind `from`; the state is not empty if the key has buckets
+    Buckets,   // of the key in `items`, and its head
+    // Pages of cells behind `from`. The head of a key comes before its elements, on each page.
+    Fetch,       // those below the ids in `items`; `number` says how many ids are finished
+    Unsynced,    // in `mask`, with the marks for Confirm; `number` counts the writes of all
+    Tombstones,  // in `mask`, unchanged since the time `number`, or 0 for now, which it reports
+    // The following write.
+    Write,    // `commands` of one key: their replies, and the cells that they changed
+    Merge,    // `items`; `number` says how many brought news
+    Confirm,  // all owners have these cells, as they were at their marks
+    Drop,     // forgets these cells, unless their digests differ from their marks
+    Sweep,    // deletes the keys that have expired
+    Flush,    // deletes the keys of the database `number`, or all for kCopyDatabase
+    Seal,     // if it has no cell, it takes none from now on, and reports Stop::Sealed
+};
+
+struct Rules {
+    bool keeps_siblings = false;
+    Bytes context{};  // as execute::Wish has it
+    // The changed cells count as unsynchronised until they are confirmed.
+    bool is_tracked = false;
+    bool reaches_all = false;              // all owners can be reached
+    uint64_t writes_max = 0;               // unsynchronised in this copy, or 0 for no limit
+    std::optional<uint64_t> weight_max{};  // of the unsynchronised increments of one counter
+    auto fields(this auto& m) {
+        return std::tie(m.keeps_siblings, m.context, m.is_tracked, m.reaches_all, m.writes_max,
+                        m.weight_max);
+    }
+};
+
+struct Order {
+    Verb verb = Verb::Read;
+    std::vector<Bytes> commands{};  // encoded
+    std::vector<Item> items{};
+    Bytes from{};  // Report::next of the order before
+    Bytes mask{};
+    uint64_t number = 0;
+    Rules rules{};
+    auto fields(this auto& m) {
+        return std::tie(m.verb, m.commands, m.items, m.from, m.mask, m.number, m.rules);
+    }
+};
+
+enum class Stop : uint8_t {
+    Done,
+    More,      // give the rest of the order again, with `next`
+    Unsynced,  // the next command would exceed a bound, unless `unsynced` is confirmed first
+    Sealed,
+};
+
+struct Report {
+    Stop stop = Stop::Done;
+    std::vector<Bytes> replies{};  // encoded, of the first commands
+    std::vector<Item> items{}, unsynced{};
+    Bytes next{};
+    uint64_t number = 0;
+    bool is_large = false;   // Read, Digest: the key has buckets
+    bool needs_all = false;  // Write: it is within its bound only when all owners have it
+    auto fields(this auto& m) {
+        return std::tie(m.stop, m.replies, m.items, m.unsynced, m.next, m.number, m.is_large,
+                        m.needs_all);
+    }
+};
+
+// The numbers of the rows. Only Grow is refused by a quota. Upkeep may be done twice.
+enum class Call : int16_t { Read = 497, Grow = 498, Shrink = 499, Upkeep = 500 };
+inline constexpr int64_t kSiblingsRow = 501;
+// `orders` are encoded.
+kv::Command call_of(Call call, KeyspaceId copy, std::vector<Bytes> orders);
+inline bool is_for_copy(const kv::Command& command) {
+    return command.op == kv::Op::Call && command.number >= static_cast<int64_t>(Call::Read) &&
+           command.number <= static_cast<int64_t>(Call::Upkeep) && command.keys.size() == 1 &&
+           command.database == kCopyDatabase;
+}
+
+Bytes encode(const kv::Command& command);
+Bytes encode(const kv::Reply& reply);
+
+}  // namespace asterias::ap

@@ -1,0 +1,37 @@
+// facet/ap/rules.h: which commands a keyspace of the mode `ap` takes, and what each concerns.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "core/store/command.h"
+#include "facet/ap/ids.h"
+
+namespace asterias::ap {
+
+// Concurrent values of a cell are stored, logged and sent together.
+inline constexpr size_t kCellValueBytesMax = 1024 * 1024;    // ap-value-bytes-max
+inline constexpr size_t kWriteBytesMax = 8 * 1024 * 1024;    // ap-command-bytes-max
+inline constexpr size_t kWriteArgumentsMax = 32'768;         // ap-command-arguments-max
+inline constexpr size_t kSiblingsMax = 64;                   // ap-siblings-max
+inline constexpr size_t kSiblingBytesMax = 4 * 1024 * 1024;  // ap-sibling-bytes-max
+
+// The error for a command that needs coordination or exceeds a limit. Not for those on all keys.
+std::optional<std::string> refusal_of(const kv::Command& command);
+
+// The command itself, or the one that a request over HTTP has joined with the version of its key.
+const kv::Command& main_of(const kv::Command& command);
+// In lower case. Empty for a read without a row.
+std::string_view name_of(const kv::Command& command);
+// Its effect is to take something away, so it depends on what its copy has seen.
+bool removes(const kv::Command& command);
+// The ids below which the cells lie that the command reads or removes. Requires: it has one key.
+std::vector<Bytes> parts_of(const kv::Command& command);
+
+struct ScoreOptions {
+    size_t words = 0;  // that they take
+    bool is_conditional = false, greater = false, less = false, changed = false, adds = false;
+};
+ScoreOptions score_options(const kv::Command& zadd);
+
+}  // namespace asterias::ap

@@ -1,0 +1,199 @@
+#include "service/ap/coordinator.h"
+
+#include "core/store/evaluation.h"
+#include "facet/ap/rules.h"
+#include "service/ap/all_keys.h"
+
+namespace asterias::ap {
+namespace {
+
+using kv::Reply;
+
+constexpr size_t kChainsMax = 200'000;
+
+// The outcomes of the parts of a command with several keys.
+class Joined {
+public:
+    Joined(const kv::Command& command, execute::Completion done)
+        : op_(command.op),
+          writes_(command.is_write()),
+          replies_(command.keys.size()),
+          left_(command.keys.size()),
+          done_(std::move(done)) {}
+
+    void take(size_t at, execute::Outcome outcome) {
+        const execute::Evidence& part = outcome.evidence;
+        if (left_ == replies_.size()) evidence_ = part;
+        if (part.group != evidence_.group) evidence_.group = {};
+        evidence_.index = std::max(evidence_.index, part.index);
+        evidence_.copies = std::min(evidence_.copies, part.copies);
+        evidence_.is_strict &= part.is_strict;
+        evidence_.durable &= part.durable;
+        bytes_ += outcome.reply.content_bytes();
+        if (bytes_ > kv::kReplyBytesMax) outcome.reply = Reply::error(kv::kReplyTooLong);
+        replies_[at] = std::move(outcome.reply);
+        if (--left_ == 0) done_({reply(), evidence_});
+    }
+
+private:
+    Reply reply() {
+        const auto failed = std::ranges::find(replies_, Reply::Kind::Error, &Reply::kind);
+        if (failed != replies_.end()) {
+            const bool is_alike = std::ranges::count(replies_, *failed) == std::ssize(replies_);
+            if (!writes_ || is_alike || failed->text.view().starts_with("UNKNOWN")) return *failed;
+            return {Reply::Kind::Error,
+                    0,
+                    Bytes::copy("UNKNOWN some of the keys may have been written. For another: " +
+                                failed->text.str()),
+                    {}};
+        }
+        Reply all = op_ == kv::Op::MGet   ? Reply::list()
+                    : op_ == kv::Op::MSet ? Reply::ok()
+                                          : Reply::number(0);
+        for (Reply& one : replies_) {
+            all.integer += one.integer;
+            std::ranges::move(one.items, std::back_inserter(all.items));
+        }
+        return all;
+    }
+
+    const kv::Op op_;
+    const bool writes_;
+    std::vector<Reply> replies_;
+    size_t left_, bytes_ = 0;
+    execute::Evidence evidence_;
+    execute::Completion done_;
+};
+
+}  // namespace
+
+Coordinator::Coordinator(port::Shard& shard, router::Router& router, port::Scope& scope,
+                         NodeId self, Links::IsUp is_up, Registry& registry)
+    : shard_(shard),
+      scope_(scope),
+      self_(self),
+      figures_(registry),
+      links_(shard, router, std::move(is_up)) {}
+
+void Coordinator::set_catalogue(const catalogue::Catalogue& catalogue) {
+    const catalogue::Member* own = catalogue.find(self_);
+    std::map<KeyspaceId, ViewPtr> views;
+    for (const catalogue::Keyspace& k : catalogue.keyspaces) {
+        if (k.settings.mode != dial::Mode::Ap) continue;
+        const ViewPtr before = view_of(k.id);
+        PlacementPtr placement = before && before->placement->ring() == k.ring
+                                     ? before->placement
+                                     : std::make_shared<const Placement>(k.ring);
+        views[k.id] = std::make_shared<const View>(
+            View{std::move(placement), k.settings.terms, self_, own ? own->zone : ""});
+    }
+    views_ = std::move(views);
+    has_new_views_ = true;
+}
+
+ViewPtr Coordinator::view_of(KeyspaceId keyspace) const {
+    const auto found = views_.find(keyspace);
+    return found == views_.end() ? nullptr : found->second;
+}
+
+std::map<GroupId, CopyState> Coordinator::states() const {
+    std::map<GroupId, CopyState> states;
+    for (const auto& [group, upkeep] : upkeeps_)
+        states[group] = upkeep.state();
+    return states;
+}
+
+void Coordinator::tick() {
+    links_.tick();
+    if (!std::exchange(has_new_views_, false) || links_.is_closed()) return;
+    for (const auto& [keyspace, view] : views_)
+        for (const RingCopy& copy : view->placement->ring().copies) {
+            const GroupId group = copy.group();
+            if (copy.node != self_ || group.value % shard_.shard_count() != shard_.id().value ||
+                upkeeps_.contains(group))
+                continue;
+            upkeeps_.try_emplace(
+                group, links_, exchange_, figures_, group,
+                [this, id = keyspace] { return view_of(id); }, shard_.entropy().next());
+            scope_.spawn("ap.upkeep", keep_up(group));
+        }
+}
+
+port::Task<> Coordinator::keep_up(GroupId copy) {
+    co_await upkeeps_.at(copy).run();
+    upkeeps_.erase(copy);
+}
+
+void Coordinator::refuse(execute::Completion done, std::string_view error) {
+    shard_.post([done = std::move(done), text = Bytes::copy(error)]() mutable {
+        done({{Reply::Kind::Error, 0, std::move(text), {}}, {}});
+    });
+}
+
+void Coordinator::run(execute::Request request, execute::Completion done) {
+    kv::Command& command = request.command;
+    const ViewPtr view = view_of(command.keyspace);
+    if (!view || links_.is_closed()) return refuse(std::move(done), execute::kKeyspaceChanged);
+    if (command.on_all_keys())
+        return scope_.spawn("ap.all_keys",
+                            serve_all_keys(view, std::move(request), std::move(done)));
+    if (command.keys.size() > kv::kKeysMax) return refuse(std::move(done), kv::kTooManyKeys);
+    auto refusal = refusal_of(command);
+    if (!refusal) refusal = refusal_of(*view, command, request.demand);
+    if (refusal) return refuse(std::move(done), *refusal);
+    if (chains_.size() + command.keys.size() > kChainsMax)
+        return refuse(std::move(done), execute::kBusy);
+    if (command.keys.size() > 1 || command.op == kv::Op::MSet)
+        return split(std::move(request), std::move(done));
+    const KeyspaceId keyspace = command.keyspace;
+    add(keyspace, request.stream,
+        {std::move(command), std::move(request.demand.wish), links_.now() + request.remaining,
+         std::move(done)});
+}
+
+void Coordinator::split(execute::Request request, execute::Completion done) {
+    const kv::Command& whole = request.command;
+    const auto joined = std::make_shared<Joined>(whole, std::move(done));
+    for (size_t i = 0; i < whole.keys.size(); ++i) {
+        kv::Command part{.op = whole.op, .database = whole.database, .keys = {whole.keys[i]}};
+        if (whole.op == kv::Op::MSet) {
+            part.op = kv::Op::Set;
+            part.values = {whole.values[i]};
+        }
+        add(whole.keyspace, request.stream,
+            {std::move(part), request.demand.wish, links_.now() + request.remaining,
+             [joined, i](execute::Outcome outcome) { joined->take(i, std::move(outcome)); }});
+    }
+}
+
+void Coordinator::add(KeyspaceId keyspace, execute::StreamId stream, Operation operation) {
+    const kv::Command& main = main_of(operation.command);
+    const auto [chain, is_new] =
+        chains_.try_emplace({stream, key_id(main.database, main.keys[0].view())});
+    chain->second.push_back(std::move(operation));
+    if (is_new) scope_.spawn("ap.key", drive(keyspace, chain));
+}
+
+port::Task<> Coordinator::drive(KeyspaceId keyspace, Chains::iterator chain) {
+    Operations& queue = chain->second;
+    while (!queue.empty()) {
+        if (ViewPtr view = view_of(keyspace)) {
+            co_await quorums_.advance(std::move(view), chain->first.second, queue);
+            continue;
+        }
+        refuse(std::move(queue.front().done), execute::kKeyspaceChanged);
+        queue.pop_front();
+    }
+    chains_.erase(chain);
+}
+
+port::Task<> Coordinator::serve_all_keys(ViewPtr view, execute::Request request,
+                                         execute::Completion done) {
+    Reply reply = co_await run_on_all_keys(links_, std::move(view), std::move(request.command),
+                                           links_.now() + request.remaining);
+    shard_.post([done = std::move(done), reply = std::move(reply)]() mutable {
+        done({std::move(reply), {.mode = dial::Mode::Ap}});
+    });
+}
+
+}  // namespace asterias::ap

@@ -1,0 +1,169 @@
+#include "service/ap/links.h"
+
+namespace asterias::ap {
+namespace {
+
+constexpr Duration kAvoidedFor = seconds(1);
+// For a copy of which the router knows no leader: it is starting, or has stopped.
+constexpr Duration kLeaderlessTime = seconds(1);
+constexpr uint64_t kLinkStreams = uint64_t{3} << 61;  // above those of connections and transactions
+
+Heard unknown() { return {.reply = kv::Reply::error(execute::kUnknown)}; }
+
+}  // namespace
+
+// Shared, because the task that waits may be gone before the answers come.
+struct Links::Gathered {
+    Gathered(port::Shard& shard, size_t count) : all(count), left(count), done(shard) {}
+
+    static Done taker(const std::shared_ptr<Gathered>& gathered, size_t at) {
+        return [gathered, at](Heard heard) {
+            gathered->all[at] = std::move(heard);
+            if (--gathered->left == 0) gathered->done.notify();
+        };
+    }
+
+    std::vector<Heard> all;
+    size_t left;
+    port::Signal done;
+};
+
+bool Heard::is_unavailable() const {
+    const std::string_view text = reply.text.view();
+    return !report && reply.kind == kv::Reply::Kind::Error &&
+           (text.starts_with("CLUSTERDOWN") || text.starts_with("TRYAGAIN"));
+}
+
+Links::Sent Links::prepare(const Order& order, Call call) {
+    size_t bytes = 32 + order.mask.size();
+    for (const Bytes& command : order.commands)
+        bytes += command.size() + 4;
+    for (const Item& item : order.items)
+        bytes += item.id.size() + item.state.size() + 16;
+    const bool is_of_client = !order.commands.empty() || order.verb == Verb::Merge;
+    return {call, members::encode(order, bytes),
+            is_of_client ? order.commands.size() + order.items.size() : kPageCells};
+}
+
+Links::Sent Links::prepare(const Order& order) {
+    return prepare(order, order.verb < Verb::Write ? Call::Read : Call::Upkeep);
+}
+
+bool Links::can_reach(const RingCopy* copy) const {
+    return is_up_(*copy) && !avoided_.contains(copy->id);
+}
+
+void Links::send(const RingCopy& to, const Sent& order, Instant deadline, Done done) {
+    if (is_closed_ || deadline <= now())
+        return shard_.post([done = std::move(done)]() mutable {
+            done({.reply = kv::Reply::error(execute::kOverdue)});
+        });
+    auto batch = std::ranges::find_if(unsent_, [&](const Batch& open) {
+        return open.to.id == to.id && open.call == order.call &&
+               open.cells + order.cells <= kPageCells &&
+               open.bytes + order.order.size() <= kPageBytes;
+    });
+    if (batch == unsent_.end()) batch = unsent_.insert(batch, {to, order.call});
+    batch->deadline = std::max(batch->deadline, std::min(deadline, now() + kOrderTime));
+    batch->cells += order.cells;
+    batch->bytes += order.order.size();
+    batch->orders.push_back(order.order);
+    batch->done.push_back(std::move(done));
+}
+
+void Links::flush() {
+    for (Batch& batch : std::exchange(unsent_, {})) {
+        kv::Command command = call_of(batch.call, batch.to.id, std::move(batch.orders));
+        depart(std::move(batch), std::move(command));
+    }
+}
+
+void Links::depart(Batch batch, kv::Command command) {
+    const GroupId group = batch.to.group();
+    Duration remaining = std::max<Duration>(batch.deadline - now(), milliseconds(1));
+    if (!router_.known_leader_of(group)) remaining = std::min(remaining, kLeaderlessTime);
+    under_way_.emplace(++departed_, std::move(batch));
+    router_.execute_in(
+        group, {std::move(command), {}, remaining, execute::StreamId(kLinkStreams + departed_)},
+        [this, number = departed_](execute::Outcome outcome) { end(number, std::move(outcome)); });
+}
+
+void Links::end(uint64_t number, execute::Outcome outcome) {
+    auto node = under_way_.extract(number);
+    if (node.empty()) return;
+    Batch& batch = node.mapped();
+    kv::Reply& reply = outcome.reply;
+    // The copy is closed while its keyspace is dropped.
+    if (execute::says_moved(reply)) reply = kv::Reply::error(execute::kKeyspaceChanged);
+    for (size_t i = 0; i < batch.done.size(); ++i) {
+        Heard heard{.index = outcome.evidence.index};
+        if (batch.is_plain || reply.kind == kv::Reply::Kind::Error)
+            heard.reply = reply;
+        else if (i < reply.items.size())
+            heard.report = members::decode<Report>(reply.items[i].text);
+        if (!batch.is_plain && !heard.report && reply.kind != kv::Reply::Kind::Error)
+            heard = unknown();
+        if (heard.report && heard.report->stop == Stop::Sealed &&
+            batch.to.standing != RingCopy::Standing::Left)
+            heard = {.reply = kv::Reply::error(execute::kKeyspaceChanged)};
+        const bool has_failed = heard.is_unavailable() || heard.is_in_doubt();
+        if (has_failed && heard.reply.text.view() != execute::kDiskFull)
+            avoided_[batch.to.id] = now() + kAvoidedFor;
+        batch.done[i](std::move(heard));
+    }
+}
+
+port::Task<std::vector<Heard>> Links::ask(Questions questions, Instant deadline) {
+    const auto gathered = std::make_shared<Gathered>(shard_, questions.size());
+    for (size_t i = 0; i < questions.size(); ++i)
+        send(*questions[i].first, questions[i].second, deadline, Gathered::taker(gathered, i));
+    if (gathered->left > 0) co_await gathered->done.wait();
+    co_return std::move(gathered->all);
+}
+
+port::Task<Heard> Links::ask(const RingCopy* to, Sent order, Instant deadline) {
+    const auto heard = std::make_shared<port::OneShot<Heard>>(shard_);
+    send(*to, order, deadline, [heard](Heard one) { heard->set(std::move(one)); });
+    co_return co_await *heard;
+}
+
+port::Task<std::vector<Heard>> Links::ask_plainly(Copies copies, kv::Command command,
+                                                  Instant deadline) {
+    if (is_closed_) co_return std::vector<Heard>(copies.size(), unknown());
+    const auto gathered = std::make_shared<Gathered>(shard_, copies.size());
+    for (size_t i = 0; i < copies.size(); ++i) {
+        Batch batch{.to = *copies[i], .deadline = deadline, .is_plain = true};
+        batch.done.push_back(Gathered::taker(gathered, i));
+        command.keyspace = copies[i]->id;
+        depart(std::move(batch), command);
+    }
+    if (gathered->left > 0) co_await gathered->done.wait();
+    co_return std::move(gathered->all);
+}
+
+port::Task<> Links::pause(Duration time) {
+    if (is_closed_) co_return;
+    const auto signal = std::make_shared<port::Signal>(shard_);
+    pauses_.emplace(now() + time, signal);
+    co_await signal->wait();
+}
+
+void Links::tick() {
+    std::erase_if(avoided_, [this](const auto& entry) { return entry.second <= now(); });
+    while (!pauses_.empty() && (is_closed_ || pauses_.begin()->first <= now()))
+        pauses_.extract(pauses_.begin()).mapped()->notify();
+    std::vector<uint64_t> cut_off;
+    for (const auto& [number, batch] : under_way_)
+        if (is_closed_ || !is_up_(batch.to)) cut_off.push_back(number);
+    for (const uint64_t number : cut_off)
+        end(number, {unknown().reply, {}});
+}
+
+void Links::close() {
+    is_closed_ = true;
+    for (Batch& batch : std::exchange(unsent_, {}))
+        under_way_.emplace(++departed_, std::move(batch));
+    tick();
+}
+
+}  // namespace asterias::ap

@@ -1,0 +1,96 @@
+// service/ap/links.h: carries orders to the copies of rings. The orders of a turn for one copy
+// leave in a few calls, and so share a log entry there.
+//
+// 1. An order to a copy that can no longer be reached ends at once, as one that may have happened.
+// 2. No order leaves after its deadline. So no old state of a cell arrives much later than
+//    kOrderTime after it was read, which is what the end of tombstones waits for.
+// Threading: one shard.
+#pragma once
+
+#include <map>
+
+#include "facet/ap/orders.h"
+#include "port/sync.h"
+#include "service/ap/placement.h"
+#include "service/router/router.h"
+
+namespace asterias::ap {
+
+inline constexpr Duration kOrderTime = seconds(10);
+
+struct Heard {
+    std::optional<Report> report{};
+    kv::Reply reply{};  // without a report: an error, or the reply to a plain command
+    LogIndex index{};
+
+    bool is_in_doubt() const { return !report && reply.text.view().starts_with("UNKNOWN"); }
+    // Nothing was done, and another copy might do it.
+    bool is_unavailable() const;
+};
+
+class Links {
+public:
+    // True if the node of the copy is connected and not suspected, and still has its directory.
+    using IsUp = std::function<bool(const RingCopy&)>;
+    // Called once, never inside send().
+    using Done = std::move_only_function<void(Heard)>;
+    struct Sent {
+        Call call;
+        Bytes order;
+        size_t cells;  // about so many are touched
+    };
+    static Sent prepare(const Order& order, Call call);
+    static Sent prepare(const Order& order);
+
+    // The references outlive this object.
+    Links(port::Shard& shard, router::Router& router, IsUp is_up)
+        : shard_(shard), router_(router), is_up_(std::move(is_up)) {}
+
+    // It is up, and has not failed lately.
+    bool can_reach(const RingCopy* copy) const;
+    void send(const RingCopy& to, const Sent& order, Instant deadline, Done done);
+    // All at once. The results are in the same order. The copies outlive the task.
+    using Questions = std::vector<std::pair<const RingCopy*, Sent>>;
+    port::Task<std::vector<Heard>> ask(Questions questions, Instant deadline);
+    port::Task<Heard> ask(const RingCopy* to, Sent order, Instant deadline);
+    // An ordinary command on all keys, to each of the copies.
+    port::Task<std::vector<Heard>> ask_plainly(Copies copies, kv::Command command,
+                                               Instant deadline);
+    // Ends at a tick, and early when the links close.
+    port::Task<> pause(Duration time);
+
+    void flush();
+    bool has_unsent() const { return !unsent_.empty(); }
+    void tick();
+    // All that waits ends soon.
+    void close();
+    bool is_closed() const { return is_closed_; }
+    Instant now() const { return shard_.clock().now(); }
+
+private:
+    struct Batch {
+        RingCopy to;
+        Call call = Call::Read;
+        Instant deadline{};
+        std::vector<Bytes> orders{};
+        std::vector<Done> done{};
+        size_t cells = 0, bytes = 0;
+        bool is_plain = false;
+    };
+    struct Gathered;
+
+    void depart(Batch batch, kv::Command command);
+    void end(uint64_t number, execute::Outcome outcome);
+
+    port::Shard& shard_;
+    router::Router& router_;
+    const IsUp is_up_;
+    std::vector<Batch> unsent_;
+    std::map<uint64_t, Batch> under_way_;
+    uint64_t departed_ = 0;
+    std::map<KeyspaceId, Instant> avoided_;  // copies that have failed, and until when
+    std::multimap<Instant, std::shared_ptr<port::Signal>> pauses_;
+    bool is_closed_ = false;
+};
+
+}  // namespace asterias::ap

@@ -1,0 +1,404 @@
+#include "service/ap/quorums.h"
+
+#include "facet/ap/rules.h"
+
+namespace asterias::ap {
+namespace {
+
+constexpr size_t kRepairsMax = 64;  // at a time; the comparison of trees finds the others
+constexpr Duration kRetryPause = milliseconds(20);
+
+constexpr std::string_view kNoCopy =
+    "CLUSTERDOWN nothing was done: no copy of this keyspace answered in time. Run asterias why to "
+    "see the reason";
+constexpr std::string_view kTooFewOwners =
+    "CLUSTERDOWN nothing was done: the quorum is strict, and too few owners of the key can be "
+    "reached. Choose a lower quorum, or a sloppy one";
+constexpr std::string_view kTokenAway =
+    "CLUSTERDOWN nothing was done: a copy that the token names cannot be reached. Without the "
+    "token the read is served, and may miss your writes";
+constexpr std::string_view kBeyondBound =
+    "CLUSTERDOWN nothing was done: the write would exceed a bound (deviation or unsynced-max), and "
+    "the other owners cannot be reached to synchronise";
+constexpr std::string_view kQuorumMissed =
+    "UNKNOWN the write is on fewer copies than it asked for, and may or may not last. Check the "
+    "key before you send it again";
+
+dial::Choice choice_of(const View& view, const execute::Wish* wish) {
+    return wish ? wish->choice.over(view.terms.usual) : view.terms.usual;
+}
+
+kv::Reply reply_in(const Bytes& bytes) {
+    wire::Reader in(bytes);
+    kv::Reply reply = kv::decode_reply(in);
+    return in.ok() ? reply : kv::Reply::error(execute::kUnknown);
+}
+
+}  // namespace
+
+std::optional<std::string> refusal_of(const View& view, const kv::Command& command,
+                                      const execute::Demand& demand) {
+    const execute::Wish* wish = demand.wish.get();
+    if (!wish) return std::nullopt;
+    const dial::Choice& own = wish->choice;
+    if (!command.is_write() && (own.age_ms || own.lag))
+        return "ERR this keyspace has the mode ap, so no read of it is linearizable or bounded in "
+               "age. Choose R, or read with a token";
+    const kv::Op op = main_of(command).op;
+    if (!wish->context.empty() &&
+        (!view.terms.keeps_siblings || (op != kv::Op::Set && op != kv::Op::Del)))
+        return "ERR a context is for SET and DEL, in a keyspace with --conflicts siblings";
+    const size_t owners = view.placement->owners(0).size();
+    const size_t copies = own.copies ? *own.copies : owners;
+    for (const auto& [number, most] : {std::pair(own.copies, owners), std::pair(own.reads, copies),
+                                       std::pair(own.writes, copies)})
+        if (number && (*number < 1 || *number > most))
+            return "ERR each key of this keyspace has " + std::to_string(owners) +
+                   " owners. N is 1 to that number, and R and W are 1 to N";
+    return std::nullopt;
+}
+
+// The operations at the front of a queue that go to a copy together.
+struct Quorums::Turn {
+    ViewPtr view;
+    Bytes key;
+    Operations& queue;
+    size_t count = 0;
+    std::shared_ptr<const execute::Wish> wish{};
+    dial::Choice choice{};
+    Copies passed_over{};  // they have refused it
+    std::optional<kv::Reply> refusal{};
+    Bytes from{};  // where the first one goes on, if it is half done
+    bool has_read = false;
+
+    Order order(Verb verb) const {
+        Order order{.verb = verb, .from = from};
+        for (size_t i = 0; i < count; ++i)
+            order.commands.push_back(encode(queue[i].command));
+        order.rules.keeps_siblings = view->terms.keeps_siblings;
+        return order;
+    }
+    Operation take() {
+        Operation first = std::move(queue.front());
+        queue.pop_front();
+        --count;
+        return first;
+    }
+    Instant deadline() const { return queue.front().deadline; }
+};
+
+struct Quorums::Route {
+    Copies owners;   // the first N
+    Copies targets;  // that can be reached: owners, nearest first; stand-ins; next owners
+    size_t owners_up = 0, stand_ins = 0;
+    size_t reads = 0, writes = 0;  // R and W
+    bool reaches_all = false;      // all holders are among the targets
+
+    const RingCopy* first() const { return targets.front(); }
+    bool is_stand_in(size_t at) const { return at >= owners_up && at < owners_up + stand_ins; }
+    execute::Evidence evidence(LogIndex index) const {
+        // A stand-in forgets what it hands over, so a token cannot name it.
+        return {.leader = first()->node,
+                .index = index,
+                .group = owners_up > 0 ? first()->group() : GroupId(),
+                .mode = dial::Mode::Ap};
+    }
+};
+
+Quorums::Route Quorums::route_of(const Turn& turn) const {
+    const View& view = *turn.view;
+    const Placement& placement = *view.placement;
+    const size_t segment = segment_of(turn.key);
+    const auto is_up = [&](const RingCopy* copy) {
+        return links_.can_reach(copy) && !is_among(turn.passed_over, copy);
+    };
+    const auto distance = [&view](const RingCopy* copy) {
+        return copy->node == view.self ? 0 : copy->zone == view.zone ? 1 : 2;
+    };
+    Route route{placement.owners(segment), {}};
+    const size_t all_owners = route.owners.size();
+    route.owners.resize(std::min<size_t>(all_owners, turn.choice.copies.value_or(UINT8_MAX)));
+    const size_t copies = route.owners.size();
+    const auto majority = static_cast<uint8_t>(copies / 2 + 1);
+    route.reads = std::min<size_t>(turn.choice.reads.value_or(majority), copies);
+    route.writes = std::min<size_t>(turn.choice.writes.value_or(majority), copies);
+    for (const int wanted : {0, 1, 2})
+        for (const RingCopy* owner : route.owners)
+            if (distance(owner) == wanted && is_up(owner)) route.targets.push_back(owner);
+    route.owners_up = route.targets.size();
+    route.reaches_all = route.owners_up == all_owners;
+    if (route.owners_up < copies && !turn.choice.is_strict.value_or(false))
+        for (const RingCopy* copy : placement.successors(segment))
+            if (route.targets.size() < copies && !is_among(route.owners, copy) && is_up(copy))
+                route.targets.push_back(copy);
+    route.stand_ins = route.targets.size() - route.owners_up;
+    if (!placement.is_changing()) return route;
+    for (const RingCopy* copy : placement.next_owners(segment)) {
+        route.reaches_all &= is_up(copy);
+        if (is_up(copy) && !is_among(route.targets, copy)) route.targets.push_back(copy);
+    }
+    return route;
+}
+
+// Always true: the turn has ended.
+bool Quorums::fail(Turn& turn, const kv::Reply& error, size_t count) {
+    // A removal that has begun has taken effect in part.
+    const bool is_half_done = !turn.from.empty();
+    for (size_t i = 0; i < count; ++i)
+        shard_.post([done = turn.take().done, error = i == 0 && is_half_done
+                                                          ? kv::Reply::error(execute::kUnknown)
+                                                          : error]() mutable {
+            done({std::move(error), {}});
+        });
+    return true;
+}
+
+port::Task<> Quorums::advance(ViewPtr view, Bytes key, Operations& queue) {
+    Turn turn{std::move(view), std::move(key), queue};
+    turn.wish = queue.front().wish;
+    turn.choice = choice_of(*turn.view, turn.wish.get());
+    const kv::Command& first = queue.front().command;
+    const bool writes = first.is_write(), grows = first.grows();
+    for (size_t cells = 0, bytes = 0; turn.count < queue.size(); ++turn.count) {
+        const Operation& next = queue[turn.count];
+        cells += 1 + next.command.values.size() / 2;
+        bytes += execute::bytes_of(next.command);
+        const bool is_alike = next.wish == turn.wish && next.command.is_write() == writes &&
+                              next.command.grows() == grows;
+        if (turn.count > 0 && (!is_alike || cells > kPageCells || bytes > kPageBytes)) break;
+    }
+    while (!links_.is_closed() && links_.now() < turn.deadline()) {
+        Route route = route_of(turn);
+        const size_t needed = writes ? route.writes : route.reads;
+        if (route.owners_up + route.stand_ins == 0 && turn.refusal) break;
+        if (turn.choice.is_strict.value_or(false) && route.owners_up < needed) {
+            turn.refusal = turn.refusal.value_or(kv::Reply::error(kTooFewOwners));
+            break;
+        }
+        if (route.owners_up + route.stand_ins == 0)
+            co_await links_.pause(kRetryPause);
+        else if (writes ? co_await write(turn, std::move(route))
+                        : co_await read(turn, std::move(route)))
+            co_return;
+    }
+    fail(turn, turn.refusal.value_or(kv::Reply::error(kNoCopy)), 1);
+}
+
+// ------------------------------------------------------------------------------- reading
+
+port::Task<> Quorums::repair(ViewPtr, const RingCopy* from, const RingCopy* to,
+                             std::vector<Bytes> parts) {
+    ++repairs_;
+    co_await exchange_.transfer(from, to, std::move(parts));
+    --repairs_;
+}
+
+// Asks all targets of the route. Afterwards the first has what any of them had for these commands.
+port::Task<Heard> Quorums::read_repaired(const Turn& turn, const Route& route, Verb verb) {
+    Order order = turn.order(verb);
+    const Links::Sent to_first = Links::prepare(order);
+    Links::Questions questions{{route.first(), to_first}};
+    order.verb = Verb::Digest;
+    for (size_t i = 1; i < route.targets.size(); ++i)
+        questions.emplace_back(route.targets[i], Links::prepare(order));
+    std::vector<Heard> heard = co_await links_.ask(std::move(questions), turn.deadline());
+    for (Heard& one : heard)
+        if (!one.report || one.report->stop == Stop::More) co_return std::move(one);
+    const Report& own = *heard[0].report;
+    bool has_news = false;
+    for (size_t i = 1; i < heard.size(); ++i) {
+        const Report& other = *heard[i].report;
+        const bool is_owner = is_among(route.owners, route.targets[i]);
+        if (other.number == own.number || (other.number == 0 && !is_owner)) continue;
+        figures_.read_repairs.add();
+        std::optional<std::vector<Bytes>> parts(std::in_place);
+        for (size_t at = 0; at < turn.count; ++at)
+            std::ranges::move(parts_of(turn.queue[at].command), std::back_inserter(*parts));
+        if (std::ranges::count(*parts, turn.key) > 0) {
+            parts = std::vector{turn.key};
+            if (own.is_large || other.is_large)
+                parts =
+                    co_await exchange_.differing_buckets(route.first(), route.targets[i], turn.key);
+        }
+        std::optional<uint64_t> news = 0;
+        if (parts && other.number != 0)
+            news = co_await exchange_.transfer(route.targets[i], route.first(), *parts);
+        if (!parts || !news) co_return Heard{.reply = kv::Reply::error(execute::kTryAgain)};
+        // Another repair may have been quicker, so the read is repeated without news, too.
+        has_news |= other.number != 0;
+        if (is_owner && repairs_ < kRepairsMax)
+            scope_.spawn("ap.read_repair",
+                         repair(turn.view, route.first(), route.targets[i], std::move(*parts)));
+    }
+    if (!has_news || verb == Verb::Digest) co_return std::move(heard[0]);
+    co_return co_await links_.ask(route.first(), to_first, turn.deadline());
+}
+
+port::Task<bool> Quorums::read(Turn& turn, Route route) {
+    const Placement& placement = *turn.view->placement;
+    route.targets.resize(std::min(route.reads, route.owners_up + route.stand_ins));
+    if (const dial::Token* token = turn.wish && turn.wish->token ? &*turn.wish->token : nullptr)
+        for (const RingCopy* copy : placement.present()) {
+            const bool is_owner = is_among(placement.owners(segment_of(turn.key)), copy);
+            const auto needed = token->needs(copy->group());
+            if (is_among(route.targets, copy) || (needed && !*needed)) continue;
+            if (links_.can_reach(copy) && (is_owner || token->is_partial()))
+                route.targets.push_back(copy);
+            else if (is_owner)
+                co_return fail(turn, kv::Reply::error(kTokenAway), turn.count);
+        }
+    const Heard heard = co_await read_repaired(turn, route, Verb::Read);
+    if (heard.is_unavailable() || heard.is_in_doubt()) {
+        co_await links_.pause({});
+        co_return false;
+    }
+    if (!heard.report) co_return fail(turn, heard.reply, turn.count);
+    execute::Evidence evidence = route.evidence(heard.index);
+    evidence.copies = static_cast<uint8_t>(route.targets.size());
+    evidence.is_strict = route.owners_up >= route.reads;
+    for (const Bytes& reply : heard.report->replies)
+        turn.take().done({reply_in(reply), evidence});
+    co_return !heard.report->replies.empty();
+}
+
+// ------------------------------------------------------------------------------- writing
+
+// Changed cells on their way to the other targets.
+struct Quorums::Spread {
+    explicit Spread(port::Shard& shard) : concluded(shard) {}
+
+    std::vector<std::pair<execute::Completion, kv::Reply>> answers;
+    execute::Evidence evidence;
+    size_t unanswered = 0, owners = 0, stand_ins = 0, next_owners = 0;
+    size_t wanted = 0, next_wanted = 0;
+    bool is_strict = false, needs_all = false, has_failure = false, is_concluded = false;
+    port::Signal concluded;
+
+    bool has_quorum() const { return owners >= wanted && next_owners >= next_wanted; }
+    bool is_met() const {
+        if (needs_all) return unanswered == 0 && !has_failure;
+        return is_strict ? has_quorum()
+                         : owners + stand_ins >= wanted && next_owners >= next_wanted;
+    }
+    bool has_failed() const { return !is_met() && (is_strict || needs_all); }
+};
+
+void Quorums::conclude(Spread& spread) {
+    if (spread.is_concluded || (spread.unanswered > 0 && !spread.is_met())) return;
+    spread.is_concluded = true;
+    spread.concluded.notify();
+    spread.evidence.copies = static_cast<uint8_t>(spread.owners + spread.stand_ins);
+    spread.evidence.is_strict = spread.has_quorum();
+    spread.evidence.durable = spread.has_quorum();
+    if (!spread.has_quorum() && !spread.has_failed())
+        figures_.sloppy_writes.add(spread.answers.size());
+    for (auto& [done, reply] : std::exchange(spread.answers, {})) {
+        if (spread.has_failed() && reply.kind != kv::Reply::Kind::Error)
+            reply = kv::Reply::error(kQuorumMissed);
+        done({std::move(reply), spread.evidence});
+    }
+}
+
+std::shared_ptr<Quorums::Spread> Quorums::spread(Turn& turn, const Route& route, Heard& heard,
+                                                 Instant deadline) {
+    Report& report = *heard.report;
+    const Copies& next = turn.view->placement->next_owners(segment_of(turn.key));
+    auto spread = std::make_shared<Spread>(shard_);
+    for (const Bytes& reply : report.replies)
+        spread->answers.emplace_back(turn.take().done, reply_in(reply));
+    spread->evidence = route.evidence(heard.index);
+    spread->wanted = route.writes;
+    if (turn.view->placement->is_changing())
+        spread->next_wanted = std::min(route.writes, next.size());
+    spread->is_strict = turn.choice.is_strict.value_or(false);
+    spread->needs_all = report.needs_all;
+    // Without a change, the others are as good as asked.
+    const bool has_changes = !report.items.empty();
+    const Links::Sent merge =
+        Links::prepare({.verb = Verb::Merge, .items = std::move(report.items)});
+    for (size_t i = 0; i < route.targets.size(); ++i) {
+        const auto count = [spread, is_owner = i < route.owners_up,
+                            stands_in = route.is_stand_in(i),
+                            is_next = is_among(next, route.targets[i])] {
+            spread->owners += is_owner;
+            spread->stand_ins += stands_in;
+            spread->next_owners += is_next;
+        };
+        if (i == 0 || !has_changes) {
+            count();
+            continue;
+        }
+        ++spread->unanswered;
+        links_.send(*route.targets[i], merge, deadline, [this, spread, count](const Heard& merged) {
+            --spread->unanswered;
+            spread->has_failure |= !merged.report;
+            if (merged.report) count();
+            conclude(*spread);
+        });
+    }
+    conclude(*spread);
+    return spread;
+}
+
+port::Task<bool> Quorums::write(Turn& turn, Route route) {
+    const dial::Terms& terms = turn.view->terms;
+    const kv::Command& first = turn.queue.front().command;
+    const Call call = first.grows() ? Call::Grow : Call::Shrink;
+    const auto is_increment = [](const Operation& one) {
+        const kv::Command& main = main_of(one.command);
+        return name_of(main).contains("incr") ||
+               (name_of(main) == "zadd" && score_options(main).adds);
+    };
+    const bool is_bounded =
+        turn.choice.deviation &&
+        std::any_of(turn.queue.begin(), turn.queue.begin() + static_cast<ptrdiff_t>(turn.count),
+                    is_increment);
+    if (is_bounded && route.owners_up == 0) co_return fail(turn, kv::Reply::error(kBeyondBound), 1);
+    if (removes(first) && route.reads > 1 && !turn.has_read) {
+        Route readers = route;
+        readers.targets.resize(std::min(route.reads, route.owners_up + route.stand_ins));
+        const Heard seen = co_await read_repaired(turn, readers, Verb::Digest);
+        turn.has_read = seen.report.has_value();
+        if (!seen.report) co_await links_.pause({});
+        if (!seen.report) co_return false;
+    }
+    Order order = turn.order(Verb::Write);
+    if (turn.wish) order.rules.context = turn.wish->context;
+    order.rules.reaches_all = route.reaches_all;
+    order.rules.is_tracked = !route.reaches_all || is_bounded || terms.unsynced_max > 0;
+    order.rules.writes_max = terms.unsynced_max;
+    // Each owner gets a share. One is left for a copy that has just ceased to be an owner.
+    if (is_bounded)
+        order.rules.weight_max = *turn.choice.deviation / turn.view->placement->ring().owners;
+    const Instant spread_by = links_.now() + kOrderTime;
+    Heard heard = co_await links_.ask(route.first(), Links::prepare(order, call), turn.deadline());
+    if (heard.is_unavailable() && turn.from.empty()) {
+        if (heard.reply.text.view() == execute::kDiskFull) {
+            turn.passed_over.push_back(route.first());
+            turn.refusal = heard.reply;
+        }
+        co_return false;
+    }
+    if (!heard.report) co_return fail(turn, heard.reply, turn.count);
+    Report& report = *heard.report;
+    const bool has_answers = !report.replies.empty();
+    const bool has_progress = !report.items.empty() || report.next != turn.from;
+    const auto sent = spread(turn, route, heard, spread_by);
+    if (report.stop == Stop::Done) co_return true;
+    if (report.stop == Stop::More) turn.from = report.next;
+    if (report.stop == Stop::Unsynced) {
+        const size_t confirmed = co_await exchange_.synchronise(
+            *turn.view->placement, route.first(), std::move(report.unsynced), spread_by);
+        co_return confirmed == 0 && fail(turn, kv::Reply::error(kBeyondBound), 1);
+    }
+    if (turn.from.empty() && has_answers) co_return true;
+    co_await sent->concluded.wait();
+    if (sent->has_failed()) co_return fail(turn, kv::Reply::error(kQuorumMissed), 1);
+    // A large key takes its time, and is not left half deleted for that.
+    if (has_progress)
+        for (Operation& waiting : turn.queue)
+            waiting.deadline = std::max(waiting.deadline, links_.now() + kOrderTime);
+    co_return false;
+}
+
+}  // namespace asterias::ap

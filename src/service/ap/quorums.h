@@ -1,0 +1,78 @@
+// service/ap/quorums.h: reads and writes of one key, as in Dynamo.
+//
+// 1. A write is evaluated by one copy, the nearest owner that can be reached. The cells that it
+//    changed go to all other holders, and to a stand-in for each owner that cannot be reached.
+// 2. A write that may have been evaluated is never given to a second copy, where it would count
+//    twice. Its reply is UNKNOWN.
+// 3. A read is evaluated by the same copy. R - 1 others send a digest; if one differs, its cells are
+//    merged and the read is repeated. Copies that were behind are repaired after the reply.
+// 4. A removal is such a read first, so that it sees what R copies have.
+// 5. Unless a command is strict, R and W shrink to the copies that can be reached.
+// Threading: one shard.
+#pragma once
+
+#include <deque>
+
+#include "port/scope.h"
+#include "service/ap/exchange.h"
+
+namespace asterias::ap {
+
+// A keyspace, as this node sees it.
+struct View {
+    PlacementPtr placement;
+    dial::Terms terms;
+    NodeId self;
+    std::string zone;
+};
+using ViewPtr = std::shared_ptr<const View>;
+
+// A command with one key.
+struct Operation {
+    kv::Command command;
+    std::shared_ptr<const execute::Wish> wish;
+    Instant deadline;
+    execute::Completion done;
+};
+using Operations = std::deque<Operation>;
+
+// The error for a choice that the keyspace cannot meet.
+std::optional<std::string> refusal_of(const View& view, const kv::Command& command,
+                                      const execute::Demand& demand);
+
+class Quorums {
+public:
+    // The references outlive this object, and the tasks of `scope` end before it.
+    Quorums(port::Shard& shard, port::Scope& scope, Links& links, Exchange& exchange,
+            Figures& figures)
+        : shard_(shard), scope_(scope), links_(links), exchange_(exchange), figures_(figures) {}
+
+    // Takes at least one operation from the front, and returns when later ones may begin. Writes
+    // are answered afterwards. The queue outlives the task, and others only add to its end.
+    port::Task<> advance(ViewPtr view, Bytes key, Operations& queue);
+
+private:
+    struct Turn;
+    struct Route;
+    struct Spread;
+
+    Route route_of(const Turn& turn) const;
+    // False: no answer was given, and the turn begins again.
+    port::Task<bool> read(Turn& turn, Route route);
+    port::Task<bool> write(Turn& turn, Route route);
+    port::Task<Heard> read_repaired(const Turn& turn, const Route& route, Verb verb);
+    port::Task<> repair(ViewPtr view, const RingCopy* from, const RingCopy* to,
+                        std::vector<Bytes> parts);
+    std::shared_ptr<Spread> spread(Turn& turn, const Route& route, Heard& heard, Instant deadline);
+    void conclude(Spread& spread);
+    bool fail(Turn& turn, const kv::Reply& error, size_t count);
+
+    port::Shard& shard_;
+    port::Scope& scope_;
+    Links& links_;
+    Exchange& exchange_;
+    Figures& figures_;
+    size_t repairs_ = 0;
+};
+
+}  // namespace asterias::ap

@@ -1,0 +1,44 @@
+#include "service/replica/modes/failover.h"
+
+namespace asterias::replica {
+
+void FailoverWatch::on_role(const raft::RoleChange& change,
+                            const std::vector<Acknowledged>& uncommitted) {
+    in_doubt_.insert(in_doubt_.end(), uncommitted.begin(), uncommitted.end());
+    if (change.leader) leader_before_ = std::exchange(leader_, change.leader);
+}
+
+// Terms never fall along a log, so an entry of a later term ends all of earlier terms behind it.
+// Those that a snapshot has covered are not counted: they may have survived.
+void FailoverWatch::on_committed(const wire::Entry& entry) {
+    uint64_t lost = 0;
+    for (; !in_doubt_.empty(); in_doubt_.pop_front()) {
+        const Acknowledged& next = in_doubt_.front();
+        if (next.index > entry.index && next.term >= entry.term) break;
+        if (next.index >= entry.index && next.term != entry.term) lost += next.writes;
+    }
+    if (lost == 0) return;
+    const NodeId self = group_.parts.host.self();
+    last_ = {group_.parts.shard.clock().wall(), self, {}, lost};
+    group_
+        .counter("asterias_group_lost_writes_total",
+                 "Writes that this node acknowledged alone, and that a failover has lost.")
+        .add(lost);
+    group_.log.warn("group " + to_string(group_.id()) + ": a failover has lost " +
+                    std::to_string(lost) + " writes that this node had acknowledged alone");
+}
+
+void FailoverWatch::on_ready(HybridTime last_label) {
+    const Term term = group_.core->term();
+    if (std::exchange(reported_in_, term) == term) return;
+    const bool is_planned = offered_in_ && offered_in_.next() == term;
+    if (is_planned || !last_label || leader_before_ == group_.parts.host.self()) return;
+    const WallTime now = group_.parts.shard.clock().wall();
+    last_ = {now, leader_before_, WallTime{static_cast<int64_t>(last_label.value >> 12)}};
+    group_.log.warn("group " + to_string(group_.id()) +
+                    ": this node has become the primary. Its last write is " +
+                    std::to_string(now.millis() - last_->kept_until.millis()) +
+                    " ms old; later ones that the earlier primary acknowledged alone are lost");
+}
+
+}  // namespace asterias::replica

@@ -1,0 +1,238 @@
+#include "service/replica/modes/near_reader.h"
+
+#include <algorithm>
+
+#include "facet/all/evaluate.h"
+#include "service/replica/leader/offload.h"
+
+namespace asterias::replica {
+namespace {
+
+// Questions go on for so long after a read, so that the next one finds a proof.
+constexpr Duration kWantedFor = seconds(30);
+constexpr Duration kPaceLeast = milliseconds(2), kPaceMost = seconds(1);
+constexpr size_t kUnansweredMax = 16, kProofsMax = 64, kElsewhereMax = 4;
+constexpr int64_t kDriftPart = 50;  // of an age is added to it, for clocks that differ in rate
+constexpr uint64_t kReadWorkMax = 2 * 1024 * 1024, kLookWork = 2048, kRowWork = 256;
+
+// The engine as it is in memory. Throws kv::MustWait.
+class EngineView final : public kv::View {
+public:
+    // While the engine takes a batch, two reads of it may see different states.
+    EngineView(port::Engine& engine, bool is_changing)
+        : engine_(engine), looks_left_(is_changing ? 1 : SIZE_MAX) {}
+
+    std::optional<Bytes> get(const Bytes& key) override {
+        look();
+        auto got = engine_.try_get(key.view());
+        if (std::holds_alternative<port::Absent>(got)) return std::nullopt;
+        auto* value = std::get_if<Bytes>(&got);
+        if (!value) throw kv::MustWait{};
+        work_ += value->size();
+        return std::move(*value);
+    }
+    std::vector<kv::Pair> range(const Bytes& from, const Bytes& to, size_t limit,
+                                kv::Direction direction) override {
+        if (limit == 0 || from >= to) return {};
+        look();
+        const port::ScanLimit most{std::min(limit, kReadWorkMax / kRowWork), kReadWorkMax};
+        const bool up = direction == kv::Direction::Up;
+        auto found = engine_.try_scan(from.view(), to.view(), most,
+                                      up ? port::Direction::Up : port::Direction::Down);
+        auto* pairs = std::get_if<std::vector<port::KeyValue>>(&found);
+        if (!pairs || (pairs->size() < limit && most.reached_by(*pairs))) throw kv::MustWait{};
+        std::vector<kv::Pair> all;
+        for (auto& [key, value] : *pairs) {
+            work_ += kRowWork + value.size();
+            all.push_back({std::move(key), std::move(value)});
+        }
+        return all;
+    }
+    void expect(uint64_t bytes) override {
+        if ((work_ += bytes) > kReadWorkMax) throw kv::MustWait{};
+    }
+    uint64_t work() const { return work_; }
+
+private:
+    void look() {
+        if (looks_left_-- == 0) throw kv::MustWait{};
+        expect(kLookWork);
+    }
+
+    port::Engine& engine_;
+    size_t looks_left_;
+    uint64_t work_ = 0;
+};
+
+// Nothing: only the leader can answer. It passes on what the view throws.
+std::optional<kv::Reply> read_from(kv::View& view, const kv::Command& command,
+                                   kv::Context context) {
+    context.view = &view;
+    const std::vector<Bytes> keys = kv::keys_read(command);
+    std::vector<kv::Record> records(keys.size());
+    std::vector<const kv::Record*> found(keys.size());
+    size_t bytes = 0;
+    for (size_t i = 0; i < keys.size(); ++i) {
+        const std::optional<Bytes> stored = view.get(keys[i]);
+        if (!stored) continue;
+        auto record = kv::decode_record(*stored);
+        if (!record || (bytes += stored->size()) > kv::kReplyBytesMax) return std::nullopt;
+        records[i] = std::move(*record);
+        found[i] = &records[i];
+    }
+    kv::Evaluation evaluation = evaluate_trapped(
+        [&] { return kv::evaluate(command, keys, found, context); }, context.level);
+    if (!evaluation.writes.empty()) return std::nullopt;
+    return std::move(evaluation.reply);
+}
+
+kv::Context context_in(const Group& group) {
+    return {.now_ms = group.parts.shard.clock().wall().millis(),
+            .group = group.id(),
+            .random = group.parts.shard.entropy().next(),
+            .level = group.parts.host.level()};
+}
+
+}  // namespace
+
+void NearReader::refuse(const Incoming& request) const {
+    group_.answer(request.origin, {Answer::Kind::Refused, {}, {}, {}, {}});
+}
+
+void NearReader::submit(Incoming&& request) {
+    if (group_.stopped() || applier_.is_witness() || !group_.damage().empty())
+        return group_.answer(request.origin, {Answer::Kind::NotLeader, {}, {}, {}, {}});
+    if (request.turned_away || request.command.keyspace != group_.keyspace ||
+        request.command.is_write() || waiting_.size() >= group_.parts.queue_max)
+        return refuse(request);
+    const Instant now = group_.now();
+    const Duration pace =
+        std::clamp<Duration>(milliseconds(request.freshness.age_ms) / 4, kPaceLeast, kPaceMost);
+    if (pace <= pace_ || now >= pace_until_) {
+        pace_ = pace;
+        pace_until_ = now + kPaceMost;
+    }
+    wanted_until_ = now + kWantedFor;
+    wanted_ = std::max(wanted_, std::min(request.freshness.at_least, group_.core->last_index()));
+    waiting_.push_back(std::move(request));
+    group_.wake();
+}
+
+void NearReader::ask_if_due() {
+    const Instant now = group_.now();
+    if (now >= wanted_until_ || now < last_asked_ + pace_ || unanswered_ >= kUnansweredMax) return;
+    last_asked_ = now;
+    ++unanswered_;
+    ask_({now, applier_.in_engine()});
+}
+
+void NearReader::on_position(Question question, const execute::Outcome& outcome) {
+    unanswered_ -= unanswered_ > 0;
+    const kv::Reply& reply = outcome.reply;
+    if (reply.kind == kv::Reply::Kind::Error ||
+        (!proofs_.empty() && question.asked <= proofs_.back().question.asked))
+        return;
+    if (proofs_.size() >= kProofsMax) proofs_.erase(proofs_.begin() + 1);
+    proofs_.push_back({question, outcome.evidence.index, std::nullopt});
+    if (reply.kind == kv::Reply::Kind::Integer) proofs_.back().lacking = reply.integer;
+    wanted_ = std::max(wanted_, outcome.evidence.index);
+    group_.wake();
+}
+
+void NearReader::tick() {
+    if (is_idle()) return;
+    ask_if_due();
+    if (applier_.in_engine() < wanted_) group_.wake();
+}
+
+void NearReader::run() {
+    if (is_idle()) return;
+    if (applier_.in_engine() < wanted_ && wanted_ <= applier_.applied().index) applier_.hurry();
+    while (proofs_.size() > 1 && proofs_[1].index <= applier_.in_engine())
+        proofs_.pop_front();
+    ask_if_due();
+    // The time of this turn may be from before a pause, during which these reads were sent.
+    const auto stopwatch = group_.parts.shard.clock().stopwatch();
+    const Instant now = stopwatch ? stopwatch() : group_.now();
+    for (uint64_t work = 0; !waiting_.empty() && work < kRoundWorkMax; waiting_.pop_front()) {
+        Incoming& request = waiting_.front();
+        if (auto answer = prove(request, now))
+            work += serve(std::move(request), std::move(*answer));
+        else
+            refuse(request);
+    }
+    if (!waiting_.empty()) group_.wake();
+}
+
+bool NearReader::is_for_leader(const kv::Command& command) const {
+    if (applier_.is_installing() || applier_.in_engine() < applier_.last_order() ||
+        applier_.boundary().withholds(command))
+        return true;
+    bool is_locked = false;
+    if (applier_.ledger().has_locks())
+        command.for_each_key([&](const Bytes& key) { is_locked |= applier_.ledger().locks(key); });
+    return is_locked;
+}
+
+// The answer, still without its reply.
+std::optional<Answer> NearReader::prove(const Incoming& request, Instant now) const {
+    const Freshness& wanted = request.freshness;
+    const LogIndex own = applier_.in_engine();
+    if (own < wanted.at_least || now > request.deadline || is_for_leader(request.command) ||
+        !group_.parts.host.has_room(request.origin))
+        return std::nullopt;
+    for (auto proof = proofs_.rbegin(); proof != proofs_.rend(); ++proof) {
+        const Duration passed = now - proof->question.asked;
+        const auto age = std::chrono::ceil<milliseconds>(passed + passed / kDriftPart);
+        if (age > milliseconds(wanted.age_ms)) break;
+        const bool is_counted = proof->lacking && own >= proof->question.own;
+        const uint64_t lag = own >= proof->index ? 0 : is_counted ? *proof->lacking : UINT64_MAX;
+        if (lag > wanted.lag) continue;
+        // The engine may show a batch before the applier has learned that it is written.
+        Answer answer = group_.done({}, applier_.is_writing() ? applier_.applied().index : own);
+        answer.age_ms = static_cast<uint32_t>(age.count());
+        answer.lag = static_cast<uint32_t>(lag);
+        return answer;
+    }
+    return std::nullopt;
+}
+
+// Returns the work that it took.
+uint64_t NearReader::serve(Incoming request, Answer answer) {
+    EngineView view(group_.parts.engine, applier_.is_writing());
+    try {
+        auto reply = read_from(view, request.command, context_in(group_));
+        if (reply) answer.reply = std::move(*reply);
+        reply ? group_.answer(request.origin, std::move(answer)) : refuse(request);
+    } catch (const kv::MustWait&) {
+        if (elsewhere_ >= kElsewhereMax)
+            refuse(request);
+        else
+            group_.scope.spawn("replica.near_read",
+                               serve_elsewhere(std::move(request), std::move(answer)));
+    }
+    return view.work();
+}
+
+port::Task<> NearReader::serve_elsewhere(Incoming request, Answer answer) {
+    const auto reply = std::make_shared<std::optional<kv::Reply>>();
+    port::Engine::Work read = [reply, command = request.command,
+                               context = context_in(group_)](port::EngineSnapshot& engine) {
+        Overlay::Frozen nothing{.pages = {}, .written = {}, .bytes_max = kv::kValueBytesMax};
+        FrozenView view(nothing, engine);
+        try {
+            *reply = read_from(view, command, context);
+        } catch (const FrozenView::Damaged&) {
+            reply->reset();
+        }
+    };
+    ++elsewhere_;
+    port::Engine& engine = group_.parts.engine;
+    co_await engine.visit(group_.parts.shard, engine.snapshot(), std::move(read));
+    --elsewhere_;
+    if (*reply) answer.reply = std::move(**reply);
+    *reply ? group_.answer(request.origin, std::move(answer)) : refuse(request);
+    group_.wake();
+}
+
+}  // namespace asterias::replica
