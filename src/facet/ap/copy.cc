@@ -11,11 +11,11 @@ Copy::Copy(kv::Run& run)
     prefix_ = collection_.prefix(kv::Space::Elements);
     wire::Reader content = collection_.content();
     head = decoded<Head>(content.raw(content.remaining()));
-    was_sealed_ = head.is_sealed;
+    stored_head_ = head;
 }
 
 void Copy::finish() {
-    if (head.is_sealed != was_sealed_) begin_change();
+    if (head != stored_head_) begin_change();
     if (has_changed_) collection_.store(members::encode(head).view());
 }
 

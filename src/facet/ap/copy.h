@@ -31,7 +31,9 @@ public:
     struct Head {
         uint64_t unsynced = 0;  // writes
         bool is_sealed = false;
-        auto fields(this auto& m) { return std::tie(m.unsynced, m.is_sealed); }
+        uint64_t generation = 0;  // of the newest catalogue by which cells were handed to it
+        bool operator==(const Head&) const = default;
+        auto fields(this auto& m) { return std::tie(m.unsynced, m.is_sealed, m.generation); }
     };
 
     explicit Copy(kv::Run& run);
@@ -70,7 +72,8 @@ private:
     Bytes prefix_;
     Prng random_;
     size_t cells_ = 0, bytes_ = 0;
-    bool has_changed_ = false, was_sealed_ = false;
+    Head stored_head_;
+    bool has_changed_ = false;
 };
 
 }  // namespace asterias::ap

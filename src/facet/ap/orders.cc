@@ -180,10 +180,12 @@ Report evaluate(Copy& copy, const Order& order) {
         case Verb::Write:
             return write(copy, order, commands_of(order));
         case Verb::Merge:
+            copy.head.generation = std::max(copy.head.generation, order.generation);
             return change_cells(copy, order, merge);
         case Verb::Confirm:
             return change_cells(copy, order, confirm);
         case Verb::Drop:
+            if (order.generation && order.generation < copy.head.generation) return {};
             return change_cells(copy, order, drop);
         case Verb::Sweep:
             return sweep(copy);

@@ -67,8 +67,12 @@ struct Order {
     Bytes mask{};
     uint64_t number = 0;
     Rules rules{};
+    // Of the catalogue by which cells are handed over, or 0. After such a Merge, a Drop by an older
+    // catalogue does nothing. Else two copies could each leave a cell to the other.
+    uint64_t generation = 0;
     auto fields(this auto& m) {
-        return std::tie(m.verb, m.commands, m.items, m.from, m.mask, m.number, m.rules);
+        return std::tie(m.verb, m.commands, m.items, m.from, m.mask, m.number, m.rules,
+                        m.generation);
     }
 };
 

@@ -84,8 +84,9 @@ void Coordinator::set_catalogue(const catalogue::Catalogue& catalogue) {
         PlacementPtr placement = before && before->placement->ring() == k.ring
                                      ? before->placement
                                      : std::make_shared<const Placement>(k.ring);
-        views[k.id] = std::make_shared<const View>(
-            View{std::move(placement), k.settings.terms, self_, own ? own->zone : ""});
+        views[k.id] =
+            std::make_shared<const View>(View{std::move(placement), k.settings.terms, self_,
+                                              own ? own->zone : "", catalogue.generation});
     }
     views_ = std::move(views);
     has_new_views_ = true;

@@ -161,12 +161,14 @@ port::Task<std::optional<uint64_t>> Exchange::compare(const RingCopy* one, const
 }
 
 port::Task<std::vector<Item>> Exchange::give(const Placement& placement, const RingCopy* from,
-                                             Verb verb, std::vector<Item> cells, Instant deadline) {
+                                             Verb verb, std::vector<Item> cells, Instant deadline,
+                                             uint64_t generation) {
     std::map<KeyspaceId, Order> orders;
     for (const Item& cell : cells)
         for (const RingCopy* holder : placement.holders(segment_of(cell.id)))
             if (holder != from && links_.can_reach(holder))
-                orders.try_emplace(holder->id, verb).first->second.items.push_back(cell);
+                orders.try_emplace(holder->id, Order{.verb = verb, .generation = generation})
+                    .first->second.items.push_back(cell);
     Links::Questions questions;
     for (const RingCopy& copy : placement.ring().copies)
         if (const auto order = orders.find(copy.id); order != orders.end())

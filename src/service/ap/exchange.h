@@ -33,7 +33,8 @@ public:
     // Gives each cell to those of its holders that can be reached, except `from`. Returns the cells
     // that all holders have now. The verb is Merge or Drop. `deadline` was set before they were read.
     port::Task<std::vector<Item>> give(const Placement& placement, const RingCopy* from, Verb verb,
-                                       std::vector<Item> cells, Instant deadline);
+                                       std::vector<Item> cells, Instant deadline,
+                                       uint64_t generation = 0);
     // Gives unsynchronised cells of a copy to their holders, and confirms them. Returns how many.
     port::Task<size_t> synchronise(const Placement& placement, const RingCopy* copy,
                                    std::vector<Item> cells, Instant deadline);

@@ -385,6 +385,7 @@ port::Task<bool> Quorums::write(Turn& turn, Route route) {
     const bool has_progress = !report.items.empty() || report.next != turn.from;
     const auto sent = spread(turn, route, heard, spread_by);
     if (report.stop == Stop::Done) co_return true;
+    if (has_answers) turn.from = {};
     if (report.stop == Stop::More) turn.from = report.next;
     if (report.stop == Stop::Unsynced) {
         const size_t confirmed = co_await exchange_.synchronise(

@@ -24,6 +24,7 @@ struct View {
     dial::Terms terms;
     NodeId self;
     std::string zone;
+    uint64_t generation = 0;  // of the catalogue
 };
 using ViewPtr = std::shared_ptr<const View>;
 

@@ -119,9 +119,9 @@ port::Task<> Upkeep::hand_over_keys(std::vector<Item> keys) {
         if (!page) co_return;
         left = left.subspan(std::min<size_t>(page->number, left.size()));
         fetch.from = page->next;
-        Order drop{.verb = Verb::Drop};
+        Order drop{.verb = Verb::Drop, .generation = view->generation};
         drop.items = co_await exchange_.give(*placement_, own_, Verb::Merge, std::move(page->items),
-                                             deadline);
+                                             deadline, view->generation);
         if (drop.items.empty()) continue;
         to_digests(drop.items);
         const auto dropped = co_await exchange_.ask(own_, std::move(drop));

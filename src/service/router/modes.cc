@@ -94,10 +94,11 @@ void Router::run_in_ring(Parked what, GroupId group) {
     what.command.generation = catalogue_->generation;
     rings_->run(
         {std::move(what.command), std::move(what.demand), what.deadline - begun, what.stream},
-        [this, begun, durations = groups_.at(group).durations, listing = std::move(listing),
+        [&clock = shard_.clock(), begun, durations = groups_.at(group).durations,
+         listing = std::move(listing),
          done = std::move(what.done)](execute::Outcome outcome) mutable {
             durations->record_micros(
-                static_cast<uint64_t>((shard_.clock().now() - begun) / microseconds(1)));
+                static_cast<uint64_t>((clock.now() - begun) / microseconds(1)));
             outcome.listing = std::move(listing);
             done(std::move(outcome));
         });
