@@ -57,7 +57,7 @@ TEST(Placement, TheOwnersOfAKeyNeverChange) {
     for (const char* key : {"cart:1", "cart:2", "cart:3"})
         for (const RingCopy* owner : placement.owners(segment_of(key_id(0, key))))
             owners += to_string(owner->node);
-    EXPECT_EQ(owners, "?");
+    EXPECT_EQ(owners, "315134513");
 }
 
 }  // namespace
