@@ -19,8 +19,7 @@ NearReads::NearReads(port::Shard& shard, NodeId self, Outlet& outlet, Registry& 
                                "Bounded reads that a copy on this node or in its zone answered.")),
       forwarded_(registry.counter(
           "asterias_router_bounded_forwarded_total",
-          "Bounded reads sent on to the leader, because the near copy could not prove the bound.")) {
-}
+          "Bounded reads sent on to the leader, because no near copy could prove the bound.")) {}
 
 void NearReads::set_zones(const std::map<NodeId, std::string>& zones) {
     neighbours_.clear();
