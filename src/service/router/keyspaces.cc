@@ -277,6 +277,7 @@ void Router::cross(uint64_t serial, Parked what) {
         }
         durations->record_micros(
             static_cast<uint64_t>((shard_.clock().now() - begun) / microseconds(1)));
+        outcome.evidence.group = {};
         what.done(std::move(outcome));
     };
     crossings_->run(std::move(request), catalogue_, std::move(done));
