@@ -7,6 +7,7 @@
 #include "app/config/settings.h"
 #include "core/catalogue/partitions.h"
 #include "core/catalogue/restore.h"
+#include "core/dial/words.h"
 #include "core/feed/history.h"
 #include "proto/resp/arguments.h"
 #include "service/cluster/keyspaces/locks.h"
@@ -23,13 +24,15 @@ std::unexpected<Error> invalid(std::string why) {
     return fail(Errc::InvalidArgument, std::move(why));
 }
 
-Result<std::vector<NodeId>> nodes_in(const std::string& numbers) {
+Result<std::vector<NodeId>> nodes_in(const Arguments& arguments, const std::string& name) {
+    const std::string numbers = arguments.text(name);
     std::vector<NodeId> nodes;
     for (size_t at = 0; at < numbers.size();) {
         const size_t comma = std::min(numbers.find(',', at), numbers.size());
         const auto number = whole_number(numbers.substr(at, comma - at));
         if (!number || !*number)
-            return invalid("on: '" + numbers + "' is not a list of node numbers, such as 1,2,3");
+            return invalid(name + ": '" + numbers +
+                           "' is not a list of node numbers, such as 1,2,3");
         nodes.emplace_back(*number);
         at = comma + 1;
     }
@@ -37,9 +40,56 @@ Result<std::vector<NodeId>> nodes_in(const std::string& numbers) {
 }
 
 bool sets_nothing(const Arguments& arguments) {
-    return arguments.op() == "set" && !arguments.has("bytes_max") && !arguments.has("evict") &&
-           !arguments.has("copies") && !arguments.has("history") &&
-           !arguments.has("history_bytes") && !arguments.has("partitions");
+    constexpr const char* kSettings[] = {"bytes_max",     "evict",        "copies",  "history",
+                                         "history_bytes", "partitions",   "mode",    "consistency",
+                                         "conflicts",     "unsynced_max", "lag_max", "without"};
+    return arguments.op() == "set" &&
+           std::ranges::none_of(kSettings, [&](const char* name) { return arguments.has(name); });
+}
+
+Result<void> add_choice(const std::string& text, node::KeyspaceChange& change) {
+    const auto words = dial::parse_words(text);
+    if (!words) return invalid("consistency: " + words.error().context);
+    if (words->is_own || words->token || !words->context.empty())
+        return invalid(
+            "consistency: own, token and context belong to a connection or a request, not to a "
+            "keyspace. Use ASTERIAS.CONSISTENCY or ASTERIAS.WITH");
+    if (words->choice.copies) return invalid("consistency: the N of a keyspace is its --copies");
+    change.usual = words->choice;
+    change.forgets_choice = words->forgets;
+    return {};
+}
+
+Result<void> add_mode(const Arguments& arguments, node::KeyspaceChange& change) {
+    constexpr uint64_t kLagMsLeast = 10;
+    if (const std::string text = arguments.text("mode"); !text.empty()) {
+        if (arguments.op() != "create")
+            return invalid(
+                "the mode is chosen when a keyspace is created. Create another one with asterias "
+                "keyspace create NAME --mode MODE, and copy the keys");
+        const auto mode = dial::parse_mode(text);
+        if (!mode) return invalid("mode: takes cp, ap, sync or async, not '" + text + "'");
+        change.mode = *mode;
+    }
+    if (arguments.has("consistency")) TRY(add_choice(arguments.text("consistency"), change));
+    if (const std::string text = arguments.text("conflicts"); !text.empty()) {
+        change.keeps_siblings = resp::equals_ignoring_case("siblings", text);
+        if (!*change.keeps_siblings && !resp::equals_ignoring_case("latest", text))
+            return invalid("conflicts: takes latest or siblings, not '" + text + "'");
+    }
+    if (arguments.has("unsynced_max")) change.unsynced_max = TRY(arguments.number("unsynced_max"));
+    if (const std::string text = arguments.text("lag_max"); !text.empty()) {
+        const uint64_t millis = config::millis_of(text).value_or(0);
+        if (millis < kLagMsLeast || millis > dial::kAgeMsMax)
+            return invalid("lag_max: takes a time from 10ms to 1h, such as 500ms or 2s, not '" +
+                           text + "'");
+        change.lag_ms = static_cast<uint32_t>(millis);
+    }
+    if (resp::equals_ignoring_case("none", arguments.text("without")))
+        change.excused.emplace();
+    else if (arguments.has("without"))
+        change.excused = TRY(nodes_in(arguments, "without"));
+    return {};
 }
 
 Result<void> add_history(const Arguments& arguments, node::KeyspaceChange& change) {
@@ -99,10 +149,10 @@ Result<node::KeyspaceChange> keyspace_change_of(const Arguments& arguments) {
         change.partitions = TRY(partitions_in(text));
     if (sets_nothing(arguments))
         return invalid(
-            "there is nothing to set: give copies, partitions, bytes_max, evict or history");
-    for (const dial::Mode mode : {dial::Mode::Ap, dial::Mode::Sync, dial::Mode::Async})
-        if (resp::equals_ignoring_case(name_of(mode), arguments.text("mode"))) change.mode = mode;
-    change.on = TRY(nodes_in(arguments.text("on")));
+            "there is nothing to set: give copies, partitions, bytes_max, evict or history, or "
+            "consistency, conflicts, unsynced_max, lag_max or without");
+    TRY(add_mode(arguments, change));
+    change.on = TRY(nodes_in(arguments, "on"));
     change.auto_copies = arguments.text("copies") == "auto";
     if (const std::string text = arguments.text("copies"); !text.empty() && !change.auto_copies) {
         const auto copies = whole_number(text);
@@ -172,7 +222,8 @@ public:
         if (sets_nothing(call_.arguments))
             return caller.fail(
                 kUsage,
-                "give --copies, --partitions, --bytes-max, --evict, --no-evict or --history");
+                "give --copies, --partitions, --bytes-max, --evict, --no-evict or --history, or "
+                "--consistency, --conflicts, --unsynced-max, --lag-max or --without");
         if (call_.arguments.flag("dry_run")) return run_dry(call_);
         if (const auto learnt = call_.learn_nodes(); !learnt) return learnt.error();
         const auto answer = call_.submit();
@@ -244,6 +295,25 @@ Parameter keyspace_name_parameter() {
             .required = true};
 }
 
+std::vector<Parameter> with_terms(std::vector<Parameter> parameters) {
+    parameters.insert(
+        parameters.end(),
+        {{.name = "consistency",
+          .help = "What its clients get unless they choose, such as age=2s or r=1,w=1; default "
+                  "forgets what was set"},
+         {.name = "conflicts",
+          .help = "Mode ap: a string keeps the latest of concurrent writes, or all as siblings",
+          .choices = {"latest", "siblings"}},
+         {.name = "unsynced_max",
+          .help = "Mode ap: number of writes that a copy takes while another owner lacks them, or "
+                  "0 for no limit"},
+         {.name = "lag_max",
+          .help = "Mode async: how far the backups may be behind, from 10ms to 1h; 1s unless set"},
+         {.name = "without",
+          .help = "Mode sync: nodes whose copies writes do not wait for, such as 3, or none"}});
+    return parameters;
+}
+
 Operation keyspace_change(const std::string& name, const char* help, const char* example,
                           std::vector<Parameter> parameters) {
     parameters.insert(parameters.begin(),
@@ -266,7 +336,7 @@ AdminCommand keyspace_command() {
         .help = "Number of groups that share its keys, or auto to follow its size and load"};
     std::vector<Parameter> create{
         {.name = "mode",
-         .help = "What it does in a partition",
+         .help = "What it does when the network is cut; cp unless set",
          .choices = {"cp", "ap", "sync", "async"}},
         partitions,
         {.name = "copies",
@@ -302,6 +372,7 @@ AdminCommand keyspace_command() {
         {.name = "history_bytes",
          .type = Type::Size,
          .help = "Maximum size of these changes; 64MiB unless set"},
+        {.name = "mode", .help = "Refused, because the mode is chosen by keyspace create"},
         {.name = "dry_run",
          .type = Type::Flag,
          .help = "Change nothing, and tell how much would be copied",
@@ -330,14 +401,14 @@ AdminCommand keyspace_command() {
              .handler = plan_keyspace},
             keyspace_change("create",
                             "Create a keyspace for the keys that begin with its name and a colon",
-                            "cart --copies 3", std::move(create)),
+                            "cart --copies 3", with_terms(std::move(create))),
             keyspace_change(
                 "drop",
                 "Drop a keyspace and return its prefix to `default`; refused while it holds keys",
                 "cart", std::move(drop)),
             keyspace_change("set",
-                            "Change the copies, partitions, size limit or history of a keyspace",
-                            "cart --bytes-max 2GiB --evict", std::move(set)),
+                            "Change the copies, partitions, size limit, history or consistency",
+                            "cart --bytes-max 2GiB --evict", with_terms(std::move(set))),
             {.name = "restored",
              .help = "End all leases and fencing tokens; a step of asterias restore",
              .changes = true,

@@ -90,6 +90,18 @@ std::string content_text(const admin::KeyspaceList::Keyspace& k) {
     return (bytes ? fmt::format("  It holds about {}.\n", rough_size(bytes)) : "") + serves;
 }
 
+// As the options that would set them.
+std::string terms_text(const admin::KeyspaceList::Keyspace& k) {
+    std::string text;
+    if (k.consistency != "default") text += " --consistency " + k.consistency;
+    if (k.conflicts) text += " --conflicts " + *k.conflicts;
+    if (k.unsynced_max > 0U) text += fmt::format(" --unsynced-max {}", *k.unsynced_max);
+    if (k.lag_max_ms) text += " --lag-max " + config::text_of_time(*k.lag_max_ms);
+    if (k.without && !k.without->empty())
+        text += fmt::format(" --without {}", fmt::join(*k.without, ","));
+    return text.empty() ? text : "  Settings:" + text + "\n";
+}
+
 std::string promise_text(const admin::KeyspaceList::Keyspace& k) {
     if (!k.now) return {};
     const auto& group = *k.now;
@@ -107,9 +119,11 @@ std::string promise_text(const admin::KeyspaceList::Keyspace& k) {
 
 std::string text_of(const admin::KeyspaceList::Keyspace& k) {
     std::string text =
-        fmt::format("{}: {}, {} wanted, founded on node{} {}\n", k.name, k.state,
-                    counted(k.copies, "copy", "copies"), k.founded_on.size() > 1 ? "s" : "",
+        fmt::format("{}: {}, {} wanted, mode {}, founded on node{} {}\n", k.name, k.state,
+                    counted(k.copies, "copy", "copies"), k.mode, k.founded_on.size() > 1 ? "s" : "",
                     fmt::join(k.founded_on, ","));
+    if (k.now && !k.in_a_partition.empty()) text += "  " + k.in_a_partition + "\n";
+    text += terms_text(k);
     if (k.partitions > 1 || k.partitions_auto)
         text += fmt::format("  It has {}{}.\n", counted(k.partitions, "partition", "partitions"),
                             k.partitions_auto ? ". The number follows its size and load" : "");

@@ -59,12 +59,19 @@ struct KeyspaceList {
         uint64_t partitions = 1;
         bool partitions_auto = false;
         std::vector<Holder> holders{};  // ascending by slot; none before `upgrade finalize`
+        // The mode, its usual choice, and one sentence on what it does when the network is cut.
+        std::string mode = "cp", consistency = "default", in_a_partition{};
+        // Each only in the mode that has it.
+        std::optional<std::string> conflicts{};
+        std::optional<uint64_t> unsynced_max{}, lag_max_ms{};
+        std::optional<std::vector<uint64_t>> without{};
         // Only if one keyspace was asked for: the report of its leader, or why there is none.
         std::optional<std::expected<GroupMembers, std::string>> now{};
         std::optional<KeyspaceUsage> usage{};  // likewise, or if it was asked for
         JSON_FIELDS(name, id, group, state, settled, copies, founded_on, bytes_max, evict,
                     copies_chosen, pinned, history_ms, history_bytes, partitions, partitions_auto,
-                    holders, now, usage)
+                    holders, mode, consistency, in_a_partition, conflicts, unsynced_max, lag_max_ms,
+                    without, now, usage)
     };
     // A recent change that was accepted, and refused later.
     struct Refusal {

@@ -5,6 +5,8 @@
 #include "core/catalogue/partitions.h"
 #include "core/catalogue/restore.h"
 #include "core/catalogue/rings.h"
+#include "core/dial/sentence.h"
+#include "core/dial/words.h"
 #include "core/feed/history.h"
 
 namespace asterias::node {
@@ -37,6 +39,23 @@ std::vector<admin::KeyspaceList::Holder> listed_holders(const Catalogue& known, 
     return holders;
 }
 
+void add_mode(admin::KeyspaceList::Keyspace& listed, const catalogue::Keyspace& k) {
+    const dial::Mode mode = k.settings.mode;
+    const dial::Terms& terms = k.settings.terms;
+    listed.mode = name_of(mode);
+    listed.consistency = text_of(terms.usual);
+    listed.in_a_partition = in_a_partition(mode, terms, k.copies);
+    if (mode == dial::Mode::Ap) {
+        listed.conflicts = terms.keeps_siblings ? "siblings" : "latest";
+        listed.unsynced_max = terms.unsynced_max;
+    }
+    if (mode == dial::Mode::Async) listed.lag_max_ms = terms.lag_ms;
+    if (mode != dial::Mode::Sync) return;
+    listed.without.emplace();
+    for (const NodeId node : terms.excused)
+        listed.without->push_back(node.value);
+}
+
 admin::KeyspaceList keyspace_list(const Catalogue& known, const std::string& name) {
     admin::KeyspaceList list;
     list.generation = known.generation;
@@ -62,6 +81,7 @@ admin::KeyspaceList keyspace_list(const Catalogue& known, const std::string& nam
                                   .partitions = k.holds() ? 1 : known.holders_of(k.id).size(),
                                   .partitions_auto = k.partitions == 0,
                                   .holders = listed_holders(known, k.id)});
+        add_mode(list.keyspaces.back(), k);
     }
     for (const auto& refusal : known.refusals)
         if (name.empty() || refusal.name == name)
@@ -98,9 +118,10 @@ Result<Catalogue> settings_of(const KeyspaceChange& change, const Catalogue& now
         settings.history_bytes = settings.history_ms ? change.history_bytes.value_or(old.bytes) : 0;
     }
     settings.terms = terms_of(change, settings.terms);
-    Catalogue next = TRY(catalogue::with(now, change.name, settings));
-    if (!change.copies && !change.auto_copies) return next;
-    return with_copies(next, change.name, change.copies);
+    if (!change.copies && !change.auto_copies) return catalogue::with(now, change.name, settings);
+    // The copies first, because they bound the quorums.
+    const Catalogue next = TRY(with_copies(now, change.name, change.copies));
+    return catalogue::with(next, change.name, settings);
 }
 
 // Within a partition, all slots are taken to hold the same.
@@ -140,6 +161,12 @@ Result<Catalogue> KeyspaceChanger::wished(const KeyspaceChange& change,
                                           const Catalogue& now) const {
     if (change.what == KeyspaceChange::What::Drop)
         return catalogue::without(now, change.name, change.force);
+    for (const NodeId node : change.excused.value_or(std::vector<NodeId>()))
+        if (!now.find(node) || std::ranges::count(*change.excused, node) > 1)
+            return fail(Errc::InvalidArgument,
+                        "--without takes none, or nodes of this cluster, each only once. Their "
+                        "numbers are " +
+                            numbers_of(now));
     if (change.what == KeyspaceChange::What::Set) return settings_of(change, now);
     std::vector<catalogue::Birth> nodes = access_.births(now);
     for (const NodeId node : change.on) {

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "core/dial/words.h"
+
 namespace asterias::node {
 namespace {
 
@@ -60,7 +62,22 @@ std::string describe(const Copies& c) {
            std::to_string(c.voters) + " members fail";
 }
 
-std::vector<std::string> promise(const Copies& c) {
+namespace {
+
+std::string promise_of_reads(const catalogue::Settings& settings) {
+    const dial::Choice& usual = settings.terms.usual;
+    if (const uint32_t age_ms = usual.age_ms.value_or(usual.lag ? dial::kUsualAgeMs : 0))
+        return "Unless a client chooses otherwise, a read sees all writes that were acknowledged " +
+               dial::text_of_ms(age_ms) + " before it began" +
+               (usual.lag > 0U ? ", except for " + std::to_string(*usual.lag) + " of them." : ".");
+    if (settings.mode == dial::Mode::Async)
+        return "A read sees all writes that the primary has acknowledged, but a failover may "
+               "take the latest of them back.";
+    return "Reads are linearizable: on every node, a read sees all writes that were acknowledged "
+           "before it began.";
+}
+
+std::vector<std::string> promise_of_majority(const Copies& c) {
     const size_t quorum = c.voters / 2 + 1;
     std::vector<std::string> words;
     words.push_back("A write is acknowledged when it is on the disks of " + std::to_string(quorum) +
@@ -81,13 +98,33 @@ std::vector<std::string> promise(const Copies& c) {
                         " of its " + std::to_string(c.voters) +
                         " nodes are up, and loses no acknowledged write while " +
                         std::to_string(quorum) + " keep their disks.");
+    return words;
+}
+
+}  // namespace
+
+std::vector<std::string> promise(const Copies& c, const catalogue::Settings& settings) {
+    if (settings.mode == dial::Mode::Ap)
+        return {
+            "A write is acknowledged when it is on the disks of W copies, or with a sloppy quorum "
+            "on all that can be reached, if those are fewer.",
+            "A read merges R copies, and may miss writes that only other copies have.",
+            "Each copy lets a key expire by its own clock."};
+    std::vector<std::string> words;
+    if (settings.mode == dial::Mode::Cp || c.voters == 1)
+        words = promise_of_majority(c);
+    else if (settings.mode == dial::Mode::Async)
+        words = {"A write is acknowledged when it is on the disk of the primary."};
+    else
+        words = {settings.terms.excused.empty()
+                     ? "A write is acknowledged when it is on the disks of all copies."
+                     : "A write is acknowledged when it is on the disks of a majority, and of all "
+                       "copies but those that the keyspace goes on without."};
     if (c.below())
         words.push_back("The keyspace has " + std::to_string(c.data) + " of the " +
                         std::to_string(c.wanted) +
                         " copies that it should have. Run asterias why to see how to add more.");
-    words.emplace_back(
-        "Reads are linearizable: on every node, a read sees all writes that were acknowledged "
-        "before it began.");
+    words.push_back(promise_of_reads(settings));
     words.emplace_back(
         "A key expires for all clients at the same place in the log. The clock of the leader "
         "decides when.");

@@ -26,7 +26,7 @@ size_t copies_heard(const raft::Status& status, const std::vector<NodeId>& reach
 std::string describe(const Copies& copies);
 // What the keyspace promises with these, in sentences: what is acknowledged when, what a loss
 // means, what is read, when a key expires.
-std::vector<std::string> promise(const Copies& copies);
+std::vector<std::string> promise(const Copies& copies, const catalogue::Settings& settings = {});
 // What makes one more: "asterias replica add --keyspace K --node N", of those that could hold one.
 std::string way_to_more(const std::string& keyspace, const std::vector<NodeId>& could);
 

@@ -57,11 +57,14 @@ port::Task<Result<std::string>> ReplicaChanger::run_here(ReplicaChange change) {
     if (!here || here->stopped || here->raft.role != raft::Role::Leader)
         co_return fail(Errc::Unavailable, "node " + to_string(access_.self()) +
                                               " does not lead keyspace " + change.keyspace);
-    if (change.what == ReplicaChange::What::List)
-        co_return to_json(group_members(*here, change.keyspace, access_.self(),
-                                        copies_of(here->raft.membership,
-                                                  wanted_copies(*access_.catalogue(), *group))))
-            .text();
+    if (change.what == ReplicaChange::What::List) {
+        const catalogue::Catalogue& known = *access_.catalogue();
+        const Copies copies = copies_of(here->raft.membership, wanted_copies(known, *group));
+        auto members = group_members(*here, change.keyspace, access_.self(), copies);
+        if (const catalogue::Keyspace* k = known.of(*group))
+            members.promise = promise(copies, known.settings_of(k->id));
+        co_return to_json(members).text();
+    }
     if (change.what == ReplicaChange::What::Transfer && !change.planned_for)
         surveyor_.note_transfer();
     if (change.what == ReplicaChange::What::Transfer && change.node == access_.self())

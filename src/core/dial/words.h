@@ -1,0 +1,39 @@
+// core/dial/words.h: a choice and a token as users write them, on the command line, the Redis port
+// and HTTP. Threading: pure.
+#pragma once
+
+#include <string>
+
+#include "base/result.h"
+#include "core/dial/dial.h"
+
+namespace asterias::dial {
+
+inline constexpr size_t kChoiceBytesMax = 32 * 1024;  // choice-bytes-max
+
+// What the words of a choice say. They add to what was chosen before.
+struct Words {
+    Choice choice{};
+    bool forgets = false;  // `default`: what was chosen before no longer counts
+    bool is_own = false;   // `own`: reads see the writes of their connection
+    std::optional<Token> token{};
+    std::string context{};
+
+    bool operator==(const Words&) const = default;
+};
+
+// Commas or blanks separate the words, and letter case does not matter. Errors: InvalidArgument,
+// which names the word.
+Result<Words> parse_words(std::string_view text);
+// "default" if nothing is chosen. parse_words() reads it back.
+std::string text_of(const Choice& choice);
+
+// Letters and digits, with a checksum.
+std::string text_of(const Token& token);
+std::optional<Token> parse_token(std::string_view text);
+
+std::optional<Mode> parse_mode(std::string_view name);
+// In the largest unit that leaves a whole number, such as 1500ms or 2s.
+std::string text_of_ms(uint32_t millis);
+
+}  // namespace asterias::dial

@@ -1,0 +1,74 @@
+"""Keyspaces with modes, for tests: choices, evidence and refusals on the Redis port."""
+from typing import Any
+
+from _cluster import Cluster, Node, run
+from _resp import Error, Resp, encode
+from _tap import poll
+
+PATIENCE = 60
+
+
+def number_of(node: Node) -> int:
+    return poll(node.status, PATIENCE, f"the status of {node}")["node"]
+
+
+def create(cluster: Cluster, name: str, *options: object) -> None:
+    """Returns when every node serves the keyspace."""
+    cluster.keyspace("create", name, *options)
+    for node in cluster.running():
+        await_keyspace(node, name)
+
+
+def await_keyspace(node: Node, name: str) -> None:
+    def is_served() -> bool:
+        with node.resp_client() as client:
+            known = client.call("INFO", "replication").decode().split("asterias_keyspaces:")[1]
+            if name not in known.split("\r\n")[0].split(","):
+                return False
+            return not isinstance(attempt(client, "GET", f"{name}:ready"), Error)
+
+    poll(is_served, PATIENCE, f"{node} serving {name}")
+
+
+def start_again(node: Node) -> None:
+    def listens() -> bool:
+        try:
+            with node.resp_client() as client:
+                return attempt(client, "PING") == "PONG"
+        except OSError:
+            return False
+
+    node.start()
+    poll(listens, PATIENCE, f"{node} listening")
+
+
+def keyspace_output(node: Node, *words: object) -> tuple[int, str]:
+    """The exit code of `asterias keyspace`, and all that it has printed."""
+    done = run("keyspace", *words, "--node-address", "{}:{}".format(*node.http))
+    return done.returncode, done.stdout + done.stderr
+
+
+def pipeline(client: Resp, *commands: tuple[object, ...]) -> list[Any]:
+    """The replies, among them errors."""
+    client.send(b"".join(encode(*words) for words in commands))
+    return [client.reply() for _ in commands]
+
+
+def attempt(client: Resp, *words: object) -> Any:
+    return pipeline(client, words)[0]
+
+
+def refusal(client: Resp, *words: object) -> str:
+    reply = attempt(client, *words)
+    assert isinstance(reply, Error), (words[:4], reply)
+    return str(reply)
+
+
+def as_evidence(reply: list[Any]) -> dict[str, Any]:
+    texts = [item.decode() if isinstance(item, bytes) else item for item in reply]
+    return dict(zip(texts[::2], texts[1::2]))
+
+
+def with_evidence(client: Resp, *words: object) -> tuple[Any, dict[str, Any]]:
+    reply, evidence = pipeline(client, words, ("ASTERIAS.EVIDENCE",))
+    return reply, as_evidence(evidence)
