@@ -99,6 +99,9 @@ edge::About Gateways::about(ShardId shard) {
     about.is_of_default = [&member](std::string_view key) {
         return member.router().catalogue().of(key).id == catalogue::kDefault;
     };
+    about.is_of_ap = [&member](std::string_view key) {
+        return member.router().catalogue().of(key).mode == dial::Mode::Ap;
+    };
     if (opened_.size() > 1) add_siblings(about, shard);
     return about;
 }

@@ -21,16 +21,19 @@ constexpr size_t kIdempotencyKeyMax = 256;  // idempotency-key-bytes-max
 
 int status_of(std::string_view error) {
     static constexpr std::pair<std::string_view, int> kStatus[] = {
-        {"NOPERM ", 403},    {"WRONGTYPE ", 409},   {"BUSYKEY ", 409},
-        {"UNBLOCKED ", 409}, {"COMPACTED ", 410},   {"REUSED ", 422},
-        {"TRYAGAIN ", 503},  {"CLUSTERDOWN ", 503}, {"LOADING ", 503},
-        {"UNKNOWN ", 504},   {"OOM ", 507},         {"ERR value is longer ", 413},
-        {"THROTTLED ", 429}, {"FENCED ", 409},      {"WRONGMODE ", 409},
-        {"NOLEASE ", 410},   {"NOCLAIM ", 410},     {"NOMEMBER ", 410},
-        {"BACKLOG ", 429},   {"EXISTS ", 409},      {"LOOP ", 409},
-        {"NOTFOUND ", 404},  {"LOCKED ", 423},      {"FULL ", 429},
+        {"NOPERM ", 403},       {"WRONGTYPE ", 409},   {"BUSYKEY ", 409},
+        {"UNBLOCKED ", 409},    {"COMPACTED ", 410},   {"REUSED ", 422},
+        {"TRYAGAIN ", 503},     {"CLUSTERDOWN ", 503}, {"LOADING ", 503},
+        {"UNKNOWN ", 504},      {"OOM ", 507},         {"ERR value is longer ", 413},
+        {"THROTTLED ", 429},    {"FENCED ", 409},      {"WRONGMODE ", 409},
+        {"NOLEASE ", 410},      {"NOCLAIM ", 410},     {"NOMEMBER ", 410},
+        {"BACKLOG ", 429},      {"EXISTS ", 409},      {"LOOP ", 409},
+        {"NOTFOUND ", 404},     {"LOCKED ", 423},      {"FULL ", 429},
+        {"COORDINATION ", 422},
     };
-    if (error.ends_with("(queue-message-bytes-max)")) return 413;
+    for (const char* limit :
+         {"(queue-message-bytes-max)", "(ap-value-bytes-max)", "(ap-command-bytes-max)"})
+        if (error.ends_with(limit)) return 413;
     for (const auto& [start, status] : kStatus)
         if (error.starts_with(start)) return status;
     return 400;
@@ -41,7 +44,7 @@ bool has_command(const edge::Call& call, Test test) {
     return std::ranges::any_of(call.commands, [&](const resp::Request& command) {
         const auto resolved = resp::resolve_command(command);
         const auto* spec = std::get_if<const resp::CommandSpec*>(&resolved);
-        return spec && test(**spec);
+        return spec && test(edge::acting_row(**spec, command));
     });
 }
 
@@ -82,6 +85,30 @@ std::string add_fence(edge::Call& call, std::string_view header) {
     return "";
 }
 
+std::string add_choice(edge::Call& call, std::string_view header) {
+    auto words = dial::parse_words(header);
+    if (!words) return "ERR Asterias-Consistency: " + words.error().context;
+    if (words->is_own && !words->token)
+        return "ERR Asterias-Consistency: a request does not know the writes before it, so 'own' "
+               "needs token=TOKEN, with the Asterias-Token of the last response";
+    call.choice = std::move(*words);
+    return "";
+}
+
+std::string headers_of(const edge::Answer& answer) {
+    if (!answer.evidence.leader) return "";
+    std::string lines = "Asterias-Evidence:";
+    for (const auto& [name, value] : edge::facts_of(answer.evidence)) {
+        if (value.kind == Kind::Nil) continue;
+        lines.append(lines.ends_with(':') ? " " : ", ").append(name).append("=");
+        if (value.kind == Kind::Boolean)
+            lines += value.integer ? "true" : "false";
+        else
+            lines += value.kind == Kind::Bulk ? value.text.str() : std::to_string(value.integer);
+    }
+    return lines + "\r\nAsterias-Token: " + text_of(answer.token) + "\r\n";
+}
+
 // Returns the error, or an empty text.
 std::string complete(edge::Call& call, const Request& request) {
     call.peer = request.peer;
@@ -91,6 +118,9 @@ std::string complete(edge::Call& call, const Request& request) {
         if (!number) return "ERR db takes the number of a database, not '" + given->second + "'";
         call.database = static_cast<uint16_t>(std::min<uint64_t>(*number, UINT16_MAX));
     }
+    call.wants_token = true;
+    if (const auto choice = request.header("asterias-consistency"))
+        if (std::string wrong = add_choice(call, *choice); !wrong.empty()) return wrong;
     if (const auto fence = request.header("asterias-fence"))
         if (std::string wrong = add_fence(call, *fence); !wrong.empty()) return wrong;
     const auto key = request.header("idempotency-key").transform(unquoted);
@@ -193,6 +223,7 @@ port::Task<edge::Answer> Calls::run(Request& request, edge::Call call) {
         std::move(call), [&answered](edge::Answer answer) { answered.set(std::move(answer)); });
     edge::Answer answer = co_await answered;
     if (span) tracer_.end(*span, answer);
+    request.evidence = headers_of(answer);
     co_return std::move(answer);
 }
 
@@ -227,7 +258,8 @@ Response response_of(const edge::Answer& answer, bool transaction) {
         body.add("results", json::Array::of(reply.items, outcome_of));
     else
         body.add("result", AsJson{reply});
-    if (const execute::Evidence& evidence = answer.evidence; evidence.leader)
+    const execute::Evidence& evidence = answer.evidence;
+    if (evidence.leader && evidence.mode != dial::Mode::Ap)
         body.add("leader", evidence.leader.value)
             .add("term", evidence.term.value)
             .add("revision", evidence.revision());

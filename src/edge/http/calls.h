@@ -16,7 +16,8 @@ public:
           cluster_(gateway.about.cluster + "." + gateway.about.incarnation),
           tracer_(gateway.shard, gateway.log.named("http")) {}
 
-    // Adds the user, `db` and Idempotency-Key of the request, which outlives the task.
+    // Adds the user, `db` and the headers of the request, which outlives the task, and sets its
+    // evidence.
     port::Task<edge::Answer> run(Request& request, edge::Call call);
     // A part of each ETag, because another cluster counts the same versions.
     const std::string& cluster() const { return cluster_; }

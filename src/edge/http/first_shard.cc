@@ -31,6 +31,7 @@ port::Task<Response> FirstShardRoutes::forward(const Route& route, port::Shard& 
                  request.peer,
                  request.encrypted,
                  request.user,
+                 {},
                  nullptr};
     here.submit(shard_.id(), [this, &route, &answered, asker = here.id(),
                               asked = std::move(copy)]() mutable {

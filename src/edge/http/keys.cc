@@ -2,7 +2,8 @@
 //
 // An ETag is the cluster and the version that WATCH compares. That version is made of the group and
 // the revision of the last write. A group never repeats a revision, and a key that moves takes a
-// new one of its new group, so no earlier tag of a key matches again.
+// new one of its new group, so no earlier tag of a key matches again. In the mode `ap` the version
+// is a digest of the key's state, which is equal on copies that agree.
 #include <algorithm>
 #include <array>
 #include <charconv>
@@ -18,6 +19,10 @@ constexpr uint64_t kPageKeys = 100;
 constexpr uint64_t kPageKeysMax = 10'000;  // http-page-keys-max
 constexpr size_t kPageBytesGoal = 1024 * 1024;
 constexpr int kScansOfPage = 32;
+constexpr std::string_view kNoConditions =
+    "COORDINATION nothing was done: this keyspace has the mode ap, where another copy may change "
+    "the key at the same time, so it takes no If-Match, and no If-None-Match for a write. Keep "
+    "such keys in a keyspace of the mode cp";
 
 edge::Call call_of(std::string_view literal, std::initializer_list<std::string_view> words) {
     edge::Call call;
@@ -79,11 +84,12 @@ Response value_of(const edge::Answer& answer) {
     if (answer.reply.kind == kv::Reply::Kind::Nil)
         return problem(404, "NOTFOUND there is no such key");
     const execute::Evidence& evidence = answer.evidence;
-    return {200, "application/octet-stream", answer.reply.text,
-            "Content-Security-Policy: sandbox\r\nCross-Origin-Resource-Policy: same-origin\r\n"
-            "Asterias-Term: " +
-                std::to_string(evidence.term.value) +
-                "\r\nAsterias-Revision: " + std::to_string(evidence.revision()) + "\r\n"};
+    std::string headers =
+        "Content-Security-Policy: sandbox\r\nCross-Origin-Resource-Policy: same-origin\r\n";
+    if (evidence.mode != dial::Mode::Ap)
+        headers += "Asterias-Term: " + std::to_string(evidence.term.value) +
+                   "\r\nAsterias-Revision: " + std::to_string(evidence.revision()) + "\r\n";
+    return {200, "application/octet-stream", answer.reply.text, std::move(headers)};
 }
 
 std::string pattern_of(std::string_view prefix, std::string_view rest) {
@@ -127,6 +133,9 @@ port::Task<Response> serve_key(Calls& calls, Request& request) {
         call.commands[0].push_back(Bytes::literal("EX"));
         call.commands[0].push_back(Bytes::copy(ttl->second));
     }
+    const bool has_condition =
+        request.header("if-match") || (request.changes() && request.header("if-none-match"));
+    if (has_condition && calls.gateway().is_of_ap(*key)) co_return problem(422, kNoConditions);
     refusal = add_conditions(calls.cluster(), request, call);
     if (refusal) co_return std::move(*refusal);
 

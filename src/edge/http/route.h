@@ -23,6 +23,7 @@ struct Request : http::Head {
     port::PeerIdentity peer;
     bool encrypted = false;
     edge::User user;
+    std::string evidence;  // header lines for the response, if a command has run on keys
     // A handler that may wait for long sets this. It is called when the client has gone.
     std::move_only_function<void()> give_up;
 };

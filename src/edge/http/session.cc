@@ -184,6 +184,7 @@ bool Session::read_body(const Bytes& input, size_t& at) {
 
 port::Task<> Session::handle() {
     Response response = co_await route_->handler(request_);
+    response.headers += request_.evidence;
     door_.gate.record(request_, route_->rule, response.code);
     const size_t most = door_.options.buffers_bytes_max * (response.took_effect ? 2 : 1);
     if (response.body.size() > kSmallBytes && door_.unread_bytes > most &&

@@ -21,6 +21,8 @@ public:
     virtual void perform(const resp::CommandSpec& spec, resp::Request&& request) = 0;
     // Runs a command that is not for the store, and whose reply is the next to be written.
     virtual void run_part(const Queued& part, resp::ReplyWriter& out, bool silent) = 0;
+    // Whether WATCH has keys.
+    virtual bool watches() const = 0;
     // Ends when every reply is out.
     void finish() {
         ending = true;
@@ -29,7 +31,10 @@ public:
 
     void refuse(std::string_view error) final { replies.error(error); }
     void refuse_busy() final { replies.busy(); }
-    void send(kv::Command&& command, Show show) final { replies.send(std::move(command), show); }
+    void send(kv::Command&& command, Show show) final {
+        if (tracker && tracker->would_miss_changes(command)) return refuse(edge::kApTellsNoChanges);
+        replies.send(std::move(command), show);
+    }
     void begin(std::unique_ptr<edge::Steps> steps, Show show) final {
         replies.begin(std::move(steps), show);
     }

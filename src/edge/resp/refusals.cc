@@ -22,8 +22,10 @@ constexpr std::string_view kSkipped =
     "SKIPPED nothing was done of this command, but commands behind it took effect. Send only this "
     "one again. It was refused with: ";
 
+// A numbered request may be sent again.
 bool writes(const resp::CommandSpec* spec) {
-    return !spec || spec->flags & resp::CommandFlags::kWrite || spec->id == CommandId::Exec;
+    return !spec || spec->flags & resp::CommandFlags::kWrite || spec->id == CommandId::Exec ||
+           (spec->wraps_command() && spec->id != CommandId::AsteriasRequest);
 }
 
 bool is_repeated(const kv::Reply& reply) {

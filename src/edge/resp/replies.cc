@@ -100,8 +100,9 @@ void Replies::send(kv::Command&& command, Show show, size_t held,
     slot.show = show;
     slot.pending = std::move(pending);
     if (client_.tracker) client_.tracker->note_reads(command);
+    // WATCH and a cache hear of later changes only, so a stale value would go unnoticed.
     client_.execute(static_cast<uint32_t>(next_ - 1), std::move(command),
-                    held + slot.noted.note_bytes);
+                    held + slot.noted.note_bytes, !client_.tracker && !client_.watches());
 }
 
 void Replies::begin(std::unique_ptr<edge::Steps> steps, Show show) {

@@ -109,14 +109,14 @@ void Session::run(resp::Request request) {
         if (spec.id == CommandId::Exec) transaction_.discard();
         return transaction_.refuse(*error);
     }
-    if (!is_paused(spec)) return perform(spec, std::move(request));
+    if (!is_paused(spec, request)) return perform(spec, std::move(request));
     if (gateway.command_budget.refuses()) return reject(request, execute::kBusyMemory);
     intake.hold(Hold::Pause);
     postponed.keep(spec, request);
 }
 
 void Session::resume(const resp::CommandSpec& spec, resp::Request&& request) {
-    if (is_paused(spec)) return postponed.keep(spec, request);
+    if (is_paused(spec, request)) return postponed.keep(spec, request);
     intake.release(Hold::Pause);
     intake.begin_command();
     spend(request.content_bytes());
@@ -294,6 +294,7 @@ void Session::reset() {
     database = 0;
     name.clear();
     reads_anywhere = false;
+    consistency.reset();
     mode.turn_on();
     subscriber_.leave_all();
     tracker.reset();

@@ -33,12 +33,14 @@ private:
     void on_end() override;
     void on_rights() override;
     Details details() const override;
+    bool watches() const override { return transaction_.watches(); }
 
     void keep_rate();
     void run(resp::Request request);
     bool shares_refusal(const resp::CommandSpec& spec) const;
-    bool is_paused(const resp::CommandSpec& spec) const {
-        return gateway.pause.holds(spec, transaction_.queued()) && !monitoring;
+    bool is_paused(const resp::CommandSpec& spec, const resp::Request& request) const {
+        return gateway.pause.holds(edge::acting_row(spec, request), transaction_.queued()) &&
+               !monitoring;
     }
     void reject(const resp::Request& request, std::string_view text);
     void dispatch(const resp::CommandSpec& spec, resp::Request&& request);

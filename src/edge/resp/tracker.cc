@@ -121,6 +121,8 @@ void Tracker::turn_on(Client& client, Options wanted,
         return client.refuse("NOPERM REDIRECT takes only a connection of the same user");
     if (!client.gateway.about.feed || !client.gateway.about.feed->is_released())
         return client.refuse(kv::kNotReleased);
+    for (const Bytes& prefix : wanted.prefixes)
+        if (client.gateway.is_of_ap(prefix.view())) return client.refuse(edge::kApTellsNoChanges);
     std::string error = contradiction(wanted);
     if (error.empty())
         error = client.tracker ? client.tracker->conflict(wanted) : overlap({}, wanted.prefixes);
@@ -216,10 +218,20 @@ void Tracker::describe(edge::Client::Details& details) const {
 // ------------------------------------------------------------------------------- keys
 
 void Tracker::note_reads(const kv::Command& command, bool is_try) {
-    const bool opted_out = (options_.opt_in && !caching_) || (options_.opt_out && caching_);
-    if (options_.broadcast || (opted_out && !is_try)) return;
+    if (options_.broadcast || (has_opted_out() && !is_try)) return;
     remember(command);
     table_.trim();
+}
+
+bool Tracker::would_miss_changes(const kv::Command& command) const {
+    if (command.is_write() || has_opted_out() || !client_.gateway.names_ap_key(command))
+        return false;
+    const auto has_prefix = [this](const Bytes& key) {
+        return std::ranges::any_of(options_.prefixes, [&key](const Bytes& prefix) {
+            return key.view().starts_with(prefix.view());
+        });
+    };
+    return !options_.broadcast || std::ranges::any_of(command.keys, has_prefix);
 }
 
 void Tracker::remember(const kv::Command& command) {

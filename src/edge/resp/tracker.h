@@ -31,6 +31,8 @@ public:
     // The command is about to be sent, and has its slot. CLIENT CACHING may be past for a try of
     // a blocking command, so that is always tracked.
     void note_reads(const kv::Command& command, bool is_try = false);
+    // Whether the client would cache a key of the mode `ap`, for which no invalidation comes.
+    bool would_miss_changes(const kv::Command& command) const;
     // Whether CLIENT CACHING applies to the present command or transaction.
     void set_caching(bool caching) { caching_ = caching; }
     // Call it when replies were written.
@@ -54,6 +56,9 @@ private:
     std::string conflict(const Options& wanted) const;
     void adopt(Options wanted);
     void answer_on();
+    bool has_opted_out() const {
+        return (options_.opt_in && !caching_) || (options_.opt_out && caching_);
+    }
     void remember(const kv::Command& command);
     void hold(Invalidation keys);
     void send(std::vector<Invalidation> due);

@@ -18,6 +18,7 @@ public:
     ~Transaction() { discard(); }
 
     bool open() const { return state_.open; }
+    bool watches() const { return !state_.watched.empty(); }
     const std::vector<Queued>& queued() const { return state_.queue.commands; }
     size_t queued_bytes() const { return state_.queue.bytes; }
     // Whether the command is queued instead of run.

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "core/dial/words.h"
 #include "edge/shared/guard.h"
 #include "port/net.h"
 #include "proto/resp/request.h"
@@ -34,11 +35,14 @@ struct Call {
     bool wants_version = false;
     std::optional<int64_t> if_version;
     bool keeps_cursor = false;  // the cursor of this SCAN stays valid when the next one is used
+    bool wants_token = false;
+    std::optional<dial::Words> choice;  // as ASTERIAS.CONSISTENCY, and it may have a context
 };
 
 struct Answer {
     kv::Reply reply;             // of a transaction: an array of those of its commands
     execute::Evidence evidence;  // without a leader, unless one keyspace has answered
+    dial::Token token;           // as ASTERIAS.EVIDENCE; only if Call::wants_token
     int64_t version = 0;         // of the key after the command; above 0 if the key exists
     // The position of the command for which a transaction was refused as a whole.
     std::optional<size_t> refused_at;

@@ -55,6 +55,7 @@ Caller::Caller(Gateway& owner, const resp::CommandSpec& spec, Call&& call, Answe
     database = call_.database;
     may_wait = call_.once.client.empty();
     keeps_cursor = call_.keeps_cursor;
+    if (call_.choice) consistency.choose(std::move(*call_.choice));
 }
 
 void Caller::admit(std::list<Caller>::iterator place) {
@@ -83,7 +84,8 @@ void Caller::take_turn(bool share_kept) {
     if (call_.transaction && !queue_all()) return;
     resp::Request request = call_.transaction ? request_of("EXEC") : std::move(call_.commands[0]);
     if (const auto error = check(spec_, request)) return refuse(*error);
-    if (gateway.pause.holds(spec_, queue_.commands) && gateway.command_budget.refuses()) {
+    if (gateway.pause.holds(acting_row(spec_, request), queue_.commands) &&
+        gateway.command_budget.refuses()) {
         gateway.recorder.reject(request);
         return refuse(execute::kBusyMemory);
     }
@@ -141,7 +143,7 @@ void Caller::record_discarded() {
 }
 
 void Caller::resume(const resp::CommandSpec& spec, resp::Request&& request) {
-    if (gateway.pause.holds(spec, queue_.commands))
+    if (gateway.pause.holds(acting_row(spec, request), queue_.commands))
         return ending ? end() : postponed.keep(spec, request);
     // Its rights may have changed during a pause.
     if (active != gateway.now())
@@ -212,7 +214,7 @@ void Caller::ask(uint32_t tag, kv::Command&& command, size_t held) {
     if (!call_.once.client.empty()) command.request = call_.once;
     if (call_.fence.size() > 0)
         command.fence = *kv::make_fence(call_.fence[1].view(), call_.fence[2].view());
-    execute(tag, std::move(command), held);
+    execute(tag, std::move(command), held, !steps_);
 }
 
 void Caller::on_outcome(uint32_t, execute::Outcome&& outcome) {
@@ -276,6 +278,7 @@ void Caller::finish(kv::Reply&& reply) {
     answer_.reply = show_ == Show::AsIs ? std::move(reply) : kv::presented(std::move(reply), show_);
     if (failed || !transaction_) count_errors(answer_.reply);
     if (noted_.spec) notes.answered(noted_, failed);
+    if (call_.wants_token && answer_.evidence.leader) answer_.token = consistency.token();
     std::exchange(done_, nullptr)(std::move(answer_));
     end();
 }

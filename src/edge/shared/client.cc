@@ -17,12 +17,15 @@ namespace {
 
 constexpr Duration kInfoPatience = seconds(1);
 
-resp::Request wrapped_in(const resp::Request& request) {
-    resp::Request inner;
-    for (const Bytes& word : request.arguments().subspan(3))
-        inner.push_back(word);
-    return inner;
-}
+constexpr std::string_view kTakesNoChoice =
+    "ERR ASTERIAS.WITH works only for commands that name their keys";
+
+// What a completion keeps of its command, in one word.
+struct Sent {
+    uint32_t tag;
+    uint32_t bytes : 31;
+    uint32_t is_write : 1;
+};
 
 }  // namespace
 
@@ -98,6 +101,10 @@ bool Client::start(const resp::CommandSpec& spec, const resp::Request& request) 
         start_numbered(request);
     else if (spec.id == resp::CommandId::AsteriasFence)
         start_fenced(request, nullptr);
+    else if (spec.id == resp::CommandId::AsteriasWith)
+        start_with_choice(request);
+    else if (spec.id == resp::CommandId::AsteriasEvidence)
+        tell_evidence(*this);
     else if (spec.id == resp::CommandId::AsteriasFeed)
         read_feed(*this, request);
     else if (awaits_users(spec))
@@ -119,7 +126,7 @@ void Client::start_on_keys(const resp::CommandSpec& spec, const resp::Request& r
     auto translated = kv::translate(spec, request, database, gateway.limits(user));
     if (auto* refused = std::get_if<Refused>(&translated)) return refuse(refused->text);
     auto& [command, show] = std::get<kv::Translated>(translated);
-    if (follows_slots && !identity && fence.empty()) [[unlikely]]
+    if (follows_slots && !identity && fence.empty() && !request_wish_) [[unlikely]]
         if (const auto moved = redirect(command)) return refuse(*moved);
     if ((spec.id == resp::CommandId::Restore || spec.id == resp::CommandId::AsteriasXMerge) &&
         !command.values.empty())
@@ -137,18 +144,40 @@ void Client::start_on_keys(const resp::CommandSpec& spec, const resp::Request& r
     send(std::move(command), show);
 }
 
+// The row of a command inside another one, or null if it was refused. rights::check() has seen it.
+const resp::CommandSpec* Client::admit_wrapped(const resp::Request& inner) {
+    auto resolved = resp::resolve_command(inner);
+    if (auto* refused = std::get_if<resp::CommandRefused>(&resolved)) {
+        refuse(refused->text);
+        return nullptr;
+    }
+    return std::get<const resp::CommandSpec*>(resolved);
+}
+
+// ASTERIAS.WITH choice command...
+void Client::start_with_choice(const resp::Request& request) {
+    const auto wish = consistency.wish_with(request[1].view());
+    if (!wish) return refuse("ERR " + wish.error().context);
+    const resp::Request inner = wrapped_in(resp::CommandId::AsteriasWith, request);
+    const resp::CommandSpec* spec = admit_wrapped(inner);
+    if (!spec) return;
+    if (!takes_fence(*spec)) return refuse(kTakesNoChoice);
+    request_wish_ = &*wish;
+    start_on_keys(*spec, inner, nullptr);
+    request_wish_ = nullptr;
+}
+
 // ASTERIAS.FENCE lock token command...
 void Client::start_fenced(const resp::Request& request, kv::ClientRequest* identity) {
     auto fence = kv::make_fence(request[1].view(), request[2].view());
     if (!fence) return refuse(fence.error().context);
     if (request.size() == 3)
         return refuse("ERR outside MULTI, ASTERIAS.FENCE needs a command behind its token");
-    const resp::Request inner = wrapped_in(request);
-    auto resolved = resp::resolve_command(inner);
-    if (auto* refused = std::get_if<resp::CommandRefused>(&resolved)) return refuse(refused->text);
-    const resp::CommandSpec& spec = *std::get<const resp::CommandSpec*>(resolved);
-    if (!takes_fence(spec)) return refuse(kTakesNoFence);
-    start_on_keys(spec, inner, identity, std::move(*fence));
+    const resp::Request inner = wrapped_in(resp::CommandId::AsteriasFence, request);
+    const resp::CommandSpec* spec = admit_wrapped(inner);
+    if (!spec) return;
+    if (!takes_fence(*spec)) return refuse(kTakesNoFence);
+    start_on_keys(*spec, inner, identity, std::move(*fence));
 }
 
 // ASTERIAS.REQUEST client sequence command...: exactly once, over reconnects and nodes.
@@ -158,9 +187,9 @@ void Client::start_numbered(const resp::Request& request) {
     if (std::get<int64_t>(sequence) <= 0 || request[1].empty() || request[1].size() > 256)
         return refuse(
             "ERR ASTERIAS.REQUEST takes a client id of 1 to 256 bytes and a sequence above 0");
-    const resp::Request inner = wrapped_in(request);
-    auto resolved = resp::resolve_command(inner);
-    if (auto* refused = std::get_if<resp::CommandRefused>(&resolved)) return refuse(refused->text);
+    const resp::Request inner = wrapped_in(resp::CommandId::AsteriasRequest, request);
+    const resp::CommandSpec* spec = admit_wrapped(inner);
+    if (!spec) return;
     kv::ClientRequest identity{request[1], static_cast<uint64_t>(std::get<int64_t>(sequence))};
     // No user may receive the stored replies of another one, or use up its sequence numbers.
     const std::string_view given = request[1].view();
@@ -168,33 +197,37 @@ void Client::start_numbered(const resp::Request& request) {
         identity.client = Bytes::copy(prefix + std::string(given));
     else if (user.restrictions() && (given.starts_with("user ") || given.starts_with("http:")))
         return refuse("NOPERM client ids that begin with 'user ' or 'http:' belong to other users");
-    const resp::CommandSpec& spec = *std::get<const resp::CommandSpec*>(resolved);
-    if (spec.id == resp::CommandId::AsteriasFence) return start_fenced(inner, &identity);
-    start_on_keys(spec, inner, &identity);
+    if (spec->id == resp::CommandId::AsteriasFence) return start_fenced(inner, &identity);
+    if (spec->by == resp::CommandClass::Keyed && is_audited(*spec))
+        record_admin_command(*this, *spec, inner);
+    start_on_keys(*spec, inner, &identity);
 }
 
 // The completion has three words, so that it needs no allocation.
-void Client::execute(uint32_t tag, kv::Command&& command, size_t held) {
-    const auto bytes = static_cast<uint32_t>(execute::bytes_of(command) + held);
+void Client::execute(uint32_t tag, kv::Command&& command, size_t held, bool may_be_stale) {
+    const Sent sent{tag, static_cast<uint32_t>(execute::bytes_of(command) + held),
+                    command.is_write()};
     // Charged until the answer is there, whether or not the client still is.
-    gateway.command_budget.charge(bytes);
+    gateway.command_budget.charge(sent.bytes);
     gateway.reply_budget.asked();
     const bool info = command.op == kv::Op::Count && command.number == 1;
     const Duration most = gateway.options.command_timeout;
+    // A read behind an unanswered write has to see it, and no token names that write yet.
+    execute::Demand demand{may_be_stale && !consistency.is_writing(),
+                           request_wish_ ? *request_wish_ : consistency.wish()};
+    consistency.on_sent(tag, sent.is_write);
     gateway.script_sources.execute(
-        {std::move(command),
-         {},
-         info ? std::min(most, kInfoPatience) : most,
+        {std::move(command), std::move(demand), info ? std::min(most, kInfoPatience) : most,
          execute::StreamId(id)},
-        [owner = gateway.anchor.weak(), client = anchor.weak(), tag,
-         bytes](execute::Outcome&& outcome) {
+        [owner = gateway.anchor.weak(), client = anchor.weak(), sent](execute::Outcome&& outcome) {
             if (!owner.get()) return;
-            owner.get()->command_budget.release(bytes);
+            owner.get()->command_budget.release(sent.bytes);
             owner.get()->reply_budget.answered(outcome.reply.content_bytes());
             if (!client.get()) return;
             if (client.get()->user.restrictions())
                 record_script_denials(*client.get(), outcome.reply);
-            client.get()->on_outcome(tag, std::move(outcome));
+            client.get()->consistency.on_outcome(sent.tag, sent.is_write, outcome);
+            client.get()->on_outcome(sent.tag, std::move(outcome));
         });
 }
 

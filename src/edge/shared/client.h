@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 
+#include "edge/shared/commands/consistency.h"
 #include "edge/shared/pause.h"
 #include "edge/shared/records/recorder.h"
 #include "edge/shared/request.h"
@@ -75,8 +76,9 @@ public:
     // methods below. Returns false, and does nothing, for any other command.
     bool start(const resp::CommandSpec& spec, const resp::Request& request);
     // Sends a command to the store, with the deadline of the gateway. on_outcome() receives `tag`
-    // and the answer. The command and `held` further bytes are charged until then.
-    void execute(uint32_t tag, kv::Command&& command, size_t held);
+    // and the answer. The command and `held` further bytes are charged until then. A read is the
+    // leader's, whatever was chosen, unless it `may_be_stale`.
+    void execute(uint32_t tag, kv::Command&& command, size_t held, bool may_be_stale = false);
     // Counts the work on so many bytes against `share`.
     void spend(size_t bytes);
     // `command` no longer waits.
@@ -135,6 +137,7 @@ public:
     size_t share = 0;  // of TurnBudget: what it may still spend in this turn
     Blocked* wait = nullptr;
     std::unique_ptr<Queued> waits_with;  // the command of `wait`, for a change of rights
+    Consistency consistency;
     Notes notes;
     Postponed postponed{*this};
     Anchor<Client> anchor{*this};
@@ -145,6 +148,11 @@ private:
     void start_fenced(const resp::Request& request, kv::ClientRequest* identity);
     std::optional<std::string> redirect(const kv::Command& command) const;
     void start_numbered(const resp::Request& request);
+    void start_with_choice(const resp::Request& request);
+    const resp::CommandSpec* admit_wrapped(const resp::Request& inner);
+
+    // Set while the command inside ASTERIAS.WITH starts.
+    const Consistency::WishPtr* request_wish_ = nullptr;
 };
 
 }  // namespace asterias::edge

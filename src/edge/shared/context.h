@@ -2,6 +2,8 @@
 // them.
 #pragma once
 
+#include <algorithm>
+
 #include "base/log.h"
 #include "base/metrics.h"
 #include "edge/shared/lifetime.h"
@@ -42,6 +44,11 @@ struct Context {
             options.key_bytes_max, options.value_bytes_max,
             options.databases,     static_cast<uint32_t>(options.script_timeout / milliseconds(1)),
             user.reads_only,       user.account ? user.account->script_rights.view() : ""};
+    }
+    bool is_of_ap(std::string_view key) const { return about.is_of_ap && about.is_of_ap(key); }
+    bool names_ap_key(const kv::Command& command) const {
+        const auto is_ap = [this](const Bytes& key) { return is_of_ap(key.view()); };
+        return command.facet == kv::Facet::None && std::ranges::any_of(command.keys, is_ap);
     }
     size_t argument_bytes_max() const {
         return std::max(options.key_bytes_max, options.value_bytes_max);

@@ -89,6 +89,8 @@ struct About {
     // As this shard knows them. Options::cluster_port_offset requires these two.
     std::function<Layout()> layout;
     std::function<bool(std::string_view key)> is_of_default;
+    // Whether the keyspace of the key has the mode `ap`. Empty: none has.
+    std::function<bool(std::string_view key)> is_of_ap;
     // The rest is empty if the node has no other gateway.
     // Takes `visitor` to each shard of the route in turn, and runs it there if that gateway is
     // open. Visitors with the same route keep their order. Never calls it inside.

@@ -9,6 +9,20 @@ namespace asterias::edge {
 
 using resp::CommandId;
 
+resp::Request wrapped_in(CommandId outer, const resp::Request& request) {
+    resp::Request inner;
+    for (const Bytes& word : request.arguments().subspan(resp::command_spec(outer).wrapped_at()))
+        inner.push_back(word);
+    return inner;
+}
+
+const resp::CommandSpec& acting_row(const resp::CommandSpec& spec, const resp::Request& request) {
+    if (spec.id != CommandId::AsteriasWith) return spec;
+    const auto resolved = resp::resolve_command(wrapped_in(spec.id, request));
+    const auto* inner = std::get_if<const resp::CommandSpec*>(&resolved);
+    return inner && takes_fence(**inner) ? **inner : spec;
+}
+
 bool writes(const resp::CommandSpec& spec) {
     return spec.flags & resp::kWrite || spec.id == CommandId::Publish ||
            spec.id == CommandId::SPublish || spec.wraps_command();

@@ -5,8 +5,15 @@
 
 #include "base/metrics.h"
 #include "proto/resp/command_table.h"
+#include "proto/resp/request.h"
 
 namespace asterias::edge {
+
+// The words of the command inside a request of ASTERIAS.REQUEST, FENCE or WITH.
+resp::Request wrapped_in(resp::CommandId outer, const resp::Request& request);
+// The row that says whether the request writes: for ASTERIAS.WITH that of the command inside, if
+// it can run there, and else `spec`.
+const resp::CommandSpec& acting_row(const resp::CommandSpec& spec, const resp::Request& request);
 
 // It may change data, or send a message.
 bool writes(const resp::CommandSpec& spec);
@@ -18,7 +25,7 @@ bool changes_users(const resp::CommandSpec& spec);
 bool awaits_users(const resp::CommandSpec& spec);
 // It changes or uses the state of its connection, so it has no meaning in a Call.
 bool needs_connection(const resp::CommandSpec& spec);
-// A fencing token can guard it.
+// A fencing token can guard it, and ASTERIAS.WITH can give it a choice.
 bool takes_fence(const resp::CommandSpec& spec);
 inline constexpr std::string_view kTakesNoFence =
     "ERR a fencing token works only for commands that name their keys";

@@ -200,21 +200,22 @@ Verdict check_arguments(const Grant& grant, const CommandSpec& spec, const Reque
     }
 }
 
-// The command inside ASTERIAS.REQUEST or ASTERIAS.FENCE, which run only those on keys. The first
-// may hold the second.
+// The command inside ASTERIAS.REQUEST, FENCE or WITH, which run only those on keys. The first may
+// hold the second.
 Verdict check_inner(const users::Rights& rights, const CommandSpec& outer, const Request& request) {
-    if (!outer.wraps_command() || request.size() < 4) return {};
+    if (!outer.wraps_command() || request.size() <= outer.wrapped_at()) return {};
     Request inner;
-    for (const Bytes& argument : request.arguments().subspan(3))
+    for (const Bytes& argument : request.arguments().subspan(outer.wrapped_at()))
         inner.push_back(argument);
     const auto resolved = resp::resolve_command(inner);
     const auto* spec = std::get_if<const CommandSpec*>(&resolved);
     if (!spec) return {};
-    const bool is_fence = (*spec)->id == CommandId::AsteriasFence && outer.id != (*spec)->id;
+    const bool is_fence =
+        (*spec)->id == CommandId::AsteriasFence && outer.id == CommandId::AsteriasRequest;
     if ((*spec)->by != resp::CommandClass::Keyed && !is_fence) return {};
     Verdict denial = check(rights, **spec, inner);
     if (denial && denial->reason == Reason::Key)
-        denial->object = request[denial->position += 3].view();
+        denial->object = request[denial->position += outer.wrapped_at()].view();
     return denial;
 }
 

@@ -34,7 +34,7 @@ COMMANDS = [
         pubsub|shardnumsub punsubscribe scan script|exists script|help script|kill script|load
         script|show select slowlog|help sunsubscribe time unsubscribe unwatch xgroup|help
         xinfo|help asterias.id asterias.time lease.ttl service.list service.find service.watch
-        vhost.list"""),
+        vhost.list asterias.consistency asterias.evidence"""),
     (WRITERS, "lease.grant lease.renew lease.revoke"),
     # They read the keys or channels that they name, or all keys.
     (READERS, """
@@ -50,7 +50,7 @@ COMMANDS = [
         zmscore zrandmember zrange zrangebylex zrangebyscore zrank zrevrange zrevrangebylex
         zrevrangebyscore zrevrank zscan zscore zunion election.leader group.members group.read
         lock.describe lock.list lock.token queue.peek queue.info queue.list exchange.list
-        exchange.bindings"""),
+        exchange.bindings asterias.siblings asterias.with"""),
     # They change the keys that they name, or publish.
     (ADMIN, WRITES := """
         append asterias.request asterias.xmerge bitfield bitop blmove blmpop blpop brpop
@@ -86,6 +86,7 @@ ARGUMENTS = {
     "asterias.fence": "K 1 SET K v",
     **dict.fromkeys(["lock.list", "queue.list", "exchange.list"], "PREFIX K"),
     "asterias.request": "client 1 SET K v",
+    "asterias.with": "age=1s GET K",
     "blmpop": "0.01 1 K LEFT",
     "bzmpop": "0.01 1 K MIN",
     "xread": "STREAMS K 0",

@@ -139,6 +139,8 @@ kv::Reply run_local(Client& client, const resp::CommandSpec& spec, const resp::R
         }
         case CommandId::Time:
             return time_of(gateway.shard.clock().wall());
+        case CommandId::AsteriasConsistency:
+            return choose_consistency(client, request);
         case CommandId::AsteriasId:
             return gateway.stamps.unique_id();
         case CommandId::AsteriasTime:

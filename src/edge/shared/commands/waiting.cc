@@ -191,6 +191,7 @@ bool Wait::unblock(std::optional<kv::Reply> reply) {
 void wait_for(Client& client, const resp::CommandSpec& spec, kv::Command command) {
     if (command.facet == kv::Facet::Queues && !queue::read_request(command)->wait_ms)
         return client.send(std::move(command), Show::AsIs);
+    if (client.gateway.names_ap_key(command)) return client.refuse(kApTellsNoChanges);
     if (spec.lists_streams()) kv::begin_stream_wait(command);
     client.begin(std::make_unique<Wait>(client, spec, std::move(command)), Show::AsIs);
 }

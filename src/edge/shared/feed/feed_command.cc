@@ -38,6 +38,8 @@ std::expected<FeedQuestion, std::string_view> parse_feed(const Client& client,
         selection = {{Kind::Prefix}, words[2].str()};
     if (selection.filter.kind == Kind::Names || words.size() % 2 == 0)
         return std::unexpected(kFeedSyntax);
+    if (client.gateway.is_of_ap(words[2].str() + (selection.keyspace.empty() ? "" : ":")))
+        return std::unexpected(kApTellsNoChanges);
     for (size_t i = 3; i < words.size(); i += 2) {
         const Bytes& value = words[i + 1];
         if (is(words[i], "cursor")) {

@@ -58,9 +58,15 @@ Secrets::Secrets(const resp::CommandSpec& spec, const resp::Request& request) {
         from_ = 2;
     } else if (spec.id == CommandId::Hello) {
         look_at_hello(request);
-    } else if (spec.wraps_command() && request.size() > 4) {
+    } else if (spec.wraps_command()) {
+        size_t at = 0;  // of the innermost command
+        for (const resp::CommandSpec* one = &spec; one && one->wraps_command();) {
+            at += one->wrapped_at();
+            if (at >= request.size()) return;
+            one = resp::find_command(request[at].view());
+        }
         for (const char* name : {"auth", "hello", "acl"})
-            if (resp::equals_ignoring_case(name, request[3].view())) from_ = 4;
+            if (resp::equals_ignoring_case(name, request[at].view())) from_ = at + 1;
     }
 }
 

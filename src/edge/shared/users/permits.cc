@@ -41,7 +41,7 @@ std::optional<std::string> check_rules(const Client& client, const resp::Command
     std::optional<rights::Denial> denial;
     if (const users::Rights* rules = client.user.restrictions())
         denial = rights::check(*rules, spec, request);
-    else if (client.user.reads_only && needs_all_rights(spec))
+    else if (client.user.reads_only && needs_all_rights(acting_row(spec, request)))
         denial = {rights::Denial::Reason::Command, spec.name};
     if (!denial) return std::nullopt;
     record_denial(client, *denial, client.details().queued ? "multi" : "toplevel");
