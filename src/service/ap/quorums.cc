@@ -244,7 +244,7 @@ port::Task<bool> Quorums::read(Turn& turn, Route route) {
             if (is_among(route.targets, copy) || (needed && !*needed)) continue;
             if (links_.can_reach(copy) && (is_owner || token->is_partial()))
                 route.targets.push_back(copy);
-            else if (is_owner)
+            else if (is_owner || token->is_partial())  // a stand-in may still have the write
                 co_return fail(turn, kv::Reply::error(kTokenAway), turn.count);
         }
     const Heard heard = co_await read_repaired(turn, route, Verb::Read);
