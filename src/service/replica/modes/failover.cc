@@ -28,13 +28,17 @@ void FailoverWatch::on_committed(const wire::Entry& entry) {
                     std::to_string(lost) + " writes that this node had acknowledged alone");
 }
 
+// A leader whose disk stalls may hand over before it is ready, and its heir reports nothing. So the
+// report stands from the election on, and becomes exact once the earlier terms are applied.
 void FailoverWatch::on_ready(HybridTime last_label) {
     const Term term = group_.core->term();
-    if (std::exchange(reported_in_, term) == term) return;
+    if (reported_in_ == term) return;
+    if (group_.core->ready_to_lead()) reported_in_ = term;
     const bool is_planned = offered_in_ && offered_in_.next() == term;
     if (is_planned || !last_label || leader_before_ == group_.parts.host.self()) return;
     const WallTime now = group_.parts.shard.clock().wall();
     last_ = {now, leader_before_, WallTime{static_cast<int64_t>(last_label.value >> 12)}};
+    if (reported_in_ != term) return;
     group_.log.warn("group " + to_string(group_.id()) +
                     ": this node has become the primary. Its last write is " +
                     std::to_string(now.millis() - last_->kept_until.millis()) +
