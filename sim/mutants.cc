@@ -51,6 +51,12 @@ constexpr Planted kPlanted[] = {
     {"queue_claims_lost_with_session", "broker"},
     {"queue_orders_run_twice", "broker"},
     {"across_error_leaves_message", "broker"},
+    {"ap_write_in_doubt_repeated", "ap"},
+    {"ap_tombstone_ends_without_all", "ap"},
+    {"ap_epoch_survives_drop", "ap"},
+    {"replica_proof_aged_from_answer", "bounded_reads"},
+    {"raft_sync_commits_by_majority", "sync"},
+    {"replica_async_lag_unbounded", "async"},
     {"replica_feed_ahead_of_engine", "feed"},
     {"feed_ignores_gap", "feed"},
     {"replica_script_overtaken", "scripts"},
@@ -187,7 +193,8 @@ std::string caught_by(std::string_view failure) {
     if (failure.find("CHECK") != std::string_view::npos) return "a CHECK of the node";
     const std::string_view check = failure.substr(0, failure.find(':'));
     if (check == "linearizable" || check == "order" || check == "atomic" ||
-        check == "serializable" || check == "bank" || check == "etcd" || check == "broker")
+        check == "serializable" || check == "bank" || check == "etcd" || check == "broker" ||
+        check == "trial")
         return "checker " + std::string(check);
     if (check == "replicas") return "look at replicas";
     if (check == "liveness") return "liveness";
@@ -196,7 +203,10 @@ std::string caught_by(std::string_view failure) {
 
 // Without a bug planted nothing may be caught, or the hunt would prove nothing.
 bool control(size_t jobs) {
-    for (const char* name : {"broker",
+    for (const char* name : {"ap",
+                             "async",
+                             "bounded_reads",
+                             "broker",
                              "clocks",
                              "etcd",
                              "feed",
@@ -216,6 +226,7 @@ bool control(size_t jobs) {
                              "snapshots",
                              "spans",
                              "swarm",
+                             "sync",
                              "transactions",
                              "votes",
                              "wire",

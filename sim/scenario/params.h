@@ -23,6 +23,7 @@ using Words = std::span<const std::string_view>;
 
 inline constexpr std::string_view kCores[] = {"all", "majority"};
 inline constexpr std::string_view kRosters[] = {"fixed", "changing", "disaster", "growing"};
+inline constexpr std::string_view kTrials[] = {"none", "ap", "bounded", "sync", "async"};
 // `none`, and the words after `fault`, in the order of FaultSpec.
 inline constexpr std::string_view kFaultWords[] = {
     "none",    "partition", "crash",     "pause",   "disk",     "slow",   "full",
@@ -58,6 +59,7 @@ void visit_params(WorldSpec& w, Visitor& v) {
     v.count("services", w.services, 0, 64);
     v.count("etcd", w.etcd, 0, 64);
     v.count("brokers", w.brokers, 0, 64);
+    v.choice("trial", w.trial, kTrials);
 }
 
 template <typename Visitor>

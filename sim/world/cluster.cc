@@ -73,7 +73,7 @@ Cluster::Cluster(const Profile& profile, ProcessFactory factory, Story story)
         may_harm_ = false;
     }
     const bool is_divided = profile.world.partitions.low > 1;
-    if (is_divided) sizes_.faults_from_birth = false;
+    if (is_divided || profile.world.trial != "none") sizes_.faults_from_birth = false;
     const auto* rot = profile.fault<RotFault>();
     sizes_.has_etcd_port = profile_.world.etcd.low > 0;
     sizes_.has_amqp_port = profile_.world.brokers.low > 0;

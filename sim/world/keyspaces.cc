@@ -91,7 +91,7 @@ std::string Cluster::keyspaces_settled(const std::vector<uint32_t>& nodes,
         if (generation && view.generation != generation)
             return machines_[i]->name + " knows another catalogue than the others";
         generation = view.generation;
-        there = std::move(view.groups);
+        there = std::move(view.with_rings);
     }
     return {};
 }

@@ -130,8 +130,16 @@ void NodeOperator::plan_drain(uint32_t i, std::optional<uint32_t> dies_meanwhile
         if (dies_meanwhile) give_up(*dies_meanwhile);
     };
     // `asterias node remove` also drains.
-    const auto drained = [this, i, at_once = prng_.chance(0.5)] {
-        const std::string missing =
+    const auto drained = [this, i, dies_meanwhile, at_once = prng_.chance(0.5)] {
+        // A ring changes only while all its next owners answer, so a dead one has to go, too.
+        if (dies_meanwhile && newest_.with_rings != newest_.groups) {
+            going_.insert(*dies_meanwhile);
+            if (std::string missing =
+                    until_state(NodeState::Leaving, Wish::Remove, *dies_meanwhile);
+                !missing.empty())
+                return missing;
+        }
+        std::string missing =
             at_once ? until_removed(i) : until_state(NodeState::Draining, Wish::Drain, i);
         return missing.empty() ? held_by(i) : missing;
     };

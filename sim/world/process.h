@@ -17,9 +17,14 @@
 #include "port/shard.h"
 #include "runtime/sim/disk.h"
 #include "runtime/sim/world.h"
+#include "service/execute/execute.h"
 #include "service/replica/snapshot/snapshot_send.h"
 #include "service/rpc/frame.h"
 #include "sim/scenario/profile.h"
+
+namespace asterias::node {
+struct KeyspaceChange;
+}
 
 namespace asterias::sim {
 
@@ -96,6 +101,7 @@ struct ReplicaView {
     LogIndex snapshot_index;           // and of which index it is
     // Of a witness; in this process, for all replicas of the group that it had.
     uint64_t evaluated = 0, snapshots_sent = 0;
+    std::optional<WallTime> took_over{};  // it has reported a failover of the mode `async` then
 
     bool witness() const {
         const raft::Member* member = membership.find(self);
@@ -113,6 +119,12 @@ struct ContentView {
     std::string misplaced;  // a key that is another group's, by this node's catalogue
     // Collections whose elements have no key, or whose key has no elements.
     uint64_t torn = 0;
+};
+
+// What a copy of a keyspace of the mode `ap` holds in its engine.
+struct RingCopyView {
+    std::map<size_t, uint64_t> sums;  // by segment
+    uint64_t tombstones = 0;
 };
 
 // What an operator asks of a group.
@@ -141,7 +153,8 @@ struct CatalogueView {
     bool unsettled = false;   // some keyspace is on its way in or out
     std::vector<GroupId> groups;
     std::vector<catalogue::Member> nodes;
-    size_t partitions = 1;  // that hold the keys of `default`
+    size_t partitions = 1;              // that hold the keys of `default`
+    std::vector<GroupId> with_rings{};  // `groups`, and the copies of rings
 };
 
 class Process {
@@ -166,6 +179,10 @@ public:
                                  uint32_t /*copies*/, std::function<void(std::string)>) {}
     virtual void divide_keyspace(std::string /*name*/, uint32_t /*partitions*/,
                                  std::function<void(std::string)>) {}
+    virtual void order_keyspace(const node::KeyspaceChange&, std::function<void(std::string)>) {}
+    // As a door would, on the shard that follows from the stream. From outside the node's code.
+    virtual void execute(execute::Request, execute::Completion) {}
+    virtual RingCopyView ring_copy(KeyspaceId) const { return {}; }
     // Turns on the history of each keyspace that has none.
     virtual void keep_histories() {}
     virtual void change_node(const NodeWish&, std::function<void(std::string)>) {}

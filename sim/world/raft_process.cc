@@ -9,6 +9,7 @@
 #include "core/catalogue/boundary.h"
 #include "core/store/indexes/key_counter.h"
 #include "core/store/record.h"
+#include "facet/ap/copy.h"
 #include "service/cluster/membership/leader_change.h"
 #include "service/replica/apply/state.h"
 #include "sim/world/talkers/registrar.h"
@@ -189,6 +190,7 @@ ReplicaView RaftProcess::view_of(const replica::Status& s) const {
             view.snapshot_from = snapshot.peer;
             view.snapshot_index = snapshot.index;
         }
+    if (s.failover && !s.failover->lost_writes) view.took_over = s.failover->at;
     if (!view.witness()) return view;
     const std::string label = "group=\"" + to_string(s.group) + "\"";
     view.evaluated = registry_.counter("asterias_group_commands_total", "", label).value();
@@ -280,7 +282,8 @@ ContentView RaftProcess::content_of(port::EngineSnapshot& snapshot, GroupId grou
     const KeyspaceId keyspace = catalogue::keyspace_of(group);
     std::set<std::string> named, there;
     for (const Bytes& prefix : prefixes_of(group)) {
-        const bool data = prefix == kv::data_prefix(keyspace) && group != kSystemGroup;
+        const bool data = prefix == kv::data_prefix(keyspace) && group != kSystemGroup &&
+                          !catalogue->ring_with(keyspace);
         auto found = snapshot.scan(prefix.view(), kv::after_prefix(prefix).view(), {});
         CHECK(found.has_value(), "a run turns damage off before it compares");
         for (const auto& kv : *found) {
@@ -312,6 +315,24 @@ std::vector<ContentView> RaftProcess::contents() const {
         views.back().witness = replica.witness();
     }
     return views;
+}
+
+RingCopyView RaftProcess::ring_copy(KeyspaceId copy) const {
+    const Bytes prefix = kv::elements_of(copy);
+    const auto rows = engine_->snapshot()->scan(prefix.view(), kv::after_prefix(prefix).view(), {});
+    CHECK(rows.has_value(), "a run turns damage off before it compares");
+    RingCopyView view;
+    for (const port::KeyValue& row : *rows) {
+        if (kv::database_of(row.key) != ap::kCopyDatabase ||
+            row.key.size() <= kv::kElementPrefixBytes)
+            continue;
+        const auto shelf = static_cast<ap::Shelf>(row.key.view()[kv::kElementPrefixBytes]);
+        view.tombstones += shelf == ap::Shelf::Tombstones;
+        if (shelf == ap::Shelf::SegmentSums)
+            view.sums[ap::segment_of(row.key.suffix(kv::kElementPrefixBytes + 1))] =
+                ap::Copy::sum_in(row.value);
+    }
+    return view;
 }
 
 std::vector<GroupId> RaftProcess::leftovers() const {
@@ -370,8 +391,13 @@ port::Task<> RaftProcess::operate_task(Operation op, std::function<void(std::str
 CatalogueView RaftProcess::catalogue() const {
     const auto known = node_->member(ShardId(0)).known_catalogue();
     const uint32_t digest = crc32c(catalogue::encode(*known).view());
-    return {known->generation,       digest,       !known->unsettled().empty(),
-            node::groups_of(*known), known->nodes, known->holders_of(catalogue::kDefault).size()};
+    return {known->generation,
+            digest,
+            !known->unsettled().empty(),
+            node::groups_of(*known),
+            known->nodes,
+            known->holders_of(catalogue::kDefault).size(),
+            node::groups_with_rings(*known)};
 }
 
 std::shared_ptr<const catalogue::Catalogue> RaftProcess::whole_catalogue() const {
@@ -386,9 +412,22 @@ void RaftProcess::change_keyspace(bool create, bool force, std::string name, uin
     order.copies = copies;
     order.move = create;
     order.force = force;
-    birth_.shards[0]->post([this, order = std::move(order), done = std::move(done)]() mutable {
-        scope_->spawn("sim.keyspace", keyspace_task(std::move(order), std::move(done)));
+    order_keyspace(order, std::move(done));
+}
+
+void RaftProcess::order_keyspace(const node::KeyspaceChange& order,
+                                 std::function<void(std::string)> done) {
+    birth_.shards[0]->post([this, order, done = std::move(done)]() mutable {
+        scope_->spawn("sim.keyspace", keyspace_task(order, std::move(done)));
     });
+}
+
+void RaftProcess::execute(execute::Request request, execute::Completion done) {
+    const size_t shard = request.stream.value % birth_.shards.size();
+    birth_.shards[shard]->post(
+        [this, shard, request = std::move(request), done = std::move(done)]() mutable {
+            node_->strategy(ShardId(shard)).execute(std::move(request), std::move(done));
+        });
 }
 
 void RaftProcess::divide_keyspace(std::string name, uint32_t partitions,
@@ -397,9 +436,7 @@ void RaftProcess::divide_keyspace(std::string name, uint32_t partitions,
     order.what = node::KeyspaceChange::What::Set;
     order.name = std::move(name);
     order.partitions = partitions;
-    birth_.shards[0]->post([this, order = std::move(order), done = std::move(done)]() mutable {
-        scope_->spawn("sim.divide", keyspace_task(std::move(order), std::move(done)));
-    });
+    order_keyspace(order, std::move(done));
 }
 
 // For as long as possible, because wall clocks may jump.

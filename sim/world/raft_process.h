@@ -30,6 +30,10 @@ public:
                          std::function<void(std::string)> done) override;
     void divide_keyspace(std::string name, uint32_t partitions,
                          std::function<void(std::string)> done) override;
+    void order_keyspace(const node::KeyspaceChange& order,
+                        std::function<void(std::string)> done) override;
+    void execute(execute::Request request, execute::Completion done) override;
+    RingCopyView ring_copy(KeyspaceId copy) const override;
     void keep_histories() override;
     void change_node(const NodeWish& wish, std::function<void(std::string)> done) override;
     void compare_copies(std::function<void(std::string)> differ) override;

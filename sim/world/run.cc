@@ -10,6 +10,7 @@
 #include "sim/world/broker/clients.h"
 #include "sim/world/client.h"
 #include "sim/world/etcd/clients.h"
+#include "sim/world/modes/trial.h"
 #include "sim/world/node_operator.h"
 #include "sim/world/raft_process.h"
 #include "sim/world/talkers/consumer.h"
@@ -96,6 +97,10 @@ private:
                    std::nullopt;
         if (!within(kBirth, [&] { return cluster_.divide_at_birth(); }))
             return failed("birth: the keyspace was not divided"), std::nullopt;
+        trial_ = Trial::make(cluster_, profile_.world);
+        if (trial_ && !within(kBirth, [&] { return trial_->is_founded(); }))
+            return failed("birth: the keyspace of the trial was not created"), std::nullopt;
+        if (trial_) trial_->start();
         start_clients();
         start_consumers();
         start_holders();
@@ -121,11 +126,14 @@ private:
         const Duration bound = profile_.world.liveness;
         seen_.lose_reply = 0;
         cluster_.heal(schedule.core);
+        if (trial_) trial_->stop();
         if (operator_) {
             if (!within(bound, [&] { return operator_->waits_for().empty(); }))
                 return failed(operator_->waits_for());
             schedule.core = operator_->machines();
         }
+        if (const std::string missing = trial_ ? trial_->finish() : ""; !missing.empty())
+            return failed(missing);
         const Duration healed = cluster_.now();
         cluster_.world().run_for(kAfterHealing);
         const auto served = [&] {
@@ -477,6 +485,8 @@ private:
         report_.add(std::move(checked));
         for (const std::string& strange : seen_.strange)
             add_finding("replies", strange);
+        for (const std::string& breach : trial_ ? trial_->breaches() : std::vector<std::string>())
+            add_finding("trial", breach);
         for (const std::string& breach : cluster_.breaches())
             add_finding("replicas", breach);
         report_.add(std::move(unfinished));
@@ -486,6 +496,7 @@ private:
         stats.verdict = report_.verdict();
         count_operations(history, stats);
         cluster_.add_stats(stats);
+        if (trial_) trial_->add_stats(stats);
         if (operator_) stats.stages = operator_->stages_under_faults();
         if (seen_.timeouts > 0) stats.sites["client.timeout"] += seen_.timeouts;
         if (seen_.replies_lost > 0) stats.sites["client.reply_lost"] += seen_.replies_lost;
@@ -519,6 +530,7 @@ private:
     CheckReport report_;
     Cluster cluster_;
     std::optional<NodeOperator> operator_;
+    std::unique_ptr<Trial> trial_;
     std::vector<std::weak_ptr<Client>> clients_;
     std::vector<std::weak_ptr<Consumer>> consumers_;
     std::vector<std::weak_ptr<LockHolder>> holders_;

@@ -143,6 +143,13 @@ std::vector<std::string> expected_sites(const Scenario& scenario) {
     if (scenario.world.roster == "disaster")
         add_sites(sites, {"nodes.three", "nodes.readdressed", "nodes.one_lost", "nodes.recovered",
                           "nodes.old_refused", "nodes.grown_back"});
+    if (scenario.world.trial == "ap")
+        add_sites(sites, {"ap.sloppy", "ap.by_stand_in", "ap.unknown", "ap.refused_by_bound",
+                          "ap.removed"});
+    if (scenario.world.trial == "bounded")
+        add_sites(sites, {"bounded.by_follower", "bounded.stale", "bounded.with_lag"});
+    if (scenario.world.trial == "sync") sites.emplace_back("sync.went_on");
+    if (scenario.world.trial == "async") sites.emplace_back("async.lost");
     for (const FaultSpec& fault : scenario.faults)
         std::visit(SitesOf{sites}, fault);
     for (const Step& step : scenario.script.steps)

@@ -133,7 +133,7 @@ void Core::Impl::advance_commit_by_quorum() {
         const Progress* p = peer(replica);
         return (p ? p->match() : replica == config.self ? own_match() : LogIndex(0)).value;
     }));
-    if (all_but) {
+    if (all_but && !MUTANT(raft_sync_commits_by_majority)) {
         index = std::min(index, own_match());
         for (const Progress& p : leading()->peers)
             if (is_required(p)) index = std::min(index, p.match());

@@ -2,6 +2,7 @@
 
 #include <cmath>
 
+#include "base/mutant.h"
 #include "facet/ap/pages.h"
 #include "facet/ap/rules.h"
 
@@ -69,6 +70,7 @@ private:
     }
 
     crdt::Actor actor(Key::Open& open) {
+        if (MUTANT(ap_epoch_survives_drop)) open.own.epoch = copy_.context().group.value;
         if (!open.own.epoch) open.own.epoch = copy_.draw();
         return {{}, open.own.epoch};
     }

@@ -1,5 +1,6 @@
 #include "service/ap/quorums.h"
 
+#include "base/mutant.h"
 #include "facet/ap/rules.h"
 
 namespace asterias::ap {
@@ -379,6 +380,7 @@ port::Task<bool> Quorums::write(Turn& turn, Route route) {
         }
         co_return false;
     }
+    if (MUTANT(ap_write_in_doubt_repeated) && heard.is_in_doubt()) co_return false;
     if (!heard.report) co_return fail(turn, heard.reply, turn.count);
     Report& report = *heard.report;
     const bool has_answers = !report.replies.empty();

@@ -1,5 +1,7 @@
 #include "service/ap/upkeep.h"
 
+#include "base/mutant.h"
+
 namespace asterias::ap {
 namespace {
 
@@ -176,6 +178,7 @@ port::Task<std::optional<size_t>> Upkeep::give_tombstones(Mask segments, Verb ve
         if (verb == Verb::Drop) to_digests(page->items);
         Order own{.verb = verb};
         own.items = co_await exchange_.give(*placement_, own_, verb, page->items, deadline);
+        if (MUTANT(ap_tombstone_ends_without_all)) own.items = page->items;
         if (own.items.size() < page->items.size()) co_return std::nullopt;
         count += own.items.size();
         if (verb == Verb::Drop) co_await exchange_.ask(own_, std::move(own));
@@ -184,6 +187,8 @@ port::Task<std::optional<size_t>> Upkeep::give_tombstones(Mask segments, Verb ve
 }
 
 port::Task<> Upkeep::end_tombstones() {
+    if (uint64_t now = 0; MUTANT(ap_tombstone_ends_without_all) && !state_.away.empty())
+        co_await give_tombstones(first_owned_, Verb::Drop, now);
     if (links_.now() < tombstones_due_ || !state_.away.empty() || placement_->is_changing() ||
         first_owned_.empty())
         co_return;

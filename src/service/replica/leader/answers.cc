@@ -87,7 +87,8 @@ bool Answers::answer_alone() {
         return false;
     bool has_answered = false;
     LogIndex through = group_.core->commit();
-    const bool is_within_lag = lag() <= milliseconds(group_.terms.lag_ms);
+    const bool is_within_lag =
+        lag() <= milliseconds(group_.terms.lag_ms) || MUTANT(replica_async_lag_unbounded);
     for (Proposed& p : proposed_) {
         if (!p.answered && (!is_within_lag || p.needs_quorum || p.index > group_.core->durable()))
             break;

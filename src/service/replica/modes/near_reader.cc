@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/mutant.h"
 #include "facet/all/evaluate.h"
 #include "service/replica/leader/offload.h"
 
@@ -128,6 +129,7 @@ void NearReader::ask_if_due() {
 
 void NearReader::on_position(Question question, const execute::Outcome& outcome) {
     unanswered_ -= unanswered_ > 0;
+    if (MUTANT(replica_proof_aged_from_answer)) question.asked = group_.now();
     const kv::Reply& reply = outcome.reply;
     if (reply.kind == kv::Reply::Kind::Error ||
         (!proofs_.empty() && question.asked <= proofs_.back().question.asked))

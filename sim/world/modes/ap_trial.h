@@ -1,0 +1,62 @@
+// sim/world/modes/ap_trial.h: counters, strings, hashes and sets in the mode `ap`.
+//
+// 1. No running node refuses a write that has no bound, unless nodes come and go.
+// 2. Within 30 s after the faults, and without reads, all owners have equal Merkle sums.
+// 3. A counter has each acknowledged increment once, and any other at most once.
+// 4. An acknowledged value stays unless a removal may have seen it. One that a removal or a later
+//    write has seen for sure is never shown at the end.
+// 5. All tombstones end, and 3 and 4 hold afterwards, too.
+// 6. No owner of a counter with a deviation lacks more than that.
+// 7. A read with the token of a write sees that write.
+//
+// Where nodes are lost for good, a write counts as acknowledged only if two copies had it.
+#pragma once
+
+#include "sim/world/modes/trial.h"
+
+namespace asterias::sim {
+
+class ApTrial final : public Trial {
+public:
+    ApTrial(Cluster& cluster, const WorldSpec& world);
+
+private:
+    struct Change {
+        bool removes = false;
+        Duration begun{}, ended = kNever;
+        Fate fate = Fate::Unknown;
+        GroupId copy{};      // the owner that evaluated it, or 0
+        bool found = false;  // a removal has met a value
+    };
+    // A string, a field or a member. The value of a write is its place among the changes.
+    using Place = std::vector<Change>;
+    // Increment n adds 4 to the power of n, so each digit says how often one has counted.
+    using Counter = std::vector<Fate>;
+
+    node::KeyspaceChange creation() const override { return {.mode = dial::Mode::Ap}; }
+    void step() override;
+    std::string conclude() override;
+
+    void write(kv::Command command, dial::Choice choice, Answered answered);
+    void increment();
+    void change_place();
+    void increment_bounded();
+    void read_bounded();
+    void write_and_read();
+    static kv::Command read_of_counter(size_t counter);
+    static kv::Command read_of_place(size_t place);
+
+    // Empty if all owners are equal, and no other copy has cells.
+    std::string difference(bool with_tombstones) const;
+    std::string judge_values();
+    void judge_counter(size_t counter, int64_t value);
+    void judge_place(size_t place, const kv::Reply& shown);
+    bool loses_nodes() const { return world_.roster == "changing"; }
+
+    std::vector<Counter> counters_;
+    std::vector<Place> places_;
+    int64_t bounded_sum_ = 0;  // acknowledged
+    uint64_t own_writes_ = 0;
+};
+
+}  // namespace asterias::sim
