@@ -1,9 +1,18 @@
 #include "service/replica/modes/failover.h"
 
 namespace asterias::replica {
+namespace {
+
+Counter& lost_writes_of(Group& group) {
+    return group.counter("asterias_group_lost_writes_total",
+                         "Writes that this node acknowledged alone, and that a failover has lost.");
+}
+
+}  // namespace
 
 void FailoverWatch::on_role(const raft::RoleChange& change,
                             const std::vector<Acknowledged>& uncommitted) {
+    lost_writes_of(group_);  // an alert sees a rise only if the counter was there before
     in_doubt_.insert(in_doubt_.end(), uncommitted.begin(), uncommitted.end());
     if (change.leader) leader_before_ = std::exchange(leader_, change.leader);
 }
@@ -20,10 +29,7 @@ void FailoverWatch::on_committed(const wire::Entry& entry) {
     if (lost == 0) return;
     const NodeId self = group_.parts.host.self();
     last_ = {group_.parts.shard.clock().wall(), self, {}, lost};
-    group_
-        .counter("asterias_group_lost_writes_total",
-                 "Writes that this node acknowledged alone, and that a failover has lost.")
-        .add(lost);
+    lost_writes_of(group_).add(lost);
     group_.log.warn("group " + to_string(group_.id()) + ": a failover has lost " +
                     std::to_string(lost) + " writes that this node had acknowledged alone");
 }
