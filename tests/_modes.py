@@ -72,3 +72,24 @@ def as_evidence(reply: list[Any]) -> dict[str, Any]:
 def with_evidence(client: Resp, *words: object) -> tuple[Any, dict[str, Any]]:
     reply, evidence = pipeline(client, words, ("ASTERIAS.EVIDENCE",))
     return reply, as_evidence(evidence)
+
+
+def patiently(client: Resp, *words: object) -> tuple[Any, dict[str, Any]]:
+    """As with_evidence(), but again while nothing was done, because a node may stand still."""
+
+    def outcome() -> tuple[Any, dict[str, Any]] | None:
+        reply, evidence = with_evidence(client, *words)
+        passes = isinstance(reply, Error) and reply.code in ("CLUSTERDOWN", "TRYAGAIN")
+        return None if passes else (reply, evidence)
+
+    return poll(outcome, PATIENCE, f"a reply to {words[:4]}")
+
+
+def write_everywhere(client: Resp, *commands: tuple[object, ...]) -> None:
+    """On all three owners. The commands may be repeated."""
+
+    def is_written() -> bool:
+        replies = pipeline(client, *(("ASTERIAS.WITH", "w=3,strict", *one) for one in commands))
+        return not any(isinstance(reply, Error) for reply in replies)
+
+    poll(is_written, PATIENCE, "a write on three copies")

@@ -19,13 +19,14 @@ OWN_CONNECTION = set(
     """auth hello quit reset select monitor multi exec discard watch unwatch subscribe psubscribe
     ssubscribe unsubscribe punsubscribe sunsubscribe client|getname client|setname client|setinfo
     client|id client|info client|reply client|caching client|tracking client|trackinginfo
-    client|getredir""".split()
+    client|getredir asterias.consistency asterias.evidence""".split()
 )
 # Their replies depend on the time, on chance, or on the commands before them.
 VARYING = re.compile(
     r"rand|spop|time|ttl|grant|\.id$|genpass|^info|^latency|^slowlog|^memory\|[sd]|client\|list"
     r"|^queue\.put|^vhost\.[cd]"
 )
+WRAPPED = {"asterias.with": ["age=1s", "SET", "k", "6"]}
 FILLED = {
     "hash": ["hset", "k", "1", "2"],
     "list": ["rpush", "k", "1", "2"],
@@ -97,6 +98,7 @@ def every_row(cluster):
     with Client(node.resp, 3) as redis:
         for name, row in rows.items():
             words = [*name.upper().split("|"), *arguments_of(row.get("arguments", []))]
+            words[1:] = WRAPPED.get(name, words[1:])
             if name in OWN_CONNECTION:
                 api.command(*words).refused(400, f"'{name}' needs a connection of its own")
                 expect(name not in described, f"OpenAPI has {name}")

@@ -8,6 +8,7 @@ from _modes import (
     attempt,
     create,
     number_of,
+    patiently,
     pipeline,
     refusal,
     with_evidence,
@@ -173,5 +174,5 @@ def test_a_copy_without_a_leader_answers_only_within_the_bound(start_cluster):
                 node.kill()
         fresh = ("ASTERIAS.WITH", "age=200ms", "GET", "k")
         poll(lambda: isinstance(attempt(client, *fresh), Error), PATIENCE, "the end of the bound")
-        reply, evidence = with_evidence(client, "ASTERIAS.WITH", "age=1h", "GET", "k")
+        reply, evidence = patiently(client, "ASTERIAS.WITH", "age=1h", "GET", "k")
         assert reply == b"v" and evidence["age-ms"] >= 200

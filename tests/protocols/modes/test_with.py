@@ -7,7 +7,7 @@ from _tap import poll
 from _users import add_user, close, http_as, logged_in
 
 WITH = ("ASTERIAS.WITH", "age=1s")
-FENCE = ("ASTERIAS.FENCE", "own:job", 25 * "0" + "1")
+FENCE = ("ASTERIAS.FENCE", "own:job", 26 * "1")
 
 
 @pytest.fixture(scope="module")
@@ -44,7 +44,7 @@ def test_no_other_wrapper_and_no_transaction_or_script_hides_a_command(node):
     write = ("SET", "hidden", "v")
     with logged_in(node, "ann") as ann:
         for outer in [WITH + WITH, WITH + FENCE, FENCE + WITH, ("ASTERIAS.REQUEST", "c", 1, *WITH)]:
-            refusal(ann, *outer, *write)
+            assert "26 digits" not in refusal(ann, *outer, *write)
         refusal(ann, *WITH, "ASTERIAS.REQUEST", "c", 1, *write)
         refusal(ann, *WITH, "FLUSHALL")
         script = "return redis.call(unpack(ARGV))"

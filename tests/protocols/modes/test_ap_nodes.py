@@ -1,0 +1,152 @@
+"""A keyspace of the mode ap while nodes are killed and come back."""
+import pytest
+from _modes import (
+    PATIENCE,
+    attempt,
+    create,
+    number_of,
+    patiently,
+    pipeline,
+    refusal,
+    start_again,
+    with_evidence,
+    write_everywhere,
+)
+from _resp import Error
+from _tap import poll
+
+
+def await_absence(client, choice):
+    """Until the node of the client knows that it cannot meet this strict choice."""
+    write = ("ASTERIAS.WITH", f"{choice},strict", "SET", "cart:probe", "")
+    poll(lambda: "the quorum is strict" in str(attempt(client, *write)), PATIENCE, "a refusal")
+
+
+def own_replies(node, *commands):
+    """Those of the copy on this node alone, so that no read repairs it."""
+    with node.resp_client() as client:
+        return pipeline(client, *(("ASTERIAS.WITH", "r=1", *words) for words in commands))
+
+
+def test_quorums_and_bounds_while_nodes_are_away(cluster):
+    first, second, third = cluster.nodes
+    create(cluster, "cart", "--mode", "ap")
+    create(cluster, "stock", "--mode", "ap", "--unsynced-max", 5)
+    with first.resp_client() as client:
+        write_everywhere(client, ("SET", "cart:probe", ""))
+        reply, evidence = with_evidence(client, "ASTERIAS.WITH", "w=1", "INCR", "cart:n")
+        del evidence["token"]
+        wanted = {"mode": "ap", "node": number_of(first), "age-ms": None, "lag": None}
+        assert (reply, evidence) == (1, wanted | {"copies": 1, "strict": 1})
+
+        third.kill()
+        await_absence(client, "w=3")
+        reply, evidence = patiently(client, "ASTERIAS.WITH", "strict", "INCR", "cart:n")
+        assert (reply, evidence["copies"], evidence["strict"]) == (2, 2, 1)
+
+        second.kill()
+        await_absence(client, "w=2")
+        reply, evidence = with_evidence(client, "INCR", "cart:n")
+        assert (reply, evidence["copies"], evidence["strict"]) == (3, 1, 0)
+        assert refusal(client, "ASTERIAS.WITH", "strict", "GET", "cart:n").startswith("CLUSTERDOWN")
+
+        # Each of the three owners has a third of the deviation.
+        increment = ("ASTERIAS.WITH", "deviation=9", "INCR", "cart:b")
+        bounded = [attempt(client, *increment) for _ in range(4)]
+        assert bounded[:3] == [1, 2, 3] and "exceed a bound" in str(bounded[3])
+        stock = [attempt(client, "SADD", "stock:s", member) for member in range(6)]
+        assert stock[:5] == 5 * [1] and "exceed a bound" in str(stock[5])
+
+        for node in (second, third):
+            start_again(node)
+        reads = [("GET", "cart:n"), ("GET", "cart:b"), ("SCARD", "stock:s")]
+        for node in (second, third):
+            poll(lambda: own_replies(node, *reads) == [b"3", b"3", 5], PATIENCE, "the hints")
+        assert first.metric("asterias_ap_sloppy_writes_total") > 0
+        poll(lambda: attempt(client, "SADD", "stock:s", 5) == 1, PATIENCE, "room for a write")
+
+
+def test_what_two_nodes_took_without_each_other_is_merged(cluster):
+    left, right, third = cluster.nodes
+    create(cluster, "cart", "--mode", "ap")
+    create(cluster, "notes", "--mode", "ap", "--conflicts", "siblings")
+
+    def write_alone(node, *commands):
+        with node.resp_client() as client:
+            await_absence(client, "w=2")
+            replies = pipeline(client, *commands)
+        assert not any(isinstance(reply, Error) for reply in replies), replies
+
+    with left.resp_client() as client:
+        write_everywhere(client, ("SADD", "cart:set", "old", "again"), ("SET", "cart:gone", "v"))
+    right.kill()
+    third.kill()
+    write_alone(
+        left,
+        ("INCRBY", "cart:n", 5),
+        ("SREM", "cart:set", "old", "again"),
+        ("SADD", "cart:set", "left"),
+        ("HSET", "cart:hash", "a", 1),
+        ("ZADD", "cart:best", "GT", 9, "ann"),
+        ("SET", "cart:text", "earlier"),
+        ("SET", "notes:1", "earlier"),
+        ("DEL", "cart:gone"),
+    )
+    left.kill()
+    start_again(right)
+    write_alone(
+        right,
+        ("INCRBY", "cart:n", 7),
+        ("SADD", "cart:set", "again", "right"),
+        ("HSET", "cart:hash", "b", 2),
+        ("ZADD", "cart:best", "GT", 4, "ann"),
+        ("SET", "cart:text", "later"),
+        ("SET", "notes:1", "later"),
+    )
+    for node in (left, third):
+        start_again(node)
+    wanted = {
+        ("GET", "cart:n"): b"12",
+        ("SMISMEMBER", "cart:set", "old", "again", "left", "right"): [0, 1, 1, 1],
+        ("HMGET", "cart:hash", "a", "b"): [b"1", b"2"],
+        ("ZSCORE", "cart:best", "ann"): b"9",
+        ("GET", "cart:text"): b"later",
+        ("EXISTS", "cart:gone"): 0,
+    }
+
+    def has_merged(node):
+        *replies, siblings = own_replies(node, *wanted, ("ASTERIAS.SIBLINGS", "notes:1"))
+        has_both = isinstance(siblings, list) and siblings[1] == [b"later", b"earlier"]
+        return has_both and replies == list(wanted.values())
+
+    for node in cluster.nodes:
+        poll(lambda: has_merged(node), PATIENCE, f"the merged keys on {node}")
+
+
+def test_a_stand_in_hands_over_what_it_took_for_the_only_owner(cluster):
+    create(cluster, "cart", "--mode", "ap", "--copies", 1)
+    first, away = cluster.nodes[0], cluster.nodes[2]
+    keys = [f"cart:{i}" for i in range(60)]
+    with first.resp_client() as client:
+        number = number_of(away)
+        strict = ("ASTERIAS.WITH", "strict", "GET")
+        key = next(k for k in keys if patiently(client, *strict, k)[1]["node"] == number)
+        away.kill()
+        read = (*strict, key)
+        poll(lambda: "quorum is strict" in str(attempt(client, *read)), PATIENCE, "a refusal")
+        reply, evidence = with_evidence(client, "INCRBY", key, 5)
+        assert (reply, evidence["strict"]) == (5, 0)
+        assert "some keys" in refusal(client, "DBSIZE")
+        start_again(away)
+        poll(lambda: attempt(client, *read) == b"5", PATIENCE, "the key at its owner")
+        poll(lambda: attempt(client, "DBSIZE") == 1, PATIENCE, "the stand-in forgetting it")
+
+
+@pytest.mark.cluster(shards=2)
+def test_a_token_finds_a_write_that_only_one_copy_has_confirmed(cluster):
+    create(cluster, "cart", "--mode", "ap", "--consistency", "r=1,w=1")
+    with cluster.nodes[0].resp_client() as writer, cluster.nodes[1].resp_client() as reader:
+        for count in range(1, 51):
+            token = with_evidence(writer, "INCR", "cart:n")[1]["token"]
+            read = ("ASTERIAS.WITH", f"token={token}", "GET", "cart:n")
+            assert patiently(reader, *read)[0] == b"%d" % count
