@@ -57,6 +57,7 @@ PORTS += (5672, 5673, 5674, 8600, 8601, 8602)
 SESSIONS = (
     ("README.md", "docs/guide/quickstart.md"),
     ("README.md", "docs/guide/locks.md"),
+    ("README.md", "docs/guide/consistency.md"),
     ("README.md", "docs/guide/clients.md", "docs/guide/http.md", "docs/guide/feed.md"),
     ("docs/operate/deploy.md", "docs/operate/scale.md", "docs/operate/recover.md"),
 )
