@@ -35,6 +35,7 @@ import default_tests  # noqa: E402
 import dns_port  # noqa: E402
 import doors  # noqa: E402
 import http_port  # noqa: E402
+import modes  # noqa: E402
 import pages  # noqa: E402
 import queues  # noqa: E402
 import sizes  # noqa: E402
@@ -298,6 +299,9 @@ class Groups(Bench):
     def group_queues(self):
         queues.queues(self)
 
+    def group_modes(self):
+        modes.modes(self)
+
     def group_dns(self):
         dns_port.dns(self)
 
@@ -323,7 +327,7 @@ class Groups(Bench):
 GROUPS = (
     "etcd replicated pipeline hotkey single leader failover idle floor sim build test"
     " tls connections http sizes cold habits types large changes coordination dns queues"
-    " redis-benchmark"
+    " modes redis-benchmark"
 ).split()
 ON_REQUEST = ["run-tests"]
 

@@ -49,9 +49,10 @@ def main() -> int:
     # Only now: they read $ASTERIAS.
     from _tap import Claims
     from processes import end_orderly
-    from soak import ageing, broker, checks, coordination, growth, memory, names, space, workers
+    from soak import ageing, broker, checks, coordination, growth, memory, modes, names, space
+    from soak import workers
 
-    known = checks.CHECKS | growth.CHECKS | space.CHECKS | workers.CHECKS
+    known = checks.CHECKS | growth.CHECKS | space.CHECKS | workers.CHECKS | modes.CHECKS
     known |= ageing.CHECKS | coordination.CHECKS | memory.CHECKS | names.CHECKS | broker.CHECKS
     if chosen.names == ["list"]:
         for name, check in known.items():

@@ -1,0 +1,45 @@
+"""Rows for the modes of keyspaces, on three nodes: each against the mode cp of the same cluster."""
+import functools
+import subprocess
+
+from measuring import Bench
+from sizes import FILL_SECONDS_MAX, Figures
+from systems import Asterias
+
+CLIENTS = 64
+READ_KEYS, WRITTEN_KEYS = 10_000, 100_000
+KEYSPACES = {
+    "cp": [],
+    "ap": ["--mode", "ap"],
+    "sync": ["--mode", "sync"],
+    "async": ["--mode", "async"],
+    "bounded": ["--consistency", "age=1s"],
+}
+
+
+def measure(bench: Bench, system: Asterias, mode: str, keys: int, keyspace: str) -> Figures:
+    done: Figures = bench.load(system, mode, CLIENTS, keys=keys, more=["--prefix", keyspace])
+    if done["failed"] > done["acknowledged"] / 100:
+        raise RuntimeError(f"{keyspace}: {done['failed']} failed: {done['first_failure']}")
+    return done
+
+
+def modes(bench: Bench) -> None:
+    ours = bench.asterias(3)
+    with bench.running(ours):
+        for name, options in KEYSPACES.items():
+            order = ["keyspace", "create", name, *options, "--node", ours.endpoints(1)]
+            subprocess.run([bench.options.program, *order], capture_output=True, check=True)
+        for name in ("cp", "bounded"):
+            prefix = ["--prefix", name]
+            bench.load(ours, "fill", CLIENTS, FILL_SECONDS_MAX, keys=READ_KEYS, more=prefix)
+        read = functools.partial(measure, bench, ours, "get", READ_KEYS)
+        write = functools.partial(measure, bench, ours, "set", WRITTEN_KEYS)
+        bounded, exact = bench.alternate(lambda: read("bounded"), lambda: read("cp"))
+        others = ("ap", "sync", "async")
+        cp, *writes = bench.alternate(*[functools.partial(write, k) for k in ("cp", *others)])
+        for name, figures in zip(others, writes):
+            what = f"writes/s in the mode {name}, {CLIENTS} clients, against cp"
+            bench.table.compare(what, figures, cp, "per_second")
+        what = f"reads/s at most 1 s old, {CLIENTS} clients, against linearizable ones"
+        bench.table.compare(what, bounded, exact, "per_second")
