@@ -3,6 +3,7 @@
 #include "core/store/evaluation.h"
 #include "facet/ap/rules.h"
 #include "service/ap/all_keys.h"
+#include "service/ap/backup.h"
 
 namespace asterias::ap {
 namespace {
@@ -135,7 +136,7 @@ void Coordinator::run(execute::Request request, execute::Completion done) {
     kv::Command& command = request.command;
     const ViewPtr view = view_of(command.keyspace);
     if (!view || links_.is_closed()) return refuse(std::move(done), execute::kKeyspaceChanged);
-    if (command.on_all_keys())
+    if (command.on_all_keys() || command.for_group())
         return scope_.spawn("ap.all_keys",
                             serve_all_keys(view, std::move(request), std::move(done)));
     if (command.keys.size() > kv::kKeysMax) return refuse(std::move(done), kv::kTooManyKeys);
@@ -190,8 +191,16 @@ port::Task<> Coordinator::drive(KeyspaceId keyspace, Chains::iterator chain) {
 
 port::Task<> Coordinator::serve_all_keys(ViewPtr view, execute::Request request,
                                          execute::Completion done) {
-    Reply reply = co_await run_on_all_keys(links_, std::move(view), std::move(request.command),
-                                           links_.now() + request.remaining);
+    const kv::Command& command = request.command;
+    const Instant deadline = links_.now() + request.remaining;
+    const int64_t now_ms = shard_.clock().wall().millis();
+    auto work = command.op == kv::Op::Backup
+                    ? read_for_backup(links_, view->placement, command.values[0], now_ms, deadline)
+                : command.op == kv::Op::Restore
+                    ? load_from_backup(exchange_, view->placement, command.values[0].suffix(1),
+                                       now_ms, deadline)
+                    : run_on_all_keys(links_, view, command, deadline);
+    Reply reply = co_await std::move(work);
     shard_.post([done = std::move(done), reply = std::move(reply)]() mutable {
         done({std::move(reply), {.mode = dial::Mode::Ap}});
     });

@@ -6,6 +6,8 @@
 #include "base/check.h"
 #include "base/mutant.h"
 #include "core/catalogue/catalogue.h"
+#include "core/catalogue/ring_load.h"
+#include "core/store/cut.h"
 #include "core/store/items.h"
 
 namespace asterias::router {
@@ -73,6 +75,11 @@ void Router::execute(execute::Request request, execute::Completion done) {
         const GroupId group = catalogue::Keyspace{.id = request.command.keyspace}.group();
         if (!groups_.contains(group) && catalogue_->generation >= request.command.generation)
             return fail_later(std::move(done), kv::kNoKeyspace);
+        // The own group of a keyspace of the mode `ap` has no keys.
+        const bool reads_ring = kv::is_backup_step(request.command, kv::ViewStep::Read) &&
+                                groups_.contains(group) && groups_.at(group).mode == dial::Mode::Ap;
+        if (rings_ && (reads_ring || catalogue::is_ring_load(request.command)))
+            return rings_->run(std::move(request), std::move(done));
         return execute_in(group, std::move(request), std::move(done));
     }
     commands_.add();

@@ -53,10 +53,18 @@ TEST(Manifest, ReadsBackAndIsRefusedWhenCutOrNewer) {
     EXPECT_EQ(decode_manifest(bytes).value(), manifest);
     for (size_t size = 0; size < bytes.size(); ++size)
         EXPECT_FALSE(decode_manifest(bytes.slice(0, size))) << size;
-    EXPECT_EQ(decode_manifest(Bytes::literal("\4")).error().code, Errc::Unsupported);
+    EXPECT_EQ(decode_manifest(Bytes::literal("\5")).error().code, Errc::Unsupported);
 }
 
-TEST(Manifest, NeedsTheNewestFormatOnlyForPartitions) {
+TEST(Manifest, KeepsModesAndTerms) {
+    Manifest manifest{"id", "cluster", "1.0", 7, {}, {{"default"}, {"cart"}}};
+    manifest.keyspaces.front().terms["consistency"] = "age=2s";
+    EXPECT_EQ(decode_manifest(encode(manifest)).value(), manifest);
+    manifest.keyspaces = {{"default"}, {.name = "cart", .mode = "ap"}};
+    EXPECT_EQ(decode_manifest(encode(manifest)).value(), manifest);
+}
+
+TEST(Manifest, NeedsTheThirdFormatOnlyForPartitions) {
     Manifest manifest{"id", "cluster", "1.0", 7, {}, {{"default"}, {"cart"}}};
     for (const uint64_t partitions : {0u, 1u, 8u}) {
         manifest.keyspaces.back().partitions = partitions;

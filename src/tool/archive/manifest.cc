@@ -8,7 +8,7 @@
 namespace asterias::archive {
 namespace {
 // The lowest one that can hold the manifest is written, so that earlier versions read it.
-constexpr uint8_t kFormat = 1, kHistoryFormat = 2, kPartitionsFormat = 3;
+constexpr uint8_t kFormat = 1, kHistoryFormat = 2, kPartitionsFormat = 3, kModesFormat = 4;
 
 template <typename T>
 uint64_t sum(const std::vector<T>& all, uint64_t T::* field) {
@@ -26,6 +26,11 @@ Keyspace read_keyspace(wire::Reader& in, uint8_t format) {
         keyspace.history_bytes = in.varint();
     }
     if (format >= kPartitionsFormat) keyspace.partitions = in.varint();
+    if (format >= kModesFormat) {
+        keyspace.mode = in.bytes().str();
+        for (uint64_t n = in.varint(); n > 0 && in.ok(); --n)
+            keyspace.terms.insert({in.bytes().str(), in.bytes().str()});
+    }
     for (uint64_t n = in.varint(); n > 0 && in.ok(); --n) {
         Chunk& chunk = keyspace.chunks.emplace_back();
         std::ranges::copy(in.raw(chunk.digest.size()).span(), chunk.digest.begin());
@@ -36,6 +41,8 @@ Keyspace read_keyspace(wire::Reader& in, uint8_t format) {
 }
 
 uint8_t format_of(const Manifest& manifest) {
+    const auto has_mode = [](const Keyspace& k) { return k.mode != "cp" || !k.terms.empty(); };
+    if (std::ranges::any_of(manifest.keyspaces, has_mode)) return kModesFormat;
     const auto is_divided = [](const Keyspace& k) { return k.partitions != 1; };
     if (std::ranges::any_of(manifest.keyspaces, is_divided)) return kPartitionsFormat;
     return sum(manifest.keyspaces, &Keyspace::history_ms) > 0 ? kHistoryFormat : kFormat;
@@ -69,6 +76,11 @@ Bytes encode(const Manifest& manifest) {
         out.varint(k.databases).varint(k.keys).varint(k.bytes);
         if (format >= kHistoryFormat) out.varint(k.history_ms).varint(k.history_bytes);
         if (format >= kPartitionsFormat) out.varint(k.partitions);
+        if (format >= kModesFormat) {
+            out.bytes(k.mode).varint(k.terms.size());
+            for (const auto& [name, value] : k.terms)
+                out.bytes(name).bytes(value);
+        }
         out.varint(k.chunks.size());
         for (const Chunk& chunk : k.chunks) {
             for (const uint8_t byte : chunk.digest)
@@ -84,7 +96,7 @@ Bytes encode(const Manifest& manifest) {
 Result<Manifest> decode_manifest(const Bytes& bytes) {
     wire::Reader in(bytes);
     const uint8_t format = in.u8();
-    if (in.ok() && (format < kFormat || format > kPartitionsFormat))
+    if (in.ok() && (format < kFormat || format > kModesFormat))
         return fail(Errc::Unsupported, "it has format " + std::to_string(format) +
                                            "; use a newer version of asterias");
     Manifest manifest{in.bytes().str(), in.bytes().str(), in.bytes().str(), in.varint()};

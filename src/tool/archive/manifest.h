@@ -34,9 +34,14 @@ struct Keyspace {
     uint64_t history_ms = 0, history_bytes = 0;  // the setting; the events are not saved
     std::vector<Chunk> chunks{};
     uint64_t partitions = 1;  // 0: auto
+    std::string mode = "cp";
+    // The parameters of `keyspace set` that give it its terms, if these are not the usual ones.
+    std::map<std::string, std::string> terms{};
     bool operator==(const Keyspace&) const = default;
 
     uint64_t items() const;
+    // Its items are cells.
+    bool is_ring() const { return mode == "ap"; }
 };
 
 struct Manifest {

@@ -74,6 +74,7 @@ struct Unsaved {
     const FrozenView* view;
     std::deque<kv::Item> items{};
     std::optional<std::string> cursor = "";  // none at the end
+    std::string away{};                      // as in the last slice
 };
 
 uint64_t sequence_of(const kv::Item& result) {
@@ -142,8 +143,19 @@ private:
         return fail(Errc::AlreadyExists, "the restore of " + view.restoring + " is not finished");
     }
 
+    // A ring has no moment and no view. It is saved even if its own group has no majority, which
+    // alone knows of an unfinished restore.
+    Result<> check_ring(const LiveKeyspace& ring) {
+        FrozenView view = FrozenView::of(ring.groups.front());
+        const auto reply = closer_.ask(view.command(kv::ViewStep::Open));
+        if (!reply || !view.note_opened(*reply)) return {};
+        close({&view, 1});
+        return check(view);
+    }
+
     // Each group at a moment of its own.
     Result<> freeze(FrozenKeyspace& keyspace) {
+        if (keyspace.live.settings.is_ring()) return check_ring(keyspace.live);
         for (const LiveGroup& group : keyspace.live.groups) {
             auto view = cluster_.freeze(group);
             if (!view && view.error().code == Errc::NotFound && group.id != keyspace.live.id)
@@ -245,12 +257,35 @@ private:
         return std::nullopt;
     }
 
-    // The groups give one sequence of items, as a single group would.
     Result<> save(const FrozenKeyspace& keyspace) {
         saved_ = keyspace.live.settings;
         saved_.index = keyspace.views.size() == 1 ? keyspace.views.front().index : 0;
         keys_before_ = manifest_.keys();
         chunker_ = {};
+        TRY(saved_.is_ring() ? save_ring(keyspace.live) : save_views(keyspace));
+        TRY(end_chunk());
+        manifest_.keyspaces.push_back(std::move(saved_));
+        return {};
+    }
+
+    // A key whose elements go on in the next slice comes again there.
+    Result<> save_ring(const LiveKeyspace& ring) {
+        const FrozenView view = FrozenView::of(ring.groups.front());
+        Bytes key;
+        std::string told;
+        for (Unsaved cells{&view}; TRY(has_item(cells));) {
+            if (!cells.away.empty() && std::exchange(told, cells.away) != cells.away)
+                caller_.tell("keyspace " + saved_.name + " is read without " + told +
+                             ", so writes that no other node has are not saved");
+            const kv::Item item = take(cells);
+            if (item.space != kv::Space::Data || std::exchange(key, item.key) != item.key)
+                TRY(add(item));
+        }
+        return {};
+    }
+
+    // The groups give one sequence of items, as a single group would.
+    Result<> save_views(const FrozenKeyspace& keyspace) {
         std::vector<Unsaved> groups;
         groups.reserve(keyspace.views.size());
         for (const FrozenView& view : keyspace.views) {
@@ -263,8 +298,6 @@ private:
         for (Unsaved& group : groups)
             while (TRY(has_item(group)))
                 TRY(add(take(group)));
-        TRY(end_chunk());
-        manifest_.keyspaces.push_back(std::move(saved_));
         return {};
     }
 
@@ -297,6 +330,7 @@ private:
             auto slice = TRY(cluster_.read(*group.view, *group.cursor));
             std::ranges::move(slice.items, std::back_inserter(group.items));
             group.cursor = slice.next.empty() ? std::nullopt : std::optional(slice.next);
+            group.away = slice.away;
             saved_.bytes += slice.bytes;
             progress_->show(keys_before_ + saved_.keys, keys_before_ + saved_.keys);
             pace_.rest(slice.bytes, slice.took * kRestFactor);

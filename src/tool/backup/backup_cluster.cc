@@ -3,6 +3,8 @@
 #include <random>
 #include <thread>
 
+#include "core/catalogue/ring_load.h"
+
 namespace asterias::app {
 namespace {
 using Clock = std::chrono::steady_clock;
@@ -21,6 +23,18 @@ std::vector<LiveGroup> groups_of(const LiveKeyspace& keyspace, const json::Value
     if (keyspace.settings.name == "default" && groups.front().id != keyspace.id)
         groups.insert(groups.begin(), {keyspace.id, keyspace.generation, {0, 0}});
     return groups;
+}
+
+// Earlier versions list no mode. Excused nodes belong to this cluster, and are left out.
+void take_mode(const json::Value& listed, archive::Keyspace& saved) {
+    if (listed.has("mode")) saved.mode = listed.string("mode");
+    if (listed.has("consistency") && listed.string("consistency") != "default")
+        saved.terms["consistency"] = listed.string("consistency");
+    if (listed.string("conflicts") == "siblings") saved.terms["conflicts"] = "siblings";
+    if (const uint64_t writes = listed.number("unsynced_max"))
+        saved.terms["unsynced_max"] = std::to_string(writes);
+    if (const uint64_t millis = listed.number("lag_max_ms"))
+        saved.terms["lag_max"] = std::to_string(millis) + "ms";
 }
 }  // namespace
 
@@ -126,6 +140,7 @@ Result<std::vector<LiveKeyspace>> BackupCluster::keyspaces() {
                        one.string("state"),
                        one.boolean("settled")});
         LiveKeyspace& keyspace = all.back();
+        take_mode(one, keyspace.settings);
         keyspace.knows_cuts = !one.array("holders").empty();
         keyspace.groups = groups_of(keyspace, one);
         if (keyspace.knows_cuts)
@@ -181,7 +196,8 @@ Result<BackupCluster::Slice> BackupCluster::read(const FrozenView& view,
             "the cluster sends data that this version of asterias does not know; use the version "
             "of the nodes");
     return Slice{reply.items[0].text.str(), std::move(*items), reply.items[1].text.size(),
-                 microseconds(reply.items[2].integer)};
+                 microseconds(reply.items[2].integer),
+                 reply.items.size() > 4 ? reply.items[4].text.str() : ""};
 }
 
 Result<> BackupCluster::close(const FrozenView& view) {
@@ -207,6 +223,12 @@ Result<catalogue::Restoring> BackupCluster::step(const LiveGroup& group,
     return catalogue::Restoring{reply.items[0].text.str(),
                                 static_cast<uint64_t>(reply.items[1].integer), "",
                                 reply.items[2].integer != 0};
+}
+
+Result<> BackupCluster::load_ring(const LiveGroup& group, const Bytes& items) {
+    TRY(demand({"ASTERIAS.RESTORE", group.id, group.generation, catalogue::kRingLoad + items.str()},
+               0));
+    return {};
 }
 
 }  // namespace asterias::app

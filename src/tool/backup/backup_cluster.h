@@ -74,7 +74,8 @@ public:
         std::string next;  // empty at the end
         std::vector<kv::Item> items;
         uint64_t bytes = 0;
-        Duration took{};  // the leader
+        Duration took{};     // the leader
+        std::string away{};  // of a ring: the nodes whose copies were not read
     };
     // Errors of the following: NotFound if the group is gone; Cancelled if the view is lost.
     Result<FrozenView> freeze(const LiveGroup& group);
@@ -82,6 +83,8 @@ public:
     Result<> close(const FrozenView& view);
     Result<bool> has_keys(const LiveGroup& group);
     Result<catalogue::Restoring> step(const LiveGroup& group, const catalogue::RestoreStep& step);
+    // Merges items into a keyspace of the mode `ap`. The first is a key.
+    Result<> load_ring(const LiveGroup& group, const Bytes& items);
 
 private:
     // Requires: --http was given.

@@ -25,6 +25,7 @@ namespace {
 
 using What = catalogue::RestoreStep::What;
 constexpr uint64_t kLoadBytes = 256 * 1024, kLoadItems = catalogue::kLoadItemsMax / 4;
+constexpr size_t kLoadCells = 1024;
 
 std::optional<uint32_t> slot_of_item(const kv::Item& item) {
     if (item.space == kv::Space::Data) return kv::slot_of(item.user_key());
@@ -59,6 +60,7 @@ struct Part {
         for (const LiveGroup& group : keyspace.groups)
             targets.push_back({group});
     }
+    bool has_ring() const { return saved->is_ring() || (live && live->settings.is_ring()); }
     bool is_begun() const {
         return std::ranges::any_of(targets,
                                    [&](const Target& t) { return t.state.label == label; });
@@ -122,6 +124,15 @@ std::unexpected<Error> not_empty(const Part& part) {
             part.saved->name + " --as NEW_NAME");
 }
 
+// Tombstones would hide the restored keys, so it is not enough that a ring has no keys.
+std::unexpected<Error> not_new(const Part& part) {
+    return fail(Errc::Conflict,
+                fmt::format("keyspace {0} exists, and has the mode ap here or in the backup, so "
+                            "the restore has to create it. Run asterias keyspace drop {0}, or "
+                            "restore beside it with --keyspace {1} --as NEW_NAME",
+                            part.name, part.saved->name));
+}
+
 std::unexpected<Error> taken(const Part& part, const Target& target) {
     if (!target.state)
         return fail(
@@ -166,8 +177,9 @@ public:
             for (Target& target : part.targets) {
                 TRY(step(part, target, What::Look));
                 if (target.state && target.state.label != part.label) return taken(part, target);
-                if (!target.state && !is_sealed() && TRY(cluster_.has_keys(target.group)))
-                    return not_empty(part);
+                if (target.state || is_sealed()) continue;
+                if (part.has_ring()) return not_new(part);
+                if (TRY(cluster_.has_keys(target.group))) return not_empty(part);
             }
         }
         std::erase_if(others,
@@ -201,7 +213,8 @@ public:
             }
             Progress progress("restoring", items);
             for (size_t i = parts_.size(); i-- > 0;)
-                TRY(load(parts_[i], progress));
+                TRY(parts_[i].has_ring() ? load_ring(parts_[i], progress)
+                                         : load(parts_[i], progress));
             TRY(apply_settings(manifest));
         }
         const Bytes era = TRY(begin_era());
@@ -250,6 +263,7 @@ private:
         const std::string refusal =
             TRY(cluster_.order("/v1/keyspace?op=create&name=" + percent_encoded(part.name) +
                                "&restore=" + percent_encoded(part.label) +
+                               "&mode=" + percent_encoded(part.saved->mode) +
                                (copies ? "&copies=" + std::to_string(copies) : "")));
         return await_settled(part, refusal);
     }
@@ -279,6 +293,12 @@ private:
         }
         // A change of the partitions waits for a restore that has begun.
         if (!part.live->settled && !part.is_begun()) TRY(await_settled(part));
+        if (part.has_ring()) {
+            TRY(step(part, part.targets.front(), What::Look));
+            if (!part.is_begun() || part.saved->mode != part.live->settings.mode)
+                return not_new(part);
+            return {};
+        }
         for (Target& target : part.targets) {
             TRY(step(part, target, What::Begin));
             if (target.state.label != part.label) return taken(part, target);
@@ -312,6 +332,33 @@ private:
             }
             items_done_ += count;
             progress.show(items_done_, keys_done_);
+        }
+        return {};
+    }
+
+    // Cells may be merged twice, so a later run begins again with the first.
+    Result<> load_ring(const Part& part, Progress& progress) {
+        const Link::Cluster& limits = cluster_.link().cluster();
+        const uint64_t most =
+            std::min(kLoadBytes, std::max(limits.value_bytes_max, limits.key_bytes_max));
+        kv::Item key;
+        for (std::span left = part.saved->chunks; !left.empty(); left = left.subspan(1)) {
+            const auto items = TRY(directory_.read(left));
+            for (auto next = items.begin(); next != items.end();) {
+                wire::Writer batch;
+                if (next->space != kv::Space::Data) kv::encode(batch, key);
+                for (size_t cells = 0; next != items.end() && cells < kLoadCells; ++cells, ++next) {
+                    if (cells > 0 && batch.size() + next->value.size() > most) break;
+                    const kv::Item item = part.renamed(*next);
+                    if (item.space == kv::Space::Data) key = item;
+                    kv::encode(batch, item);
+                }
+                const uint64_t bytes = batch.size();
+                TRY(cluster_.load_ring(part.targets.front().group, batch.take()));
+                pace_.rest(bytes);
+            }
+            keys_done_ += std::ranges::count(items, kv::Space::Data, &kv::Item::space);
+            progress.show(items_done_ += items.size(), keys_done_);
         }
         return {};
     }
@@ -369,6 +416,18 @@ private:
         return {};
     }
 
+    // One by one, since a quorum may be too large for this cluster.
+    Result<> apply_terms(const Part& part, const std::string& path) {
+        const archive::Keyspace &saved = *part.saved, &now = part.live->settings;
+        if (saved.mode != now.mode)
+            note(fmt::format("keyspace {} had the mode {}, but exists here with the mode {}",
+                             part.name, saved.mode, now.mode));
+        for (const auto& [name, value] : saved.terms)
+            TRY(set(fmt::format("the setting {} of {}", name, part.name),
+                    fmt::format("{}&{}={}", path, percent_encoded(name), percent_encoded(value))));
+        return {};
+    }
+
     Result<> apply_settings(const archive::Manifest& manifest) {
         const uint64_t nodes = TRY(cluster_.nodes());
         for (const Part& part : parts_) {
@@ -389,6 +448,7 @@ private:
             if (copies && copies != now.copies)
                 TRY(set("the number of copies of " + part.name,
                         fmt::format("{}&copies={}", path, copies)));
+            TRY(apply_terms(part, path));
             // The keys move when the restore is finished.
             if (saved.partitions != 1 && now.partitions == 1)
                 TRY(set("the number of partitions of " + part.name,
@@ -431,6 +491,14 @@ Result<archive::Manifest> choose(BackupDirectory& directory, const BackupOptions
     return manifest;
 }
 
+// The restore has created it.
+Result<> drop_ring(BackupCluster& cluster, const std::string& name) {
+    const std::string refusal =
+        TRY(cluster.order("/v1/keyspace?op=drop&force=1&name=" + percent_encoded(name)));
+    if (refusal.empty()) return {};
+    return fail(Errc::Conflict, refusal + ". Run asterias keyspace drop --force " + name);
+}
+
 Result<int> cancel(const BackupOptions& options, const Caller& caller) {
     auto link = Link::open(options.link, caller);
     if (!link) return link.error();
@@ -444,6 +512,7 @@ Result<int> cancel(const BackupOptions& options, const Caller& caller) {
             const auto state = TRY(cluster.step(group, {What::Look, ""}));
             if (!state) continue;
             TRY(cluster.step(group, {What::Cancel, state.label}));
+            if (live.settings.is_ring()) TRY(drop_ring(cluster, live.settings.name));
             if (!std::ranges::count(names, live.settings.name)) names.push_back(live.settings.name);
         }
     }

@@ -30,6 +30,13 @@ uint64_t Target::layout() const {
 }
 
 Result<std::string> Target::take_over() {
+    for (const std::string& name : link_.cluster().keyspaces)
+        if (needs_coordination(
+                TRY(link_.ask_all({{"MULTI"}, {"EXISTS", name + ":"}, {"EXEC"}}, 3)).front()))
+            return fail(Errc::Conflict,
+                        "keyspace " + name +
+                            " has the mode ap, and --follow needs transactions in every keyspace. "
+                            "Create that keyspace after the switch");
     has_all_marks_ = true;
     for (Lane& lane : lanes_)
         if (!TRY(lane.take_over())) has_all_marks_ = false;

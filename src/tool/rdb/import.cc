@@ -25,6 +25,9 @@ using rdb::Type;
 constexpr size_t kImportStringBytesMax = 64 * 1024 * 1024;
 constexpr size_t kImportKeysAtOnce = 2000, kBytesAtOnce = 1024 * 1024, kElementsAtOnce = 10'000;
 constexpr uint64_t kSampledKeys = 100;
+constexpr const char* kNotForRing =
+    "its keyspace has the mode ap, into which only strings can be imported, and only with "
+    "--replace";
 
 bool ignore(const rdb::Element&) { return true; }
 
@@ -191,6 +194,10 @@ Result<> Import::take_value(const rdb::Key& key) {
         digest.add(element);
         bytes_ += element.name.size() + element.value.size();
         if (!reason && plan_.mode == Mode::Write) sent = value.add(element);
+        if (!sent && sent.error().context.contains(": COORDINATION ")) {
+            reason = kNotForRing;
+            sent = {};
+        }
         if (!value.is_small()) progress_.show(reader_.offset(), counts_.read);
         return sent.has_value();
     });
@@ -251,6 +258,8 @@ Result<> Import::flush() {
             to_compare_.push_back(std::move(to_write_[i]));
         else if (text.starts_with("ERR Bad data"))
             TRY(ledger_.add({database_, to_write_[i].key, "its value in the file is invalid"}));
+        else if (needs_coordination(replies[i]))
+            TRY(ledger_.add({database_, to_write_[i].key, kNotForRing}));
         else if (replies[i].is_error())
             return refusal(replies[i]);
         else

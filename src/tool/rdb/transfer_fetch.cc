@@ -24,14 +24,32 @@ bool may_be_too_large(const resp::Value& reply) {
     return reply.is_error() && reply.text.view().starts_with("ERR ");
 }
 
-// Four commands that read something of a key together with its deadline.
-void append_read(std::vector<Link::Command>& commands, const char* read, const std::string& key) {
-    commands.push_back({"MULTI"});
-    commands.push_back({read, key});
-    commands.push_back({"PEXPIRETIME", key});
-    commands.push_back({"EXEC"});
+// Reads something of each key together with its deadline. A keyspace of the mode `ap` has no
+// transactions, so there the two are read one after the other.
+Result<std::vector<resp::Value>> read_with_deadlines(Link& link, const char* read,
+                                                     std::span<const std::string> keys) {
+    constexpr size_t kReadWidth = 4;
+    std::vector<Link::Command> together, apart;
+    for (const std::string& key : keys)
+        together.insert(together.end(), {{"MULTI"}, {read, key}, {"PEXPIRETIME", key}, {"EXEC"}});
+    auto replies = TRY(link.ask_all(std::move(together), kReadWidth));
+    for (size_t i = 0; i < keys.size(); ++i) {
+        if (!needs_coordination(replies[i])) continue;
+        apart.push_back({read, keys[i]});
+        apart.push_back({"PEXPIRETIME", keys[i]});
+    }
+    if (apart.empty()) return replies;
+    const auto halves = TRY(link.ask_all(std::move(apart)));
+    auto next = halves.begin();
+    for (resp::Value& reply : replies) {
+        if (!needs_coordination(reply)) continue;
+        if (next[1].is_error()) return refusal(next[1]);
+        reply = {};
+        reply.items.assign(next, next + 2);
+        next += 2;
+    }
+    return replies;
 }
-constexpr size_t kReadWidth = 4;
 
 int64_t deadline_in(const resp::Value& reply) {
     return std::max<int64_t>(0, reply.items[1].integer);
@@ -44,10 +62,8 @@ public:
         : link_(link), keys_(keys), take_(take) {}
 
     Result<> dump(size_t from, size_t to, int attempt = 0) {
-        std::vector<Link::Command> commands;
-        for (size_t i = from; i < to; ++i)
-            append_read(commands, "DUMP", keys_[i]);
-        const auto replies = TRY(link_.ask_all(std::move(commands), kReadWidth));
+        const auto replies =
+            TRY(read_with_deadlines(link_, "DUMP", keys_.subspan(from, to - from)));
         for (size_t i = from; i < to; ++i) {
             const resp::Value& reply = replies[i - from];
             const resp::Value& payload = reply.items.size() == 2 ? reply.items[0] : reply;
@@ -64,9 +80,7 @@ public:
     }
 
     Result<> large(size_t i, int attempt = 0) {
-        std::vector<Link::Command> commands;
-        append_read(commands, "TYPE", keys_[i]);
-        const auto reply = TRY(link_.ask_all(std::move(commands), kReadWidth)).front();
+        const auto reply = TRY(read_with_deadlines(link_, "TYPE", keys_.subspan(i, 1))).front();
         if (reply.items.size() != 2) return refusal(reply);
         constexpr std::pair<std::string_view, Type> kTypes[] = {{"list", Type::List},
                                                                 {"set", Type::Set},
@@ -195,7 +209,8 @@ Result<> fetch(Link& link, std::span<const std::string> keys, const Take& take) 
 
 Result<Parts> fetch_in_parts(Link& link, const std::string& key, Type type,
                              const rdb::Visitor& visit) {
-    TRY(link.demand({"WATCH", key}));
+    const auto watched = TRY(link.ask({"WATCH", key}));
+    if (watched.is_error() && !needs_coordination(watched)) return refusal(watched);
     const uint64_t lost = link.connections_lost();
     const bool whole = TRY(type == Type::Stream ? fetch_stream(link, key, visit)
                                                 : Pages(link, key, type).read(visit));

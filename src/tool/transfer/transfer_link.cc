@@ -44,6 +44,10 @@ bool is_lost_cursor(const resp::Value& reply) {
     return reply.is_error() && reply.text.view().ends_with("again with cursor 0");
 }
 
+bool needs_coordination(const resp::Value& reply) {
+    return reply.is_error() && reply.text.view().starts_with("COORDINATION ");
+}
+
 bool is_cluster_down(const Error& error) {
     return error.code == Errc::Timeout && error.context.starts_with("CLUSTERDOWN ");
 }
