@@ -60,8 +60,35 @@ std::string name_of(const Usage::Key& key) {
     return key.is_tag ? "hash tag {" + *key.name + "}" : "key " + *key.name;
 }
 
+std::string ring_text(const std::vector<admin::ModeState::Copy>& ring) {
+    if (ring.empty()) return {};
+    std::string text = "  node  standing        size  unsynchronised writes\n";
+    for (const admin::ModeState::Copy& copy : ring) {
+        text += fmt::format("  {:4}  {:8}  ", copy.node, copy.standing);
+        text += !copy.answers
+                    ? "does not answer\n"
+                    : fmt::format("{:>10}  {}{}{}\n", rough_size(copy.bytes), copy.unsynced_writes,
+                                  copy.keeps_hints ? ", keeps keys for other copies" : "",
+                                  copy.is_equal ? "" : ", is being compared");
+    }
+    return text;
+}
+
+std::string mode_state_text(const admin::ModeState& state) {
+    std::string text = ring_text(state.ring);
+    if (state.lag_writes)
+        text +=
+            fmt::format("  Lag: {} that no majority has, the oldest {} ms old.\n",
+                        counted(*state.lag_writes, "write", "writes"), state.lag_ms.value_or(0));
+    for (const std::string& failover : state.failovers)
+        text += "  Note: " + failover + ".\n";
+    return text;
+}
+
 std::string usage_text(const Usage& usage) {
     std::string text = usage.parts.size() > 1 ? table_of(usage.parts) : "";
+    if (usage.keys) text += fmt::format("  It has {}.\n", counted(*usage.keys, "key", "keys"));
+    if (usage.mode_state) text += mode_state_text(*usage.mode_state);
     for (const Usage::Key& key : usage.hottest)
         text += fmt::format("  Hot: {}, {} % of the commands of {}\n", name_of(key), key.percent,
                             key.partition);

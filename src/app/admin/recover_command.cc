@@ -91,6 +91,7 @@ std::string plan_text(const Recovery& plan) {
              k.copies ? std::to_string(k.surviving) + " of " + std::to_string(k.copies) : "0",
              k.action == "keep"    ? "as it is"
              : k.action == "empty" ? "empty"
+             : k.action == "merge" ? "from all that are left"
                                    : "from " + node,
              k.loss.value_or("none")});
     }
@@ -174,7 +175,7 @@ private:
     static std::string still_lacking(const Recovery& plan) {
         std::vector<std::string> names;
         for (const Recovery::Keyspace& one : plan.keyspaces)
-            if (one.action != "keep") names.push_back(one.keyspace);
+            if (one.action != "keep" && one.action != "merge") names.push_back(one.keyspace);
         return "these keyspaces still lack their majority: " + with_commas(names) +
                ". Run asterias why, and then this command again";
     }

@@ -29,10 +29,12 @@ void print_members(const admin::NodeStatus& status) {
 void print_group(const admin::NodeStatus::Group& g) {
     const auto number = [](uint64_t n) { return std::to_string(n); };
     std::printf("%-6s %-14s %-12s %6s %6s %10s %10s %9s\n", number(g.group).c_str(),
-                g.keyspace.c_str(), g.role.c_str(), g.leader ? number(g.leader).c_str() : "none",
-                number(g.term).c_str(), number(g.commit).c_str(), number(g.applied).c_str(),
-                g.up().c_str());
+                g.keyspace.c_str(), g.role.c_str(), g.leader_text().c_str(), number(g.term).c_str(),
+                number(g.commit).c_str(), number(g.applied).c_str(), g.up().c_str());
     if (g.below) std::printf("       %s\n", g.below->c_str());
+    if (g.unsynced_writes > 0u)
+        std::printf("       acknowledged writes that other copies lack: %s\n",
+                    number(g.unsynced_writes.value_or(0)).c_str());
     if (g.why)
         std::printf("       stopped: %s\n", g.why->c_str());
     else if (g.damage)

@@ -81,9 +81,9 @@ std::vector<std::string> lines_of(const Picture& p) {
     for (const auto& g : p.groups) {
         const auto& s = g.said;
         all.push_back(line("%-5s %-21s %10s %7s %8s %9s %8s", id(s.group).c_str(),
-                           s.keyspace.c_str(), number(g.commands).c_str(),
-                           s.leader ? id(s.leader).c_str() : "none", id(s.term).c_str(),
-                           s.up().c_str(), s.leads() ? id(g.behind).c_str() : "?"));
+                           s.keyspace.c_str(), number(g.commands).c_str(), s.leader_text().c_str(),
+                           id(s.term).c_str(), s.up().c_str(),
+                           s.leads() ? id(g.behind).c_str() : "?"));
         if (s.why) all.push_back("      stopped: " + *s.why);
         if (s.damage && !s.why) all.push_back("      damaged: " + *s.damage);
         if (s.below) all.push_back("      " + *s.below);

@@ -21,6 +21,14 @@ HealthMetrics::Keyspace::Keyspace(Registry& registry, const std::string& labels)
           "asterias_keyspace_lag_entries",
           "Committed log entries that the slowest follower lacks, or 0 unless this node leads.",
           labels)),
+      unsynced(registry.gauge("asterias_keyspace_unsynced_writes",
+                              "Writes that this node has acknowledged, and that some owner (mode "
+                              "ap) or a majority (mode async) lacks.",
+                              labels)),
+      async_lag(registry.gauge("asterias_keyspace_async_lag_percent",
+                               "Age of the oldest write that only the primary has, as a share of "
+                               "the keyspace's --lag-max. At 100, writes wait.",
+                               labels)),
       elections(registry.counter("asterias_keyspace_leader_changes_total",
                                  "New leaders that this node has seen.", labels)),
       lag(registry.histogram(
@@ -30,7 +38,9 @@ HealthMetrics::Keyspace::Keyspace(Registry& registry, const std::string& labels)
 
 void HealthMetrics::Keyspace::observe(const Copy& copy, const Report& report) {
     leads.set(copy.leader == report.node);
-    leaderless.set(copy.leader == 0);
+    leaderless.set(copy.leader == 0 && copy.mode != "ap");
+    unsynced.set(static_cast<int64_t>(copy.unsynced_writes));
+    async_lag.set(static_cast<int64_t>(copy.lag_percent));
     missing.set(static_cast<int64_t>(copy.wanted - std::min(copy.up, copy.wanted)));
     damaged.set(copy.damaged);
     lag_entries.set(static_cast<int64_t>(copy.lag_entries));
@@ -47,7 +57,8 @@ void HealthMetrics::observe(const Report& report) {
     std::erase_if(keyspaces_, [&](const auto& entry) {
         const auto& [name, k] = entry;
         if (report.copies.contains(name)) return false;
-        for (Gauge* gauge : {&k.leads, &k.leaderless, &k.missing, &k.damaged, &k.lag_entries})
+        for (Gauge* gauge : {&k.leads, &k.leaderless, &k.missing, &k.damaged, &k.lag_entries,
+                             &k.unsynced, &k.async_lag})
             gauge->set(0);
         return true;
     });

@@ -18,7 +18,7 @@ private:
         Keyspace(Registry& registry, const std::string& labels);
         void observe(const Copy& copy, const Report& report);
 
-        Gauge &leads, &leaderless, &missing, &damaged, &lag_entries;
+        Gauge &leads, &leaderless, &missing, &damaged, &lag_entries, &unsynced, &async_lag;
         Counter& elections;
         Histogram& lag;
         uint64_t led_term = 0;

@@ -31,6 +31,11 @@ Copy copy_of(const json::Value& group) {
     copy.up = group.number("heard");
     copy.commit = group.number("commit");
     copy.damaged = !group.string("damage").empty();
+    if (group.has("mode")) copy.mode = group.string("mode");
+    if (copy.mode == "ap") copy.leader = copy.term = 0;
+    copy.unsynced_writes = group.number("unsynced_writes");
+    if (const uint64_t most = group.number("lag_max_ms"))
+        copy.lag_percent = 100 * group.number("lag_ms") / most;
     uint64_t slowest = copy.commit;
     for (const auto& peer : group.array("peers"))
         slowest = std::min(slowest, peer.number("match"));

@@ -34,6 +34,8 @@ struct Copy {
     uint64_t lag_entries = 0;  // of the slowest follower; only the leader knows it
     std::set<uint64_t> nodes;
     bool damaged = false;
+    std::string mode = "cp";  // in the mode ap there is no leader and no term
+    uint64_t unsynced_writes = 0, lag_percent = 0;
 };
 
 struct Report {

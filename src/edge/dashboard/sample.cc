@@ -48,6 +48,19 @@ void take_contacts(Sample& sample, const Report& report) {
     }
 }
 
+// The copy that reaches the most others counts, with the unsynchronised writes of all.
+Copy ring_of(const Sample& sample, const std::string& keyspace) {
+    Copy ring;
+    uint64_t unsynced_writes = 0;
+    for (const auto& [node, report] : sample.reports)
+        if (const auto it = report.copies.find(keyspace); it != report.copies.end()) {
+            unsynced_writes += it->second.unsynced_writes;
+            if (it->second.up >= ring.up) ring = it->second;
+        }
+    ring.unsynced_writes = unsynced_writes;
+    return ring;
+}
+
 // The highest term counts. Within a term, the node that was elected knows whether it still leads.
 Copy best_copy(const Sample& sample, const std::string& keyspace) {
     Copy best;
@@ -56,6 +69,7 @@ Copy best_copy(const Sample& sample, const std::string& keyspace) {
             it != report.copies.end() &&
             std::tie(it->second.term, it->second.leader) >= std::tie(best.term, best.leader))
             best = it->second;
+    if (best.mode == "ap") return ring_of(sample, keyspace);
     if (const auto leader = sample.reports.find(best.leader); leader != sample.reports.end())
         if (const auto own = leader->second.copies.find(keyspace);
             own != leader->second.copies.end() && own->second.term == best.term)
@@ -119,6 +133,8 @@ json::Object keyspace_json(const std::pair<const std::string, Sample::Keyspace>&
         .add("nodes", json::Array::of(copy.nodes))
         .add("wanted", copy.wanted)
         .add("up", copy.up)
+        .add("mode", copy.mode)
+        .add("unsynced_writes", copy.unsynced_writes)
         .add("lag_entries", copy.lag_entries)
         .add("commands_per_second", rounded(commands));
 }

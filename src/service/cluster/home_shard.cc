@@ -11,7 +11,27 @@ port::Task<bool> visit_at_home(NodeShard& home, std::vector<GroupId> groups,
     co_return true;
 }
 
+using RingStates = std::map<GroupId, ap::CopyState>;
+
+// `home` outlives the task.
+port::Task<RingStates> ring_states_at(NodeShard& home) { co_return home.rings().states(); }
+
 }  // namespace
+
+port::Task<RingStates> ring_states(NodeShard& asker) {
+    std::map<ShardId, GroupId> homes;
+    for (const catalogue::Keyspace& k : asker.known_catalogue()->keyspaces)
+        for (const catalogue::RingCopy& copy : k.ring.copies)
+            if (copy.node == asker.context().identity.node)
+                homes[asker.context().home_of(copy.group())] = copy.group();
+    RingStates states;
+    for (const auto& [shard, group] : homes) {
+        if (asker.context().closing) break;
+        ShardWork<RingStates> work = ring_states_at;
+        states.merge(co_await on_home_shard<RingStates>(asker, group, std::move(work)));
+    }
+    co_return states;
+}
 
 port::Task<> visit_replicas(NodeShard& asker, std::vector<GroupId> groups,
                             std::function<void(replica::Replica&)> visit) {

@@ -1,6 +1,7 @@
 #include "service/cluster/services.h"
 
 #include "service/cluster/health/etcd.h"
+#include "service/cluster/health/mode_state.h"
 #include "wire/writer.h"
 
 namespace asterias::node {
@@ -60,6 +61,9 @@ void ClusterServices::add_calls(CallTable& calls) {
     calls.add(kSlice, [this](Bytes payload) { return answer_slice(access_, std::move(payload)); });
     calls.add(kShares, std::bind_front(&Lender::answer, &lender_));
     calls.add(kUsage, std::bind_front(&UsageReader::answer, &usage_));
+    calls.add(kModes, [this](Bytes payload) {
+        return answer_modes(access_, surveyor_, std::move(payload));
+    });
     calls.add(kTrust, std::bind_front(&TrustKeeper::answer_report, &trust_));
     calls.add(kAuthority, std::bind_front(&TrustKeeper::answer_authority, &trust_));
     calls.add(kReport, [this](const Bytes&) { return answer_report(); });

@@ -5,6 +5,25 @@
 
 namespace asterias::admin {
 
+// What the nodes report of a keyspace of the mode ap or async at this moment.
+struct ModeState {
+    struct Copy {
+        uint64_t node = 0, group = 0;
+        std::string standing{};  // member, joining, leaving, left or lost
+        bool answers = false;    // else the rest is not known
+        uint64_t bytes = 0;      // with its metadata; an estimate
+        uint64_t unsynced_writes = 0;
+        bool keeps_hints = false;
+        bool is_equal = false;  // to all copies that it reaches, when it last compared them
+        JSON_FIELDS(node, group, standing, answers, bytes, unsynced_writes, keeps_hints, is_equal)
+    };
+    std::vector<Copy> ring{};
+    // Mode async: the acknowledged writes that no majority has, and the age of the oldest.
+    std::optional<uint64_t> lag_writes{}, lag_ms{};
+    std::vector<std::string> failovers{};  // the last one that each node has seen
+    JSON_FIELDS(ring, lag_writes, lag_ms, failovers)
+};
+
 // How the size and the load of a keyspace are spread.
 struct KeyspaceUsage {
     struct Part {
@@ -28,7 +47,9 @@ struct KeyspaceUsage {
 
     std::vector<Part> parts{};  // ascending by slot
     std::vector<Key> hottest{}, largest{};
-    JSON_FIELDS(parts, hottest, largest)
+    std::optional<uint64_t> keys{};         // mode ap; exact while all copies answer and agree
+    std::optional<ModeState> mode_state{};  // if one keyspace was asked for
+    JSON_FIELDS(parts, hottest, largest, keys, mode_state)
 };
 
 // What a change would do. The bytes are estimates, and count each key once.

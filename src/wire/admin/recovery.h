@@ -8,7 +8,7 @@ namespace asterias::admin {
 struct Recovery {
     struct Keyspace {
         std::string keyspace{};
-        std::string action{};                // keep, recover or empty
+        std::string action{};                // keep, recover, empty, or for the mode ap merge
         uint64_t copies = 0, surviving = 0;  // both 0 if no survivor knows the members
         std::vector<uint64_t> stopped{};     // nodes whose copy takes no part until they restart
         // The rest is present unless the keyspace keeps its majority.

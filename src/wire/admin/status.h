@@ -35,10 +35,23 @@ struct NodeStatus {
         std::optional<std::string> why;  // the replica is stopped
         std::optional<std::string> damage;
         std::vector<Peer> peers;  // only on the leader
+        // Absent for cp. In the mode ap the group is this node's copy, which has the role Peer and
+        // is its own leader; `membership` and the counts are those of the ring.
+        std::optional<std::string> mode{};
+        // Acknowledged here, and not yet on all owners (ap) or on a majority (async).
+        std::optional<uint64_t> unsynced_writes{};
+        std::optional<uint64_t> lag_ms{}, lag_max_ms{};  // on the leader, in the mode async
+        std::optional<std::string> failover{};           // what the last one has lost, or may have
         JSON_FIELDS(group, keyspace, role, leader, term, commit, applied, last, queued, proposed,
-                    membership, copies, wanted, heard, below, bytes, why, damage, peers)
+                    membership, copies, wanted, heard, below, bytes, why, damage, peers, mode,
+                    unsynced_writes, lag_ms, lag_max_ms, failover)
 
         bool leads() const { return role == "Leader"; }
+        // The number of the node, or a word.
+        std::string leader_text() const {
+            if (mode == "ap") return "-";
+            return leader ? std::to_string(leader) : "none";
+        }
         bool well() const { return leader != 0 && !below && !why && !damage; }
         // The copies that are up, of those that are wanted: "2/3".
         std::string up() const {

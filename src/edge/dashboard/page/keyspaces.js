@@ -171,8 +171,12 @@ function transfer({ name, nodes, leader }) {
   });
 }
 
-function condition({ leader, up, wanted }) {
-  if (!leader) return badge("critical", "no leader");
+// A keyspace of the mode ap needs none.
+export const lacksLeader = ({ leader, mode }) => !leader && mode !== "ap";
+
+function condition(keyspace) {
+  const { up, wanted } = keyspace;
+  if (lacksLeader(keyspace)) return badge("critical", "no leader");
   return badge(up < wanted ? "warning" : "good", `${up} of ${wanted} copies up`);
 }
 
@@ -210,6 +214,17 @@ const promise = (title, sentences) =>
     ),
   );
 
+function ringFacts(keyspace, entry, bound) {
+  const { keys, parts } = entry?.usage ?? {};
+  return facts({
+    "Commands/s": count(keyspace.commands_per_second),
+    Keys: keys === undefined ? "–" : count(keys),
+    Size: parts?.[0].leader ? size(parts[0].bytes) : "–",
+    "Unsynchronised writes": count(keyspace.unsynced_writes),
+    "Size limit": entry ? bound : "–",
+  });
+}
+
 function keyspaceCard(keyspace) {
   const { name, leader, nodes } = keyspace;
   const entry = details.keyspaces.find((k) => k.name === name);
@@ -219,13 +234,15 @@ function keyspaceCard(keyspace) {
     : "none";
   const shared = sharedPromise();
   const divided = entry?.partitions > 1;
+  const isRing = keyspace.mode === "ap";
   const own = group?.promise.filter((text) => !shared.includes(text));
   return card(
     name,
     actions(
       !divided &&
+        !isRing &&
         button("Transfer lead", () => transfer(keyspace), { off: !leader || nodes.length < 2 }),
-      entry && !name.startsWith("@") && button("Partitions", () => divide(entry)),
+      entry && !isRing && !name.startsWith("@") && button("Partitions", () => divide(entry)),
       entry && button("Limit", () => limit(entry)),
       entry && name !== "default" && button("Drop", () => drop(entry)),
     ),
@@ -248,16 +265,19 @@ function keyspaceCard(keyspace) {
             actions(
               condition(keyspace),
               entry?.settled === false && badge("warning", entry.state),
-              group?.members.map((member) => copy(member, leader)),
+              !!keyspace.mode && keyspace.mode !== "cp" && badge("note", `mode ${keyspace.mode}`),
+              !isRing && group?.members.map((member) => copy(member, leader)),
             ),
-            facts({
-              "Commands/s": count(keyspace.commands_per_second),
-              Term: keyspace.term,
-              "Lag in entries": count(keyspace.lag_entries),
-              "Size limit": entry ? bound : "–",
-              // A leader counts the size only of a keyspace that has a limit.
-              ...(group?.bytes !== undefined && { Size: size(group.bytes) }),
-            }),
+            isRing
+              ? ringFacts(keyspace, entry, bound)
+              : facts({
+                  "Commands/s": count(keyspace.commands_per_second),
+                  Term: keyspace.term,
+                  "Lag in entries": count(keyspace.lag_entries),
+                  "Size limit": entry ? bound : "–",
+                  // A leader counts the size only of a keyspace that has a limit.
+                  ...(group?.bytes !== undefined && { Size: size(group.bytes) }),
+                }),
           ),
           group ? promise("Its promise", own) : h("p", "Its leader has not answered yet."),
         ),
@@ -270,7 +290,7 @@ const inOrder = () =>
 
 export function keyspacesCard() {
   const worstFirst = inOrder().sort(
-    (a, b) => !b.leader - !a.leader || b.wanted - b.up - (a.wanted - a.up),
+    (a, b) => lacksLeader(b) - lacksLeader(a) || b.wanted - b.up - (a.wanted - a.up),
   );
   const rows = worstFirst
     .slice(0, 8)

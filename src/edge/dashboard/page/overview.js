@@ -4,7 +4,7 @@ import { h } from "./dom.js";
 import { findingsCard, timelineCard } from "./events.js";
 import { faultsCard } from "./faults.js";
 import { count, micros, millis, plural } from "./format.js";
-import { keyspacesCard } from "./keyspaces.js";
+import { keyspacesCard, lacksLeader } from "./keyspaces.js";
 import { mapCard } from "./nodes.js";
 import { heading, icon } from "./parts.js";
 import { live } from "./stream.js";
@@ -35,7 +35,7 @@ const CHARTS = [
 
 function headline({ nodes, keyspaces }) {
   const away = nodes.filter((node) => node.health !== "up").length;
-  const leaderless = keyspaces.filter((k) => !k.leader).length;
+  const leaderless = keyspaces.filter(lacksLeader).length;
   const worst = ["critical", "warning"].find((s) => live.findings?.some((f) => f.severity === s));
   if (live.connection !== "open") return ["note", "The state is not known"];
   if (away === nodes.length) return ["critical", "No node answers"];
@@ -51,10 +51,11 @@ export function overviewPage() {
   const [tone, text] = headline(live.sample);
   const up = nodes.filter((node) => node.health === "up").length;
   const led = keyspaces.filter((k) => k.leader).length;
+  const rings = keyspaces.filter((k) => k.mode === "ap").length;
   return [
     heading(
       h(`span.headline.${tone}`, { role: "status" }, icon(tone), text),
-      `${up} of ${plural(nodes.length, "node")} up · ${led} of ${plural(keyspaces.length, "keyspace")} with a leader`,
+      `${up} of ${plural(nodes.length, "node")} up · ${led} of ${plural(keyspaces.length - rings, "keyspace")} with a leader${rings ? ` · ${rings} in the mode ap` : ""}`,
     ),
     h("div.columns", mapCard(), live.dev ? faultsCard() : keyspacesCard()),
     h("div.charts", CHARTS.map(chart)),

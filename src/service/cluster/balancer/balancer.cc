@@ -4,6 +4,7 @@
 
 #include "core/catalogue/rings.h"
 #include "service/cluster/calls.h"
+#include "service/cluster/health/modes.h"
 #include "service/cluster/membership/leader_change.h"
 #include "service/cluster/membership/replica_change.h"
 #include "service/cluster/repair/ledger.h"
@@ -224,7 +225,7 @@ void Balancer::note_findings(const ClusterView& seen) {
     const auto down =
         std::ranges::find_if(seen.away, [](const auto& away) { return away.second > kElections; });
     for (const placement::Group& g : seen.view.groups)
-        if (!g.leader && down != seen.away.end())
+        if (!g.leader && down != seen.away.end() && !ring_keyspace_of(*seen.catalogue, g.id))
             findings_.push_back(
                 {down->first, g.id, g.name,
                  "nothing is served, because no node that is up leads this keyspace",
@@ -238,7 +239,12 @@ void Balancer::note_findings(const ClusterView& seen) {
         const auto say = [&](Severity severity, std::string what, std::string next) {
             findings_.push_back({node.id, {}, "", std::move(what), std::move(next), severity});
         };
-        if (is_empty(seen.view, node.id))
+        const bool is_in_ring = has_ring_copy_on(*seen.catalogue, node.id);
+        if (is_empty(seen.view, node.id) && is_in_ring && node.active)
+            say(Severity::Warning, "the node has only copies of keyspaces of the mode ap left",
+                "These stay in their rings. Start the node, or run asterias node remove " + n +
+                    ".");
+        else if (is_empty(seen.view, node.id) && !is_in_ring)
             say(Severity::Advice, "the node holds no copies any more",
                 "To remove it for good, run asterias node remove " + n + ". To use it again, " +
                     (node.active ? "start it." : "run asterias node cancel " + n + "."));

@@ -23,6 +23,13 @@ constexpr Duration kTransferTold = seconds(10), kTransferToldEach = milliseconds
 
 }  // namespace
 
+std::vector<NodeId> ClusterView::nodes_up() const {
+    std::vector<NodeId> up;
+    for (const placement::Node& node : view.nodes)
+        if (node.up()) up.push_back(node.id);
+    return up;
+}
+
 port::Task<> Surveyor::run() {
     for (Instant before = access_.now(); !access_.closing();) {
         co_await access_.pause(
@@ -180,6 +187,10 @@ port::Task<ClusterView> Surveyor::survey() {
         const auto it = reports.find(member.node);
         out.view.nodes.push_back(node_of(member, it == reports.end() ? nullptr : &it->second, out));
     }
+    for (const catalogue::Keyspace& k : out.catalogue->keyspaces)
+        for (const catalogue::RingCopy& copy : k.ring.copies)
+            if (const auto found = led.find(copy.group()); found != led.end())
+                out.ring_bytes[copy.group()] = found->second.report.bytes;
     for (const GroupId group : groups_of(*out.catalogue)) {
         const catalogue::Keyspace* keyspace = out.catalogue->of(group);
         const bool serves = !keyspace || keyspace->state == catalogue::State::Serving;

@@ -16,6 +16,9 @@ struct ClusterView {
     std::map<NodeId, Duration> away;          // of the nodes that did not answer
     bool agreed = true;                       // every leader knows this catalogue, and no newer one
     bool transferred = false;                 // as NodeReport::transferred, of any node
+    std::map<GroupId, uint64_t> ring_bytes;   // of the copies of rings that have answered
+
+    std::vector<NodeId> nodes_up() const;
 };
 
 class Surveyor {

@@ -54,6 +54,8 @@ Check keyspaces_check(const Scene& scene, const std::vector<Question>& asked, Du
     for (const auto& [group, answered] : asked) {
         std::string why;
         if (answered == Answered::Nobody) why = "no leader answered this node in " + millis(waited);
+        if (answered == Answered::Short) why = "the mode is sync, and a copy does not answer";
+        if (answered == Answered::NoCopy) why = "this node reaches too few of its copies";
         if (answered != Answered::Leader)
             for (const auto& f : findings)
                 if (f.group == group && f.severity == Severity::Critical) why = f.what;

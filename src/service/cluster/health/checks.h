@@ -28,6 +28,8 @@ enum class Answered : unsigned char {
     Nobody,
     Leader,  // a leader with a majority behind it
     NoRoom,  // a refusal because of other commands: what this node knows of the group must do
+    Short,   // the mode is sync, and a copy does not answer
+    NoCopy,  // the mode is ap, and too few copies can be reached for its usual quorums
 };
 struct Question {
     GroupId group;

@@ -6,6 +6,8 @@
 #include "service/cluster/calls.h"
 #include "service/cluster/health/causes.h"
 #include "service/cluster/health/etcd.h"
+#include "service/cluster/health/modes.h"
+#include "service/cluster/home_shard.h"
 #include "service/cluster/keyspaces/locks.h"
 #include "service/cluster/repair/repairs.h"
 
@@ -30,6 +32,9 @@ std::vector<std::string> explain_placement(const ClusterView& seen, const std::s
     std::vector<std::string> sentences;
     for (const placement::Group& group : seen.view.groups)
         if (group.name == keyspace) sentences = explain(seen.view, group);
+    if (const catalogue::Keyspace* k = seen.catalogue->find(keyspace); k && k->ring.owners)
+        return {"Each active node has a copy, and consistent hashing gives each key to " +
+                std::to_string(k->ring.owners) + " of them, in as many zones as there are."};
     if (const catalogue::Keyspace* k = seen.catalogue->find(keyspace);
         k && !k->owner && !k->holds())
         sentences = {
@@ -49,9 +54,11 @@ std::vector<std::string> explain_placement(const ClusterView& seen, const std::s
 port::Task<std::vector<Finding>> Diagnoser::own_findings(std::string keyspace) {
     const auto shards = co_await access_.status();
     const auto space = co_await access_.shard().disk().space(access_.options().directory);
-    auto found = findings_of({access_.identity(), shards, *access_.catalogue(),
-                              space.value_or(port::Space{}), access_.shard().clock().wall(),
-                              access_.engine().cache_use(), clocks_, certificate_});
+    auto rings = co_await ring_states(access_.first());
+    auto found =
+        findings_of({access_.identity(), shards, *access_.catalogue(),
+                     space.value_or(port::Space{}), access_.shard().clock().wall(),
+                     access_.engine().cache_use(), clocks_, certificate_, std::move(rings)});
     found.insert(found.end(), balancer_.findings().begin(), balancer_.findings().end());
     for (const Source& source : sources_)
         for (Finding& finding : source()) {
@@ -94,7 +101,8 @@ port::Task<std::vector<Finding>> Diagnoser::find_copyless(std::vector<catalogue:
     for (const GroupId group : groups_of(*known)) {
         const catalogue::Keyspace* entry = known->of(group);
         std::string name = keyspace_name(*known, group);
-        if (held.contains(group) || (entry && entry->state != catalogue::State::Serving) ||
+        if (held.contains(group) || ring_keyspace_of(*known, group) ||
+            (entry && entry->state != catalogue::State::Serving) ||
             (!keyspace.empty() && !is_part_of(name, keyspace)))
             continue;
         found.push_back(

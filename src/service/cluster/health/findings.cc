@@ -5,6 +5,7 @@
 #include <cstdio>
 
 #include "core/store/facet.h"
+#include "service/cluster/health/modes.h"
 #include "service/cluster/membership/copies.h"
 #include "service/node/identity/keyspaces.h"
 
@@ -58,6 +59,8 @@ public:
     explicit Reporter(const Scene& scene) : scene_(scene) {}
 
     void look_at(const replica::Status& g) {
+        std::ranges::move(findings_of_mode(scene_, g), std::back_inserter(found_));
+        if (ring_keyspace_of(scene_.catalogue, g.group)) return;
         if (g.tail_dropped)
             say(g.group, Severity::Critical,
                 "some writes may be on one copy only, and would be lost with it: this witness has "
@@ -257,7 +260,7 @@ private:
         below_wanted(g);
         if (const auto* self = g.raft.membership.find(g.self); self && self->witness)
             return led_by_witness(g, silent);
-        if (silent.empty()) return;
+        if (silent.empty() || g.missing) return;
         const size_t copies = g.raft.membership.voters.size();
         const size_t left = copies - silent.size();
         const bool last = left == copies / 2 + 1;
@@ -300,6 +303,7 @@ private:
     // Said by the node that carries them on.
     void on_their_way() {
         using catalogue::State;
+        std::ranges::move(findings_of_ring_changes(scene_), std::back_inserter(found_));
         for (const auto& k : scene_.catalogue.keyspaces) {
             if (k.state == State::Serving) continue;
             std::string what =

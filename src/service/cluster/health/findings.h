@@ -9,6 +9,7 @@
 
 #include "port/disk.h"
 #include "port/engine.h"
+#include "service/ap/upkeep.h"
 #include "service/cluster/health/clocks.h"
 #include "service/node/identity/keyspaces.h"
 #include "service/node/shard/status.h"
@@ -36,6 +37,7 @@ struct Scene {
     port::CacheUse cache{};
     Clocks clocks{};
     Certificate certificate{};
+    std::map<GroupId, ap::CopyState> rings{};  // of the copies on this node
 };
 
 // Of this node and its replicas, as it sees them; no judgement of nodes that it does not hear

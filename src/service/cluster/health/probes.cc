@@ -25,12 +25,33 @@ port::Task<> ask_leader(ClusterAccess& access, Question* asked, size_t* left,
     question.keys.push_back(Bytes());
     const auto outcome =
         co_await access.ask(asked->group, std::move(question), kLeaderTime, kChecksStream);
-    if (outcome && outcome->evidence.leader)
+    if (outcome && outcome->reply.text.view() == execute::kCopyMissing)
+        asked->answered = Answered::Short;
+    else if (outcome && outcome->evidence.leader)
         asked->answered = Answered::Leader;  // a majority agreed to that
     else if (outcome && outcome->reply.text.view().starts_with("TRYAGAIN"))
         asked->answered = Answered::NoRoom;
     --*left;
     changed->notify();
+}
+
+// One copy is enough for sloppy quorums. Strict ones have to be possible for every key.
+bool serves_ring(ap::Links& links, const ap::View& view) {
+    const ap::Placement& placement = *view.placement;
+    const auto reached = [&links](const ap::Copies& copies) {
+        return static_cast<size_t>(std::ranges::count_if(
+            copies, [&links](const ap::RingCopy* copy) { return links.can_reach(copy); }));
+    };
+    const size_t all = reached(placement.present());
+    const dial::Choice& usual = view.terms.usual;
+    if (all == 0 || all == placement.present().size() || !usual.is_strict.value_or(false))
+        return all > 0;
+    const size_t majority = placement.owners(0).size() / 2 + 1;
+    const size_t needed =
+        std::max<size_t>(usual.reads.value_or(majority), usual.writes.value_or(majority));
+    for (size_t segment = 0; segment < ap::kSegments; ++segment)
+        if (reached(placement.owners(segment)) < needed) return false;
+    return true;
 }
 
 }  // namespace
@@ -62,15 +83,23 @@ port::Task<std::vector<Check>> check_ready(ClusterAccess& access) {
     std::vector<Check> checks = co_await check_live(access);
     // One that does not turn answers nothing else either.
     if (!checks[0].trouble.empty()) co_return checks;
-    std::vector<Question> groups;
-    for (const auto& k : routes_of(*access.catalogue()).holders())
-        if (k.group) groups.push_back({k.group});  // else its keys wait for a moment
+    std::vector<Question> groups, rings;
+    ap::Coordinator& coordinator = access.first().rings();
+    for (const auto& k : routes_of(*access.catalogue()).holders()) {
+        if (!k.group) continue;  // its keys wait for a moment
+        const ap::ViewPtr view = coordinator.view_of(k.id);
+        if (!view)
+            groups.push_back({k.group});
+        else if (!serves_ring(coordinator.links(), *view))
+            rings.push_back({k.group, Answered::NoCopy});
+    }
     port::Signal changed(access.shard());
     size_t left = groups.size();
     for (auto& asked : groups)
         access.scope().spawn("node.check", ask_leader(access, &asked, &left, &changed));
     while (left > 0)
         co_await changed.wait();
+    groups.insert(groups.end(), rings.begin(), rings.end());
     const auto shards = co_await access.status();
     const catalogue::Member* own = access.catalogue()->find(access.self());
     checks.push_back({"running", access.closing() ? "this node is being stopped"

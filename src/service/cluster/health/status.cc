@@ -1,7 +1,9 @@
 #include "service/cluster/health/status.h"
 
+#include "core/catalogue/rings.h"
 #include "service/cluster/calls.h"
-#include "service/cluster/health/findings.h"
+#include "service/cluster/health/modes.h"
+#include "service/cluster/home_shard.h"
 #include "service/cluster/membership/copies.h"
 
 namespace asterias::node {
@@ -39,10 +41,43 @@ admin::NodeStatus::Group group_status(const replica::Status& g, const catalogue:
     return out;
 }
 
+void show_ring(const catalogue::Catalogue& known, const catalogue::Keyspace& k,
+               const ap::CopyState& state, admin::NodeStatus::Group& out) {
+    out.mode = "ap";
+    out.unsynced_writes = state.unsynced;
+    out.below.reset();
+    out.membership.clear();
+    uint64_t copies = 0, heard = 0;
+    for (const catalogue::RingCopy& copy : k.ring.copies) {
+        if (is_lost(known, copy)) continue;
+        out.membership += (copies++ ? " r" : "ring r") + std::to_string(copy.group().value) + "@n" +
+                          to_string(copy.node);
+        heard += std::ranges::count(state.away, copy.node) == 0;
+    }
+    if (out.why) return;
+    out.role = "Peer";
+    out.copies = out.wanted = copies;
+    out.heard = heard;
+}
+
+void show_mode(const replica::Status& g, const catalogue::Catalogue& known, WallTime now,
+               admin::NodeStatus::Group& out) {
+    const catalogue::Keyspace* part = known.of(g.group);
+    if (!part) return;
+    const catalogue::Settings& settings = known.find(part->owner_or_self())->settings;
+    if (settings.mode != dial::Mode::Cp) out.mode = name_of(settings.mode);
+    if (g.failover) out.failover = describe(*g.failover, now);
+    if (settings.mode != dial::Mode::Async || !out.leads()) return;
+    out.unsynced_writes = g.lag_writes;
+    out.lag_ms = static_cast<uint64_t>(g.lag / milliseconds(1));
+    out.lag_max_ms = settings.terms.lag_ms;
+}
+
 }  // namespace
 
 port::Task<admin::NodeStatus> node_status(ClusterAccess& access) {
     const auto shards = co_await access.status();
+    auto rings = co_await ring_states(access.first());
     const CataloguePtr known = access.catalogue();
     admin::NodeStatus out;
     out.cluster = to_string(access.identity().founding.cluster);
@@ -62,8 +97,15 @@ port::Task<admin::NodeStatus> node_status(ClusterAccess& access) {
     }
     const auto reached = connected_nodes(shards, access.self());
     for (const ShardStatus& shard : shards) {
-        for (const replica::Status& group : shard.groups)
-            out.groups.push_back(group_status(group, *known, reached));
+        for (const replica::Status& group : shard.groups) {
+            const catalogue::Keyspace* ring = ring_keyspace_of(*known, group.group);
+            if (ring && ring->group() == group.group) continue;  // it has no keys
+            auto& row = out.groups.emplace_back(group_status(group, *known, reached));
+            if (ring)
+                show_ring(*known, *ring, rings[group.group], row);
+            else
+                show_mode(group, *known, access.shard().clock().wall(), row);
+        }
         out.shards.push_back(
             {.shard = out.shards.size(),
              .journal_bytes = shard.journal.bytes,

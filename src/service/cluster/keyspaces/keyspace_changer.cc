@@ -8,6 +8,8 @@
 #include "core/dial/sentence.h"
 #include "core/dial/words.h"
 #include "core/feed/history.h"
+#include "service/cluster/health/mode_state.h"
+#include "service/cluster/membership/copies.h"
 
 namespace asterias::node {
 namespace {
@@ -291,10 +293,23 @@ port::Task<Result<admin::KeyspaceList>> KeyspaceChanger::list(std::string name, 
     if (with_usage) {
         const GroupUses uses =
             co_await usage_.read(name.empty() ? KeyspaceId() : known.find(name)->id);
-        for (admin::KeyspaceList::Keyspace& k : list.keyspaces)
-            k.usage = usage_of(known.holders_of(KeyspaceId(k.id)), uses, may_read);
+        for (admin::KeyspaceList::Keyspace& k : list.keyspaces) {
+            const KeyspaceId id(k.id);
+            admin::KeyspaceUsage usage = usage_of(known.holders_of(id), uses, may_read);
+            usage.keys = co_await count_ring_keys(access_, id);
+            if (!name.empty()) usage.mode_state = co_await read_mode_state(access_, known, id);
+            k.usage = std::move(usage);
+        }
     }
     if (name.empty()) co_return list;
+    // The own group of a ring promises nothing to clients, and may lack its majority.
+    if (const catalogue::Keyspace* k = known.find(name); k->settings.mode == dial::Mode::Ap) {
+        admin::GroupMembers none;
+        none.keyspace = name;
+        none.promise = promise({}, k->settings);
+        list.keyspaces.front().now = std::move(none);
+        co_return list;
+    }
     // Only a leader knows which nodes hold its group, and so what that promises.
     if (const auto& usage = list.keyspaces.front().usage)
         name = std::ranges::min(usage->parts, {}, &admin::KeyspaceUsage::Part::copies_up).name;

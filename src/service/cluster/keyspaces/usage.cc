@@ -55,6 +55,22 @@ GroupUse use_of(const replica::Replica& held, const replica::Status& status, Nod
     return use;
 }
 
+// The own group of a ring stands for its copies, of which each key has `owners`.
+void add_up_ring(const catalogue::Keyspace& k, GroupUses& uses) {
+    GroupUse sum;
+    for (const catalogue::RingCopy& copy : k.ring.copies)
+        if (const auto found = uses.find(copy.group()); found != uses.end()) {
+            sum.leader = copy.node;
+            ++sum.copies_heard;
+            sum.bytes += found->second.bytes;
+        }
+    uses.erase(k.group());
+    if (sum.copies_heard == 0) return;
+    const uint64_t copies = k.ring.copies.size();
+    sum.bytes = sum.bytes * copies / sum.copies_heard / std::min<uint64_t>(k.ring.owners, copies);
+    uses[k.group()] = sum;
+}
+
 // A tag may be part of any key, and a long name is cut, so these need the right to read all keys.
 void add_key(const HotKey& key, const catalogue::Keyspace& part, uint64_t amount,
              const MayRead& may_read, std::vector<Usage::Key>& keys) {
@@ -83,6 +99,8 @@ port::Task<GroupUses> UsageReader::read(KeyspaceId owner) {
     GroupUses uses;
     for (const Result<Bytes>& answer : answers)
         if (answer) read_uses(*answer, uses);
+    for (const catalogue::Keyspace& k : access_.catalogue()->keyspaces)
+        if (k.ring.owners && (!owner || k.id == owner)) add_up_ring(k, uses);
     co_return uses;
 }
 
@@ -91,8 +109,12 @@ port::Task<Result<Bytes>> UsageReader::answer(Bytes payload) {
     const KeyspaceId owner(in.varint());
     if (!in.ok()) co_return fail(Errc::Corrupt, "question for usage");
     std::vector<GroupId> groups;
-    for (const catalogue::Keyspace& k : access_.catalogue()->keyspaces)
-        if (k.holds() && (!owner || k.owner_or_self() == owner)) groups.push_back(k.group());
+    for (const catalogue::Keyspace& k : access_.catalogue()->keyspaces) {
+        if (!k.holds() || (owner && k.owner_or_self() != owner)) continue;
+        groups.push_back(k.group());
+        for (const catalogue::RingCopy& copy : k.ring.copies)
+            groups.push_back(copy.group());
+    }
     GroupUses uses;
     co_await visit_replicas(access_.first(), std::move(groups),
                             [&uses, self = access_.self()](replica::Replica& held) {

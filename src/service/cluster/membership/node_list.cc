@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "core/catalogue/rings.h"
+#include "service/cluster/health/modes.h"
+
 namespace asterias::node {
 namespace {
 
@@ -11,9 +14,22 @@ struct Held {
     uint64_t copies = 0, leads = 0, bytes = 0, sent = 0;
 };
 
-Held held_by(const placement::View& view, NodeId node) {
+bool has_ring_at_rest(const catalogue::Keyspace& k) {
+    return k.ring.next_owners == 0 &&
+           std::ranges::count(k.ring.copies, catalogue::RingCopy::Standing::Member,
+                              &catalogue::RingCopy::standing) == std::ssize(k.ring.copies);
+}
+
+Held held_by(const ClusterView& seen, NodeId node) {
     Held held;
-    for (const placement::Group& g : view.groups) {
+    for (const catalogue::Keyspace& k : seen.catalogue->keyspaces)
+        for (const catalogue::RingCopy& copy : k.ring.copies) {
+            if (copy.node != node) continue;
+            ++held.copies;
+            if (seen.ring_bytes.contains(copy.group()))
+                held.bytes += seen.ring_bytes.at(copy.group());
+        }
+    for (const placement::Group& g : seen.view.groups) {
         const auto voter = std::ranges::find(g.voters, node, &placement::Voter::node);
         if (voter == g.voters.end()) continue;
         ++held.copies;
@@ -27,9 +43,9 @@ Held held_by(const placement::View& view, NodeId node) {
 
 admin::NodeList::Node node_row(const ClusterView& seen, const catalogue::Member& m, uint64_t rate) {
     const placement::Node& node = *seen.view.find(m.node);
-    const Held held = held_by(seen.view, m.node);
-    const bool drained =
-        m.state == catalogue::NodeState::Draining && seen.agreed && is_empty(seen.view, m.node);
+    const Held held = held_by(seen, m.node);
+    const bool drained = m.state == catalogue::NodeState::Draining && seen.agreed &&
+                         is_empty(seen.view, m.node) && !has_ring_copy_on(*seen.catalogue, m.node);
     admin::NodeList::Node row{.node = m.node.value,
                               .state = std::string(drained ? "drained" : word_of(m.state)),
                               .up = node.up(),
@@ -46,12 +62,21 @@ admin::NodeList::Node node_row(const ClusterView& seen, const catalogue::Member&
     row.bytes_left = left;
     row.seconds_left =
         (rate ? left / rate : 0) + static_cast<uint64_t>(moves * kSecondsOfAMove + 0.5);
-    if (std::string stuck = obstacle(seen.view, m.node); !stuck.empty())
-        row.stuck = std::move(stuck);
+    std::string stuck = obstacle(seen.view, m.node);
+    if (stuck.empty()) stuck = ring_obstacle_on(*seen.catalogue, m.node, seen.nodes_up());
+    if (!stuck.empty()) row.stuck = std::move(stuck);
     return row;
 }
 
 }  // namespace
+
+std::string ring_obstacle_on(const catalogue::Catalogue& catalogue, NodeId node,
+                             const std::vector<NodeId>& up) {
+    for (const catalogue::Keyspace& k : catalogue.keyspaces)
+        if (std::ranges::count(k.ring.copies, node, &catalogue::RingCopy::node) > 0)
+            if (std::string stuck = ring_obstacle(catalogue, k, up); !stuck.empty()) return stuck;
+    return {};
+}
 
 admin::NodeList node_list(const ClusterView& seen, const BalanceOptions& options) {
     admin::NodeList list;
@@ -71,6 +96,7 @@ admin::NodeList node_list(const ClusterView& seen, const BalanceOptions& options
     const auto next = works ? next_move(view) : std::nullopt;
     list.settled = !next && std::ranges::all_of(
                                 view.groups, [](const auto& g) { return g.leader && !g.changing; });
+    list.settled &= std::ranges::all_of(seen.catalogue->keyspaces, has_ring_at_rest);
     if (next) list.next = describe(view, *next);
     return list;
 }

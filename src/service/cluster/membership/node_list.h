@@ -7,5 +7,8 @@
 namespace asterias::node {
 
 admin::NodeList node_list(const ClusterView& seen, const BalanceOptions& options);
+// Why the copies of rings cannot leave that node, and the way out, or an empty text.
+std::string ring_obstacle_on(const catalogue::Catalogue& catalogue, NodeId node,
+                             const std::vector<NodeId>& up);
 
 }  // namespace asterias::node

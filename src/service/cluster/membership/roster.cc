@@ -80,7 +80,9 @@ port::Task<Result<void>> Roster::drain(NodeChange order, const ClusterView& seen
         group.wanted = wanted_copies(*next, group.id);
         group.pinned = is_pinned(*next, group.id);
     }
-    if (const std::string stuck = obstacle(then, order.node); !stuck.empty() && !order.force)
+    std::string stuck = obstacle(then, order.node);
+    if (stuck.empty()) stuck = ring_obstacle_on(*next, order.node, seen.nodes_up());
+    if (!stuck.empty() && !order.force)
         co_return fail(Errc::Conflict, stuck + ". With --force, the order waits for that");
     const auto stored = co_await store(change);
     if (stored) log_.info("node " + to_string(order.node) + " is " + std::string(word_of(state)));

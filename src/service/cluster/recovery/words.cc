@@ -2,7 +2,8 @@
 
 #include <algorithm>
 
-#include "service/cluster/health/findings.h"
+#include "core/catalogue/rings.h"
+#include "service/cluster/health/modes.h"
 
 namespace asterias::node {
 namespace {
@@ -62,6 +63,24 @@ admin::Recovery::Keyspace describe_fate(const Fate& fate, WallTime now) {
     return told;
 }
 
+// The own group of a ring has no keys. The copies of the survivors stay as they are.
+void describe_ring(const catalogue::Catalogue& next, const catalogue::Keyspace& k,
+                   admin::Recovery::Keyspace& told) {
+    const auto is_gone = [&next](const catalogue::RingCopy& copy) { return is_lost(next, copy); };
+    const auto lost = static_cast<uint64_t>(std::ranges::count_if(k.ring.copies, is_gone));
+    told = {.keyspace = k.name,
+            .action = told.action == "keep" && lost == 0 ? "keep" : "merge",
+            .copies = k.ring.copies.size(),
+            .surviving = k.ring.copies.size() - lost};
+    if (told.action == "keep") return;
+    told.may_lose_writes = lost > 0;
+    told.loss = lost == 0 ? "no acknowledged write is missing"
+                : lost < k.ring.owners
+                    ? "writes that only the lost nodes had are missing"
+                    : "keys whose owners are all lost are missing, and so are writes that only "
+                      "the lost nodes had";
+}
+
 }  // namespace
 
 admin::Recovery describe_plan(const recovery::Plan& plan, const catalogue::Catalogue& known,
@@ -74,7 +93,9 @@ admin::Recovery describe_plan(const recovery::Plan& plan, const catalogue::Catal
         told.lost.push_back(node.value);
     told.finalizes_upgrade = plan.next.level > known.level;
     for (const Fate& fate : plan.fates) {
-        const auto& keyspace = told.keyspaces.emplace_back(describe_fate(fate, now));
+        auto& keyspace = told.keyspaces.emplace_back(describe_fate(fate, now));
+        if (const catalogue::Keyspace* ring = ring_keyspace_of(plan.next, fate.group))
+            describe_ring(plan.next, *ring, keyspace);
         if (keyspace.action == "empty" && !fate.loses_nothing)
             told.without_copy.push_back(fate.name);
     }

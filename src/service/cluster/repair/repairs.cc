@@ -93,6 +93,14 @@ port::Task<> Repairs::heal(GroupId group) {
             if (read.error().code != Errc::Corrupt) co_return;
             engine_damage_ = access_.options().directory + "/engine: " + read.error().context;
         }
+    // The copy of a ring has no equal to compare with. It is made anew only with its directory.
+    if (access_.catalogue()->ring_copy(group)) {
+        if (engine_damage_.empty() || access_.closing()) co_return;
+        if (const auto renewed = co_await renew(engine_damage_); !renewed)
+            log_.error("the engine is damaged (" + short_reason(engine_damage_) +
+                       "). The directory is not repaired, because " + renewed.error().context);
+        co_return;
+    }
     const auto members = co_await replicas_.members(keyspace_name(*access_.catalogue(), group));
     const auto* own = members ? members->on(access_.self().value) : nullptr;
     if (!own || access_.closing()) co_return;

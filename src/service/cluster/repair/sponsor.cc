@@ -7,6 +7,17 @@ namespace {
 
 constexpr Duration kApprovalValid = seconds(600);
 
+// Every key needs another owner, and the new ring needs all other copies.
+bool needs_copy_on(const catalogue::Ring& ring, NodeId node, const ap::Links& links) {
+    if (std::ranges::count(ring.copies, node, &catalogue::RingCopy::node) == 0) return false;
+    return ring.owners < 2 || ring.copies.size() < 2 ||
+           std::ranges::any_of(
+               ring.copies,
+               [&](const catalogue::RingCopy& copy) {
+                   return copy.node != node && !links.can_reach(&copy);
+               });
+}
+
 }  // namespace
 
 uint64_t urgent_rate(const RepairOptions& repair, const BalanceOptions& balance) {
@@ -77,6 +88,11 @@ port::Task<Result<void>> Sponsor::approve(RenewRequest request) {
                            .needs_quorum = true,
                            .damaged = request.node};
     const CataloguePtr known = access_.catalogue();
+    for (const catalogue::Keyspace& k : known->keyspaces)
+        if (needs_copy_on(k.ring, request.node, access_.first().rings().links()))
+            co_return fail(Errc::NotFound, "keyspace " + k.name +
+                                               " needs it: some keys may have no other copy "
+                                               "that answers");
     const auto groups = groups_of(*known);
     for (const GroupId group : groups) {
         const std::string name = "keyspace " + keyspace_name(*known, group);

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "service/cluster/health/modes.h"
+
 namespace asterias::node {
 namespace {
 
@@ -190,6 +192,13 @@ Result<admin::Verification> Verifier::start(VerifyOrder order) {
     TRY(check_repairable(*known));
     std::vector<GroupId> groups = groups_of(*known);
     if (!order.keyspace.empty()) groups = {TRY(access_.group_named(order.keyspace))};
+    std::erase_if(groups, [&known](GroupId group) { return ring_keyspace_of(*known, group); });
+    if (groups.empty())
+        return fail(Errc::InvalidArgument,
+                    "keyspace " + order.keyspace +
+                        " has the mode ap, whose copies compare and repair each other all the "
+                        "time. Run asterias keyspace describe " +
+                        order.keyspace);
     size_t running = 0;
     for (const auto& run : runs_) {
         if (run->running && !run->cancelled && run->order == order) return report_of(*run);

@@ -1,0 +1,246 @@
+#include "service/cluster/health/modes.h"
+
+#include <algorithm>
+
+#include "core/catalogue/rings.h"
+
+namespace asterias::node {
+namespace {
+
+using catalogue::Keyspace;
+using catalogue::RingCopy;
+using Standing = RingCopy::Standing;
+
+// Afterwards a failover is only advice.
+constexpr microseconds kFailoverIsNews = seconds(300);
+
+std::string named_nodes(const std::vector<NodeId>& nodes) {
+    std::string names;
+    for (const NodeId node : nodes)
+        names += (names.empty() ? "node " : ", node ") + to_string(node);
+    return names;
+}
+
+bool serves_reads(const RingCopy& copy) {
+    return copy.standing == Standing::Member || copy.standing == Standing::Leaving;
+}
+
+// Collects the findings about one keyspace.
+class ModeReporter {
+public:
+    ModeReporter(const Scene& scene, const Keyspace& keyspace)
+        : scene_(scene), k_(keyspace), owner_(*scene.catalogue.find(keyspace.owner_or_self())) {}
+
+    void look_at_ring_copy(const replica::Status& g) {
+        if (g.over_quota)
+            say(Severity::Critical,
+                "this copy refuses writes, because it has reached the maximum size",
+                "Delete keys, or run asterias keyspace set " + k_.name +
+                    " with a larger --bytes-max.");
+        if (g.stopped || !g.damage.empty()) faulty_ring_copy(g);
+        if (const auto state = scene_.rings.find(g.group); state != scene_.rings.end())
+            ring_copies_away(state->second);
+    }
+
+    // It has no keys, so its majority does not matter to clients.
+    void look_at_own_group(const replica::Status& g) {
+        if (!g.restoring.empty() && g.raft.role == raft::Role::Leader)
+            say(Severity::Critical,
+                "keys are missing, because the restore of backup " + g.restoring +
+                    " is not finished",
+                "If asterias restore was interrupted, run it again, or take it back with "
+                "--cancel.");
+        if (g.stopped || !g.damage.empty())
+            say(Severity::Warning,
+                "the keys are served, but this node's replica of the group that creates and drops "
+                "the keyspace is faulty: " +
+                    (g.stopped ? g.stopped_why : g.damage),
+                "See docs/operate/recover.md, A directory is damaged.");
+    }
+
+    void look_at_sync(const replica::Status& g) {
+        const std::vector<NodeId>& excused = owner_.settings.terms.excused;
+        const std::string set = "asterias keyspace set " + owner_.name + " --without ";
+        if (g.missing) {
+            std::vector<NodeId> silent{g.missing};
+            for (const auto& peer : g.raft.peers)
+                if (!peer.recently_heard && g.raft.membership.votes(peer.member.replica) &&
+                    peer.member.node != g.missing &&
+                    std::ranges::count(excused, peer.member.node) == 0)
+                    silent.push_back(peer.member.node);
+            std::ranges::sort(silent);
+            std::string numbers;
+            for (const auto* nodes : {&excused, &std::as_const(silent)})
+                for (const NodeId node : *nodes)
+                    if (scene_.catalogue.find(node))
+                        numbers += (numbers.empty() ? "" : ",") + to_string(node);
+            return say(Severity::Critical,
+                       "nothing is served: in the mode sync every copy has to answer, and " +
+                           named_nodes(silent) + (silent.size() > 1 ? " do not" : " does not"),
+                       "Start what is missing. To go on without it, run " + set + numbers + ".");
+        }
+        std::vector<NodeId> voting;
+        for (const raft::Member& voter : g.raft.membership.voters)
+            if (std::ranges::count(excused, voter.node) > 0) voting.push_back(voter.node);
+        if (!voting.empty())
+            say(Severity::Warning,
+                "acknowledged writes may be missing on " + named_nodes(voting) +
+                    ", for which writes do not wait",
+                "When all copies are up, run " + set + "none.");
+    }
+
+    void look_at_async(const replica::Status& g) {
+        const milliseconds bound(owner_.settings.terms.lag_ms);
+        if (g.lag_writes > 0 && 2 * g.lag >= bound)
+            say(Severity::Warning,
+                "a failover would lose " + std::to_string(g.lag_writes) +
+                    " acknowledged writes: the backups are " +
+                    std::to_string(g.lag / milliseconds(1)) + " ms behind, and from " +
+                    std::to_string(bound.count()) + " ms on, writes wait for them",
+                "Check the disks of the other copies and the network to them, or run asterias "
+                "keyspace set " +
+                    owner_.name + " with a larger --lag-max.");
+        if (!g.failover) return;
+        const microseconds age(scene_.now.micros - g.failover->at.micros);
+        say(age < kFailoverIsNews ? Severity::Warning : Severity::Advice,
+            describe(*g.failover, scene_.now),
+            "The mode async allows that. Have clients check or repeat their writes of that time.");
+    }
+
+    void look_at_ring_change() {
+        const auto is_member = [](const RingCopy& c) { return c.standing == Standing::Member; };
+        if (k_.ring.next_owners == 0 && std::ranges::all_of(k_.ring.copies, is_member)) return;
+        const std::string stuck = ring_obstacle(
+            scene_.catalogue, k_, connected_nodes(scene_.shards, scene_.identity.node));
+        if (stuck.empty())
+            return say(Severity::Note, "the keys are moving to the owners of a new ring",
+                       "Nothing to do: the keyspace is served meanwhile, and asterias keyspace "
+                       "describe " +
+                           k_.name + " shows the copies.");
+        say(Severity::Warning, "the keyspace is served, but the change of its ring cannot go on",
+            "Reason: " + stuck + ".");
+    }
+
+    std::vector<Finding> take() { return std::move(found_); }
+
+private:
+    void say(Severity severity, std::string what, std::string next) {
+        found_.push_back({scene_.identity.node, k_.group(), k_.name, std::move(what),
+                          std::move(next), severity});
+    }
+
+    void faulty_ring_copy(const replica::Status& g) {
+        const std::string what = g.stopped ? "this copy is stopped: " + g.stopped_why
+                                           : "this copy is damaged: " + g.damage;
+        if (k_.ring.owners == 1 || k_.ring.copies.size() == 1)
+            return say(Severity::Critical, what + ". No other node has its keys",
+                       "Before anything else, stop this node and back up its directory. Then see "
+                       "docs/operate/recover.md, A copy of an ap keyspace is damaged.");
+        say(Severity::Warning, what,
+            "The other owners serve its keys. To make the copy anew, let an empty directory take "
+            "the place of this node (docs/operate/recover.md, A copy of an ap keyspace is "
+            "damaged).");
+    }
+
+    void ring_copies_away(const ap::CopyState& state) {
+        std::vector<NodeId> away;
+        size_t present = 0;
+        for (const RingCopy& copy : k_.ring.copies) {
+            if (!serves_reads(copy) || is_lost(scene_.catalogue, copy)) continue;
+            ++present;
+            if (std::ranges::count(state.away, copy.node) > 0) away.push_back(copy.node);
+        }
+        if (away.empty()) return;
+        std::string effect = std::to_string(present - away.size()) + " of " +
+                             std::to_string(present) + " copies answer; ";
+        effect += k_.settings.terms.usual.is_strict.value_or(false)
+                      ? "keys with too few owners for a strict quorum are refused"
+                      : "writes are taken";
+        if (away.size() >= k_.ring.owners)
+            effect += ", reads may miss keys that have no owner left";
+        effect += ", hints are kept for the others, and tombstones stay until all are back";
+        say(Severity::Warning, effect + " (missing: " + named_nodes(away) + ")",
+            "Start the missing nodes, or repair the network. If one is gone for good, run asterias "
+            "node remove.");
+        found_.back().absence = {std::move(away), std::move(effect)};
+    }
+
+    const Scene& scene_;
+    const Keyspace &k_, &owner_;
+    std::vector<Finding> found_;
+};
+
+}  // namespace
+
+const Keyspace* ring_keyspace_of(const catalogue::Catalogue& catalogue, GroupId group) {
+    if (group == kSystemGroup) return nullptr;
+    const Keyspace* own = catalogue.of(group);
+    if (!own) return catalogue.ring_with(catalogue::keyspace_of(group));
+    return own->settings.mode == dial::Mode::Ap ? own : nullptr;
+}
+
+std::vector<Finding> findings_of_mode(const Scene& scene, const replica::Status& replica) {
+    const Keyspace* ring = ring_keyspace_of(scene.catalogue, replica.group);
+    const Keyspace* k = ring ? ring : scene.catalogue.of(replica.group);
+    if (!k) return {};
+    ModeReporter reporter(scene, *k);
+    const dial::Mode mode = scene.catalogue.find(k->owner_or_self())->settings.mode;
+    if (ring && ring->group() == replica.group)
+        reporter.look_at_own_group(replica);
+    else if (ring)
+        reporter.look_at_ring_copy(replica);
+    else if (mode == dial::Mode::Sync && replica.raft.role == raft::Role::Leader)
+        reporter.look_at_sync(replica);
+    else if (mode == dial::Mode::Async)
+        reporter.look_at_async(replica);
+    return reporter.take();
+}
+
+std::vector<Finding> findings_of_ring_changes(const Scene& scene) {
+    std::vector<Finding> found;
+    for (const Keyspace& k : scene.catalogue.keyspaces) {
+        if (k.settings.mode != dial::Mode::Ap) continue;
+        ModeReporter reporter(scene, k);
+        reporter.look_at_ring_change();
+        std::ranges::move(reporter.take(), std::back_inserter(found));
+    }
+    return found;
+}
+
+// The conditions are those of RingKeeper, for the segments that are worst off.
+std::string ring_obstacle(const catalogue::Catalogue& catalogue, const Keyspace& k,
+                          const std::vector<NodeId>& up) {
+    std::vector<NodeId> awaited, given_up;
+    size_t lost = 0;
+    for (const RingCopy& copy : k.ring.copies) {
+        if (is_lost(catalogue, copy)) {
+            lost += serves_reads(copy);
+        } else if (std::ranges::count(up, copy.node) == 0) {
+            if (catalogue.find(copy.node)->state != catalogue::NodeState::Leaving)
+                awaited.push_back(copy.node);
+            else if (serves_reads(copy))
+                given_up.push_back(copy.node);
+        }
+    }
+    if (!awaited.empty())
+        return "the ring of " + k.name + " waits for " + named_nodes(awaited) +
+               ". Start each, or run asterias node remove " + to_string(awaited.front());
+    if (given_up.empty() || given_up.size() + lost < k.ring.owners) return {};
+    return "some keys of " + k.name + " have their only copies on " + named_nodes(given_up) +
+           ". Start each. To give these keys up, let an empty directory take its place (asterias "
+           "serve --replace " +
+           to_string(given_up.front()) + ")";
+}
+
+std::string describe(const replica::Failover& failover, WallTime now) {
+    const std::string when = "a failover (" + since(failover.at, now) + ") ";
+    if (failover.lost_writes)
+        return when + "has lost " + std::to_string(*failover.lost_writes) +
+               (*failover.lost_writes == 1 ? " write" : " writes") + " that node " +
+               to_string(failover.from) + " had acknowledged";
+    return when + "may have lost the writes that " +
+           (failover.from ? "node " + to_string(failover.from) : "the earlier primary") +
+           " acknowledged after " + utc(failover.kept_until);
+}
+
+}  // namespace asterias::node
