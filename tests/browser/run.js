@@ -14,6 +14,7 @@ for (const name of [
   "services",
   "queues",
   "etcd",
+  "modes",
 ])
   await import(`./${name}.js`);
 await browser.close();

@@ -69,7 +69,9 @@ port::Task<bool> DevDashboard::run() {
     }
     const bool told = std::exchange(stopping_, true);
     faults_.lift();
+    if (trial_) trial_->finish();
     checker_.reset();
+    trial_.reset();
     cluster_.stop();
     co_await sampler_.close();
     co_await door_.close();
@@ -120,15 +122,26 @@ std::vector<port::Address> DevDashboard::best_nodes() const {
     return nodes;
 }
 
-// False if one is at work already.
-bool DevDashboard::start_checker() {
-    if (stopping_ || (checker_ && figures().state != Checker::State::Finished)) return false;
+std::vector<port::Address> DevDashboard::redis_ports() const {
     std::vector<port::Address> nodes(cluster_.size());
     for (size_t i = 0; i < nodes.size(); ++i)
         nodes[i] = cluster_.resp(i);
+    return nodes;
+}
+
+void DevDashboard::start_trial() {
+    if (stopping_ || (trial_ && !trial_->is_finished())) return;
+    const auto run = static_cast<uint32_t>(shard_.entropy().next());
+    trial_ = std::make_unique<ModeTrial>(redis_ports(), std::to_string(run));
+    sampler_.note({"note", "Clients began to write to a keyspace of each mode"});
+}
+
+// False if one is at work already.
+bool DevDashboard::start_checker() {
+    if (stopping_ || (checker_ && figures().state != Checker::State::Finished)) return false;
     // A late write of an earlier run must not reach the lists of this one.
     const std::string run = std::to_string(static_cast<uint32_t>(shard_.entropy().next()));
-    checker_ = std::make_unique<Checker>(std::move(nodes), "asterias-checker-" + run + "-");
+    checker_ = std::make_unique<Checker>(redis_ports(), "asterias-checker-" + run + "-");
     availability_.assign(cluster_.size(), {});
     sampler_.note({"note", "The checker began to write"});
     return true;
@@ -139,6 +152,10 @@ port::Task<edge_http::Response> DevDashboard::obey(std::map<std::string, std::st
         start_checker();
     } else if (query["op"] == "finish") {
         if (checker_) checker_->finish();
+    } else if (query["op"] == "compare") {
+        start_trial();
+    } else if (query["op"] == "rest") {
+        if (trial_) trial_->finish();
     } else {
         const auto order = faults_.parse(query);
         if (!order) co_return edge_http::problem(400, order.error().context);
@@ -184,6 +201,7 @@ std::string DevDashboard::state_json() const {
         .add("nodes", nodes)
         .add("cuts", json::Array::of(faults_.cuts(), link))
         .add("checker", checker_json(figures()))
+        .add("trial", trial_ ? trial_->to_json() : json::Object().add("state", "idle"))
         .text();
 }
 

@@ -7,6 +7,7 @@
 #include "edge/http/door.h"
 #include "tool/dev/dev_checker.h"
 #include "tool/dev/dev_faults.h"
+#include "tool/dev/dev_modes.h"
 
 namespace asterias::app {
 
@@ -28,6 +29,8 @@ private:
     std::vector<port::Address> best_nodes() const;
     Checker::Figures figures() const { return checker_ ? checker_->figures() : Checker::Figures{}; }
     bool start_checker();
+    void start_trial();
+    std::vector<port::Address> redis_ports() const;
     void record_availability();
     std::string state_json() const;
 
@@ -41,6 +44,7 @@ private:
     edge_http::Door& door_;
     Faults faults_;
     std::unique_ptr<Checker> checker_;
+    std::unique_ptr<ModeTrial> trial_;
     std::vector<Availability> availability_;  // by node
     Instant warm_;                            // orders wait until then, and so keep their order
     bool stopping_ = false;

@@ -50,7 +50,7 @@ function nodeRow({ node, process, availability }) {
   );
 }
 
-function linkButton([a, b]) {
+export function linkButton([a, b]) {
   const [text, kind] = isCut(a, b) ? ["Heal", "small.primary"] : ["Cut", "small"];
   return button(
     `${text} ${a.node}–${b.node}`,

@@ -7,6 +7,7 @@ import { eventsPage } from "./events.js";
 import { clock, sentence } from "./format.js";
 import { keyspacesPage } from "./keyspaces.js";
 import { locksPage } from "./locks.js";
+import { modesPage } from "./modes.js";
 import { linkTo, nodesPage } from "./nodes.js";
 import { overviewPage } from "./overview.js";
 import { actions, attempt, badge, button, field, heading, icon, input, notice } from "./parts.js";
@@ -19,6 +20,7 @@ const PAGES = {
   overview: overviewPage,
   nodes: nodesPage,
   keyspaces: keyspacesPage,
+  modes: modesPage,
   data: dataPage,
   queues: queuesPage,
   locks: locksPage,
@@ -48,10 +50,11 @@ function frame(current) {
       icon(name),
       titleOf(name),
     );
+  const tabs = Object.keys(PAGES).filter((name) => name !== "modes" || live.dev);
   const open = live.connection === "open" && live.sample;
   return [
     h("a.brand", { href: "#overview" }, h("img", { src: "ui/icon.svg", alt: "" }), "Asterias"),
-    h("nav", Object.keys(PAGES).map(tab)),
+    h("nav", tabs.map(tab)),
     actions(
       open
         ? badge("good", `Live · ${live.sample.node ? `node ${live.sample.node}` : "dev"}`)

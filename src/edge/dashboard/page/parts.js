@@ -6,6 +6,7 @@ const ICONS = {
   overview: "M3 12h4l3-8 4 16 3-8h4",
   nodes: "M4 4h16v6H4zM4 14h16v6H4zM8 7h.01M8 17h.01",
   keyspaces: "M12 3l9 5-9 5-9-5zM3 12.5l9 5 9-5M3 17l9 5 9-5",
+  modes: "M4 17a9 9 0 1116 0M12 14l4-6",
   data: "M4 6c0-4 16-4 16 0v12c0 4-16 4-16 0zM4 6c0 4 16 4 16 0M4 12c0 4 16 4 16 0",
   queues: "M3 7h13M3 12h13M3 17h13M18 9l3 3-3 3",
   locks: "M5 11h14v10H5zM8 11V7a4 4 0 018 0v4",
