@@ -81,7 +81,9 @@ std::optional<std::string> refusal_of(const kv::Command& whole) {
     if (!whole.request.client.empty())
         return needs_coordination("a request that takes effect once needs one place that knows it");
     const kv::CallRow* call = command.op == Op::Call ? kv::find_call(command.number) : nullptr;
-    if (command.op == Op::Batch || command.op == Op::Version || (call && call->unnamed_keys))
+    // DUMP is marked so only for the way in which it reads its one key.
+    const bool has_unnamed_keys = call && call->unnamed_keys && name_of(command) != "dump";
+    if (command.op == Op::Batch || command.op == Op::Version || has_unnamed_keys)
         return because(Effect::Transaction);
     if (command.is_write()) {
         const crdt::EffectRow* row = crdt::row_listing(name_of(command));
