@@ -53,6 +53,8 @@ def test_nodes_join_drain_die_and_are_replaced(cluster):
     done("node", "cancel", 4, *http(cluster))
     await_ring(cluster, [1, 2, 3, 4])
 
+    own_group = ("replica", "list", "--keyspace", "cart", *http(cluster))
+    poll(lambda: done(*own_group)["copies"] == 3, 60, "a group that outlives one node")
     dead = number_of(third)
     third.kill()
     done("node", "remove", dead, *http(cluster))

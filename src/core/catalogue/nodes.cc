@@ -222,7 +222,8 @@ bool is_pinned(const Catalogue& catalogue, GroupId group) {
 
 uint32_t wanted_copies(const Catalogue& catalogue, GroupId group) {
     const Keyspace* k = catalogue.of(group);
-    return k ? k->copies : catalogue.system_copies;
+    // The own group of a ring has no keys, but no node can be removed or replaced without it.
+    return k && k->settings.mode != dial::Mode::Ap ? k->copies : catalogue.system_copies;
 }
 
 }  // namespace asterias::catalogue
