@@ -8,7 +8,7 @@ from systems import Asterias
 
 CLIENTS = 64
 READ_KEYS, WRITTEN_KEYS = 10_000, 100_000
-KEYSPACES = {
+KEYSPACES: dict[str, list[str]] = {
     "cp": [],
     "ap": ["--mode", "ap"],
     "sync": ["--mode", "sync"],
