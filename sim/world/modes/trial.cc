@@ -148,6 +148,7 @@ std::optional<std::vector<kv::Reply>> Trial::read_all(const std::vector<kv::Comm
     };
     if (!within(world_.liveness, missing).empty()) return std::nullopt;
     std::vector<kv::Reply> all;
+    all.reserve(reads.size());
     for (const auto& [at, reply] : *replies)
         all.push_back(reply);
     return all;
