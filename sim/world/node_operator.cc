@@ -23,7 +23,9 @@ std::string missing_copies(const Cluster& cluster, const CatalogueView& catalogu
     };
     for (const GroupId group : catalogue.groups) {
         const raft::Membership m = cluster.committed(group);
-        const bool large = group == kSystemGroup && machines.size() >= kSystemCopies;
+        const bool large =
+            (group == kSystemGroup || std::ranges::count(catalogue.of_rings, group) > 0) &&
+            machines.size() >= kSystemCopies;
         if (m.joint() || m.voters.size() != (large ? kSystemCopies : kCopies) ||
             !std::ranges::all_of(m.voters, is_there))
             return "group " + to_string(group) + " has " + raft::describe(m);
@@ -132,7 +134,7 @@ void NodeOperator::plan_drain(uint32_t i, std::optional<uint32_t> dies_meanwhile
     // `asterias node remove` also drains.
     const auto drained = [this, i, dies_meanwhile, at_once = prng_.chance(0.5)] {
         // A ring changes only while all its next owners answer, so a dead one has to go, too.
-        if (dies_meanwhile && newest_.with_rings != newest_.groups) {
+        if (dies_meanwhile && !newest_.of_rings.empty()) {
             going_.insert(*dies_meanwhile);
             if (std::string missing =
                     until_state(NodeState::Leaving, Wish::Remove, *dies_meanwhile);

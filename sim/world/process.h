@@ -155,6 +155,7 @@ struct CatalogueView {
     std::vector<catalogue::Member> nodes;
     size_t partitions = 1;              // that hold the keys of `default`
     std::vector<GroupId> with_rings{};  // `groups`, and the copies of rings
+    std::vector<GroupId> of_rings{};    // own groups of ap keyspaces, as large as the system group
 };
 
 class Process {

@@ -391,13 +391,17 @@ port::Task<> RaftProcess::operate_task(Operation op, std::function<void(std::str
 CatalogueView RaftProcess::catalogue() const {
     const auto known = node_->member(ShardId(0)).known_catalogue();
     const uint32_t digest = crc32c(catalogue::encode(*known).view());
+    std::vector<GroupId> of_rings;
+    for (const catalogue::Keyspace& keyspace : known->keyspaces)
+        if (keyspace.settings.mode == dial::Mode::Ap) of_rings.push_back(keyspace.group());
     return {known->generation,
             digest,
             !known->unsettled().empty(),
             node::groups_of(*known),
             known->nodes,
             known->holders_of(catalogue::kDefault).size(),
-            node::groups_with_rings(*known)};
+            node::groups_with_rings(*known),
+            std::move(of_rings)};
 }
 
 std::shared_ptr<const catalogue::Catalogue> RaftProcess::whole_catalogue() const {
