@@ -292,7 +292,7 @@ private:
         const Duration step = whole(event.length / static_cast<int64_t>(2 * times));
         event.cuts = {{ends[0], ends[1]}, {ends[1], ends[0]}};
         event.length = step;
-        for (uint64_t n = 0; n < times; ++n) {
+        for (uint64_t n = 0; n < times && event.end() <= until_; ++n) {
             schedule_.events.push_back(event);
             event.at += step * 2;
         }
