@@ -87,7 +87,8 @@ std::string mode_state_text(const admin::ModeState& state) {
 
 std::string usage_text(const Usage& usage) {
     std::string text = usage.parts.size() > 1 ? table_of(usage.parts) : "";
-    if (usage.keys) text += fmt::format("  It has {}.\n", counted(*usage.keys, "key", "keys"));
+    if (usage.keys)
+        text += fmt::format("  It has about {}.\n", counted(*usage.keys, "key", "keys"));
     if (usage.mode_state) text += mode_state_text(*usage.mode_state);
     for (const Usage::Key& key : usage.hottest)
         text += fmt::format("  Hot: {}, {} % of the commands of {}\n", name_of(key), key.percent,
