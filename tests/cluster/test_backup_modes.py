@@ -1,7 +1,7 @@
 """Backups, exports and imports of keyspaces of the modes ap, sync and async."""
 import json
 
-from _backup import ask, content_of, done, http, refused, resp, same, write
+from _backup import Running, ask, content_of, done, http, refused, resp, same, write
 from _cluster import run
 from _tap import poll
 
@@ -78,3 +78,26 @@ def test_a_backup_needs_one_owner_of_every_key(start_cluster, tmp_path):
     assert (made["keys"], made["left_out"]) == (100, ["single"])
     assert "keyspace cart is read without node" in ended.stderr
     assert "some keys may have no copy on the nodes that answer" in ended.stderr
+
+
+def test_an_interrupted_restore_goes_on_or_is_cancelled(start_cluster, tmp_path):
+    cluster = start_cluster(nodes=1)
+    cluster.keyspace("create", "cart", "--mode=ap")
+    fill(cluster)
+    # The slow restore takes more than a minute with these.
+    write(cluster, *[("SET", f"cart:large{i}", "x" * 900_000) for i in range(5)])
+    wanted = content_of(cluster, "cart:")
+    done("backup", tmp_path / "b", *resp(cluster))
+    restore = ("restore", tmp_path / "b", "--keyspace", "cart", "--as", "again", *resp(cluster))
+
+    def interrupt():
+        with Running(*restore, "--rate", "64KiB"):
+            poll(lambda: ask(cluster, ("KEYS", "again:*"))[0], 60, "the first restored keys")
+
+    interrupt()
+    assert done("backup", tmp_path / "c", *resp(cluster), code=INCOMPLETE)["left_out"] == ["again"]
+    assert done(*restore, "--cancel")["cancelled"] == ["again"]
+    poll(lambda: "again" not in terms(cluster), 60, "the end of the keyspace")
+    interrupt()
+    done(*restore)
+    same(content_of(cluster, "again:"), wanted)

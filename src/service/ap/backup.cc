@@ -74,6 +74,7 @@ private:
     port::Task<std::optional<std::vector<Report>>> ask_all(Order order) {
         const Links::Sent sent = Links::prepare(order);
         Links::Questions questions;
+        questions.reserve(copies_.size());
         for (const RingCopy* copy : copies_)
             questions.emplace_back(copy, sent);
         auto heard = co_await links_.ask(std::move(questions), deadline_);
