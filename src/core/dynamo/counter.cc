@@ -4,13 +4,24 @@
 
 namespace asterias::crdt {
 
-Counter Counter::add(Actor actor, int64_t amount, double real) {
+Counter Counter::add(Actor actor, int64_t amount, double real, HybridTime at) {
     if (MUTANT(crdt_counter_slot_reused)) actor.epoch = 0;
     Slot& slot = slots_[actor];
-    slot = {slot.changes + 1, slot.sum + static_cast<uint64_t>(amount), slot.real + real};
+    slot = {slot.changes + 1, slot.sum + static_cast<uint64_t>(amount), slot.real + real,
+            slot.real_since, at};
     Counter delta;
     delta.slots_[actor] = slot;
     return delta;
+}
+
+void Counter::restart_real(Actor actor, const Counter& earlier) {
+    const auto own = slots_.find(actor);
+    const auto before = earlier.slots_.find(actor);
+    if (own == slots_.end() || before == earlier.slots_.end() || own->second != before->second ||
+        own->second.real == 0)
+        return;
+    own->second.real = 0;
+    own->second.real_since = own->second.changes;
 }
 
 Counter::Sum Counter::since(const Counter& earlier) const {
@@ -20,7 +31,7 @@ Counter::Sum Counter::since(const Counter& earlier) const {
         const auto found = earlier.slots_.find(actor);
         const Slot before = found == earlier.slots_.end() ? Slot() : found->second;
         whole += slot.sum - before.sum;
-        real += slot.real - before.real;
+        real += slot.real - (before.changes > slot.real_since ? before.real : 0);
     }
     return {static_cast<int64_t>(whole), real};
 }

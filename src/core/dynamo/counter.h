@@ -12,7 +12,9 @@ class Counter {
 public:
     struct Slot {
         uint64_t changes = 0, sum = 0;
-        double real = 0;  // the sum of the additions that are no integers
+        double real = 0;          // the sum of the additions that are no integers
+        uint64_t real_since = 0;  // `real` lacks so many first changes
+        HybridTime changed{};
         bool operator==(const Slot&) const = default;
     };
     struct Sum {
@@ -21,7 +23,10 @@ public:
     };
 
     // Returns the delta, which is the actor's slot alone.
-    Counter add(Actor actor, int64_t amount, double real = 0);
+    Counter add(Actor actor, int64_t amount, double real = 0, HybridTime at = {});
+    // Before an add(). If `earlier` has all changes of the actor, its `real` begins at 0 again, so
+    // that since() need not round a difference.
+    void restart_real(Actor actor, const Counter& earlier);
     int64_t value() const { return since({}).whole; }
     // The additions that `earlier` lacks. Requires: this counter has merged `earlier`.
     Sum since(const Counter& earlier) const;

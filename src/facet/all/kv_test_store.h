@@ -16,6 +16,7 @@ struct Store {
     int64_t now_ms = 1000;
     uint64_t index = 0;
     uint64_t era = 1;
+    HybridTime label{1};
     size_t last_writes = 0;
 
     Reply run(const Command& c) {
@@ -31,7 +32,7 @@ struct Store {
             found.push_back(it == state.end() ? nullptr : &records[i]);
         }
         MapView view(state);
-        Context context{now_ms, HybridTime(1), revision_of(LogIndex(++index), 0)};
+        Context context{now_ms, label, revision_of(LogIndex(++index), 0)};
         context.view = &view;
         context.random = ++random;
         context.era = era;

@@ -64,14 +64,16 @@ void write_counter(wire::Writer& out, const crdt::Counter& counter) {
         out.u64(actor.epoch)
             .varint(slot.changes)
             .varint(slot.sum)
-            .varint(std::bit_cast<uint64_t>(slot.real));
+            .varint(std::bit_cast<uint64_t>(slot.real))
+            .varint(slot.real_since)
+            .u64(slot.changed.value);
 }
 
 void read_counter(wire::Reader& in, crdt::Counter& counter) {
     for (uint64_t left = in.varint(); left > 0 && in.ok(); --left) {
         const crdt::Dot dot = read_dot(in);
-        const crdt::Counter::Slot slot{dot.counter, in.varint(),
-                                       std::bit_cast<double>(in.varint())};
+        const crdt::Counter::Slot slot{dot.counter, in.varint(), std::bit_cast<double>(in.varint()),
+                                       in.varint(), HybridTime(in.u64())};
         if (!std::isfinite(slot.real)) in.set_failed();
         counter.merge(dot.actor, slot);
     }
@@ -119,9 +121,19 @@ void Cell::merge(const Cell& other) {
     removed.merge(other.removed);
 }
 
-void Cell::remove_value() {
-    versions.siblings.clear();
-    removed = added;
+void Cell::remove_value(HybridTime until) {
+    std::erase_if(versions.siblings,
+                  [until](const auto& sibling) { return sibling.second.written <= until; });
+    for (const auto& [actor, slot] : added.slots())
+        if (slot.changed <= until) removed.merge(actor, slot);
+}
+
+HybridTime Cell::written() const {
+    HybridTime latest = versions.latest();
+    if (added != removed)
+        for (const auto& [actor, slot] : added.slots())
+            latest = std::max(latest, slot.changed);
+    return latest;
 }
 
 std::string Cell::value(Kind kind) const {
@@ -151,7 +163,7 @@ int64_t Cell::deadline_ms() const {
     const quorum::Version& latest = latest_of(deadline)->second;
     int64_t at_ms = 0;
     if (latest.written < versions.latest() || !kv::parse_integer(*latest.value, at_ms)) return 0;
-    return std::max<int64_t>(at_ms, 1);
+    return std::max(at_ms, kFirstDeadlineMs);
 }
 
 Bytes encode(const Cell& cell) {

@@ -13,6 +13,8 @@
 
 namespace asterias::ap {
 
+inline constexpr int64_t kFirstDeadlineMs = 2;  // earlier ones count as this
+
 // The last byte of a version of a score. Concurrent scores that all have Highest merge by maximum.
 enum class ScoreRule : char { Latest = '=', Highest = '>', Lowest = '<' };
 
@@ -24,7 +26,8 @@ struct Cell {
 
     bool operator==(const Cell&) const = default;
     void merge(const Cell& other);
-    void remove_value();
+    // Spares what was written after `until`.
+    void remove_value(HybridTime until = HybridTime(UINT64_MAX));
 
     bool has_value() const { return !versions.siblings.empty() || added != removed; }
     bool is_tombstone() const {
@@ -34,6 +37,8 @@ struct Cell {
     std::string value(Kind kind) const;
     // 0 for none. A deadline does not hold for a string that was set later.
     int64_t deadline_ms() const;
+    // The latest label of its value, or 0.
+    HybridTime written() const;
 };
 
 // The dot of the latest version, or the end.

@@ -3,6 +3,10 @@
 #include "facet/parse/sequence.h"
 
 namespace asterias::ap {
+namespace {
+// Few records stay in the processor's cache, and most of their writes never reach the engine.
+constexpr size_t kSumsOfRecord = 16;
+}  // namespace
 
 Copy::Copy(kv::Run& run)
     : run_(run), collection_(run, 0, kv::Type::Internal), random_(run.context.random) {
@@ -48,12 +52,37 @@ void Copy::remove(Shelf shelf, const Bytes& id) {
     run_.elements.remove(key_of(shelf, id));
 }
 
-void Copy::add_to_sum(Shelf shelf, const Bytes& id, uint64_t change) {
+void Copy::add_to_bucket(const Bytes& id, uint64_t change) {
     if (change == 0) return;
-    const uint64_t sum = sum_in(get(shelf, id).value_or(Bytes())) + change;
-    if (sum == 0) return remove(shelf, id);
+    const uint64_t sum = sum_in(get(Shelf::BucketSums, id).value_or(Bytes())) + change;
+    if (sum == 0) return remove(Shelf::BucketSums, id);
     wire::Writer out(sizeof sum);
-    put(shelf, id, out.u64(sum).take());
+    put(Shelf::BucketSums, id, out.u64(sum).take());
+}
+
+void Copy::add_to_segment(size_t segment, uint64_t change) {
+    if (change == 0) return;
+    const Bytes id = segment_id(segment - segment % kSumsOfRecord);
+    wire::Reader in(get(Shelf::SegmentSums, id).value_or(Bytes()));
+    wire::Writer out(kSumsOfRecord * sizeof change);
+    uint64_t any = 0;
+    for (size_t i = 0; i < kSumsOfRecord; ++i) {
+        const uint64_t sum = in.u64() + (i == segment % kSumsOfRecord ? change : 0);
+        any |= sum;
+        out.u64(sum);
+    }
+    any ? put(Shelf::SegmentSums, id, out.take()) : remove(Shelf::SegmentSums, id);
+}
+
+std::vector<uint64_t> Copy::segment_sums() {
+    std::vector<uint64_t> sums(kSegments);
+    each_below(Shelf::SegmentSums, {}, {}, [&sums](const Bytes& id, const Bytes& value) {
+        wire::Reader in(value);
+        for (size_t i = 0; i < kSumsOfRecord; ++i)
+            sums.at(segment_of(id) + i) = in.u64();
+        return true;
+    });
+    return sums;
 }
 
 std::optional<Bytes> Copy::each_below(Shelf shelf, const Bytes& prefix, const Bytes& from,

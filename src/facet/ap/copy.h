@@ -43,7 +43,9 @@ public:
     std::optional<Bytes> get(Shelf shelf, const Bytes& id);
     void put(Shelf shelf, const Bytes& id, Bytes value);
     void remove(Shelf shelf, const Bytes& id);
-    void add_to_sum(Shelf shelf, const Bytes& id, uint64_t change);
+    void add_to_bucket(const Bytes& id, uint64_t change);
+    void add_to_segment(size_t segment, uint64_t change);
+    std::vector<uint64_t> segment_sums();
     static uint64_t sum_in(const Bytes& record) { return wire::Reader(record).u64(); }
 
     // These give the id and the value of each record to `visit`, until that returns false. They

@@ -64,7 +64,7 @@ TEST(Copy, AloneItAnswersAsAnOrdinaryKeyspace) {
         kv::Store ordinary;
         for (int step = 0; step < 300; ++step) {
             ordinary.now_ms = copy.store.now_ms += static_cast<int64_t>(random.below(4));
-            if (random.chance(0.1)) copy.sweep();
+            if (random.chance(0.1)) copy.end_expired_keys();
             const std::string line = random_write(random);
             const auto made = translated(line);
             if (!made) continue;
@@ -169,10 +169,55 @@ TEST(Copy, Rule5CopiesWithDifferentClocksExpireToTheSameCells) {
     other.take_all_of(one);
     one.store.now_ms += 100;
     other.store.now_ms += 5000;
-    one.sweep();
-    other.sweep();
+    one.end_expired_keys();
+    other.end_expired_keys();
     EXPECT_EQ(one.root(), other.root());
     EXPECT_EQ(one.list(Verb::Tombstones).size(), 2u);
+}
+
+TEST(Copy, Rule5ACopyThatHasMissedARenewalDeletesNothing) {
+    TestCopy renewing(1), away(2);
+    for (const char* line : {"SET k v PX 100", "HSET h f v", "PEXPIRE h 100"})
+        renewing.say(line);
+    away.take_all_of(renewing);
+    renewing.say("PERSIST k");
+    renewing.say("PEXPIRE h 9000");
+    renewing.store.now_ms = away.store.now_ms += 200;
+    away.sweep();
+    EXPECT_EQ(away.say("GET k") + away.say("PEXPIRE h 50"), "(nil)0");
+    EXPECT_TRUE(
+        renewing.ask({.verb = Verb::Agree, .items = away.list(Verb::Expired)}).items.empty());
+    meet(away, renewing);
+    for (TestCopy* copy : {&renewing, &away})
+        EXPECT_EQ(copy->say("GET k") + copy->say("HGET h f"), "vv");
+}
+
+TEST(Copy, Rule17AWriteBehindADeadlineThatItsCopyDidNotKnowStays) {
+    for (const bool owner_first : {true, false}) {
+        TestCopy owner(1), stand_in(2);
+        for (const char* line : {"SADD s old", "PEXPIRE s 100", "INCRBY n 7", "PEXPIRE n 100"})
+            owner.say(line);
+        owner.store.now_ms = stand_in.store.now_ms += 200;
+        stand_in.say("SADD s new");
+        stand_in.say("INCR n");
+        owner_first ? meet(owner, stand_in) : meet(stand_in, owner);
+        for (TestCopy* copy : {&owner, &stand_in})
+            EXPECT_EQ(copy->say("SMEMBERS s") + copy->say("GET n") + copy->say("TTL n"),
+                      "[new]1-1");
+    }
+}
+
+TEST(Copy, AFractionDoesNotRememberADeletedSum) {
+    TestCopy copy(1);
+    copy.say("INCRBYFLOAT f 1e17");
+    copy.say("DEL f");
+    EXPECT_EQ(copy.say("INCRBYFLOAT f 0.1"), "0.1");
+}
+
+TEST(Copy, AReadOfManyElementsOfALongKeyIsComparedAsAWhole) {
+    kv::Command read = translated("SMISMEMBER " + std::string(16'000, 'k') + " a")->command;
+    read.values.resize(40'000, read.values[0]);
+    EXPECT_EQ(parts_of(read).size(), 1u);
 }
 
 TEST(Copy, Rule14AnAdditionWinsOverARemovalThatHasNotSeenIt) {
@@ -233,7 +278,6 @@ TEST(Copy, ALargeHiddenTypeShowsAgainWhenTheOtherIsEmpty) {
     meet(one, other);
     EXPECT_EQ(one.say("TYPE k"), "set");
     one.say("SREM k member");
-    one.sweep();
     EXPECT_EQ(one.say("HLEN k"), "5000");
 }
 

@@ -4,6 +4,7 @@
 #include <ranges>
 
 #include "base/check.h"
+#include "core/dynamo/clocks.h"
 #include "facet/all/kv_test_store.h"
 #include "facet/all/translate.h"
 #include "facet/ap/orders.h"
@@ -29,6 +30,7 @@ struct TestCopy {
     explicit TestCopy(uint64_t number) { store.random = number << 32; }
 
     Report ask(const Order& order) {
+        store.label = crdt::label_of(WallTime{store.now_ms * 1000});
         const Call call = order.verb < Verb::Write ? Call::Read : Call::Shrink;
         const kv::Reply reply = store.run(call_of(call, {}, {members::encode(order)}));
         CHECK(reply.items.size() == 1, "a call has a report for its order");
@@ -41,10 +43,12 @@ struct TestCopy {
             return {kv::Reply::Kind::Error, 0, Bytes::copy(*refusal), {}};
         Order order{command.is_write() ? Verb::Write : Verb::Read, {encode(command)}};
         order.rules = rules;
+        order.rules.has_read = true;
         for (;; order.from = last.next) {
             last = ask(order);
             if (!last.items.empty()) changes.push_back(last.items);
             if (last.stop == Stop::Unsynced) return kv::Reply::status("UNSYNCED");
+            if (last.replies.empty() && order.verb == Verb::Read) sweep();
             if (last.replies.empty()) continue;
             wire::Reader in(last.replies[0]);
             return kv::decode_reply(in);
@@ -57,6 +61,12 @@ struct TestCopy {
     void sweep() {
         while (ask({.verb = Verb::Sweep}).stop == Stop::More) {
         }
+    }
+
+    // As if all owners had agreed.
+    void end_expired_keys() {
+        for (Order order{.verb = Verb::Sweep}; !(order.items = list(Verb::Expired)).empty();)
+            ask(order);
     }
 
     // All that an order on all segments lists.

@@ -36,18 +36,27 @@ Key::Key(Copy& copy, Bytes id) : copy_(copy), id_(std::move(id)) {
     stored_ = copy.get(Shelf::Keys, id_).value_or(Bytes());
     if (stored_.empty()) return;
     record_ = decoded<KeyRecord>(stored_);
-    const Cell head = cell_in(record_.head.state);
-    has_string_ = head.has_value();
-    deadline_before_ = deadline_ms_ = head.deadline_ms();
+    note_head(cell_in(record_.head.state));
+    deadline_before_ = deadline_ms_;
     digest_before_ = record_.digest;
     living_before_ = record_.living;
     kind_before_ = kind();
 }
 
+void Key::note_head(Cell head) {
+    head_ = std::move(head);
+    deadline_ms_ = head_.deadline_ms();
+}
+
+// Requires: is_expired(). The label of a deadline is no earlier than those that its writer had seen.
+HybridTime Key::lapse() const {
+    return std::max(crdt::label_of(WallTime{deadline_ms_ * 1000}), head_.deadline.latest());
+}
+
 Kind Key::kind() const {
     for (size_t i = record_.living.size(); i-- > 0;)
         if (record_.living[i] > 0) return static_cast<Kind>(i + 2);
-    return has_string_ ? Kind::String : Kind::None;
+    return head_.has_value() ? Kind::String : Kind::None;
 }
 
 kv::Reply Key::version() const {
@@ -67,7 +76,8 @@ Stored Key::stored(const Bytes& cell) {
 
 Key::Open Key::open(const Bytes& cell) {
     Stored before = stored(cell);
-    Open open{cell, cell_in(before.state), before.own, std::move(before)};
+    Open open{cell, cell.size() == id_.size() ? head_ : cell_in(before.state), before.own,
+              std::move(before)};
     open.had_value = open.cell.has_value();
     open.was_tombstone = open.cell.is_tombstone();
     return open;
@@ -87,12 +97,12 @@ bool Key::save(Open& open, bool is_tracked) {
     const uint64_t change =
         has_changed ? digest_of(open.id, now.state) - digest_of(open.id, open.before.state) : 0;
     record_.digest += change;
+    record_.written = std::max(record_.written, open.cell.written());
     const Kind kind = kind_of(open.id);
     std::optional<Bytes> value;
     if (has_changed && open.cell.has_value()) value = Bytes::copy(open.cell.value(kind));
     if (kind == Kind::String) {
-        has_string_ = open.cell.has_value();
-        deadline_ms_ = open.cell.deadline_ms();
+        note_head(open.cell);
         if (has_changed) string_ = std::move(value);
         record_.head = std::move(now);
         return has_changed;
@@ -126,19 +136,18 @@ void Key::count_element(const Open& open, const Stored& now, uint64_t change) {
     record_.elements += uint64_t{!now.state.empty()} - uint64_t{!open.before.state.empty()};
     living(kind_of(open.id)) += uint64_t{open.cell.has_value()} - uint64_t{open.had_value};
     if (record_.has_buckets) {
-        copy_.add_to_sum(Shelf::BucketSums, bucket_of(open.id), change);
+        copy_.add_to_bucket(bucket_of(open.id), change);
     } else if (record_.elements > kUnbucketedMax) {
         record_.has_buckets = true;
         copy_.each_below(Shelf::Elements, id_, {}, [this](const Bytes& id, const Bytes& value) {
-            copy_.add_to_sum(Shelf::BucketSums, bucket_of(id),
-                             digest_of(id, decoded<Stored>(value).state));
+            copy_.add_to_bucket(bucket_of(id), digest_of(id, decoded<Stored>(value).state));
             return true;
         });
     }
     record_.has_buckets &= record_.elements > 0;
 }
 
-std::optional<Bytes> Key::remove_elements(const Bytes& from, bool is_tracked) {
+std::optional<Bytes> Key::remove_elements(const Bytes& from, bool is_tracked, HybridTime until) {
     size_t seen = 0;
     const auto is_empty = [this] { return kind() <= Kind::String; };
     if (is_empty()) return std::nullopt;
@@ -148,25 +157,25 @@ std::optional<Bytes> Key::remove_elements(const Bytes& from, bool is_tracked) {
             copy_.spend(++seen % kScannedForCell == 0, value.size());
             if (!cell_in(decoded<Stored>(value).state).has_value()) return true;
             Open element = open(id);
-            element.cell.remove_value();
+            element.cell.remove_value(until);
             save(element, is_tracked);
             return true;
         });
     return is_empty() ? std::nullopt : next;
 }
 
-std::optional<Bytes> Key::remove_all(const Bytes& from, bool is_tracked) {
-    if (auto next = remove_elements(from, is_tracked)) return next;
+std::optional<Bytes> Key::remove_all(const Bytes& from, bool is_tracked, HybridTime until) {
+    if (auto next = remove_elements(from, is_tracked, until)) return next;
     Open head = open(id_);
-    head.cell.remove_value();
+    head.cell.remove_value(until);
     head.cell.deadline.siblings.clear();
     save(head, is_tracked);
     return std::nullopt;
 }
 
-// Each copy does this by itself. A removal has no dot, so all arrive at the same cells.
+// A removal has no dot, so copies that do this by themselves arrive at the same cells.
 bool Key::expire() {
-    const auto next = is_expired() ? remove_all(record_.expired_to, false) : std::nullopt;
+    const auto next = is_expired() ? remove_all(record_.expired_to, false, lapse()) : std::nullopt;
     record_.expired_to = next.value_or(Bytes());
     return !next;
 }
@@ -231,7 +240,7 @@ void Key::show() {
     if (kind == Kind::None) return;
     if (kind == Kind::String) {
         if (!is_anew && !string_) return;
-        if (!string_) string_ = Bytes::copy(cell_in(record_.head.state).value(kind));
+        if (!string_) string_ = Bytes::copy(head_.value(kind));
         run({.op = kv::Op::Set,
              .flags = deadline_ms_ ? kv::flag::kExpire : uint16_t{0},
              .number = deadline_ms_,
@@ -248,11 +257,11 @@ void Key::show() {
 }
 
 void Key::finish() {
+    if (is_revived()) expire();
     if (record_.digest != digest_before_ || !record_.built_to.empty()) show();
-    copy_.add_to_sum(Shelf::SegmentSums, id_.slice(0, kSegmentBytes),
-                     record_.digest - digest_before_);
+    copy_.add_to_segment(segment_of(id_), record_.digest - digest_before_);
     if (!is_expired()) record_.expired_to = {};
-    const int64_t due_ms = record_.built_to.empty() ? deadline_ms_ : 1;
+    const int64_t due_ms = is_unfinished() ? kFirstDeadlineMs - 1 : deadline_ms_;
     if (due_ms != record_.due_ms) {
         if (record_.due_ms) copy_.remove(Shelf::Due, due_id(record_.due_ms, id_));
         if (due_ms) copy_.put(Shelf::Due, due_id(due_ms, id_), kv::kPresent);

@@ -5,6 +5,8 @@
 //    tombstones and deadlines, agree with its cells.
 // 2. The ordinary key shows the cells that have a value, of the kind that wins. It is absent once
 //    its deadline has passed. A long rebuild goes on with the next sweeps.
+// 3. A deadline only hides the cells, because another copy may have renewed it. They are removed
+//    when all owners agree, or when the key is written after its deadline.
 #pragma once
 
 #include <map>
@@ -39,14 +41,16 @@ struct KeyRecord {
     int64_t due_ms = 0;              // as in the index
     Bytes expired_to{}, built_to{};  // where these go on, if they have begun
     Stored head{};
+    HybridTime written{};  // the latest label that a value has had
     auto fields(this auto& m) {
         return std::tie(m.digest, m.elements, m.living[0], m.living[1], m.living[2], m.has_buckets,
-                        m.due_ms, m.expired_to, m.built_to, m.head);
+                        m.due_ms, m.expired_to, m.built_to, m.head, m.written);
     }
 };
 
 class Key {
 public:
+    static constexpr HybridTime kEver{UINT64_MAX};
     // A cell while it is changed.
     struct Open {
         Bytes id;
@@ -64,6 +68,10 @@ public:
     // What its cells make of it, also behind its deadline.
     Kind kind() const;
     bool is_expired() const { return deadline_ms_ && deadline_ms_ <= copy_.context().now_ms; }
+    // A copy that did not know the deadline has written it afterwards.
+    bool is_revived() const { return is_expired() && record_.written > lapse(); }
+    // The ordinary key lacks values until a sweep has gone on.
+    bool is_unfinished() const { return !record_.built_to.empty() || is_revived(); }
     // As Op::Version answers, and the same in all copies with the same cells.
     kv::Reply version() const;
 
@@ -73,9 +81,10 @@ public:
     bool save(Open& open, bool is_tracked = false);
     // Removes all values behind `from`, and last the head. Returns where to go on, if the budget
     // has ended first.
-    std::optional<Bytes> remove_all(const Bytes& from, bool is_tracked);
-    std::optional<Bytes> remove_elements(const Bytes& from, bool is_tracked);
-    // Removes a key whose deadline has passed. False: the budget has ended first.
+    std::optional<Bytes> remove_all(const Bytes& from, bool is_tracked, HybridTime until = kEver);
+    std::optional<Bytes> remove_elements(const Bytes& from, bool is_tracked,
+                                         HybridTime until = kEver);
+    // Removes what was written before a deadline that has passed. False: the budget has ended first.
     bool expire();
     // The cells that have changed, behind the head.
     std::vector<Item> changes() const;
@@ -87,6 +96,8 @@ private:
     };
 
     uint64_t& living(Kind kind) { return record_.living[static_cast<size_t>(kind) - 2]; }
+    HybridTime lapse() const;
+    void note_head(Cell head);
     void index(const Open& open, const Stored& now);
     void count_element(const Open& open, const Stored& now, uint64_t change);
     void show();
@@ -98,7 +109,7 @@ private:
     const Bytes id_;
     Bytes stored_;
     KeyRecord record_;
-    bool has_string_ = false;
+    Cell head_;
     int64_t deadline_ms_ = 0;
     // As the order found them.
     uint64_t digest_before_ = 0;

@@ -51,11 +51,12 @@ Report read(Copy& copy, const Order& order) {
     const kv::Command& first = main_of(commands.front());
     Key key(copy, key_id(first.database, first.keys[0].view()));
     Report report{.is_large = key.record().has_buckets};
+    if (order.verb == Verb::Read && key.is_unfinished()) return {.stop = Stop::More};
+    const uint64_t head = digest_of(key.id(), key.record().head.state);
     for (const kv::Command& command : commands)
         for (const Bytes& part : parts_of(command))
             report.number += part == key.id() ? key.record().digest
-                                              : digest_of(key.id(), key.record().head.state) +
-                                                    digest_of(part, key.stored(part).state);
+                                              : head + digest_of(part, key.stored(part).state);
     if (order.verb == Verb::Digest) return report;
     for (const kv::Command& command : commands) {
         if (!report.replies.empty() && !copy.has_budget()) break;
@@ -76,7 +77,6 @@ Report change_cells(Copy& copy, const Order& order, Change change) {
     Report report;
     for (auto next = order.items.begin(); next != order.items.end();) {
         Key key(copy, key_of(next->id));
-        if (order.verb == Verb::Merge) key.expire();
         const auto first = next;
         while (next != order.items.end() && key_of(next->id) == key.id())
             ++next;
@@ -109,21 +109,66 @@ void drop(const Key& key, Key::Open& open, const Item& item) {
         open.cell = {};
 }
 
-Report sweep(Copy& copy) {
-    constexpr size_t kTimeBytes = 8;
-    BytesBuilder end(kTimeBytes);
-    kv::append_big_endian(end, static_cast<uint64_t>(copy.context().now_ms) + 1, kTimeBytes);
+constexpr size_t kTimeBytes = 8;  // before the id of a key that is due
+
+Bytes due_at(int64_t at_ms) {
+    BytesBuilder id(kTimeBytes);
+    kv::append_big_endian(id, static_cast<uint64_t>(at_ms), kTimeBytes);
+    return id.take();
+}
+
+Report expired_keys(Copy& copy, const Order& order) {
+    const Mask mask(order.mask);
+    const Bytes end = due_at(copy.context().now_ms + 1);
     Report report;
-    copy.each_below(Shelf::Due, {}, {}, [&](const Bytes& id, const Bytes&) {
-        if (id.view() >= end.view()) return false;
-        if (!copy.has_budget()) report.stop = Stop::More;
-        if (!copy.has_budget()) return false;
-        Key key(copy, id.suffix(kTimeBytes));
-        key.expire();
-        key.finish();
-        if (key.is_expired() || !key.record().built_to.empty()) report.stop = Stop::More;
+    size_t seen = 0;
+    const auto add = [&](const Bytes& due, const Bytes&) {
+        if (due >= end || report.items.size() >= kPageCells || !copy.has_budget()) return false;
+        const Bytes id = due.suffix(kTimeBytes);
+        copy.spend(++seen % 8 == 0, id.size());
+        if (!mask.has(segment_of(id))) return true;
+        const Bytes head = Key(copy, id).record().head.state;
+        copy.spend(0, head.size());
+        report.items.push_back({id, {}, digest_of(id, head)});
         return true;
-    });
+    };
+    const auto next =
+        copy.each_below(Shelf::Due, {}, std::max(order.from, due_at(kFirstDeadlineMs)), add);
+    if (next && *next < end) report.stop = Stop::More;
+    report.next = next.value_or(Bytes());
+    return report;
+}
+
+bool agrees(const Key& key, const Item& expired) {
+    return key.is_expired() && digest_of(key.id(), key.record().head.state) == expired.mark;
+}
+
+Report agree(Copy& copy, const Order& order) {
+    Report report;
+    for (const Item& item : order.items)
+        if (agrees(Key(copy, key_of(item.id)), item)) report.items.push_back(item);
+    return report;
+}
+
+Report sweep(Copy& copy, const Order& order) {
+    Report report;
+    for (const Item& item : order.items) {
+        if (!copy.has_budget()) return {.stop = Stop::More, .number = report.number};
+        Key key(copy, key_of(item.id));
+        const bool is_finished = !agrees(key, item) || key.expire();
+        key.finish();
+        if (!is_finished) return {.stop = Stop::More, .number = report.number};
+        ++report.number;
+    }
+    if (!order.items.empty()) return report;
+    const auto go_on = [&](const Bytes& due, const Bytes&) {
+        if (!copy.has_budget()) return false;
+        Key key(copy, due.suffix(kTimeBytes));
+        key.finish();
+        return !key.is_unfinished();
+    };
+    if (copy.each_below(Shelf::Due, due_at(kFirstDeadlineMs - 1), {}, go_on))
+        report.stop = Stop::More;
     return report;
 }
 
@@ -156,6 +201,7 @@ Report evaluate(Copy& copy, const Order& order) {
     // The sender of these has bounded them, and would have to send them again.
     const bool is_whole = order.verb == Verb::Digest || order.verb == Verb::Branches ||
                           order.verb == Verb::Segments || order.verb == Verb::Buckets ||
+                          order.verb == Verb::Agree ||
                           (order.verb >= Verb::Merge && order.verb <= Verb::Drop);
     if (!is_whole && !copy.has_budget()) return {.stop = Stop::More, .next = order.from};
     switch (order.verb) {
@@ -177,6 +223,10 @@ Report evaluate(Copy& copy, const Order& order) {
             return unsynced_cells(copy, Mask(order.mask), order.from);
         case Verb::Tombstones:
             return tombstones(copy, Mask(order.mask), order.from, order.number);
+        case Verb::Expired:
+            return expired_keys(copy, order);
+        case Verb::Agree:
+            return agree(copy, order);
         case Verb::Write:
             return write(copy, order, commands_of(order));
         case Verb::Merge:
@@ -188,7 +238,7 @@ Report evaluate(Copy& copy, const Order& order) {
             if (order.generation && order.generation < copy.head.generation) return {};
             return change_cells(copy, order, drop);
         case Verb::Sweep:
-            return sweep(copy);
+            return sweep(copy, order);
         case Verb::Flush:
             return flush(copy, order);
         case Verb::Seal:

@@ -35,14 +35,19 @@ enum class Verb : uint8_t {
     Fetch,       // those below the ids in `items`; `number` says how many ids are finished
     Unsynced,    // in `mask`, with the marks for Confirm; `number` counts the writes of all
     Tombstones,  // in `mask`, unchanged since the time `number`, or 0 for now, which it reports
+    // The keys in `mask` behind `from` that have expired, each with the digest of its head.
+    Expired,
+    Agree,  // those of `items` that have expired here, too, with the same head
     // The following write.
     Write,    // `commands` of one key: their replies, and the cells that they changed
     Merge,    // `items`; `number` says how many brought news
     Confirm,  // all owners have these cells, as they were at their marks
     Drop,     // forgets these cells, unless their digests differ from their marks
-    Sweep,    // deletes the keys that have expired
-    Flush,    // deletes the keys of the database `number`, or all for kCopyDatabase
-    Seal,     // if it has no cell, it takes none from now on, and reports Stop::Sealed
+    // Deletes the keys in `items`, if it agrees; `number` says how many are finished. Without items
+    // it goes on with the keys that it has left unfinished.
+    Sweep,
+    Flush,  // deletes the keys of the database `number`, or all for kCopyDatabase
+    Seal,   // if it has no cell, it takes none from now on, and reports Stop::Sealed
 };
 
 struct Rules {
@@ -53,9 +58,10 @@ struct Rules {
     bool reaches_all = false;              // all owners can be reached
     uint64_t writes_max = 0;               // unsynchronised in this copy, or 0 for no limit
     std::optional<uint64_t> weight_max{};  // of the unsynchronised increments of one counter
+    bool has_read = false;                 // the copy knows what R copies have of the key
     auto fields(this auto& m) {
         return std::tie(m.keeps_siblings, m.context, m.is_tracked, m.reaches_all, m.writes_max,
-                        m.weight_max);
+                        m.weight_max, m.has_read);
     }
 };
 
@@ -80,6 +86,7 @@ enum class Stop : uint8_t {
     Done,
     More,      // give the rest of the order again, with `next`
     Unsynced,  // the next command would exceed a bound, unless `unsynced` is confirmed first
+    Unread,    // the key has expired, unless R copies know better
     Sealed,
 };
 

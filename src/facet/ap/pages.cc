@@ -50,21 +50,19 @@ void add_cell(Key& key, const Bytes& cell, std::vector<Item>& items) {
 }
 
 Report segment_sums(Copy& copy, const Mask& mask) {
+    const std::vector<uint64_t> sums = copy.segment_sums();
     Report report;
-    copy.each_below(Shelf::SegmentSums, {}, {}, [&](const Bytes& id, const Bytes& sum) {
-        if (mask.has(segment_of(id))) report.items.push_back({id, {}, Copy::sum_in(sum)});
-        return true;
-    });
+    for (size_t segment = 0; segment < kSegments; ++segment)
+        if (sums[segment] && mask.has(segment))
+            report.items.push_back({segment_id(segment), {}, sums[segment]});
     return report;
 }
 
 Report branch_sums(Copy& copy, const Mask& mask) {
+    const std::vector<uint64_t> below = copy.segment_sums();
     std::array<uint64_t, kSegments / kSegmentsOfBranch> sums{};
-    copy.each_below(Shelf::SegmentSums, {}, {}, [&](const Bytes& id, const Bytes& sum) {
-        const size_t segment = segment_of(id);
-        if (mask.has(segment)) sums[segment / kSegmentsOfBranch] += Copy::sum_in(sum);
-        return true;
-    });
+    for (size_t segment = 0; segment < kSegments; ++segment)
+        if (mask.has(segment)) sums[segment / kSegmentsOfBranch] += below[segment];
     Report report;
     for (size_t branch = 0; branch < sums.size(); ++branch)
         if (sums[branch]) report.items.push_back({segment_id(branch), {}, sums[branch]});

@@ -104,22 +104,38 @@ bool removes(const kv::Command& whole) {
     return name == "hdel" || name == "srem" || name == "zrem";
 }
 
+bool replaces(const kv::Command& whole) {
+    const std::string_view name = name_of(main_of(whole));
+    return name == "set" || name == "hset" || name == "hmset" || name == "zadd";
+}
+
 std::vector<Bytes> parts_of(const kv::Command& whole) {
-    constexpr std::pair<Kind, std::string_view> kByElement[] = {
-        {Kind::Hash, " hget hmget hexists hstrlen hdel "},
-        {Kind::Set, " sismember smismember srem "},
-        {Kind::SortedSet, " zscore zmscore zrem "},
+    struct ByElement {
+        Kind kind;
+        std::string_view names;
+        size_t first = 0, step = 1;  // of the elements among the values
     };
+    constexpr ByElement kByElement[] = {
+        {Kind::Hash, " hget hmget hexists hstrlen hdel "},
+        {Kind::Hash, " hset hmset hincrby hincrbyfloat ", 0, 2},
+        {Kind::Set, " sismember smismember srem sadd "},
+        {Kind::SortedSet, " zscore zmscore zrem "},
+        {Kind::SortedSet, " zadd zincrby ", 1, 2},
+    };
+    // The id of each part has the key. Beyond these, it is cheaper to compare the whole key.
+    constexpr size_t kPartsMost = 1024, kPartBytesMost = 256 * 1024;
     const kv::Command& command = main_of(whole);
     const Bytes key = key_id(command.database, command.keys[0].view());
-    if (command.op != Op::Call) return {key};
+    const std::vector<Bytes>& values = command.values;
+    if (command.op != Op::Call || values.size() > std::min(kPartsMost, kPartBytesMost / key.size()))
+        return {key};
     const std::string word = " " + std::string(name_of(command)) + " ";
-    for (const auto& [kind, names] : kByElement) {
+    for (const auto& [kind, names, first, step] : kByElement) {
         if (!names.contains(word)) continue;
         std::vector<Bytes> parts;
-        parts.reserve(command.values.size());
-        for (const Bytes& element : command.values)
-            parts.push_back(cell_id(key, kind, element.view()));
+        for (size_t i = first + (word == " zadd " ? score_options(command).words : 0);
+             i < values.size(); i += step)
+            parts.push_back(cell_id(key, kind, values[i].view()));
         return parts;
     }
     return {key};

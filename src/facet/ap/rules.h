@@ -25,7 +25,9 @@ const kv::Command& main_of(const kv::Command& command);
 std::string_view name_of(const kv::Command& command);
 // Its effect is to take something away, so it depends on what its copy has seen.
 bool removes(const kv::Command& command);
-// The ids below which the cells lie that the command reads or removes. Requires: it has one key.
+// It takes the place of what its copy has seen.
+bool replaces(const kv::Command& command);
+// The ids below which the cells lie that the command reads or changes. Requires: it has one key.
 std::vector<Bytes> parts_of(const kv::Command& command);
 
 struct ScoreOptions {

@@ -55,6 +55,10 @@ public:
                 unsynced_cells(copy_, Mask::of([](size_t) { return true; }), {}).items;
             return stop(Stop::Unsynced);
         }
+        if (key_.is_expired() && removes(command) && command.op != kv::Op::Del)
+            return Reply::number(0);
+        if (key_.is_expired() && !rules_.has_read && command.op != kv::Op::Set)
+            return stop(Stop::Unread);
         if (!key_.expire()) return stop(Stop::More);
         Result reply = command.op == kv::Op::Call ? on_elements(command) : on_key(command);
         if (key_.kind() == Kind::None) set_deadline(0);
@@ -86,8 +90,8 @@ private:
 
     void put_deadline(Key::Open& head, int64_t at_ms) {
         head.cell.deadline.siblings.clear();
-        const HybridTime written =
-            std::max(copy_.context().commit_time, head.cell.versions.latest());
+        const HybridTime written = std::max(copy_.context().commit_time,
+                                            std::max(head.cell.written(), key_.record().written));
         if (at_ms) head.cell.deadline.write(actor(head), {}, {std::to_string(at_ms), written, {}});
     }
 
@@ -231,7 +235,9 @@ private:
             report_.needs_all |= weight > *most;
             open.own.weight = weight;
         }
-        const crdt::Counter own = open.cell.added.add(actor(open), amount.whole, amount.real);
+        open.cell.added.restart_real(actor(open), open.cell.removed);
+        const crdt::Counter own = open.cell.added.add(actor(open), amount.whole, amount.real,
+                                                      copy_.context().commit_time);
         if (!std::isfinite(own.since({}).real)) return Reply::error(kv::kNoNumber);
         key_.save(open, rules_.is_tracked);
         const Bytes value = Bytes::copy(open.cell.value(kind));

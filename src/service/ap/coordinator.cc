@@ -85,9 +85,9 @@ void Coordinator::set_catalogue(const catalogue::Catalogue& catalogue) {
         PlacementPtr placement = before && before->placement->ring() == k.ring
                                      ? before->placement
                                      : std::make_shared<const Placement>(k.ring);
-        views[k.id] =
-            std::make_shared<const View>(View{std::move(placement), k.settings.terms, self_,
-                                              own ? own->zone : "", catalogue.generation});
+        views[k.id] = std::make_shared<const View>(
+            View{std::move(placement), k.settings.terms, self_, own ? own->zone : "",
+                 catalogue.generation, k.state == catalogue::State::Closing});
     }
     views_ = std::move(views);
     has_new_views_ = true;
@@ -105,8 +105,24 @@ std::map<GroupId, CopyState> Coordinator::states() const {
     return states;
 }
 
+void Coordinator::look_for_returns() {
+    constexpr Duration kLookPause = milliseconds(100);
+    std::set<KeyspaceId> away;
+    for (const auto& [keyspace, view] : views_)
+        for (const RingCopy& copy : view->placement->ring().copies) {
+            if (!links_.can_reach(&copy))
+                away.insert(copy.id);
+            else if (away_.contains(copy.id) || view->placement->is_changing())
+                quorums_.expect_stale_copies();
+        }
+    away_ = std::move(away);
+    // A copy that returns is asked at once, so then every tick looks.
+    next_look_ = links_.now() + (away_.empty() ? kLookPause : Duration());
+}
+
 void Coordinator::tick() {
     links_.tick();
+    if (links_.now() >= next_look_) look_for_returns();
     if (!std::exchange(has_new_views_, false) || links_.is_closed()) return;
     for (const auto& [keyspace, view] : views_)
         for (const RingCopy& copy : view->placement->ring().copies) {
@@ -172,6 +188,7 @@ void Coordinator::add(KeyspaceId keyspace, execute::StreamId stream, Operation o
     const kv::Command& main = main_of(operation.command);
     const auto [chain, is_new] =
         chains_.try_emplace({stream, key_id(main.database, main.keys[0].view())});
+    operation.patience = operation.deadline - links_.now();
     chain->second.push_back(std::move(operation));
     if (is_new) scope_.spawn("ap.key", drive(keyspace, chain));
 }

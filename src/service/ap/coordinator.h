@@ -7,6 +7,8 @@
 // Threading: one shard.
 #pragma once
 
+#include <set>
+
 #include "service/ap/upkeep.h"
 
 namespace asterias::ap {
@@ -36,6 +38,7 @@ public:
 private:
     using Chains = std::map<std::pair<execute::StreamId, Bytes>, Operations>;
 
+    void look_for_returns();
     void refuse(execute::Completion done, std::string_view error);
     void add(KeyspaceId keyspace, execute::StreamId stream, Operation operation);
     void split(execute::Request request, execute::Completion done);
@@ -52,6 +55,8 @@ private:
     Quorums quorums_{shard_, scope_, links_, exchange_, figures_};
     std::map<KeyspaceId, ViewPtr> views_;
     bool has_new_views_ = false;
+    std::set<KeyspaceId> away_;  // copies
+    Instant next_look_;
     Chains chains_;  // by connection and key
     std::map<GroupId, Upkeep> upkeeps_;
 };

@@ -31,7 +31,8 @@ public:
     port::Task<std::optional<uint64_t>> compare(const RingCopy* one, const RingCopy* other,
                                                 Mask mask, Way way);
     // Gives each cell to those of its holders that can be reached, except `from`. Returns the cells
-    // that all holders have now. The verb is Merge or Drop. `deadline` was set before they were read.
+    // that all holders have now. The verb is Merge or Drop. Requires: `deadline` was set before the
+    // cells were read.
     port::Task<std::vector<Item>> give(const Placement& placement, const RingCopy* from, Verb verb,
                                        std::vector<Item> cells, Instant deadline,
                                        uint64_t generation = 0);

@@ -7,6 +7,7 @@ namespace asterias::ap {
 namespace {
 
 constexpr size_t kRepairsMax = 64;  // at a time; the comparison of trees finds the others
+constexpr Duration kCatchingUp = seconds(60);
 constexpr Duration kRetryPause = milliseconds(20);
 
 constexpr std::string_view kNoCopy =
@@ -39,6 +40,7 @@ kv::Reply reply_in(const Bytes& bytes) {
 
 std::optional<std::string> refusal_of(const View& view, const kv::Command& command,
                                       const execute::Demand& demand) {
+    if (view.is_closing && command.grows()) return std::string(execute::kKeyspaceChanged);
     const execute::Wish* wish = demand.wish.get();
     if (!wish) return std::nullopt;
     const dial::Choice& own = wish->choice;
@@ -70,7 +72,7 @@ struct Quorums::Turn {
     Copies passed_over{};  // they have refused it
     std::optional<kv::Reply> refusal{};
     Bytes from{};  // where the first one goes on, if it is half done
-    bool has_read = false;
+    bool wants_read = false, has_read = false, has_failed = false;
 
     Order order(Verb verb) const {
         Order order{.verb = verb, .from = from};
@@ -145,6 +147,7 @@ Quorums::Route Quorums::route_of(const Turn& turn) const {
 bool Quorums::fail(Turn& turn, const kv::Reply& error, size_t count) {
     // A removal that has begun has taken effect in part.
     const bool is_half_done = !turn.from.empty();
+    turn.has_failed = true;
     for (size_t i = 0; i < count; ++i)
         shard_.post([done = turn.take().done, error = i == 0 && is_half_done
                                                           ? kv::Reply::error(execute::kUnknown)
@@ -154,12 +157,15 @@ bool Quorums::fail(Turn& turn, const kv::Reply& error, size_t count) {
     return true;
 }
 
+void Quorums::expect_stale_copies() { stale_until_ = links_.now() + kCatchingUp; }
+
 port::Task<> Quorums::advance(ViewPtr view, Bytes key, Operations& queue) {
     Turn turn{std::move(view), std::move(key), queue};
     turn.wish = queue.front().wish;
     turn.choice = choice_of(*turn.view, turn.wish.get());
     const kv::Command& first = queue.front().command;
     const bool writes = first.is_write(), grows = first.grows();
+    const bool is_careful = turn.choice.is_strict.value_or(false) || links_.now() < stale_until_;
     for (size_t cells = 0, bytes = 0; turn.count < queue.size(); ++turn.count) {
         const Operation& next = queue[turn.count];
         cells += 1 + next.command.values.size() / 2;
@@ -167,6 +173,8 @@ port::Task<> Quorums::advance(ViewPtr view, Bytes key, Operations& queue) {
         const bool is_alike = next.wish == turn.wish && next.command.is_write() == writes &&
                               next.command.grows() == grows;
         if (turn.count > 0 && (!is_alike || cells > kPageCells || bytes > kPageBytes)) break;
+        turn.wants_read |=
+            writes && (removes(next.command) || (is_careful && replaces(next.command)));
     }
     while (!links_.is_closed() && links_.now() < turn.deadline()) {
         Route route = route_of(turn);
@@ -176,11 +184,16 @@ port::Task<> Quorums::advance(ViewPtr view, Bytes key, Operations& queue) {
             turn.refusal = turn.refusal.value_or(kv::Reply::error(kTooFewOwners));
             break;
         }
-        if (route.owners_up + route.stand_ins == 0)
+        if (route.owners_up + route.stand_ins == 0) {
             co_await links_.pause(kRetryPause);
-        else if (writes ? co_await write(turn, std::move(route))
-                        : co_await read(turn, std::move(route)))
-            co_return;
+            continue;
+        }
+        auto attempt = writes ? write(turn, std::move(route)) : read(turn, std::move(route));
+        if (!co_await std::move(attempt)) continue;
+        // The time in which its connection was served does not count against the next one.
+        if (!turn.has_failed && !queue.empty())
+            queue.front().deadline = links_.now() + queue.front().patience;
+        co_return;
     }
     fail(turn, turn.refusal.value_or(kv::Reply::error(kNoCopy)), 1);
 }
@@ -254,6 +267,10 @@ port::Task<bool> Quorums::read(Turn& turn, Route route) {
         co_return false;
     }
     if (!heard.report) co_return fail(turn, heard.reply, turn.count);
+    if (heard.report->stop == Stop::More) {
+        Order finish{.verb = Verb::Sweep};
+        co_await exchange_.ask(route.first(), std::move(finish));
+    }
     execute::Evidence evidence = route.evidence(heard.index);
     evidence.copies = static_cast<uint8_t>(route.targets.size());
     evidence.is_strict = route.owners_up >= route.reads;
@@ -355,7 +372,7 @@ port::Task<bool> Quorums::write(Turn& turn, Route route) {
         std::any_of(turn.queue.begin(), turn.queue.begin() + static_cast<ptrdiff_t>(turn.count),
                     is_increment);
     if (is_bounded && route.owners_up == 0) co_return fail(turn, kv::Reply::error(kBeyondBound), 1);
-    if (removes(first) && route.reads > 1 && !turn.has_read) {
+    if (turn.wants_read && route.reads > 1 && !turn.has_read) {
         Route readers = route;
         readers.targets.resize(std::min(route.reads, route.owners_up + route.stand_ins));
         const Heard seen = co_await read_repaired(turn, readers, Verb::Digest);
@@ -365,6 +382,7 @@ port::Task<bool> Quorums::write(Turn& turn, Route route) {
     }
     Order order = turn.order(Verb::Write);
     if (turn.wish) order.rules.context = turn.wish->context;
+    order.rules.has_read = turn.has_read || route.reads == 1;
     order.rules.reaches_all = route.reaches_all;
     order.rules.is_tracked = !route.reaches_all || is_bounded || terms.unsynced_max > 0;
     order.rules.writes_max = terms.unsynced_max;
@@ -389,6 +407,8 @@ port::Task<bool> Quorums::write(Turn& turn, Route route) {
     if (report.stop == Stop::Done) co_return true;
     if (has_answers) turn.from = {};
     if (report.stop == Stop::More) turn.from = report.next;
+    turn.wants_read |= report.stop == Stop::Unread;
+    if (report.stop == Stop::Unread) co_return false;
     if (report.stop == Stop::Unsynced) {
         const size_t confirmed = co_await exchange_.synchronise(
             *turn.view->placement, route.first(), std::move(report.unsynced), spread_by);

@@ -4,9 +4,10 @@
 //    changed go to all other holders, and to a stand-in for each owner that cannot be reached.
 // 2. A write that may have been evaluated is never given to a second copy, where it would count
 //    twice. Its reply is UNKNOWN.
-// 3. A read is evaluated by the same copy. R - 1 others send a digest; if one differs, its cells are
-//    merged and the read is repeated. Copies that were behind are repaired after the reply.
-// 4. A removal is such a read first, so that it sees what R copies have.
+// 3. A read is evaluated by the same copy. R - 1 others send a digest. If one differs, its cells
+//    are merged and the read is repeated. Copies that were behind are repaired after the reply.
+// 4. A removal is such a read first, so that it sees what R copies have. So is a write that finds
+//    its key expired. A write that replaces a value is, if it is strict or copies may be behind.
 // 5. Unless a command is strict, R and W shrink to the copies that can be reached.
 // Threading: one shard.
 #pragma once
@@ -25,6 +26,7 @@ struct View {
     NodeId self;
     std::string zone;
     uint64_t generation = 0;  // of the catalogue
+    bool is_closing = false;  // its keys are counted for a drop
 };
 using ViewPtr = std::shared_ptr<const View>;
 
@@ -34,6 +36,7 @@ struct Operation {
     std::shared_ptr<const execute::Wish> wish;
     Instant deadline;
     execute::Completion done;
+    Duration patience{};  // the time that it had at first
 };
 using Operations = std::deque<Operation>;
 
@@ -51,6 +54,8 @@ public:
     // Takes at least one operation from the front, and returns when later ones may begin. Writes
     // are answered afterwards. The queue outlives the task, and others only add to its end.
     port::Task<> advance(ViewPtr view, Bytes key, Operations& queue);
+    // Copies have come back or joined, and may lack writes for a while.
+    void expect_stale_copies();
 
 private:
     struct Turn;
@@ -74,6 +79,7 @@ private:
     Exchange& exchange_;
     Figures& figures_;
     size_t repairs_ = 0;
+    Instant stale_until_;
 };
 
 }  // namespace asterias::ap

@@ -48,10 +48,11 @@ bool Upkeep::look_again() {
 port::Task<> Upkeep::run() {
     for (bool has_changed = look_again(); own_ && !links_.is_closed();) {
         const Instant begun = links_.now();
-        co_await sweep();
+        co_await sweep(own_, {});
         co_await deliver_hints();
         co_await hand_over(has_changed);
         co_await compare_with_next();
+        co_await end_expired_keys();
         co_await end_tombstones();
         // At most half of the time goes to rounds, unless the ring or the network changes.
         const Instant next =
@@ -63,11 +64,53 @@ port::Task<> Upkeep::run() {
     }
 }
 
-port::Task<> Upkeep::sweep() {
+port::Task<> Upkeep::sweep(const RingCopy* copy, std::vector<Item> keys) {
+    Order order{.verb = Verb::Sweep, .items = std::move(keys)};
     for (bool has_more = true; has_more;) {
-        Order order{.verb = Verb::Sweep};
-        const auto swept = co_await exchange_.ask(own_, std::move(order));
+        const auto swept = co_await exchange_.ask(copy, order);
         has_more = swept && swept->stop == Stop::More;
+        if (has_more)
+            order.items.erase(
+                order.items.begin(),
+                order.items.begin() + std::min<ptrdiff_t>(static_cast<ptrdiff_t>(swept->number),
+                                                          std::ssize(order.items)));
+    }
+}
+
+port::Task<> Upkeep::end_expired_keys() {
+    if (!state_.away.empty() || placement_->is_changing() || first_owned_.empty()) co_return;
+    const Instant until = links_.now() + kUsualRest;  // the rest of the round has to go on
+    Order order{.verb = Verb::Expired, .mask = first_owned_.bytes()};
+    for (bool has_more = true; has_more && links_.now() < until;) {
+        auto page = co_await exchange_.ask(own_, order);
+        if (!page) co_return;
+        has_more = page->stop == Stop::More;
+        order.from = page->next;
+        std::vector<Item> keys = std::move(page->items);
+        if (keys.empty()) continue;
+        const auto owned_by = [&](const RingCopy* copy) {
+            std::vector<Item> owned = keys;
+            std::erase_if(owned, [&](const Item& key) {
+                return !is_among(placement_->owners(segment_of(key.id)), copy);
+            });
+            return owned;
+        };
+        Mask segments;
+        for (const Item& key : keys)
+            segments.add(segment_of(key.id));
+        if (!co_await is_kept_for_none(segments)) co_return;
+        for (const RingCopy* peer : peers_) {
+            const Order asked{.verb = Verb::Agree, .items = owned_by(peer)};
+            if (asked.items.empty()) continue;
+            const auto agreed = co_await exchange_.ask(peer, asked);
+            if (!agreed) co_return;
+            std::erase_if(keys, [&](const Item& key) {
+                return std::ranges::count(asked.items, key.id, &Item::id) >
+                       std::ranges::count(agreed->items, key.id, &Item::id);
+            });
+        }
+        for (const RingCopy* copy : placement_->present())
+            if (auto owned = owned_by(copy); !owned.empty()) co_await sweep(copy, std::move(owned));
     }
 }
 

@@ -1,6 +1,7 @@
 // service/ap/upkeep.h: the background work for one copy on this node, in rounds.
 //
-// 1. Keys that have expired are deleted.
+// 1. The first owner of a key deletes it on all owners, once they agree that it has expired, and
+//    no other copy may have renewed it.
 // 2. Hints: cells that were written while an owner was away go to all holders.
 // 3. Cells of segments that the copy does not hold go to their holders, and are then forgotten.
 //    That serves stand-ins and changes of the ring alike.
@@ -49,7 +50,8 @@ private:
     // True if the placement or the copies that can be reached have changed.
     bool look_again();
     bool reaches_holders(size_t segment) const;
-    port::Task<> sweep();
+    port::Task<> sweep(const RingCopy* copy, std::vector<Item> keys);
+    port::Task<> end_expired_keys();
     port::Task<> deliver_hints();
     port::Task<> hand_over(bool to_any);
     port::Task<> hand_over_keys(std::vector<Item> keys);

@@ -12,6 +12,10 @@ using catalogue::State;
 using What = catalogue::Order::What;
 using Part = SliceOf::Part;
 
+// The copies of a ring are not closed, since one that is away could not be opened again. Gateways
+// refuse writes instead, and get so long to learn that.
+constexpr Duration kWritesEnd = seconds(1);
+
 std::string holds(std::string_view who, uint64_t keys) {
     return std::string(who) + " holds " + std::to_string(keys) + (keys == 1 ? " key" : " keys");
 }
@@ -191,9 +195,20 @@ Lifecycle::Next Lifecycle::close(const Case& c) {
     const bool blind = k.force || MUTANT(node_drop_uncounted);
     if (!blind && k.settings.mode == dial::Mode::Ap) {
         holders = ring_of(c.now, k);
-        closed = co_await c.orders.give(holders, What::Close, k.name);
-        if (!closed) co_return std::nullopt;
-        stopped = std::move(*closed);
+        stopped.clear();
+        co_await access_.pause(kWritesEnd);
+        for (const catalogue::Move::Side& copy : holders) {
+            kv::Command look{.op = kv::Op::Exists, .keys = {Bytes::literal("-")}};
+            const auto seen = co_await access_.ask(copy.group, std::move(look));
+            if (!seen) co_return std::nullopt;
+            if (seen->reply.kind == kv::Reply::Kind::Error)
+                co_return catalogue::refused(
+                    c.now, k.id,
+                    "node " + to_string(c.now.ring_copy(copy.group)->node) +
+                        " does not answer, and may hold keys of keyspace " + k.name +
+                        ". Start it, or use --force to delete them with the keyspace");
+            stopped.push_back({{}, seen->evidence.index});
+        }
     }
     auto keys = blind ? 0 : co_await count_keys(std::move(holders), {}, std::move(stopped));
     if (keys && k.ring.owners) keys = (*keys + k.ring.owners - 1) / k.ring.owners;
@@ -223,9 +238,6 @@ Lifecycle::Next Lifecycle::next_of(const Case& c) {
         case State::Opening:
             is_done = (co_await c.orders.give(groups_in_use(c.now, k.id), What::Open, k.name))
                           .has_value();
-            if (is_done && k.served)
-                is_done =
-                    (co_await c.orders.give(ring_of(c.now, k), What::Open, k.name)).has_value();
             break;
         case State::Clearing:
             // `default` never had keys of a facet, or of a keyspace that the cluster was born with.

@@ -181,7 +181,7 @@ void Replica::run() {
     applier_->apply_committed();
     drain();
     if (group_->mode == dial::Mode::Async && !group_->stopped() && group_->leading)
-        failovers_.on_ready(applier_->applied().commit_time);
+        failovers_.on_lead(applier_->applied().commit_time);
     if (!new_copies_->holds_writers()) evaluator_->evaluate_queue();
     drain();
     evaluator_->spans().start();

@@ -36,7 +36,7 @@ void FailoverWatch::on_committed(const wire::Entry& entry) {
 
 // A leader whose disk stalls may hand over before it is ready, and its heir reports nothing. So the
 // report stands from the election on, and becomes exact once the earlier terms are applied.
-void FailoverWatch::on_ready(HybridTime last_label) {
+void FailoverWatch::on_lead(HybridTime last_label) {
     const Term term = group_.core->term();
     if (reported_in_ == term) return;
     if (group_.core->ready_to_lead()) reported_in_ = term;
@@ -45,10 +45,11 @@ void FailoverWatch::on_ready(HybridTime last_label) {
     const WallTime now = group_.parts.shard.clock().wall();
     last_ = {now, leader_before_, WallTime{static_cast<int64_t>(last_label.value >> 12)}};
     if (reported_in_ != term) return;
-    group_.log.warn("group " + to_string(group_.id()) +
-                    ": this node has become the primary. Its last write is " +
-                    std::to_string(now.millis() - last_->kept_until.millis()) +
-                    " ms old; later ones that the earlier primary acknowledged alone are lost");
+    group_.log.warn(
+        "group " + to_string(group_.id()) +
+        ": this node has become the primary. Its last write is " +
+        std::to_string(std::max<int64_t>(0, now.millis() - last_->kept_until.millis())) +
+        " ms old; later ones that the earlier primary acknowledged alone are lost");
 }
 
 }  // namespace asterias::replica

@@ -33,8 +33,8 @@ public:
     void on_offer(Term term) { offered_in_ = term; }
     void on_role(const raft::RoleChange& change, const std::vector<Acknowledged>& uncommitted);
     void on_committed(const wire::Entry& entry);
-    // This replica leads, and has applied the entries of earlier terms. The last has this label.
-    void on_ready(HybridTime last_label);
+    // This replica leads. The last entry that it has applied has this label.
+    void on_lead(HybridTime last_label);
     const std::optional<Failover>& last() const { return last_; }
 
 private:
