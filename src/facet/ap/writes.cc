@@ -53,6 +53,7 @@ public:
         if (rules_.writes_max && copy_.head.unsynced >= rules_.writes_max) {
             report_.unsynced =
                 unsynced_cells(copy_, Mask::of([](size_t) { return true; }), {}).items;
+            copy_.spend(2 * kPageCells, 0);  // the other orders of this call would list the same
             return stop(Stop::Unsynced);
         }
         if (key_.is_expired() && removes(command) && command.op != kv::Op::Del)

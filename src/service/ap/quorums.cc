@@ -176,6 +176,21 @@ port::Task<> Quorums::advance(ViewPtr view, Bytes key, Operations& queue) {
         turn.wants_read |=
             writes && (removes(next.command) || (is_careful && replaces(next.command)));
     }
+    Gate& gate = writes && turn.view->terms.unsynced_max ? bounded_turns_ : turns_;
+    if (!gate.try_enter()) {
+        co_await gate.wait();
+        queue.front().deadline = std::max(turn.deadline(), last_served_ + queue.front().patience);
+    }
+    co_await run(turn);
+    gate.leave();
+    if (turn.has_failed) co_return;
+    // The time in which others were served does not count against a command.
+    last_served_ = links_.now();
+    if (!queue.empty()) queue.front().deadline = last_served_ + queue.front().patience;
+}
+
+port::Task<> Quorums::run(Turn& turn) {
+    const bool writes = turn.queue.front().command.is_write();
     while (!links_.is_closed() && links_.now() < turn.deadline()) {
         Route route = route_of(turn);
         const size_t needed = writes ? route.writes : route.reads;
@@ -189,11 +204,7 @@ port::Task<> Quorums::advance(ViewPtr view, Bytes key, Operations& queue) {
             continue;
         }
         auto attempt = writes ? write(turn, std::move(route)) : read(turn, std::move(route));
-        if (!co_await std::move(attempt)) continue;
-        // The time in which its connection was served does not count against the next one.
-        if (!turn.has_failed && !queue.empty())
-            queue.front().deadline = links_.now() + queue.front().patience;
-        co_return;
+        if (co_await std::move(attempt)) co_return;
     }
     fail(turn, turn.refusal.value_or(kv::Reply::error(kNoCopy)), 1);
 }
@@ -358,7 +369,27 @@ std::shared_ptr<Quorums::Spread> Quorums::spread(Turn& turn, const Route& route,
     return spread;
 }
 
+// False: nothing could be confirmed. One write does this for all that meet the bound of a copy.
+port::Task<bool> Quorums::synchronise(const Turn& turn, const RingCopy* copy,
+                                      std::vector<Item> cells, Instant deadline) {
+    const bool is_first =
+        turn.view->terms.unsynced_max && synchronising_.try_emplace(copy->id).second;
+    const size_t confirmed =
+        co_await exchange_.synchronise(*turn.view->placement, copy, std::move(cells), deadline);
+    if (is_first) {
+        const auto ended = synchronising_.extract(copy->id);
+        for (const auto& waiting : ended.mapped())
+            waiting->notify();
+    }
+    co_return confirmed > 0;
+}
+
 port::Task<bool> Quorums::write(Turn& turn, Route route) {
+    if (const auto busy = synchronising_.find(route.first()->id); busy != synchronising_.end()) {
+        const auto ended = busy->second.emplace_back(std::make_shared<port::Signal>(shard_));
+        co_await ended->wait();
+        co_return false;
+    }
     const dial::Terms& terms = turn.view->terms;
     const kv::Command& first = turn.queue.front().command;
     const Call call = first.grows() ? Call::Grow : Call::Shrink;
@@ -410,9 +441,9 @@ port::Task<bool> Quorums::write(Turn& turn, Route route) {
     turn.wants_read |= report.stop == Stop::Unread;
     if (report.stop == Stop::Unread) co_return false;
     if (report.stop == Stop::Unsynced) {
-        const size_t confirmed = co_await exchange_.synchronise(
-            *turn.view->placement, route.first(), std::move(report.unsynced), spread_by);
-        co_return confirmed == 0 && fail(turn, kv::Reply::error(kBeyondBound), 1);
+        const bool has_room =
+            co_await synchronise(turn, route.first(), std::move(report.unsynced), spread_by);
+        co_return !has_room && fail(turn, kv::Reply::error(kBeyondBound), 1);
     }
     if (turn.from.empty() && has_answers) co_return true;
     co_await sent->concluded.wait();

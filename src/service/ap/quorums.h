@@ -16,6 +16,7 @@
 
 #include "port/scope.h"
 #include "service/ap/exchange.h"
+#include "service/ap/gate.h"
 
 namespace asterias::ap {
 
@@ -62,6 +63,12 @@ private:
     struct Route;
     struct Spread;
 
+    // More turns at a time would only wait at the copies, where their time runs out.
+    static constexpr size_t kTurnsMax = 2048, kBoundedTurnsMax = 64;
+
+    port::Task<> run(Turn& turn);
+    port::Task<bool> synchronise(const Turn& turn, const RingCopy* copy, std::vector<Item> cells,
+                                 Instant deadline);
     Route route_of(const Turn& turn) const;
     // False: no answer was given, and the turn begins again.
     port::Task<bool> read(Turn& turn, Route route);
@@ -79,7 +86,10 @@ private:
     Exchange& exchange_;
     Figures& figures_;
     size_t repairs_ = 0;
-    Instant stale_until_;
+    Instant stale_until_, last_served_;
+    Gate turns_{shard_, kTurnsMax}, bounded_turns_{shard_, kBoundedTurnsMax};
+    // The copies that are being synchronised for a bound, each with the writes that wait for that.
+    std::map<KeyspaceId, std::vector<std::shared_ptr<port::Signal>>> synchronising_;
 };
 
 }  // namespace asterias::ap

@@ -80,6 +80,7 @@ kv::Reply refusal_of(Quota::Verdict verdict, const Group& group) {
             "partitions have told their sizes. Run asterias why");
     const auto known = group.parts.host.known_catalogue();
     const auto* own = known ? known->find(group.keyspace) : nullptr;
+    if (known && !own) own = known->ring_with(group.keyspace);
     const std::string name = own ? known->find(own->owner_or_self())->name : "NAME";
     const std::string text = "OOM this write does not fit into keyspace " + name +
                              " (bytes-max); delete keys, or run asterias keyspace set " + name +
