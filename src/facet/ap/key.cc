@@ -48,7 +48,7 @@ void Key::note_head(Cell head) {
     deadline_ms_ = head_.deadline_ms();
 }
 
-// Requires: is_expired(). The label of a deadline is no earlier than those that its writer had seen.
+// Requires: is_expired(). The label of a deadline is at least those that its writer had seen.
 HybridTime Key::lapse() const {
     return std::max(crdt::label_of(WallTime{deadline_ms_ * 1000}), head_.deadline.latest());
 }

@@ -84,7 +84,7 @@ public:
     std::optional<Bytes> remove_all(const Bytes& from, bool is_tracked, HybridTime until = kEver);
     std::optional<Bytes> remove_elements(const Bytes& from, bool is_tracked,
                                          HybridTime until = kEver);
-    // Removes what was written before a deadline that has passed. False: the budget has ended first.
+    // Removes what was written before a passed deadline. False: the budget has ended first.
     bool expire();
     // The cells that have changed, behind the head.
     std::vector<Item> changes() const;

@@ -4,6 +4,7 @@ from _modes import (
     PATIENCE,
     attempt,
     create,
+    keyspace_output,
     number_of,
     patiently,
     pipeline,
@@ -150,3 +151,36 @@ def test_a_token_finds_a_write_that_only_one_copy_has_confirmed(cluster):
             token = with_evidence(writer, "INCR", "cart:n")[1]["token"]
             read = ("ASTERIAS.WITH", f"token={token}", "GET", "cart:n")
             assert patiently(reader, *read)[0] == b"%d" % count
+
+
+def test_a_node_that_was_away_undoes_nothing(cluster):
+    first, _, third = cluster.nodes
+    create(cluster, "cart", "--mode", "ap")
+    counters = [f"cart:n{i}" for i in range(2000)]
+    with first.resp_client(PATIENCE) as client:
+        write_everywhere(client, ("SET", "cart:k", "v", "EX", 4), ("SET", "cart:clock", 1, "EX", 4))
+        third.kill()
+        if attempt(client, "PERSIST", "cart:k") != 1:
+            client.call("SET", "cart:k", "v")  # this process has stood still past the deadline
+        await_absence(client, "w=3")
+        assert pipeline(client, *(("INCRBY", key, 100) for key in counters)) == [100] * 2000
+        code, output = keyspace_output(first, "drop", "cart")
+        assert code != 0 and "--force" in output, output
+        poll(lambda: attempt(client, "GET", "cart:clock") is None, PATIENCE, "the old deadline")
+    start_again(third)
+    with third.resp_client(PATIENCE) as client:
+        await_writes = ("ASTERIAS.WITH", "w=3,strict", "SET", "cart:probe", "")
+        poll(lambda: attempt(client, *await_writes) == "OK", PATIENCE, "three owners")
+        write_everywhere(client, *(("SET", key, 0) for key in counters[::20]))
+        reads = [("ASTERIAS.WITH", "r=3", "GET", key) for key in ["cart:k", *counters[::20]]]
+        assert pipeline(client, *reads) == [b"v"] + [b"0"] * 100
+
+
+def test_long_pipelines_and_many_keys_get_their_time(start_cluster):
+    cluster = start_cluster(nodes=2, options=["--command-timeout", "2s"])
+    create(cluster, "stock", "--mode", "ap", "--unsynced-max", 100)
+    with cluster.nodes[0].resp_client(PATIENCE) as client:
+        pairs = [word for i in range(3000) for word in (f"stock:{i}", i)]
+        assert client.call("MSET", *pairs) == "OK"
+        replies = pipeline(client, *[("INCR", "stock:n"), ("GET", "stock:n")] * 3000)
+        assert replies[1::2] == [b"%d" % (i + 1) for i in range(3000)]
