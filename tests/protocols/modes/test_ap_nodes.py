@@ -184,3 +184,16 @@ def test_long_pipelines_and_many_keys_get_their_time(start_cluster):
         assert client.call("MSET", *pairs) == "OK"
         replies = pipeline(client, *[("INCR", "stock:n"), ("GET", "stock:n")] * 3000)
         assert replies[1::2] == [b"%d" % (i + 1) for i in range(3000)]
+
+
+def test_a_read_finds_and_repairs_what_only_one_copy_has(cluster):
+    create(cluster, "cart", "--mode", "ap")
+    node = cluster.nodes[0]
+    with node.resp_client() as client:
+        write_everywhere(client, ("SET", "cart:probe", ""))
+        for i in range(30):
+            patiently(client, "ASTERIAS.WITH", "n=1", "SET", f"cart:{i}", i)
+            reply, _ = patiently(client, "ASTERIAS.WITH", "r=3,strict", "GET", f"cart:{i}")
+            assert reply == b"%d" % i
+            assert own_replies(node, ("GET", f"cart:{i}")) == [reply]
+    assert node.metric("asterias_ap_read_repairs_total") > 0
