@@ -279,7 +279,7 @@ port::Task<bool> Quorums::read(Turn& turn, Route route) {
     }
     if (!heard.report) co_return fail(turn, heard.reply, turn.count);
     if (heard.report->stop == Stop::More) {
-        Order finish{.verb = Verb::Sweep};
+        Order finish{.verb = Verb::Sweep, .items = {{turn.key}}};
         co_await exchange_.ask(route.first(), std::move(finish));
     }
     execute::Evidence evidence = route.evidence(heard.index);
