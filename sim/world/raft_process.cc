@@ -328,9 +328,10 @@ RingCopyView RaftProcess::ring_copy(KeyspaceId copy) const {
             continue;
         const auto shelf = static_cast<ap::Shelf>(row.key.view()[kv::kElementPrefixBytes]);
         view.tombstones += shelf == ap::Shelf::Tombstones;
-        if (shelf == ap::Shelf::SegmentSums)
-            view.sums[ap::segment_of(row.key.suffix(kv::kElementPrefixBytes + 1))] =
-                ap::Copy::sum_in(row.value);
+        if (shelf != ap::Shelf::SegmentSums) continue;
+        size_t segment = ap::segment_of(row.key.suffix(kv::kElementPrefixBytes + 1));
+        for (wire::Reader sums(row.value); !sums.at_end(); ++segment)
+            if (const uint64_t sum = sums.u64()) view.sums[segment] = sum;
     }
     return view;
 }

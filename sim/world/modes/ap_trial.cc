@@ -9,7 +9,7 @@ namespace {
 
 constexpr size_t kApCounters = 16, kIncrementsMax = 31, kPlaces = 150, kCollections = 8;
 constexpr uint64_t kDeviation = 12;
-constexpr Duration kEqualWithin = seconds(30), kEnginesWriteWithin = milliseconds(500);
+constexpr Duration kEqualWithin = seconds(30);
 
 enum class PlaceKind : uint8_t { String, Field, Member };
 
@@ -267,9 +267,6 @@ std::string ApTrial::conclude() {
     // A write that is on its way has not reached any engine yet.
     std::string missing = within(kEqualWithin, [this] { return unanswered(); });
     if (!missing.empty()) return missing;
-    // Nor has one that was just acknowledged, so all engines may be equal in lacking it.
-    const Duration written = now() + kEnginesWriteWithin;
-    (void)within(kEqualWithin, [&] { return now() < written ? "the engines may be behind" : ""; });
     missing = within(healed + kEqualWithin - now(), [this] { return difference(false); });
     if (!missing.empty()) return "the copies are not equal 30 s after the faults: " + missing;
     if (missing = judge_values(); !missing.empty() || !breaches().empty()) return missing;
