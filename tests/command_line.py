@@ -111,7 +111,7 @@ def usage(directory):
         (["serve", "--insecure", "--host", "0.0.0.0"], "Give the address that they will use"),
         (["dev", "--shards", "0"], "--shards"),
         (["dev", "--log-level", "loud"], "--log-level"),
-        (["sim", "--scenario", "swam"], "one of aba, basic, bridge,"),
+        (["sim", "--scenario", "swam"], "one of aba, ap, ap_nodes,"),
         (["sim", "--nonsense"], "--nonsense"),
         (["sim", "--trace"], "--seed"),
         (["sim", "--mutant", "raft_double_vote"], "mutants"),
