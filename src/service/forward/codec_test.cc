@@ -124,8 +124,9 @@ TEST(Codec, ForwardedCommandsRoundTripAndEveryTruncationIsRefused) {
 }
 
 TEST(Codec, AnswersRoundTripAndEveryTruncationIsRefused) {
-    for (auto kind : {Answer::Kind::Done, Answer::Kind::NotLeader, Answer::Kind::Lost,
-                      Answer::Kind::Refused, Answer::Kind::Busy, Answer::Kind::Full}) {
+    for (auto kind :
+         {Answer::Kind::Done, Answer::Kind::NotLeader, Answer::Kind::Lost, Answer::Kind::Refused,
+          Answer::Kind::Busy, Answer::Kind::Full, Answer::Kind::Short}) {
         wire::Writer out;
         const bool done = kind == Answer::Kind::Done;
         write_answered(out, {3,
@@ -148,7 +149,7 @@ TEST(Codec, AnswersRoundTripAndEveryTruncationIsRefused) {
         }
     }
     wire::Writer unknown;
-    unknown.varint(1).varint(1).u8(7).varint(0).varint(0).varint(0);
+    unknown.varint(1).varint(1).u8(8).varint(0).varint(0).varint(0);
     wire::Reader in(unknown.take());
     read_answered(in);
     EXPECT_FALSE(in.ok());
