@@ -142,7 +142,10 @@ std::optional<std::vector<kv::Reply>> Trial::read_all(const std::vector<kv::Comm
         for (size_t i = 0; i < reads.size(); ++i)
             if (!replies->contains(i))
                 ask(any_running(), reads[i], {}, [replies, i](const auto& outcome, Fate fate) {
-                    if (fate == Fate::Done) replies->emplace(i, outcome.reply);
+                    // A node that has not noticed the end of a cut may ask only stand-ins.
+                    const execute::Evidence& evidence = outcome.evidence;
+                    const bool is_sloppy = evidence.mode == dial::Mode::Ap && !evidence.is_strict;
+                    if (fate == Fate::Done && !is_sloppy) replies->emplace(i, outcome.reply);
                 });
         return "a reply";
     };
