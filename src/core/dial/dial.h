@@ -19,11 +19,11 @@ enum class Mode : uint8_t {
 std::string_view name_of(Mode mode);
 
 inline constexpr uint32_t kAgeMsMax = 3'600'000;  // read-age-max
-// Of a read that chooses a lag or a token, and no age.
+// A read has this age if it chooses a lag or a token, and no age.
 inline constexpr uint32_t kUsualAgeMs = 1000;
 inline constexpr uint32_t kUsualLagMs = 1000;
 
-// For a keyspace, a connection or a request. What is not set comes from the level before.
+// The choice of a keyspace, a connection or a request. Unset members come from the level before.
 struct Choice {
     // Not for Mode::Ap. A read sees all writes that were acknowledged `age_ms` before it began,
     // except for `lag` of them. With the age 0 it is linearizable.

@@ -321,7 +321,7 @@ public:
     // From now on a commit needs, beside its majority, every voter that is not on one of these
     // nodes. This only delays commits, so replicas need not agree on it.
     void require_all_but(std::vector<NodeId> excused);
-    // Of such a leader: a node whose voter it needs and has not heard lately, or 0.
+    // Returns a node whose voter this leader needs and has not heard lately, or 0.
     NodeId missing_voter() const;
 
     Role role() const;

@@ -21,7 +21,7 @@ enum class ScoreRule : char { Latest = '=', Highest = '>', Lowest = '<' };
 struct Cell {
     quorum::Versions versions;
     crdt::Counter added, removed;
-    // Of a head: the deadline of the key, in decimal milliseconds.
+    // A head has the deadline of its key here, in decimal milliseconds.
     quorum::Versions deadline;
 
     bool operator==(const Cell&) const = default;

@@ -34,7 +34,7 @@ enum class Verb : uint8_t {
     // Pages of cells behind `from`. The head of a key comes before its elements, on each page.
     Fetch,       // those below the ids in `items`; `number` says how many ids are finished
     Unsynced,    // in `mask`, with the marks for Confirm; `number` counts the writes of all
-    Tombstones,  // in `mask`, unchanged since the time `number`, or 0 for now, which it reports
+    Tombstones,  // in `mask`, unchanged since the time `number`, or the present if that is 0
     // The keys in `mask` behind `from` that have expired, each with the digest of its head.
     Expired,
     Agree,  // those of `items` that have expired here, too, with the same head
@@ -73,8 +73,8 @@ struct Order {
     Bytes mask{};
     uint64_t number = 0;
     Rules rules{};
-    // Of the catalogue by which cells are handed over, or 0. After such a Merge, a Drop by an older
-    // catalogue does nothing. Else two copies could each leave a cell to the other.
+    // The generation of the catalogue by which cells are handed over, or 0. After such a Merge, a
+    // Drop by an older catalogue does nothing. Else two copies could both drop a cell.
     uint64_t generation = 0;
     auto fields(this auto& m) {
         return std::tie(m.verb, m.commands, m.items, m.from, m.mask, m.number, m.rules,

@@ -13,7 +13,7 @@ public:
     // Throws Aborted if the evaluation exceeds a limit.
     virtual Reply run(const Translated& translated) = 0;
     virtual void publish(Published message) = 0;
-    // The state with all writes so far. What is put into it stays, whatever the reply is.
+    // The state with all writes so far. A record that is put here stays, whatever the reply is.
     virtual Layer& records() = 0;
 
 protected:

@@ -32,7 +32,7 @@ public:
     ViewPtr view_of(KeyspaceId keyspace) const;
     Links& links() { return links_; }
     Exchange& exchange() { return exchange_; }
-    // Of the copies on this shard.
+    // Returns the state of each copy on this shard.
     std::map<GroupId, CopyState> states() const;
 
 private:

@@ -39,7 +39,7 @@ port::Task<T> on_home_shard(NodeShard& asker, GroupId group, ShardWork<T> work) 
 // group. The shards take turns, so `visit` may use what belongs to the caller, who awaits the task.
 port::Task<> visit_replicas(NodeShard& asker, std::vector<GroupId> groups,
                             std::function<void(replica::Replica&)> visit);
-// Of the copies of rings on this node.
+// Returns the state of each copy of a ring on this node.
 port::Task<std::map<GroupId, ap::CopyState>> ring_states(NodeShard& asker);
 
 }  // namespace asterias::node

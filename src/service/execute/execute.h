@@ -21,7 +21,7 @@ namespace asterias::execute {
 struct Wish {
     dial::Choice choice{};
     std::optional<dial::Token> token{};  // its reads see at least this
-    // Of a string with siblings: a SET or DEL replaces only the values that came with the context.
+    // If a string has siblings, a SET or DEL replaces only the values that came with this context.
     Bytes context{};
 };
 
@@ -52,10 +52,10 @@ struct Evidence {
     uint64_t entries_before = 0;  // of the groups that had its keys earlier
     GroupId group{};              // of `index`, or 0 if the command ran in several
     dial::Mode mode = dial::Mode::Cp;
-    // Of a bounded read: it saw all writes that were acknowledged so long before, but for `lag`.
+    // A bounded read saw all writes that were acknowledged so long before, but for `lag`.
     bool is_bounded = false;
     uint32_t age_ms = 0, lag = 0;
-    // Of Mode::Ap: the copies that had answered, and whether enough of them were owners.
+    // Mode::Ap reports how many copies had answered, and whether enough of them were owners.
     uint8_t copies = 0;
     bool is_strict = false;
 

@@ -38,7 +38,7 @@ public:
     // True while a write is unanswered, so that the token does not stand for it yet.
     bool is_writing() const { return writes_ > 0; }
 
-    // Of the command that was sent last, once it is answered.
+    // The evidence of the command that was sent last, once that command is answered.
     const execute::Evidence& evidence() const { return evidence_; }
     // It stands for all answered commands, and for the tokens that choose() was given.
     dial::Token token() const;

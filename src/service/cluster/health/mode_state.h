@@ -14,7 +14,7 @@ port::Task<Result<Bytes>> answer_modes(ClusterAccess& access, const Surveyor& su
 port::Task<std::optional<admin::ModeState>> read_mode_state(ClusterAccess& access,
                                                             const catalogue::Catalogue& known,
                                                             KeyspaceId owner);
-// Of all databases. Nothing unless the mode is ap, and enough copies answer.
+// The count has all databases. Nothing unless the mode is ap, and enough copies answer.
 port::Task<std::optional<uint64_t>> count_ring_keys(ClusterAccess& access, KeyspaceId owner);
 
 }  // namespace asterias::node
