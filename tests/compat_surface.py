@@ -96,7 +96,10 @@ def surface(node):
 def main():
     claims = Claims()
     with Cluster() as cluster:
+        # Only a leader lists its peers in /status, so all nodes are asked for their pages.
         now = surface(cluster.nodes[0])
+        for node in (cluster.leader(), *cluster.nodes):
+            now["http"] |= pages(node)
         if sys.argv[1:2] == ["write"]:
             with open(sys.argv[2], "w", encoding="utf-8") as file:
                 json.dump({part: sorted(names) for part, names in now.items()}, file, indent=1)
