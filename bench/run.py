@@ -37,6 +37,7 @@ import doors  # noqa: E402
 import http_port  # noqa: E402
 import modes  # noqa: E402
 import pages  # noqa: E402
+import proxy  # noqa: E402
 import queues  # noqa: E402
 import sizes  # noqa: E402
 from measuring import Bench  # noqa: E402
@@ -299,6 +300,9 @@ class Groups(Bench):
     def group_queues(self):
         queues.queues(self)
 
+    def group_proxy(self):
+        proxy.proxy(self)
+
     def group_modes(self):
         modes.modes(self)
 
@@ -327,7 +331,7 @@ class Groups(Bench):
 GROUPS = (
     "etcd replicated pipeline hotkey single leader failover idle floor sim build test"
     " tls connections http sizes cold habits types large changes coordination dns queues"
-    " modes redis-benchmark"
+    " proxy modes redis-benchmark"
 ).split()
 ON_REQUEST = ["run-tests"]
 

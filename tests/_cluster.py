@@ -90,6 +90,7 @@ class Node:
         self.etcd = ()  # the address of its etcd port, if it has one
         self.dns = ()  # likewise
         self.amqp = ()  # likewise
+        self.proxy = ()  # likewise
         self.join = None  # the node that introduces it
         self.options = options
         self.program = ASTERIAS
@@ -125,6 +126,7 @@ class Node:
             *(["--etcd-port", str(self.etcd[1])] if self.etcd else []),
             *(["--dns-port", str(self.dns[1])] if self.dns else []),
             *(["--amqp-port", str(self.amqp[1])] if self.amqp else []),
+            *(["--proxy-port", str(self.proxy[1])] if self.proxy else []),
             *join,
             *shards,
             *self.options,
@@ -219,13 +221,14 @@ class Cluster:
         etcd=False,
         dns=False,
         amqp=False,
+        proxy=False,
     ):
         """`slots`: the nodes have a port for cluster clients, at Node.slots_address().
-        `etcd`: they have an etcd port, at Node.etcd. `dns` and `amqp`: likewise."""
+        `etcd`: they have an etcd port, at Node.etcd. `dns`, `amqp` and `proxy`: likewise."""
         self.directory = tempfile.mkdtemp(prefix="asterias-test-")
         self.keyspaces = list(keyspaces)
         self.when_ended = []  # called between the nodes' end and that of the directory
-        ports = free_ports(3 * nodes * (2 if slots else 1) + nodes * (etcd + dns + amqp))
+        ports = free_ports(3 * nodes * (2 if slots else 1) + nodes * (etcd + dns + amqp + proxy))
         extra = ["--shards", str(shards), *options]
         extra += ["--cluster-port-offset", str(3 * nodes)] if slots else []
         self.shards = shards
@@ -241,6 +244,8 @@ class Cluster:
             node.dns = (node.host, ports[node.index - nodes * (1 + etcd)])
         for node in self.nodes if amqp else []:
             node.amqp = (node.host, ports[node.index - nodes * (1 + etcd + dns)])
+        for node in self.nodes if proxy else []:
+            node.proxy = (node.host, ports[node.index - nodes * (1 + etcd + dns + amqp)])
 
     def found(self):
         """Makes the first node's directory."""

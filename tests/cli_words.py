@@ -42,6 +42,8 @@ def ways(cluster):
     profile = ["--profile", f"{d}/profile"]
     pathlib.Path(f"{d}/good.toml").write_text("shards = 1\n", encoding="utf-8")
     pathlib.Path(f"{d}/text").write_text("one two two", encoding="utf-8")
+    flow = pathlib.Path(f"{d}/nap.toml")
+    flow.write_text('[[step]]\nname = "a"\nsleep = "0s"\n', encoding="utf-8")
     return {
         ("init",): ([["--data", f"{d}/made"]], DONE),
         ("config",): ([["--config", f"{d}/good.toml"]], DONE),
@@ -91,6 +93,19 @@ def ways(cluster):
         ("service", "list"): ([redis], DONE),
         ("service", "find"): ([["www", *redis]], DONE),
         ("service", "watch"): ([["www", "--seconds", "0.1", *redis]], DONE),
+        ("service", "policy"): ([["web", "--set", "retries=1", *redis], ["web", *redis]], DONE),
+        ("service", "breaker"): ([["web", "open", *redis]], DONE),
+        ("service", "drain"): ([["nothing", *redis]], CHECK_FAILED),
+        ("service", "deliver"): ([["nothing", *redis]], CHECK_FAILED),
+        ("service", "stats"): ([redis], DONE),
+        ("service", "run"): ([["web", f"{d}/none", *redis]], USAGE),
+        ("call",): ([["nothing", *redis]], UNREACHABLE),
+        ("route", "add"): ([["web", "--service", "web", *redis]], DONE),
+        ("route", "list"): ([redis], DONE),
+        ("route", "show"): ([["web", *redis]], DONE),
+        ("route", "export"): ([redis], DONE),
+        ("route", "apply"): ([["/dev/null", *redis]], DONE),
+        ("route", "remove"): ([["web", *redis]], DONE),
         ("queue", "create"): ([["jobs", *redis]], DONE),
         ("queue", "put"): ([["jobs", "one", *redis], ["jobs", *redis]], DONE),
         ("queue", "take"): ([["jobs", *redis]], DONE),
@@ -113,6 +128,17 @@ def ways(cluster):
         ("queue", "vhost", "create"): ([["shop", *redis]], DONE),
         ("queue", "vhost", "list"): ([redis], DONE),
         ("queue", "vhost", "delete"): ([["shop", *redis]], DONE),
+        ("flow", "check"): ([[flow]], DONE),
+        ("flow", "start"): ([[flow, "--id", 1, *redis]], DONE),
+        ("flow", "run"): ([[flow, *redis]], DONE),
+        ("flow", "wait"): ([["nap", 1, *redis]], DONE),
+        ("flow", "show"): ([["nap", 1, *redis]], DONE),
+        ("flow", "list"): ([redis], DONE),
+        ("flow", "signal"): ([["nap", 2, "go", *redis]], CHECK_FAILED),
+        ("flow", "cancel"): ([["nap", 1, *redis]], CHECK_FAILED),
+        ("flow", "retry"): ([["nap", 1, *redis]], CHECK_FAILED),
+        ("flow", "skip"): ([["nap", 1, *redis]], CHECK_FAILED),
+        ("flow", "delete"): ([["nap", 1, *redis]], DONE),
         ("etcd", "status"): ([["--node", http]], DONE),
         ("upgrade", "finalize"): ([["--node-address", http]], DONE),
         ("recover",): ([["--node", http], ["--node", http, "--dry-run"]], DONE),
@@ -166,7 +192,7 @@ def json_everywhere(_):
                 documents = [told.stdout]
                 if path in (("kv", "watch"), ("service", "watch"), ("demo",)):
                     documents = told.stdout.splitlines()
-                if path[-1] == "run":  # standard output is that of the program
+                if path[-1] == "run" and code == DONE:  # standard output is that of the program
                     documents = told.stderr.splitlines()
                 for document in documents:
                     found = json.loads(document)
@@ -318,7 +344,8 @@ def the_map(_):
     expect(f"Not there yet, {128 - len(there)} of 128" in text, text[-300:])
     one = run("map", "65").stdout
     expect(one.startswith(" 65  Raft\n"), one)
-    expect("expected: " in run("map", "Circuit").stdout, "what is expected of a missing row")
+    missing = next(row["concept"] for row in rows if not row["there"])
+    expect("expected: " in run("map", missing).stdout, "what is expected of a missing row")
 
 
 # -------------------------------------------------------------------------------------- completion

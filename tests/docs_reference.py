@@ -43,7 +43,8 @@ REGISTERED = re.compile(r'\b(?:counter|gauge|histogram)\(\s*"(asterias_\w+)"')
 ROUTE = re.compile(r'"(/[\w/.]*\w)", "(?:GET|POST)')
 OPERATOR_ROUTE = re.compile(r"^ +ROW\((\w+)\)", re.M)
 LIMIT = re.compile(r"(?<![\w-])(?:[a-z]+-)+(?:max|timeout)(?![\w-])")
-WORDS_OF_AMQP = {"frame-max", "x-consumer-timeout"}  # which only look like names of limits
+# Words of AMQP and HTTP, and members of files, which only look like names of limits.
+NO_LIMITS = {"frame-max", "x-consumer-timeout", "asterias-timeout", "backoff-max"}
 FACTORS = r"(?:uint64_t\{\d+\}|seconds\(\d+\)|\d)[\d' *]*"
 CONSTANT = re.compile(rf"((?:^ *//.*\n)*)^[\w: ]* (\w+) = ({FACTORS});(.*)", re.M)
 UNITS = {"KiB": 2**10, "MiB": 2**20, "GiB": 2**30, "s": 1000, "min": 60_000, "h": 3_600_000}
@@ -209,7 +210,7 @@ def compare_limits(_node):
 def compare_named_limits(_node):
     """limits.md has a row for every limit that the code names"""
     page = LIMITS.read_text(encoding="utf-8")
-    named = in_sources(LIMIT) - WORDS_OF_AMQP
+    named = in_sources(LIMIT) - NO_LIMITS
     missing = sorted(name for name in named if f"\n| `{name}`" not in page)
     expect(not missing, f"without a row: {', '.join(missing)}")
 

@@ -24,10 +24,22 @@ OWN_CONNECTION = set(
 # Their replies depend on the time, on chance, or on the commands before them.
 VARYING = re.compile(
     r"rand|spop|time|ttl|grant|\.id$|genpass|^info|^latency|^slowlog|^memory\|[sd]|client\|list"
-    r"|^queue\.put|^vhost\.[cd]"
+    r"|^queue\.put|^vhost\.[cd]|^flow\.(call|list|signal|cancel)|^proxy\.set"
 )
-WRAPPED = {"asterias.with": ["age=1s", "SET", "k", "6"]}
+RUN = ["k", '{"step": [{"name": "a", "signal": "1"}, {"name": "b", "signal": "2"}]}', "ID", "1"]
+# Where the arguments that COMMAND DOCS suggests would only cause an error.
+ARGUMENTS = {
+    "asterias.with": ["age=1s", "SET", "k", "6"],
+    "flow.start": RUN,
+    "flow.call": ["k", "GET", "/", "PATIENCE", "1"],
+    "flow.delete": ["k", "2"],
+    "flow.wait": ["k", "1", "1"],
+    "proxy.set": ["service", "k", "{}"],
+    "proxy.delete": ["service", "other"],
+    "proxy.list": ["service"],
+}
 FILLED = {
+    "flow": ["flow.start", *RUN],
     "hash": ["hset", "k", "1", "2"],
     "list": ["rpush", "k", "1", "2"],
     "set": ["sadd", "k", "1", "2"],
@@ -98,7 +110,7 @@ def every_row(cluster):
     with Client(node.resp, 3) as redis:
         for name, row in rows.items():
             words = [*name.upper().split("|"), *arguments_of(row.get("arguments", []))]
-            words[1:] = WRAPPED.get(name, words[1:])
+            words[1:] = ARGUMENTS.get(name, words[1:])
             if name in OWN_CONNECTION:
                 api.command(*words).refused(400, f"'{name}' needs a connection of its own")
                 expect(name not in described, f"OpenAPI has {name}")

@@ -10,6 +10,7 @@
 #include "sim/world/broker/clients.h"
 #include "sim/world/client.h"
 #include "sim/world/etcd/clients.h"
+#include "sim/world/flows/merchant.h"
 #include "sim/world/modes/trial.h"
 #include "sim/world/node_operator.h"
 #include "sim/world/raft_process.h"
@@ -105,6 +106,7 @@ private:
         start_consumers();
         start_holders();
         start_registrars();
+        start_merchants();
         start_etcd_clients();
         if (profile_.world.brokers.low > 0) brokers_.start(cluster_, profile_.world.brokers.low);
         cluster_.say("faults begin");
@@ -155,7 +157,8 @@ private:
         for (const auto& consumer : consumers_)
             if (!within(bound, [&] { return (missing = consumer.lock()->missing()).empty(); }))
                 return failed(missing);
-        if (!finish_holders(bound) || !finish_etcd_clients(bound) || !finish_brokers(bound))
+        if (!finish_holders(bound) || !finish_etcd_clients(bound) || !finish_brokers(bound) ||
+            !finish_merchants(bound))
             return false;
         for (const auto& registrar : registrars_) {
             if (!within(bound, [&] { return (missing = registrar.lock()->missing()).empty(); }))
@@ -205,6 +208,16 @@ private:
         for (const auto& [site, hits] : brokers_.books().sites)
             count(site.c_str(), hits);
         return is_empty || failed(brokers_.missing());
+    }
+
+    bool finish_merchants(Duration bound) {
+        for (const auto& merchant : merchants_) {
+            if (!within(bound, [&] { return merchant.lock()->missing().empty(); }))
+                return failed(merchant.lock()->missing());
+            for (const auto& [site, hits] : merchant.lock()->sites())
+                count(site.c_str(), hits);
+        }
+        return true;
     }
 
     void count(const char* site, uint64_t hits) {
@@ -453,6 +466,24 @@ private:
         }
     }
 
+    void start_merchants() {
+        std::vector<port::Address> all;
+        for (const auto& machine : cluster_.machines())
+            all.push_back(machine->door);
+        const std::string keyspace = cluster_.keyspaces().empty() ? "" : cluster_.keyspaces()[0];
+        World& world = cluster_.world();
+        for (uint64_t i = 1; i <= profile_.world.flows.low; ++i) {
+            const std::string address = "10.9.2." + std::to_string(i);
+            const NodeIndex node = world.add_node(address, {.authenticated = false});
+            world.boot(node, [&, prng = cluster_.prng().split()](const auto& shards) {
+                auto one =
+                    std::make_shared<Merchant>(*shards[0], address, all, keyspace, seen_, prng);
+                merchants_.push_back(one);
+                return one;
+            });
+        }
+    }
+
     // Every key that may have been written, once more, through every node.
     void start_readers(const Schedule& schedule) {
         const auto keys = written_keys(seen_.recorder.history());
@@ -536,6 +567,7 @@ private:
     std::vector<std::weak_ptr<LockHolder>> holders_;
     Holdings holdings_;
     std::vector<std::weak_ptr<Registrar>> registrars_;
+    std::vector<std::weak_ptr<Merchant>> merchants_;
     std::shared_ptr<const catalogue::Catalogue> catalogue_ =
         std::make_shared<catalogue::Catalogue>();
     std::vector<std::weak_ptr<EtcdWriter>> etcd_writers_;

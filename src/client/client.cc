@@ -166,7 +166,8 @@ std::string denial_code(const HttpAnswer& answer) {
 // The password is sent only when a node asks for it, because commands also try local ports that may
 // belong to other programs. A request that was refused so has done nothing.
 Result<HttpAnswer> http_ask(const port::Address& address, const std::string& method,
-                            const std::string& path, Duration timeout, const std::string& body) {
+                            const std::string& path, Duration timeout, const std::string& body,
+                            HttpPassage* passage) {
     HttpRequest request{
         .address = address,
         .method = method,
@@ -174,8 +175,17 @@ Result<HttpAnswer> http_ask(const port::Address& address, const std::string& met
         .headers = {"Host: " + address.describe(), "Asterias-Command: cli", "Connection: close"},
         .tls = TRY(login()).tls,
         .timeout = timeout,
-        .body = body};
+        .body = body,
+        .was_sent = passage ? &passage->was_sent : nullptr};
+    if (passage)
+        request.headers.insert(request.headers.end(), passage->headers.begin(),
+                               passage->headers.end());
     auto answer = http_exchange(request);
+    // The answer of a service may look like a denial, and its request must not be sent again.
+    const auto is_of_service = [&] {
+        return passage && answer && !answer->header("asterias-error");
+    };
+    if (is_of_service()) return answer;
     // A proxy may need the name. A node refuses names that it does not know, to stop web pages.
     if (answer && denial_code(*answer) == "NOPERM" && !runtime::numeric_address(address)) {
         request.headers[0] = "Host: " + TRY(resolve(address)).front().to_address().describe();
@@ -184,12 +194,18 @@ Result<HttpAnswer> http_ask(const port::Address& address, const std::string& met
             again && again->code >= 400 && !json::parse(Bytes::copy(again->body));
         if (!from_proxy) answer = std::move(again);
     }
-    if (!answer || !denies_access(*answer) || answer->code != 401) return answer;
+    if (!answer || is_of_service() || !denies_access(*answer) || answer->code != 401) return answer;
     const Access access = TRY(login_with_password());
     if (access.password.empty()) return answer;
     request.headers.push_back("Authorization: Basic " +
                               json::to_base64(access.user + ":" + access.password));
     return http_exchange(request);
+}
+
+const std::string* HttpAnswer::header(std::string_view name) const {
+    for (const auto& [each, value] : headers)
+        if (each == name) return &value;
+    return nullptr;
 }
 
 bool denies_access(const HttpAnswer& answer) {

@@ -83,12 +83,21 @@ std::string request_text(const std::vector<RespClient::Command>& commands);
 struct HttpAnswer {
     int code = 0;
     std::string body;
+    std::vector<std::pair<std::string, std::string>> headers{};  // names in lower case
+
+    // The first value of this header, or null.
+    const std::string* header(std::string_view name) const;
 };
-// One request; `method` is GET or POST, `path` has its query. The whole answer is
+// For a request that the node passes on to a service.
+struct HttpPassage {
+    std::vector<std::string> headers;  // "Name: value"
+    bool was_sent = false;             // after an error: the node may have received the request
+};
+// One request; `path` has its query. The whole answer is
 // there within `timeout`, or it is an error. User and TLS are those of client/login.h.
 Result<HttpAnswer> http_ask(const port::Address& address, const std::string& method,
-                            const std::string& path, Duration timeout,
-                            const std::string& body = "");
+                            const std::string& path, Duration timeout, const std::string& body = "",
+                            HttpPassage* passage = nullptr);
 // True if a node refuses the user, the password, the host name or a connection without TLS.
 bool denies_access(const HttpAnswer& answer);
 // The body of GET path. Conflict: access is denied. Any other status than 200 is Unavailable.

@@ -8,6 +8,7 @@
 #include <dlfcn.h>
 
 #include "base/check.h"
+#include "proto/http/request.h"
 #include "runtime/epoll/system.h"
 
 namespace asterias::app {
@@ -60,8 +61,10 @@ public:
                                                curl_.strerror(refused_) +
                                                ". Install libcurl4, which is built with OpenSSL");
         const CURLcode code = curl_.perform(handle_.get());
+        if (request_.was_sent) *request_.was_sent = info(CURLINFO_REQUEST_SIZE) > 0;
         if (code != CURLE_OK) return std::unexpected(error_of(code));
-        return HttpAnswer{static_cast<int>(info(CURLINFO_RESPONSE_CODE)), std::move(body_)};
+        return HttpAnswer{static_cast<int>(info(CURLINFO_RESPONSE_CODE)), std::move(body_),
+                          std::move(headers_)};
     }
 
     // Requires: run() has returned.
@@ -113,6 +116,7 @@ private:
         set(CURLOPT_PATH_AS_IS, 1L);
         set(CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
         set(CURLOPT_CUSTOMREQUEST, request_.method.c_str());
+        if (request_.method == "HEAD") set(CURLOPT_NOBODY, 1L);
         if (!request_.body.empty()) {
             set(CURLOPT_POSTFIELDSIZE, static_cast<long>(request_.body.size()));
             set(CURLOPT_POSTFIELDS, request_.body.data());
@@ -121,6 +125,11 @@ private:
         set(CURLOPT_NOSIGNAL, 1L);  // other threads make requests, too
         set(CURLOPT_TIMEOUT_MS, std::max<long>(request_.timeout / milliseconds(1), 1));
         set(CURLOPT_ERRORBUFFER, detail_.data());
+        set(CURLOPT_HEADERDATA, this);
+        set(
+            CURLOPT_HEADERFUNCTION, +[](char* data, size_t, size_t size, void* self) {
+                return static_cast<Transfer*>(self)->take_header({data, size}) ? size : 0;
+            });
         set(CURLOPT_WRITEDATA, &body_);
         set(
             CURLOPT_WRITEFUNCTION, +[](char* data, size_t, size_t size, void* to) -> size_t {
@@ -129,6 +138,15 @@ private:
                 body.append(data, size);
                 return size;
             });
+    }
+
+    bool take_header(std::string_view line) {
+        line = line.substr(0, line.find_first_of("\r\n"));
+        if (const size_t colon = line.find(':'); colon != line.npos && !line.starts_with("HTTP/"))
+            headers_.emplace_back(http::lower(line.substr(0, colon)),
+                                  http::trimmed(line.substr(colon + 1)));
+        header_bytes_ += sizeof(headers_[0]) + line.size();
+        return header_bytes_ <= kHttpAnswerBytesMax;
     }
 
     // Authorities and the client's certificate are those that the Redis port uses.
@@ -186,6 +204,8 @@ private:
     const HttpRequest& request_;
     CURLcode refused_ = CURLE_OK;
     std::string body_;
+    http::Pairs headers_;
+    size_t header_bytes_ = 0;
     std::array<char, CURL_ERROR_SIZE> detail_{};
     std::vector<List> lists_;
     const std::unique_ptr<CURL, decltype(&curl_easy_cleanup)>

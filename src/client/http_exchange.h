@@ -17,6 +17,7 @@ struct HttpRequest {
     std::shared_ptr<tls::ClientContext> tls;
     Duration timeout;  // for each address of the host, from the connect to the last byte
     std::string body{};
+    bool* was_sent = nullptr;  // receives whether a byte of the request has left
 };
 
 // Errors name the address: Corrupt if the port accepts connections but does not speak HTTP;

@@ -1,2 +1,3 @@
-module(COLD DEPS base wire/json wire/admin port proto/resp runtime/epoll client/tls client/console
+module(COLD DEPS base wire/json wire/admin port proto/resp proto/http runtime/epoll
+            client/tls client/console
        HEAVY ${CMAKE_DL_LIBS})

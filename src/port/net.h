@@ -77,6 +77,10 @@ public:
     // Back-pressure: while paused no on_data is called. Going on shows bytes that were left
     // unconsumed again, also when nothing new has come.
     virtual void pause_reading(bool paused) = 0;
+    // Calls on_drained() once, as soon as at most `bytes` are unsent. A later call replaces it.
+    virtual void drain_to(size_t bytes) = 0;
+    // Sends what is in out(), and then the end of file. Reading goes on. Nothing is appended later.
+    virtual void end_output() = 0;
     // Sends what is in out(), then closes. No callback follows. The object may be destroyed at
     // once: the runtime finishes sending on its own.
     virtual void close_after_flush() = 0;
@@ -108,6 +112,13 @@ protected:
     ~DatagramHandler() = default;
 };
 
+// What the certificate of a program that is no node has to show.
+struct ServerTrust {
+    std::string name;         // empty for the address that is dialed
+    std::string authorities;  // PEM; empty for those of the system
+    bool asks_http2 = false;
+};
+
 class Net {
 public:
     virtual ~Net() = default;
@@ -123,6 +134,11 @@ public:
     // connect(); Limit (this process has no descriptor left).
     virtual Task<Result<std::unique_ptr<Connection>>> connect_plain(Address address,
                                                                     Duration timeout) = 0;
+    // The same with TLS. Errors: those of connect_plain(), with Unavailable for a certificate that
+    // is not trusted; Unsupported (the simulator has no TLS).
+    virtual Task<Result<std::unique_ptr<Connection>>> connect_tls(Address address,
+                                                                  ServerTrust trust,
+                                                                  Duration timeout) = 0;
     // UDP, where each datagram has at most one reply. Shards share an address as with listen().
     // `handler` outlives the listener, and does not destroy it.
     virtual Result<std::unique_ptr<Listener>> serve_datagrams(const Address& address,

@@ -7,7 +7,7 @@ import re
 
 from _cluster import ROOT
 
-WORDS_MAX = 30_200  # a new facet may add one page
+WORDS_MAX = 33_700  # a new facet may add one page
 README_WORDS_MAX = 1_100
 
 GENERATED = {

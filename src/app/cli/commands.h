@@ -74,6 +74,8 @@ struct ServiceOptions {
 };
 // kCheckFailed: find has found nothing, or there was nothing to remove.
 int run_service(const ServiceOptions& options);
+// The words of SERVICE.REGISTER. Errors: InvalidArgument.
+Result<RespClient::Command> registration_of(const ServiceOptions& options);
 
 struct TopOptions {
     std::string address;   // HOST:PORT of nodes, with commas; see door_of()

@@ -13,48 +13,16 @@
 #include <thread>
 #include <unistd.h>
 
-#include "client/console/text.h"
+#include "app/cli/launch.h"
 
 namespace asterias::app {
 namespace {
 
-constexpr int kNotExecutable = 126, kNotFound = 127;
 // The guardian looks so often, because the time-out of poll() pauses while the machine sleeps.
 constexpr int kGuardianLookMs = 50;
 constexpr Duration kKillPatience = seconds(1);
 
-std::vector<char*> pointers_to(const std::vector<std::string>& texts) {
-    std::vector<char*> all;
-    all.reserve(texts.size() + 1);
-    for (const std::string& text : texts)
-        all.push_back(const_cast<char*>(text.c_str()));
-    all.push_back(nullptr);
-    return all;
-}
-
-std::vector<std::string> environment_with(std::vector<std::string> variables) {
-    const std::vector<std::string> own = variables;
-    for (char** one = environ; *one; ++one) {
-        const std::string_view text = *one, name = text.substr(0, text.find('=') + 1);
-        if (std::ranges::none_of(own, [name](auto& added) { return added.starts_with(name); }))
-            variables.emplace_back(text);
-    }
-    return variables;
-}
-
-// The parent has threads, so this and guard() call only what is safe behind fork().
-[[noreturn]] void become(char* const* words, char* const* environment, pid_t parent,
-                         std::string_view failure) {
-    ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-    ::signal(SIGPIPE, SIG_DFL);
-    if (::getppid() == parent) ::execvpe(words[0], words, environment);
-    const int error = errno;
-    const char* reason = ::strerrordesc_np(error);
-    for (const std::string_view part : {failure, {reason ? reason : "?"}, {"\n"}})
-        std::ignore = ::write(STDERR_FILENO, part.data(), part.size());
-    ::_exit(error == ENOENT ? kNotFound : kNotExecutable);
-}
-
+// The parent has threads, so this calls only what is safe behind fork().
 [[noreturn]] void guard(pid_t group, Duration deadline, int deadlines) {
     ::setsid();
     ::dup2(deadlines, STDIN_FILENO);
@@ -110,18 +78,16 @@ Duration uptime() {
 GuardedProgram::GuardedProgram(const std::vector<std::string>& command,
                                std::vector<std::string> variables, Duration deadline)
     : terminal_(::open("/dev/tty", O_RDWR | O_CLOEXEC)), deadline_(deadline) {
-    variables = environment_with(std::move(variables));
-    const std::vector<char*> words = pointers_to(command), environment = pointers_to(variables);
-    const std::string failure = "asterias: cannot run " + shown(command[0]) + ": ";
+    const Launch launch(command, std::move(variables));
     // Orphans of the program come to this process, which then sees when the group is empty.
     ::prctl(PR_SET_CHILD_SUBREAPER, 1);
     const pid_t parent = ::getpid(), child = ::fork();
     if (child >= 0) ::setpgid(child, 0);
-    if (child == 0) become(words.data(), environment.data(), parent, failure);
+    if (child == 0) launch.become(parent);
     group_ = std::max(child, 0);
     if (group_) start_guardian();
     if (guardian_ > 0) return;
-    std::fprintf(stderr, "%s%s\n", failure.c_str(), std::strerror(errno));
+    std::fprintf(stderr, "%s%s\n", launch.failure.c_str(), std::strerror(errno));
     signal(SIGKILL);
     exit_code_ = kNotExecutable;
 }

@@ -12,6 +12,7 @@
 
 #include "app/cli/commands.h"
 #include "app/cli/guarded_program.h"
+#include "app/cli/hold_link.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 
@@ -34,39 +35,11 @@ sighandler_t catch_signal(int number) {
     return before;
 }
 
-Duration duration_of(double in_seconds) {
-    return std::chrono::duration_cast<Duration>(std::chrono::duration<double>(in_seconds));
-}
-
 std::string own_label() {
     char host[256] = {};
     ::gethostname(host, sizeof host - 1);
     return std::string(host) + ":" + std::to_string(::getpid());
 }
-
-// A connection that goes on to the next node after any trouble.
-class HoldLink {
-public:
-    explicit HoldLink(RedisDoors doors) : doors_(std::move(doors)) {}
-
-    // nullopt: there was no answer, or one that may change.
-    std::optional<resp::Value> ask(const RespClient::Command& command, Duration within) {
-        if (!client_)
-            if (auto entered = doors_.enter(true)) client_ = std::move(*entered);
-        if (!client_) return std::nullopt;
-        client_->set_timeout(within);
-        auto answer = client_->call(command);
-        if (answer && (!answer->is_error() || exit_code_of(*answer) != kFailed))
-            return std::move(*answer);
-        client_.reset();
-        doors_.pass_on();
-        return std::nullopt;
-    }
-
-private:
-    RedisDoors doors_;
-    std::optional<RespClient> client_;
-};
 
 class HeldLease {
 public:

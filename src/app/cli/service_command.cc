@@ -78,33 +78,6 @@ std::string usual_id(const std::string& name, const port::Address& address) {
     return id.size() <= kIdBytesMost ? id : id.substr(0, kIdBytesMost - digits.size()) + digits;
 }
 
-Result<Words> registration_of(const ServiceOptions& options) {
-    const port::Address address = TRY(port::Address::parse(options.target));
-    Words words{"SERVICE.REGISTER", options.name,
-                options.id.empty() ? usual_id(options.name, address) : options.id, address.host,
-                std::to_string(address.port)};
-    for (const std::string& attribute : options.attributes) {
-        const size_t sign = attribute.find('=');
-        if (sign == attribute.npos)
-            return fail(Errc::InvalidArgument,
-                        "--attribute takes NAME=VALUE, not '" + shown(attribute) + "'");
-        words.insert(words.end(),
-                     {"ATTRIBUTE", attribute.substr(0, sign), attribute.substr(sign + 1)});
-    }
-    for (const auto& [keyword, number] : {std::pair{"WEIGHT", options.weight},
-                                          {"CHECKPORT", options.check_port},
-                                          {"FAILURES", options.failures}})
-        if (number) words.insert(words.end(), {keyword, std::to_string(*number)});
-    for (const auto& [keyword, time_s] : {std::pair{"TTL", options.ttl_s},
-                                          {"EVERY", options.every_s},
-                                          {"TIMEOUT", options.timeout_s}})
-        if (time_s)
-            words.insert(words.end(), {keyword, std::to_string(std::llround(*time_s * 1000))});
-    if (options.tcp) words.emplace_back("TCP");
-    if (!options.http_path.empty()) words.insert(words.end(), {"HTTP", options.http_path});
-    return words;
-}
-
 Result<Words> change_of(const ServiceOptions& options) {
     if (options.op == "register") return registration_of(options);
     if (options.op == "link") return Words{"SERVICE.LINK", options.name, options.target};
@@ -289,6 +262,33 @@ private:
 };
 
 }  // namespace
+
+Result<RespClient::Command> registration_of(const ServiceOptions& options) {
+    const port::Address address = TRY(port::Address::parse(options.target));
+    Words words{"SERVICE.REGISTER", options.name,
+                options.id.empty() ? usual_id(options.name, address) : options.id, address.host,
+                std::to_string(address.port)};
+    for (const std::string& attribute : options.attributes) {
+        const size_t sign = attribute.find('=');
+        if (sign == attribute.npos)
+            return fail(Errc::InvalidArgument,
+                        "--attribute takes NAME=VALUE, not '" + shown(attribute) + "'");
+        words.insert(words.end(),
+                     {"ATTRIBUTE", attribute.substr(0, sign), attribute.substr(sign + 1)});
+    }
+    for (const auto& [keyword, number] : {std::pair{"WEIGHT", options.weight},
+                                          {"CHECKPORT", options.check_port},
+                                          {"FAILURES", options.failures}})
+        if (number) words.insert(words.end(), {keyword, std::to_string(*number)});
+    for (const auto& [keyword, time_s] : {std::pair{"TTL", options.ttl_s},
+                                          {"EVERY", options.every_s},
+                                          {"TIMEOUT", options.timeout_s}})
+        if (time_s)
+            words.insert(words.end(), {keyword, std::to_string(std::llround(*time_s * 1000))});
+    if (options.tcp) words.emplace_back("TCP");
+    if (!options.http_path.empty()) words.insert(words.end(), {"HTTP", options.http_path});
+    return words;
+}
 
 int run_service(const ServiceOptions& options) {
     const std::string command = "service " + options.op;

@@ -4,12 +4,15 @@
 #include <string>
 
 #include "app/config/load.h"
+#include "app/config/toml_document.h"
 #include "base/check.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     using namespace asterias;
     config::Said said;
     said.file = {"f", std::string(reinterpret_cast<const char*>(data), size)};
+    if (const auto document = config::read_toml(said.file->text, "f"))
+        CHECK(json::parse(Bytes::copy(document->json)), "a document is JSON");
     const config::Loaded once = config::load(said);
     if (!once.problems.empty()) return 0;
     said.file = {"f", config::print(once)};

@@ -52,6 +52,7 @@ const Row kRows[] = {
     {"Node", "etcd-port", Kind::Number, 0, 65535, "", kStart, "Port for the API of etcd, usually 2379, or 0 for none", AT(etcd_port)},
     {"Node", "dns-port", Kind::Number, 0, 65535, "", kStart, "Port for DNS over UDP and TCP, usually 8600, or 0 for none; it tells the names of services to every client, without a login", AT(dns_port)},
     {"Node", "amqp-port", Kind::Number, 0, 65535, "", kStart, "Port for AMQP 0-9-1, which the clients of RabbitMQ speak, usually 5672, or 0 for none", AT(amqp_port)},
+    {"Node", "proxy-port", Kind::Number, 0, 65535, "", kStart, "Port of the reverse proxy, usually 8000, or 0 for none; without it the node opens no TCP routes either", AT(proxy_port)},
     {"Node", "advertise", Kind::Text, 0, 0, "", kStart, "Host name or address at which other nodes reach this one, if not host; they resolve a name for each new connection", AT(advertise)},
     {"Node", "join", Kind::Text, 0, 0, "", kStart, "Nodes of the cluster to join, or to find again after addresses have changed, separated by commas: HOST, or HOST:PEER_PORT if the port is not 7400", AT(join)},
     {"Node", "join-token", Kind::Text, 0, 0, "", kStart, "Token of asterias init --secure or asterias secure token, with which an empty directory joins a secure cluster; it is never shown", AT(node.join_token), checked_token},
@@ -113,10 +114,13 @@ const Row kRows[] = {
     {"HTTP port", "http-request-timeout", Kind::Time, 100, kHour, "", kStart, "Time for the head of a request, and for each 256KiB of its body; a slower request is refused with status 408", AT(http.request_timeout)},
     {"HTTP port", "http-idle-timeout", Kind::Time, 100, 24 * kHour, "", kStart, "Time between two requests after which the connection is closed", AT(http.idle_timeout)},
 
-    {"Services", "check-networks", Kind::Text, 0, 0, "", kLive, "Networks that health checks may reach, separated by commas, or none; auto is loopback for a node that listens there, and else none", AT(node.check_networks), checked_networks},
+    {"Services", "check-networks", Kind::Text, 0, 0, "", kLive, "Networks that health checks, calls and the proxy may reach, separated by commas, or none; auto is loopback for a node that listens there, and else none", AT(node.check_networks), checked_networks},
     {"Services", "dns-zone", Kind::Text, 0, 0, "", kStart, "Domain under which the DNS port serves the names", AT(dns.zone), dns::normal_zone},
     {"Services", "dns-ttl", Kind::Time, 0, 24 * kHour, "", kStart, "Time for which a resolver may keep an answer, also a negative one, in whole seconds", AT(dns.ttl)},
     {"Services", "dns-udp-bytes-max", Kind::Bytes, 512, 16 * kKiB, "", kStart, "Maximum size of a response over UDP; a larger one is truncated, so that the client asks over TCP", AT(dns.udp_bytes_max)},
+    {"Services", "proxy-tcp-offset", Kind::Number, 0, 65535, "", kStart, "Number that this node adds to the ports of TCP routes, so that several nodes can share a machine", AT(proxy.tcp_offset)},
+    {"Services", "proxy-cache-bytes-max", Kind::Bytes, 0, 64 * kGiB, "", kStart, "Memory for the responses that routes with a cache keep", AT(proxy.cache_bytes_max)},
+    {"Services", "proxy-drain-timeout", Kind::Time, 0, kHour, "", kStart, "Time for which a node that stops lets requests through its proxy finish", AT(proxy.drain_timeout)},
 
     {"Balancer", "balance", Kind::Choice, 0, 0, "on|repair|off", kLive, "Moves that the balancer makes: all, only those that drains and missing copies need (repair), or none", AT(node.balance.mode)},
     {"Balancer", "balance-after", Kind::Time, 0, 24 * kHour, "", kLive, "Time for which all nodes have to be up before copies and leaders are spread more evenly", AT(node.balance.after)},

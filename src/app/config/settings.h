@@ -31,12 +31,13 @@ struct Settings : edge::DoorSettings {
     uint16_t resp_port = 6379;
     uint16_t http_port = 8080;
     uint16_t peer_port = kUsualPeerPort;
-    uint16_t etcd_port = 0;  // 0: it is closed
-    uint16_t dns_port = 0;   // likewise
-    uint16_t amqp_port = 0;  // likewise
-    std::string advertise;   // the host for other nodes, or empty for `host`
-    std::string join;        // HOST:PORT of the peer ports of nodes, with commas
-    uint16_t replace = 0;    // joining in the place of this node
+    uint16_t etcd_port = 0;   // 0: it is closed
+    uint16_t dns_port = 0;    // likewise
+    uint16_t amqp_port = 0;   // likewise
+    uint16_t proxy_port = 0;  // likewise
+    std::string advertise;    // the host for other nodes, or empty for `host`
+    std::string join;         // HOST:PORT of the peer ports of nodes, with commas
+    uint16_t replace = 0;     // joining in the place of this node
     uint32_t shards = 1;
     std::string name;  // stands in log lines
     std::string log_level = "info";

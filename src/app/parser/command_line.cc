@@ -19,8 +19,9 @@ constexpr const char* kProfileHelp =
     "File with the nodes, authority and user of a cluster, or none; by default, ASTERIAS_PROFILE "
     "or ~/.config/asterias/profile";
 
+}  // namespace
+
 // CLI::Range takes nan for a number in it.
-// It also takes a time with a unit, such as 500ms or 10min.
 CLI::Validator seconds_from(double least, double most) {
     return {[=](std::string& text) -> std::string {
                 double value = -1;
@@ -40,7 +41,7 @@ CLI::Validator seconds_from(double least, double most) {
             "SECONDS"};
 }
 
-void declare_door(CLI::App& command, AccessOptions& access, bool nodes = true) {
+void declare_door(CLI::App& command, AccessOptions& access, bool nodes) {
     const char* const group = "Connection";
     if (nodes)
         command
@@ -89,8 +90,6 @@ void declare_door(CLI::App& command, AccessOptions& access, bool nodes = true) {
                 choose_login(access);
             });
 }
-
-}  // namespace
 
 void declare_http_door(CLI::App& command, std::string& address, bool numbers) {
     command
@@ -221,7 +220,8 @@ void declare_search(CLI::App& op, ServiceOptions& service) {
 }  // namespace
 
 void UserCommands::declare_services(CLI::App& app) {
-    auto* command = app.add_subcommand("service", "Register services, and find the healthy ones");
+    auto* command = app.add_subcommand(
+        "service", "Register, run and find services, and say how they are called");
     command->require_subcommand(1);
     const auto add = [&](const std::string& name, const char* what, const char* example) {
         auto* op = command->add_subcommand(name, what);
@@ -451,8 +451,8 @@ void UserCommands::declare_transfers(CLI::App& app) {
     auto* command = add(
         "import", "Copy the keys of a Redis, Valkey, RDB file or etcd, or RabbitMQ's definitions");
     command->get_option("file")->description(
-        "RDB file, RabbitMQ's definitions.json, or a server that runs: redis://[USER@]HOST[:PORT] or "
-        "etcd://[USER@]HOST[:PORT]; rediss:// and etcds:// use TLS");
+        "RDB file, RabbitMQ's definitions.json, or a server that runs: redis://[USER@]HOST[:PORT] "
+        "or etcd://[USER@]HOST[:PORT]; rediss:// and etcds:// use TLS");
     declare_source(*command, source_);
     command->add_flag("--replace", transfer_.replace,
                       "Overwrite keys that exist; by default, they are kept. With --follow, "

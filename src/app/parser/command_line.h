@@ -16,7 +16,8 @@
 
 namespace CLI {
 class App;
-}
+class Validator;
+}  // namespace CLI
 
 namespace asterias::app {
 
@@ -60,6 +61,10 @@ private:
     } help_;
 };
 
+// Takes seconds, or a time with a unit, and leaves seconds.
+CLI::Validator seconds_from(double least, double most);
+// The options with which a command logs in; with `nodes`, also --node.
+void declare_door(CLI::App& command, AccessOptions& access, bool nodes = true);
 // The option that names the nodes whose HTTP door is asked; `numbers`: --node is a node's number.
 void declare_http_door(CLI::App& command, std::string& address, bool numbers = false);
 // Adds --user, --tls and their like to every command below this one that asks a node.

@@ -10,6 +10,7 @@
 #include "app/config/settings.h"
 #include "app/parser/admin_options.h"
 #include "app/parser/backup_command.h"
+#include "app/parser/call_commands.h"
 #include "app/parser/command_line.h"
 #include "app/server/serve.h"
 #include "client/console/json_output.h"
@@ -163,6 +164,8 @@ CLI::App* add_dev(CLI::App& app, DevOptions& dev) {
                         "DNS port of the first node; by default, the nodes have none");
     command->add_option("--amqp-port", dev.amqp_port,
                         "AMQP port of the first node; by default, the nodes have none");
+    command->add_option("--proxy-port", dev.proxy_port,
+                        "Proxy port of the first node; by default, the nodes have none");
     command->add_flag("--all-ports", dev.all_ports,
                       "Also open the optional ports at their usual numbers, if those are free");
     command->add_option("--dashboard-port", dev.dashboard_port,
@@ -318,6 +321,8 @@ int run_program(int argc, char** argv) {
     add_demo(app, demo);
     UserCommands users;
     users.declare(app);
+    CallCommands calls;
+    calls.declare(app);
     // Only listed here: its options are the simulator's own.
     app.add_subcommand("sim", "Run simulated clusters under faults, and check their behaviour");
     const std::string sim = std::string(argv[0]) + " sim";
@@ -349,6 +354,7 @@ int run_program(int argc, char** argv) {
     if (user_command->parsed()) return run_user_hash(user);
     if (dev_command->parsed()) return run_dev(dev);
     if (const auto code = users.run(app)) return *code;
+    if (const auto code = calls.run()) return *code;
     if (!backup.op.empty()) return run_backups(backup);
     return run_demo(demo);
 }

@@ -42,6 +42,8 @@ public:
     }
     size_t unsent() const override { return inner_->unsent(); }
     void pause_reading(bool paused) override { inner_->pause_reading(paused); }
+    void drain_to(size_t bytes) override { inner_->drain_to(bytes); }
+    void end_output() override { inner_->end_output(); }
     void close_after_flush() override {
         handler_ = nullptr;
         inner_->close_after_flush();
@@ -111,6 +113,12 @@ private:
     port::Task<Result<std::unique_ptr<port::Connection>>> connect_plain(port::Address address,
                                                                         Duration timeout) override {
         return inner_.net().connect_plain(std::move(address), timeout);
+    }
+
+    port::Task<Result<std::unique_ptr<port::Connection>>> connect_tls(port::Address address,
+                                                                      port::ServerTrust trust,
+                                                                      Duration timeout) override {
+        return inner_.net().connect_tls(std::move(address), std::move(trust), timeout);
     }
 
     Result<std::unique_ptr<port::Listener>> serve_datagrams(

@@ -4,6 +4,9 @@
 #include "app/server/layout.h"
 #include "app/server/process.h"
 #include "client/console/version.h"
+#include "edge/delivery/door.h"
+#include "edge/proxy/node/board.h"
+#include "service/cluster/services.h"
 
 namespace asterias::app {
 namespace {
@@ -23,6 +26,13 @@ Gateways::Gateways(Parts parts)
     : parts_(std::move(parts)),
       needs_certificates_(!parts_.settings.tls_client_ca.empty()),
       opened_(parts_.runtime.shard_count()) {
+    board_ =
+        std::make_shared<edge_proxy::Board>(parts_.registry, parts_.settings.proxy.cache_bytes_max);
+    parts_.node.cluster().diagnoser().add_source([this]() -> std::vector<admin::Finding> {
+        const auto& first = opened_[0].gateway;
+        if (!first) return {};
+        return board_->findings(NodeId(first->about.node), *first->about.names, first->now());
+    });
     parts_.node.on_cursor([this](uint64_t cursor, CursorFound found) {
         place_of(cursor, [to = std::move(found)](Result<Cursors::Place> place) mutable {
             if (!place) return to(std::unexpected(place.error()));
@@ -45,6 +55,12 @@ edge::Doors& Gateways::open(ShardId shard) {
                                               parts_.node.strategy(shard), about(shard), options,
                                               parts_.registry, parts_.log);
     doors = std::make_unique<edge::Doors>(*gateway, host(shard));
+    if (shard == ShardId(0))
+        parts_.node.cluster().diagnoser().add_source([this] {
+            const auto& first = opened_[0].doors;
+            const auto* door = first ? first->find<edge_delivery::Door>() : nullptr;
+            return door ? door->findings() : std::vector<admin::Finding>();
+        });
     return *doors;
 }
 
@@ -150,6 +166,15 @@ edge::DoorHost Gateways::host(ShardId shard) {
         if (parts_.tls->closed() || needs_certificates_) return edge_http::Plain::None;
         return parts_.settings.tls_cert.empty() ? edge_http::Plain::All
                                                 : edge_http::Plain::Loopback;
+    };
+    edge_proxy::Options& proxy = host.settings.proxy;
+    proxy.board = board_;
+    proxy.request_timeout = host.settings.http.request_timeout;
+    proxy.idle_timeout = host.settings.http.idle_timeout;
+    proxy.takes_plain_password = [plain = host.settings.http.plain](bool is_on_loopback) {
+        const edge_http::Plain who = plain();
+        return who == edge_http::Plain::All ||
+               (who == edge_http::Plain::Loopback && is_on_loopback);
     };
     host.settings.dns.advertised_host = parts_.settings.advertise;
     host.settings.etcd.needs_tls = [plain = host.settings.http.plain] {

@@ -75,7 +75,8 @@ private:
     std::atomic<bool> needs_certificates_;  // the setting tls-client-ca, for all shards
     std::map<std::string_view, port::Address> addresses_;  // of the doors of the first shard
     std::vector<Opened> opened_;                           // each belongs to its shard
-    bool closing_ = false;                                 // on shard 0, as the next one
+    std::shared_ptr<edge_proxy::Board> board_;
+    bool closing_ = false;  // on shard 0, as the next one
     port::Scope fetches_{home()};
 };
 

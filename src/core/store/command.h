@@ -117,7 +117,7 @@ struct ClientRequest {
 };
 
 // Those with a keyspace of their own (facet.h).
-enum class Facet : uint8_t { None, Locks, Etcd, Names, Queues };
+enum class Facet : uint8_t { None, Locks, Etcd, Names, Queues, Flows, Limits };
 
 struct Command {
     Op op = Op::Get;

@@ -3,7 +3,8 @@
 // 1. A command reaches one only by Command::facet, never by its keys. The first such command
 //    makes it.
 // 2. It has one group, evicts nothing, and is left out of all that users do to all keys.
-// 3. The facet keeps its data in one collection of Type::Internal, at kFacetKey.
+// 3. The facet keeps its data in one collection of Type::Internal, at kFacetKey. Only @limits
+//    has keys instead: those of CL.THROTTLE, for the rate limits of the proxy.
 #pragma once
 
 #include "core/store/command.h"
@@ -19,10 +20,9 @@ struct FacetRow {
     int64_t revoke_call;  // the leader runs it with the id of a lease whose time is up
 };
 inline constexpr FacetRow kFacetRows[] = {
-    {Facet::Locks, "@locks", false, 371},
-    {Facet::Etcd, "@etcd", true, 400},
-    {Facet::Names, "@names", true, 454},
-    {Facet::Queues, "@queues", true, 470},
+    {Facet::Locks, "@locks", false, 371}, {Facet::Etcd, "@etcd", true, 400},
+    {Facet::Names, "@names", true, 454},  {Facet::Queues, "@queues", true, 470},
+    {Facet::Flows, "@flows", true, 520},  {Facet::Limits, "@limits", false, 0},
 };
 constexpr const FacetRow& row_of(Facet facet) { return kFacetRows[static_cast<size_t>(facet) - 1]; }
 // Facet::None for any other keyspace.

@@ -1,19 +1,29 @@
 #include "edge/all/doors.h"
 
 #include "edge/amqp/door.h"
+#include "edge/delivery/door.h"
 #include "edge/dns/door.h"
 #include "edge/etcd/door.h"
+#include "edge/flow/door.h"
 #include "edge/http/api.h"
+#include "edge/proxy/door.h"
 #include "edge/resp/door.h"
 #include "edge/shared/gateway.h"
 
 namespace asterias::edge {
 namespace {
 
+enum class Port : uint8_t {
+    Always,
+    Optional,  // the door is not made while its port is 0
+    Extra,     // the door has work without its port, too
+    None,      // the door only runs commands, and has no setting NAME-port
+};
+
 struct Row {
     std::string_view name;
     std::unique_ptr<Door> (*make)(Gateway&, DoorOptions, const DoorSettings&);
-    bool is_optional = false;  // it is not made while its port is 0
+    Port port = Port::Always;
 };
 
 // For a door without settings of its own.
@@ -32,19 +42,26 @@ std::unique_ptr<Door> with(Gateway& gateway, DoorOptions options, const DoorSett
 // HTTP is the first, so that it answers health checks while the other doors drain.
 constexpr Row kDoors[] = {
     {"http", with<edge_http::make_door, &DoorSettings::http>},
+    {"proxy", with<edge_proxy::make_door, &DoorSettings::proxy>, Port::Extra},
     {"resp", plain<edge_resp::make_door>},
-    {"etcd", with<edge_etcd::make_door, &DoorSettings::etcd>, true},
-    {"dns", with<edge_dns::make_door, &DoorSettings::dns>, true},
-    {"amqp", plain<edge_amqp::make_door>, true},
+    {"etcd", with<edge_etcd::make_door, &DoorSettings::etcd>, Port::Optional},
+    {"dns", with<edge_dns::make_door, &DoorSettings::dns>, Port::Optional},
+    {"amqp", plain<edge_amqp::make_door>, Port::Optional},
+    {"delivery", plain<edge_delivery::make_door>, Port::None},
+    {"flow", plain<edge_flow::make_door>, Port::None},
 };
 
 }  // namespace
 
 Doors::Doors(Gateway& gateway, DoorHost host)
     : gateway_(gateway), host_(std::move(host)), scope_(gateway.shard) {
-    for (const Row& row : kDoors)
-        if (!row.is_optional || host_.address(row.name).port != 0)
-            doors_.push_back({row.name, row.make(gateway, options_of(row.name), host_.settings)});
+    for (const Row& row : kDoors) {
+        const auto address = row.port == Port::None ? port::Address() : host_.address(row.name);
+        if (row.port == Port::Optional && address.port == 0) continue;
+        doors_.push_back({row.name,
+                          row.make(gateway, options_of(row.name, address), host_.settings),
+                          row.port == Port::Always || address.port != 0});
+    }
     gateway.on_tuned = [this] {
         for (const Entry& entry : doors_)
             entry.door->tune();
@@ -53,8 +70,8 @@ Doors::Doors(Gateway& gateway, DoorHost host)
 
 Doors::~Doors() { gateway_.on_tuned = nullptr; }
 
-DoorOptions Doors::options_of(std::string_view name) {
-    DoorOptions options{.address = host_.address(name),
+DoorOptions Doors::options_of(std::string_view name, const port::Address& address) {
+    DoorOptions options{.address = address,
                         .descriptors = [this, name] { return spare_for(name); }};
     if (!host_.listen) return options;
     options.listen = [this, name, spare = options.descriptors](const auto& at, Acceptor acceptor) {
@@ -90,7 +107,7 @@ std::expected<void, Doors::Failure> Doors::listen() {
 std::map<std::string_view, port::Address> Doors::addresses() const {
     std::map<std::string_view, port::Address> all;
     for (const Entry& entry : doors_)
-        all[entry.name] = entry.door->address();
+        if (entry.has_port) all[entry.name] = entry.door->address();
     return all;
 }
 

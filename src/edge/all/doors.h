@@ -43,7 +43,7 @@ public:
         return nullptr;
     }
     std::expected<void, Failure> listen();
-    // By the names of the doors. Requires: they listen.
+    // By the names of the doors that have a port. Requires: they listen.
     std::map<std::string_view, port::Address> addresses() const;
     // Drains the gateway, and closes the doors, the last one first. `done` may destroy this object.
     void close(port::Callback done);
@@ -52,8 +52,9 @@ private:
     struct Entry {
         std::string_view name;
         std::unique_ptr<Door> door;
+        bool has_port;
     };
-    DoorOptions options_of(std::string_view name);
+    DoorOptions options_of(std::string_view name, const port::Address& address);
     size_t spare_for(std::string_view name) const;
     port::AcceptHandler shedding(std::string_view name, port::AcceptHandler accept);
     port::Task<> close_all(port::Callback done);

@@ -106,6 +106,7 @@ std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, Options options) {
     add("/v1/kv/", "GET, PUT, DELETE", list_or_serve_key);
     add("/v1/kv/*", "GET, PUT, DELETE", serve_key);
     add("/v1/feed", "GET", serve_feed);
+    add("/v1/call/*", "GET, POST, PUT, PATCH, DELETE, OPTIONS", serve_call);
     for (const char* path : {"/v1/service/list", "/v1/service/find", "/v1/service/watch"})
         add(path, "GET", serve_services);
     for (const char* path : {"/v1/service/register", "/v1/service/deregister", "/v1/service/renew",
@@ -120,6 +121,12 @@ std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, Options options) {
           "/v1/exchange/create", "/v1/exchange/delete", "/v1/exchange/bind", "/v1/exchange/unbind",
           "/v1/exchange/publish", "/v1/vhost/create", "/v1/vhost/delete"})
         add(path, "POST", serve_queues);
+    add("/v1/flows", "GET, POST", serve_flows);
+    for (const char* path : {"/v1/flows/show", "/v1/flows/wait", "/v1/flows/result"})
+        add(path, "GET", serve_flows);
+    for (const char* path : {"/v1/flows/signal", "/v1/flows/cancel", "/v1/flows/retry",
+                             "/v1/flows/skip", "/v1/flows/delete"})
+        add(path, "POST", serve_flows);
     door->add({"/v1/whoami", "GET", Rule::Data, show_user});
     door->add({"/v1/openapi.json", "GET", Rule::File,
                [&gateway, paths = std::move(paths), page = Response()](Request&) mutable {

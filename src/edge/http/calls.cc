@@ -29,7 +29,7 @@ int status_of(std::string_view error) {
         {"NOLEASE ", 410},      {"NOCLAIM ", 410},     {"NOMEMBER ", 410},
         {"BACKLOG ", 429},      {"EXISTS ", 409},      {"LOOP ", 409},
         {"NOTFOUND ", 404},     {"LOCKED ", 423},      {"FULL ", 429},
-        {"COORDINATION ", 422},
+        {"COORDINATION ", 422}, {"CONFLICT ", 409},    {"NORESULT ", 502},
     };
     for (const char* limit :
          {"(queue-message-bytes-max)", "(ap-value-bytes-max)", "(ap-command-bytes-max)"})

@@ -44,5 +44,9 @@ port::Task<Response> list_keys(Calls& calls, Request& request);
 port::Task<Response> serve_feed(Calls& calls, Request& request);
 port::Task<Response> serve_services(Calls& calls, Request& request);
 port::Task<Response> serve_queues(Calls& calls, Request& request);
+port::Task<Response> serve_call(Calls& calls, Request& request);
+port::Task<Response> serve_flows(Calls& calls, Request& request);
+// 202, with the place of the run on the page /v1/flows/PAGE.
+Response accepted_run(std::string_view page, std::string_view name, std::string_view id);
 
 }  // namespace asterias::edge_http

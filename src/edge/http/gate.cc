@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "edge/shared/users/authorization.h"
 #include "facet/rights/check.h"
 #include "port/sync.h"
 #include "proto/resp/errors.h"
@@ -46,18 +47,6 @@ Response unauthorized(const Request& request, std::string_view detail) {
                        (request.header(kPageHeader) ? "Asterias-Page" : "Basic") +
                        " realm=\"asterias\", charset=\"UTF-8\"\r\n";
     return response;
-}
-
-// "user:password" (RFC 7617). A token (RFC 6750) is a password without a user.
-std::optional<std::string> credentials_of(const Request& request) {
-    const std::string_view given = request.header("authorization").value_or("");
-    const size_t blank = std::min(given.find(' '), given.size());
-    const std::string scheme = http::lower(given.substr(0, blank));
-    const std::string_view rest = http::trimmed(given.substr(blank));
-    if (scheme == "bearer" && !edge::token_id_of(rest).empty()) return ":" + std::string(rest);
-    if (scheme != "basic") return std::nullopt;
-    auto decoded = json::from_base64(rest);
-    return decoded && decoded->contains(':') ? decoded : std::nullopt;
 }
 
 // The right that a user lacks for a route of operators, or nothing.
@@ -164,7 +153,7 @@ std::optional<Response> Gate::check(const Request& request, Rule rule) const {
 
 port::Task<std::optional<Response>> Gate::authenticate(Request& request, Rule rule) {
     using Verdict = edge::Guard::Verdict;
-    const auto given = credentials_of(request);
+    const auto given = edge::credentials_in(request.header("authorization").value_or(""));
     if (!given) {
         auto user = logins_.without_password(request.peer);
         if (!user || request.header("authorization")) co_return unauthorized(request, kNeedsUser);
@@ -172,9 +161,7 @@ port::Task<std::optional<Response>> Gate::authenticate(Request& request, Rule ru
         if (request.user.is_guest) request.user.name.clear();
         co_return authorize(request, rule);
     }
-    const size_t colon = given->find(':');
-    const std::string name = colon == 0 ? edge::kDefaultUser : given->substr(0, colon);
-    const std::string password = given->substr(colon + 1);
+    const auto& [name, password] = *given;
     port::OneShot<Verdict> checked(shard_);
     logins_.check(request.peer, name, password,
                   [&checked](Verdict verdict) { checked.set(verdict); });

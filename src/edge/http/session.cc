@@ -4,6 +4,8 @@
 #include <array>
 #include <charconv>
 
+#include "wire/json/json.h"
+
 namespace asterias::edge_http {
 namespace {
 
@@ -33,6 +35,15 @@ bool allows(const Route& route, std::string_view method) {
     return false;
 }
 
+// The caller of a service must be able to tell a refusal by the node from an answer of the service.
+// The path is empty if the request has not been read that far.
+Response as_own(Response refusal, std::string_view path) {
+    if (path.empty() || path.starts_with("/v1/call/"))
+        refusal.headers +=
+            "Asterias-Error: " + json::parse_or_null(refusal.body.view()).string("code") + "\r\n";
+    return refusal;
+}
+
 }  // namespace
 
 void DoorParts::write(Chain& out, const Response& response, const http::Head& asked, bool closes) {
@@ -53,9 +64,9 @@ void DoorParts::write(Chain& out, const Response& response, const http::Head& as
 }
 
 void DoorParts::turn_away(port::Connection& connection) {
-    write(connection.out(),
-          problem(503, "TRYAGAIN all connections of this node are in use (http-connections-max)"),
-          {}, true);
+    const Response refusal =
+        problem(503, "TRYAGAIN all connections of this node are in use (http-connections-max)");
+    write(connection.out(), as_own(refusal, ""), {}, true);
     connection.close_after_flush();
 }
 
@@ -109,7 +120,8 @@ bool Session::read_head(const Bytes& input, size_t& at) {
     request_.user = {.is_guest = true};
     enter(Stage::Working);
     if (const auto refusal = route())
-        request_.has_body() || refusal->code == 405 ? refuse(*refusal) : answer(*refusal);
+        request_.has_body() || refusal->code == 405 ? refuse(*refusal)
+                                                    : answer(as_own(*refusal, request_.path));
     else if (door_.gate.needs_user(request_, route_->rule))
         door_.scope.spawn("http.user", authenticate());
     else
@@ -141,7 +153,7 @@ port::Task<> Session::authenticate() {
     auto refusal = co_await door_.gate.authenticate(request_, route_->rule);
     if (!refusal) refusal = door_.gate.seat(request_, seat_);
     if (!refusal) co_return admit();
-    request_.has_body() ? refuse(*refusal) : answer(*refusal);
+    request_.has_body() ? refuse(*refusal) : answer(as_own(*refusal, request_.path));
 }
 
 // A handler that runs still answers: the gateway ends its commands itself.
@@ -189,7 +201,9 @@ port::Task<> Session::handle() {
     const size_t most = door_.options.buffers_bytes_max * (response.took_effect ? 2 : 1);
     if (response.body.size() > kSmallBytes && door_.unread_bytes > most &&
         route_->rule == Rule::Data)
-        response = response.took_effect ? problem(504, kAnswerDropped) : problem(503, kNoMemory);
+        response =
+            as_own(response.took_effect ? problem(504, kAnswerDropped) : problem(503, kNoMemory),
+                   request_.path);
     answer(response);
 }
 
@@ -197,7 +211,7 @@ port::Task<> Session::handle() {
 void Session::refuse(const Response& response) {
     closing_ = true;
     body_ = {};
-    answer(response);
+    answer(as_own(response, request_.path));
 }
 
 void Session::answer(const Response& response) {

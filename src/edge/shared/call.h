@@ -23,6 +23,9 @@ inline constexpr std::string_view kNotServing =
 struct Call {
     std::vector<resp::Request> commands;  // none is empty; exactly one, unless it is a transaction
     bool transaction = false;
+    // A call of a facet that commits with the transaction. It needs no right and has no reply.
+    // With it, any error takes all commands back.
+    std::optional<kv::Command> rider;
     uint16_t database = 0;
     port::PeerIdentity peer;
     std::string_view door = "http";  // a literal, for the audit log

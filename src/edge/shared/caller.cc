@@ -181,6 +181,7 @@ void Caller::run_here(const resp::Request& request) {
 }
 
 void Caller::exec(const resp::Request& request) {
+    queue_.rider = std::exchange(call_.rider, {});
     auto prepared = Batch::prepare(*this, {}, std::exchange(queue_, {}), request);
     if (auto* refused = std::get_if<Refused>(&prepared)) return refuse(refused->text);
     auto& [command, batch] = std::get<Batch::Prepared>(prepared);

@@ -43,7 +43,8 @@ struct Context {
         return {
             options.key_bytes_max, options.value_bytes_max,
             options.databases,     static_cast<uint32_t>(options.script_timeout / milliseconds(1)),
-            user.reads_only,       user.account ? user.account->script_rights.view() : ""};
+            user.reads_only,       user.account ? user.account->script_rights.view() : "",
+            user.shown_name(),     user.account ? user.account->user.serial : 0};
     }
     bool is_of_ap(std::string_view key) const { return about.is_of_ap && about.is_of_ap(key); }
     bool names_ap_key(const kv::Command& command) const {

@@ -45,10 +45,10 @@ public:
     virtual ~Door() = default;  // closes all connections
 
     virtual Result<void> listen() = 0;
-    // Requires: the door listens.
-    virtual port::Address address() const = 0;
+    // Requires: the door has a port, and listens.
+    virtual port::Address address() const { return {}; }
     // Each takes one descriptor.
-    virtual size_t connections() const = 0;
+    virtual size_t connections() const { return 0; }
     // Another door has taken a descriptor. A door that borrows them ends a connection if it has
     // more than DoorOptions::descriptors allows.
     virtual void shed() {}

@@ -43,6 +43,8 @@ public:
     Client* find(uint64_t id) const;
 
     std::function<void()> on_tuned;  // also after review_users()
+    // Starts SERVICE.CALL or PROXY.STATS. The proxy of this shard sets it.
+    std::function<void(Client&, kv::Command, Show)> start_on_proxy;
     Recorder recorder{*this};
     Info info{*this, recorder};
     CommandBudget command_budget{*this};

@@ -1,4 +1,5 @@
-module(DEPS base port core/dial core/store facet/all facet/stream facet/lua facet/script proto/resp
+module(DEPS base port core/dial core/store facet/all facet/stream facet/lua facet/script proto/http
+            proto/resp
             service/execute service/pubsub core/feed service/feed wire/json core/users facet/rights
-            facet/lock facet/queue facet/names service/names
+            facet/lock facet/queue facet/flow facet/names facet/route service/names
        TEST_DEPS runtime/sim)

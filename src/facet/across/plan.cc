@@ -61,8 +61,8 @@ public:
     void add(const kv::Command& command, const Homes& homes) {
         const bool is_of_facet = command.facet != kv::Facet::None;
         if (is_of_facet) {
-            facet_group_ = homes.begin()->first;
-            plan_.facet_places_.push_back(replies_);
+            const GroupId group = facet_groups_[command.facet] = homes.begin()->first;
+            plan_.facet_replies_[replies_] = {group, parts_[group].replies};
         }
         replies_ += command.op != Op::IfVersion;
         const bool only_locks = plan_.is_entangled_ && command.op != Op::IfVersion &&
@@ -82,11 +82,13 @@ public:
     void finish() {
         for (auto& [group, part] : parts_)
             plan_.parts_.push_back({group, std::move(part.batch)});
-        if (!facet_group_) return;
-        const auto own = std::ranges::find(plan_.parts_, facet_group_, &Plan::Part::group);
-        std::rotate(own, own + 1, plan_.parts_.end());
-        plan_.has_facet_ = true;
-        plan_.fatal_from_ = 0;
+        // Every transaction locks the facets in the same order, so none waits in a circle.
+        for (const auto& [facet, group] : facet_groups_) {
+            const auto own = std::ranges::find(plan_.parts_, group, &Plan::Part::group);
+            std::rotate(own, own + 1, plan_.parts_.end());
+            ++plan_.facets_;
+            plan_.fatal_from_ = 0;
+        }
     }
 
 private:
@@ -96,7 +98,7 @@ private:
     };
     Plan& plan_;
     std::map<GroupId, Growing> parts_;
-    GroupId facet_group_;
+    std::map<kv::Facet, GroupId> facet_groups_;
     size_t replies_ = 0;
 };
 
@@ -125,13 +127,14 @@ std::variant<Plan, kv::Reply> Plan::make(const kv::Command& command, const Place
 }
 
 size_t Plan::part_of(GroupId group) const {
-    if (group == parts_.back().group) return parts_.size() - 1;
-    const auto others = std::span(parts_).first(parts_.size() - 1);
+    const auto others = std::span(parts_).first(parts_.size() - facets_);
+    for (size_t i = others.size(); i < parts_.size(); ++i)
+        if (parts_[i].group == group) return i;
     return std::ranges::lower_bound(others, group, {}, &Part::group) - others.begin();
 }
 
 std::optional<kv::Reply> Plan::fatal_error_in(const std::vector<kv::Reply>& replies) const {
-    if (!has_facet_ || MUTANT(across_error_leaves_message)) return std::nullopt;
+    if (facets_ == 0 || MUTANT(across_error_leaves_message)) return std::nullopt;
     for (const kv::Reply& part : replies)
         for (const kv::Reply& reply : part.items)
             if (reply.kind == kv::Reply::Kind::Error) return reply;
@@ -139,11 +142,11 @@ std::optional<kv::Reply> Plan::fatal_error_in(const std::vector<kv::Reply>& repl
 }
 
 kv::Reply Plan::with_facet(kv::Reply evaluated, std::vector<kv::Reply> replies) const {
-    if (!has_facet_ || evaluated.kind != kv::Reply::Kind::Array) return evaluated;
+    if (facets_ == 0 || evaluated.kind != kv::Reply::Kind::Array) return evaluated;
     if (auto error = fatal_error_in({evaluated})) return std::move(*error);
-    for (size_t i = 0; i < facet_places_.size(); ++i)
-        evaluated.items.insert(evaluated.items.begin() + static_cast<ptrdiff_t>(facet_places_[i]),
-                               std::move(replies.back().items.at(i)));
+    for (const auto& [place, piece] : facet_replies_)
+        evaluated.items.insert(evaluated.items.begin() + static_cast<ptrdiff_t>(place),
+                               std::move(replies[part_of(piece.group)].items.at(piece.at)));
     return evaluated;
 }
 

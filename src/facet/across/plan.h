@@ -5,12 +5,13 @@
 //    DEL, EXISTS and WATCH, and for a transaction of these and of commands within one group.
 // 2. Any other command is entangled, such as RENAME or SINTERSTORE. The parts then only check what
 //    is watched and lock the keys, and the coordinator evaluates the command (remote.h).
-// 3. The commands on queues are always a part of their own, and the last one. That part usually
-//    commits without a lock, so a transaction does not hold up the other users of queues.
+// 3. The commands on queues and those on flows are parts of their own, and the last ones, in this
+//    order. The last part usually commits without a lock, so it does not hold up its other users.
 // Threading: values.
 #pragma once
 
 #include <functional>
+#include <map>
 #include <optional>
 #include <variant>
 
@@ -37,16 +38,14 @@ public:
     // The reply is the error if the command cannot run over groups.
     static std::variant<Plan, kv::Reply> make(const kv::Command& command, const Places& places);
 
-    const std::vector<Part>& parts() const {
-        return parts_;
-    }  // ascending by group, but for a facet
+    const std::vector<Part>& parts() const { return parts_; }  // ascending by group, but for facets
     bool is_entangled() const { return is_entangled_; }
     // Requires: it is separable. False if only the coordinator can tell whether an error in the
     // last part takes all commands back (ASTERIAS.EXPECT).
-    bool last_part_may_commit() const { return has_facet_ || fatal_from_ >= answers_.size(); }
+    bool last_part_may_commit() const { return facets_ > 0 || fatal_from_ >= answers_.size(); }
     // An error in the replies of the first parts that takes all commands back.
     std::optional<kv::Reply> fatal_error_in(const std::vector<kv::Reply>& replies) const;
-    // Requires: it is entangled. Adds the replies of the facet's part to those of the coordinator.
+    // Requires: it is entangled. Adds the replies of the facets' parts to those of the coordinator.
     kv::Reply with_facet(kv::Reply evaluated, std::vector<kv::Reply> replies) const;
     // Requires: it is separable. `replies` has the array of each part. If the reply is that of a
     // batch and no array, the command must not take effect.
@@ -74,9 +73,10 @@ private:
 
     std::vector<Part> parts_;
     std::vector<Answer> answers_;
-    std::vector<size_t> facet_places_;  // of its commands, among the replies of the batch
+    size_t facets_ = 0;
+    std::map<size_t, Piece> facet_replies_;  // by their places among the replies of the batch
     size_t fatal_from_ = SIZE_MAX;
-    bool is_batch_ = false, is_entangled_ = false, has_facet_ = false;
+    bool is_batch_ = false, is_entangled_ = false;
 };
 
 // Commands that tell the versions of all keys in the batch.

@@ -4,6 +4,7 @@ namespace asterias::names {
 
 bool Directory::apply(Entry entry) {
     if (auto* link = std::get_if<Link>(&entry)) return set_link(std::move(*link));
+    if (auto* rule = std::get_if<Rule>(&entry)) return set_rule(std::move(*rule));
     if (const auto* gone = std::get_if<Gone>(&entry)) return replace(gone->id, nullptr);
     const auto next = std::make_shared<const Instance>(std::get<Instance>(std::move(entry)));
     return replace(next->id, next);
@@ -29,6 +30,18 @@ bool Directory::set_link(Link link) {
     const bool differs = service.link != link.target;
     service.link = std::move(link.target);
     if (service.link.empty() && service.all.empty()) services_.erase(at);
+    return differs;
+}
+
+bool Directory::set_rule(Rule rule) {
+    HeldRule& held = rules_[rule.key];
+    held.round = round_;
+    const bool differs = held.text ? *held.text != rule.text : !rule.text.empty();
+    if (rule.text.empty())
+        rules_.erase(rule.key);
+    else if (differs)
+        held.text = std::make_shared<const std::string>(std::move(rule.text));
+    rules_version_ += differs;
     return differs;
 }
 
@@ -90,6 +103,8 @@ std::vector<Entry> Directory::leftovers() const {
     for (const auto& [name, service] : services_)
         if (!service.link.empty() && service.round_ != round_)
             removals.emplace_back(Link{name, ""});
+    for (const auto& [key, held] : rules_)
+        if (held.round != round_) removals.emplace_back(Rule{key, ""});
     return removals;
 }
 

@@ -13,6 +13,8 @@
 namespace asterias::names {
 
 inline constexpr size_t kChangesKeptMax = 16'384;  // service-changes-kept-max
+// The topic of a change of rules. No name or ID has it.
+inline constexpr std::string_view kRulesTopic = "@rules";
 
 struct ById {
     using is_transparent = void;  // NOLINT(readability-identifier-naming): the library asks for it
@@ -42,6 +44,11 @@ class Directory {
 public:
     using Services = std::map<std::string, Service, std::less<>>;
     using Values = std::map<std::string, Instances, std::less<>>;
+    struct HeldRule {
+        std::shared_ptr<const std::string> text;  // the same pointer as long as the text stays
+        uint64_t round = 0;
+    };
+    using Rules = std::map<std::string, HeldRule, std::less<>>;
     // One of the two may be null.
     struct Change {
         InstancePtr before, after;
@@ -59,6 +66,9 @@ public:
     size_t healthy_count() const { return by_address_.size(); }
     InstancePtr instance(std::string_view id) const;
     const Services& services() const { return services_; }
+    const Rules& rules() const { return rules_; }
+    // Rises with each change of a rule.
+    uint64_t rules_version() const { return rules_version_; }
     const Service* service(std::string_view name) const;
     Meaning meaning(std::string_view name) const;
     // Follows the links of `path`. Returns false if they form a loop.
@@ -87,6 +97,7 @@ private:
     };
     bool replace(std::string_view id, InstancePtr next);
     bool set_link(Link link);
+    bool set_rule(Rule rule);
     void add(InstancePtr instance);
     void drop(const Instance& one);
     void drop_healthy(Service& service, const Instance& one);
@@ -94,10 +105,11 @@ private:
     std::map<std::string_view, Held> held_;
     Instances all_;
     Services services_;
+    Rules rules_;
     std::map<std::string, Values, std::less<>> attributes_;
     std::set<std::pair<Ip, std::string_view>> by_address_;  // with the ID
     std::deque<Change> changes_;
-    uint64_t next_change_ = 0, round_ = 0;
+    uint64_t next_change_ = 0, round_ = 0, rules_version_ = 0;
 };
 
 }  // namespace asterias::names

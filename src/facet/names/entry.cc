@@ -7,7 +7,7 @@
 namespace asterias::names {
 namespace {
 
-enum class EntryTag : uint8_t { Instance = 1, Link = 2, Gone = 3 };
+enum class EntryTag : uint8_t { Instance = 1, Link = 2, Gone = 3, Rule = 4 };
 
 Instance read_instance(wire::Reader& in) {
     Instance one{.id = in.bytes().str(), .service = in.bytes().str()};
@@ -71,6 +71,11 @@ Bytes encode(const Gone& gone) {
     return out.u8(std::to_underlying(EntryTag::Gone)).bytes(gone.id).take();
 }
 
+Bytes encode(const Rule& rule) {
+    wire::Writer out;
+    return out.u8(std::to_underlying(EntryTag::Rule)).bytes(rule.key).bytes(rule.text).take();
+}
+
 Result<Entry> decode_entry(const Bytes& bytes) {
     wire::Reader in(bytes);
     const auto tag = static_cast<EntryTag>(in.u8());
@@ -82,6 +87,8 @@ Result<Entry> decode_entry(const Bytes& bytes) {
         if (!is_name(link.name) || (!link.target.empty() && !is_name(link.target))) in.set_failed();
     } else if (tag == EntryTag::Gone) {
         entry = Gone{in.bytes().str()};
+    } else if (tag == EntryTag::Rule) {
+        entry = Rule{in.bytes().str(), in.bytes().str()};
     } else {
         in.set_failed();
     }

@@ -48,11 +48,16 @@ struct Link {
 struct Gone {
     std::string id;
 };
-using Entry = std::variant<Instance, Link, Gone>;
+// What an operator tells the proxy. This module does not read its text.
+struct Rule {
+    std::string key, text;  // an empty text: the rule was removed
+};
+using Entry = std::variant<Instance, Link, Gone, Rule>;
 
 Bytes encode(const Instance& instance);
 Bytes encode(const Link& link);
 Bytes encode(const Gone& gone);
+Bytes encode(const Rule& rule);
 // Errors: Corrupt. An entry that is returned keeps all limits, whatever a backup held.
 Result<Entry> decode_entry(const Bytes& bytes);
 

@@ -18,6 +18,11 @@ uint64_t memory_of(const Instance& one) {
     return bytes;
 }
 
+// Each shard holds what it has made of the text, too.
+uint64_t memory_of_rule(std::string_view text) {
+    return text.empty() ? 0 : 4 * (kEntryMemory + text.size());
+}
+
 uint64_t revision_in(const Bytes& key) {
     uint64_t revision = 0;
     for (const uint8_t byte : key.span().last(sizeof revision))
@@ -178,6 +183,49 @@ void Store::set_link(const Link& link) {
     wire::Writer out;
     run_.elements.put(key, out.varint(++revision_).bytes(link.target).take());
     run_.elements.put(key_of(Kind::Change, revision_), encode(link));
+}
+
+std::string Store::rule_at(uint64_t revision) {
+    auto entry = decode_entry(get(key_of(Kind::Change, revision)).value_or(Bytes()));
+    auto* found = entry ? std::get_if<Rule>(&*entry) : nullptr;
+    return found ? std::move(found->text) : std::string();
+}
+
+std::string Store::rule(std::string_view key) {
+    return rule_at(number_at(key_of(Kind::Rule, key)));
+}
+
+std::vector<Rule> Store::rules(const std::string& prefix, std::string_view after, size_t limit) {
+    std::vector<Rule> found;
+    if (prefix_.empty()) return found;
+    const Bytes from = kv::next_key(key_of(Kind::Rule, after));
+    const Bytes to = key_of(Kind::Rule, prefix + '\x7F');
+    if (from >= to) return found;
+    for (const auto& [key, revision] : run_.elements.range(from, to, limit, kv::Direction::Up))
+        found.push_back({std::string(key.view().substr(prefix_.size() + 1)),
+                         rule_at(wire::Reader(revision).varint())});
+    return found;
+}
+
+bool Store::has_room(const Rule& rule, std::string_view old) const {
+    return bytes_ + memory_of_rule(rule.text) <= kNamesBytesMax + memory_of_rule(old);
+}
+
+void Store::set_rule(const Rule& rule, std::string_view old) {
+    begin_change();
+    const Bytes key = key_of(Kind::Rule, rule.key);
+    if (!old.empty()) {
+        run_.elements.remove(key_of(Kind::Change, number_at(key)));
+        --entries_;
+    }
+    bytes_ += memory_of_rule(rule.text) - memory_of_rule(old);
+    if (rule.text.empty()) {
+        run_.elements.remove(key);
+        return add_removal(encode(rule));
+    }
+    ++entries_;
+    set_number(key, ++revision_);
+    run_.elements.put(key_of(Kind::Change, revision_), encode(rule));
 }
 
 // A removal adds one to those that are kept, and lowers their bound by one.

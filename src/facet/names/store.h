@@ -31,6 +31,14 @@ public:
     Meaning meaning(std::string_view name);
     Page page_after(uint64_t revision);
 
+    // Empty if there is no such rule.
+    std::string rule(std::string_view key);
+    // The rules whose keys begin with `prefix` and come after `after`.
+    std::vector<Rule> rules(const std::string& prefix, std::string_view after, size_t limit);
+    // In these two, `old` is what rule() has returned. Requires: the rule differs from it.
+    bool has_room(const Rule& rule, std::string_view old) const;
+    void set_rule(const Rule& rule, std::string_view old);
+
     // `old` is the stored instance with that ID, or null.
     bool has_room(const Instance& one, const Instance* old) const;
     bool has_room_for_link() const;
@@ -48,6 +56,7 @@ private:
         Change = 'c',    // by revision: an entry
         Instance = 'i',  // by ID: its revision
         Link = 'l',      // by name: its revision and target
+        Rule = 'p',      // by key: its revision
         Removal = 'r',   // by number: its revision
         Service = 's',   // by name: how many instances it has
     };
@@ -57,6 +66,7 @@ private:
     uint64_t number_at(const Bytes& key);  // 0 if there is none
     void set_number(const Bytes& key, uint64_t number);
     std::vector<kv::Pair> changes(uint64_t after, uint64_t through, size_t limit);
+    std::string rule_at(uint64_t revision);
     void begin_change();
     void count_in(std::string_view service, int change);
     void add_removal(Bytes entry);

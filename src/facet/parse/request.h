@@ -39,6 +39,9 @@ struct TranslateLimits {
     uint32_t script_timeout_ms = 1000;
     bool reads_only = false;    // the user, whose scripts then may only read
     std::string_view rights{};  // of its scripts, as users::encode() makes them; empty for all
+    // The user, for whom a flow runs its steps later.
+    std::string_view user{};
+    uint64_t user_serial = 0;
 };
 
 using Translation = std::variant<Translated, Refused>;

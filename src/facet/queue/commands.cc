@@ -81,7 +81,9 @@ Checked<Reply> end_leases(Store& store, const Request& request) {
         else if (request.is_dead)
             reject(store, std::move(*message), DeadLetters::Beside);
         else
-            give_back(store, std::move(*message), Return::Failed, request.delay_ms.value_or(kNone));
+            give_back(store, std::move(*message),
+                      request.is_untried ? Return::Unseen : Return::Failed,
+                      request.delay_ms.value_or(kNone));
     }
     return reply_with(request.receipts.size());
 }

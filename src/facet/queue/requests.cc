@@ -20,7 +20,7 @@ enum class Word : uint8_t {
     Delay, Priority, Ttl, Count, Lease, Wait, Backoff, BackoffMax, Attempts, MaxLength, MaxBytes,
     MaxAge, DedupWindow,
     // These have no argument.
-    Dead, Transient, AutoDelete, Internal, ToExchange,
+    Dead, Untried, Transient, AutoDelete, Internal, ToExchange,
 };
 constexpr std::pair<Word, std::string_view> kKeywords[] = {
     {Word::Prefix, "prefix"}, {Word::After, "after"}, {Word::DeadLetter, "deadletter"},
@@ -31,7 +31,7 @@ constexpr std::pair<Word, std::string_view> kKeywords[] = {
     {Word::Attempts, "attempts"}, {Word::MaxLength, "maxlen"}, {Word::MaxBytes, "maxbytes"},
     {Word::MaxAge, "maxage"}, {Word::DedupWindow, "dedupwindow"}, {Word::Dead, "dead"},
     {Word::Transient, "transient"}, {Word::AutoDelete, "autodelete"}, {Word::Internal, "internal"},
-    {Word::ToExchange, "exchange"}};
+    {Word::ToExchange, "exchange"}, {Word::Untried, "untried"}};
 
 struct Shape {
     Verb verb;
@@ -47,7 +47,7 @@ Shape shape_of(Call call) {
             return {Verb::Publish, {Exchange, Key, Body}, {Delay, Priority, Ttl, Dedup, ContentType, Headers}};
         case Call::Take: return {Verb::Nothing, {Queue}, {Count, Lease, Wait}};
         case Call::Ack: return {Verb::Nothing, {Queue, Receipt}};
-        case Call::Nack: return {Verb::Nothing, {Queue, Receipt}, {Delay, Dead}};
+        case Call::Nack: return {Verb::Nothing, {Queue, Receipt}, {Delay, Dead, Untried}};
         case Call::Extend: return {Verb::Nothing, {Queue, Receipt, Lease}};
         case Call::Create:
             return {Verb::DeclareQueue, {Queue},
@@ -180,6 +180,7 @@ Result<> read_text(Word word, const Bytes& text, Request& request, amqp::Propert
 void read_switch(Word word, Request& request) {
     uint16_t& flags = request.step.flags;
     request.is_dead |= word == Word::Dead;
+    request.is_untried |= word == Word::Untried;
     if (word == Word::Transient) flags &= static_cast<uint16_t>(~flag::kDurable);
     if (word == Word::AutoDelete) flags |= flag::kAutoDelete;
     if (word == Word::Internal) flags |= flag::kInternal;
@@ -202,6 +203,7 @@ Result<Word> option_named(const Shape& shape, const Bytes& text) {
 Result<> complete(Call call, Request& request, amqp::Properties& properties) {
     Step& step = request.step;
     if (request.is_dead && request.delay_ms) return refuse("DELAY and DEAD exclude each other");
+    if (request.is_dead && request.is_untried) return refuse("UNTRIED and DEAD exclude each other");
     if (request.receipts.size() > kCountMax)
         return refuse("a command takes at most 1000 receipts (queue-count-max)");
     if (const Name dead = Name::of(request.dead_queue);

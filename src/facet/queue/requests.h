@@ -16,7 +16,7 @@ struct Request {
     std::vector<Bytes> receipts{};
     Bytes prefix{}, after{};
     std::optional<uint64_t> count{}, wait_ms{}, delay_ms{};
-    bool is_dead = false, is_declaration = false;
+    bool is_dead = false, is_untried = false, is_declaration = false;
     // QUEUE.CREATE changes only the settings that it is given. A limit of 0 has become kNone.
     std::optional<uint64_t> lease_ms{}, backoff_ms{}, backoff_max_ms{}, attempts{}, max_length{},
         max_bytes{}, max_age_ms{}, dedup_ms{};

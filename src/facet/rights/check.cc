@@ -104,6 +104,17 @@ Verdict check_lock_list(const Grant& grant, const Request& request) {
                                                   : Denial{Reason::AllKeys, "lock.list"};
 }
 
+// Each of its options has one argument, and none may be given twice.
+Verdict check_flow_list(const Grant& grant, const Request& request) {
+    for (size_t at = 1; at + 1 < request.size(); at += 2)
+        if (is(request[at], "name"))
+            return grant.allows(Space::Key, users::kRead, request[at + 1].view())
+                       ? Verdict()
+                       : Denial{Reason::Key, request[at + 1].view(), at + 1};
+    return grant.covers(Space::Key, users::kRead) ? Verdict()
+                                                  : Denial{Reason::AllKeys, "flow.list"};
+}
+
 // Words that cannot be read are refused later. A search leaves out what may_find() refuses.
 Verdict check_service(const Grant& grant, const CommandSpec& spec, const Request& request) {
     const auto words = request.arguments().subspan(1);
@@ -167,6 +178,7 @@ Verdict check_arguments(const Grant& grant, const CommandSpec& spec, const Reque
     if (spec.group == resp::CommandGroup::Queue) return check_queue(grant, spec, request);
     if (spec.group == resp::CommandGroup::Service) return check_service(grant, spec, request);
     if (spec.id == CommandId::LockList) return check_lock_list(grant, request);
+    if (spec.id == CommandId::FlowList) return check_flow_list(grant, request);
     if (spec.by == resp::CommandClass::Keyed) return check_keys(grant, spec, request);
     const auto on_all_keys = [&](users::Access access) {
         return grant.covers(Space::Key, access) ? Verdict() : Denial{Reason::AllKeys, spec.name};

@@ -1,31 +1,10 @@
 #include "proto/http/request.h"
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 
 namespace asterias::http {
 namespace {
-
-constexpr size_t kChunkLineMax = 1024;  // http-chunk-line-bytes-max
-constexpr size_t kFieldsMax = 256;      // http-headers-max
-constexpr size_t kNone = std::string_view::npos;
-
-std::unexpected<Refusal> refuse(int code, std::string_view why) {
-    return std::unexpected(Refusal{code, why});
-}
-
-bool is_token(uint8_t c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-           std::string_view("-!#$%&'*+.^_`|~").contains(static_cast<char>(c));
-}
-
-// Returns the text before `separator`, and removes both from `rest`.
-std::string_view cut(std::string_view& rest, std::string_view separator) {
-    const std::string_view first = rest.substr(0, rest.find(separator));
-    rest.remove_prefix(std::min(first.size() + separator.size(), rest.size()));
-    return first;
-}
 
 // A proxy is asked with a whole address: http://node:8080/metrics.
 void split_target(Head& head) {
@@ -37,34 +16,6 @@ void split_target(Head& head) {
     head.path = cut(rest, "?");
     head.query_text = rest;
     if (head.path.empty()) head.path = "/";
-}
-
-Parsed<Head> with_framing(Head&& head) {
-    size_t hosts = 0, lengths = 0;
-    for (const auto& [field, value] : head.fields) {
-        const std::string_view name = field;
-        hosts += name == "host";
-        if (name == "connection") {
-            const std::string options = lower(value);
-            head.keep_alive =
-                (head.keep_alive || options.contains("keep-alive")) && !options.contains("close");
-        } else if (name == "content-length") {
-            const auto length = number_of(value);
-            if (!length) return refuse(400, "Content-Length is not a number of bytes");
-            head.length = *length;
-            ++lengths;
-        } else if (name == "transfer-encoding") {
-            if (head.old_version || lower(value) != "chunked")
-                return refuse(400, "the only Transfer-Encoding is chunked, with HTTP/1.1");
-            head.chunked = true;
-            ++lengths;
-        }
-    }
-    if (lengths > 1)
-        return refuse(400, "the request has two lengths; send one Content-Length or chunks");
-    if (hosts > 1 || (hosts == 0 && !head.old_version))
-        return refuse(400, "a request needs exactly one Host header");
-    return std::move(head);
 }
 
 // The lines of a list are one field (RFC 9110, section 5.3).
@@ -79,31 +30,6 @@ void add_field(Pairs& fields, std::string name, std::string_view value) {
     fields.emplace_back(std::move(name), value);
 }
 
-Parsed<Head> parse_head(std::string_view text) {
-    Head head;
-    std::string_view line = cut(text, "\r\n");
-    head.method = cut(line, " ");
-    head.target = line.substr(0, line.rfind(' '));
-    const std::string_view version = line.substr(head.target.size() + 1);
-    head.old_version = version == "HTTP/1.0";
-    if (!head.old_version && version != "HTTP/1.1")
-        return refuse(505, "this port speaks HTTP/1.1 and HTTP/1.0");
-    head.keep_alive = !head.old_version;
-    split_target(head);
-    head.fields.reserve(8);
-    while (!text.empty()) {
-        line = cut(text, "\r\n");
-        const bool has_colon = line.contains(':');
-        const std::string_view name = cut(line, ":");
-        if (!has_colon || name.empty() || !std::ranges::all_of(name, is_token))
-            return refuse(400, "a header is not of the form 'Name: value'");
-        if (head.fields.size() == kFieldsMax)
-            return refuse(431, "the request has too many headers (http-headers-max)");
-        add_field(head.fields, lower(name), trimmed(line));
-    }
-    return with_framing(std::move(head));
-}
-
 }  // namespace
 
 std::optional<std::string_view> Head::header(std::string_view name) const {
@@ -112,87 +38,37 @@ std::optional<std::string_view> Head::header(std::string_view name) const {
     return std::nullopt;
 }
 
-bool HeadReader::fits_first_line(uint8_t c) {
-    if (c == '\r') {
-        in_first_line_ = false;
-        return spaces_ >= 2;
-    }
-    if (c != ' ') return spaces_ == 0 ? is_token(c) : c > ' ' && c != 0x7F;
-    ++spaces_;
-    return scanned_ > 0;
-}
-
-// Most bytes can neither end a part of the head nor be wrong. Requires: the method has been read.
-void HeadReader::skip_ordinary(std::string_view text) {
-    const uint8_t special = in_first_line_ ? ' ' : '\r';
-    size_t at = scanned_;
-    while (at < text.size() && static_cast<uint8_t>(text[at]) > special && text[at] != 0x7F)
-        ++at;
-    scanned_ = at;
-}
-
-// Bytes of another protocol are refused at once, because their sender waits for an answer.
 Parsed<Head> HeadReader::next(const Bytes& input, size_t& at, size_t bytes_max) {
-    constexpr std::string_view kEnd = "\r\n\r\n";
-    while (scanned_ == 0 && input.view().substr(at).starts_with("\r\n"))
-        at += 2;
-    const std::string_view text = input.view().substr(at);
-    if (text == "\r") return std::nullopt;
-    for (; scanned_ < text.size(); ++scanned_) {
-        if (spaces_ > 0 && text[scanned_ - 1] != '\r')
-            skip_ordinary(text.substr(0, std::min(text.size() - 1, bytes_max)));
-        if (scanned_ >= bytes_max + kEnd.size())
-            return refuse(431, "the head of the request is longer than http-head-bytes-max");
-        const auto c = static_cast<uint8_t>(text[scanned_]);
-        const bool after_return = scanned_ > 0 && text[scanned_ - 1] == '\r';
-        if (after_return != (c == '\n') || c == 0 || (in_first_line_ && !fits_first_line(c)))
-            return refuse(400, "this is not an HTTP request with lines that end in CR LF");
-        const size_t size = scanned_ + 1;
-        if (c != '\n' || !text.substr(0, size).ends_with(kEnd)) continue;
-        at += size;
-        *this = {};
-        return parse_head(text.substr(0, size - kEnd.size()));
-    }
-    return std::nullopt;
+    const auto text = scanner_.next(input.view(), at, bytes_max);
+    if (!text) return std::unexpected(text.error());
+    if (!*text) return std::nullopt;
+    Message message;
+    message.fields.reserve(8);
+    if (const auto refusal = parse_request(**text, message)) return std::unexpected(*refusal);
+    Head head;
+    head.method = message.method;
+    head.target = message.target;
+    head.length = message.length.value_or(0);
+    head.chunked = message.chunked;
+    head.old_version = message.old_version;
+    head.keep_alive = message.keep_alive;
+    split_target(head);
+    head.fields.reserve(message.fields.size());
+    for (const Field& field : message.fields)
+        add_field(head.fields, lower(field.name), field.value);
+    return head;
 }
 
 Parsed<Bytes> BodyReader::next(const Bytes& input, size_t& at) {
-    while (stage_ != Stage::Done) {
-        if (left_ > bytes_max_ - body_.size())
-            return refuse(413, "the body is longer than http-body-bytes-max");
-        const std::string_view part = input.view().substr(at, left_);
-        body_.append(part);
-        at += part.size();
-        left_ -= part.size();
-        if (left_ > 0) return std::nullopt;
-        if (stage_ == Stage::Whole) break;
-        const std::string_view rest = input.view().substr(at, kChunkLineMax);
-        const size_t end = rest.find('\n');
-        if (end == kNone && rest.size() < kChunkLineMax) return std::nullopt;
-        if (end == kNone || end == 0 || rest.find('\r') != end - 1 ||
-            !take_line(rest.substr(0, end - 1)))
-            return refuse(400, "a chunk of the body does not have the form or size that it states");
-        at += end + 1;
+    while (!pieces_.is_done()) {
+        if (pieces_.announced() > bytes_max_ - body_.size())
+            return std::unexpected(Refusal{413, "the body is longer than http-body-bytes-max"});
+        const auto piece = pieces_.next(input.view(), at);
+        if (!piece) return std::unexpected(piece.error());
+        if (!*piece) return std::nullopt;
+        body_.append(**piece);
     }
     return body_.take();
-}
-
-bool BodyReader::take_line(std::string_view line) {
-    if (stage_ == Stage::Trailer) {
-        if (line.empty()) stage_ = Stage::Done;
-        return true;
-    }
-    if (stage_ == Stage::Chunk) {
-        stage_ = Stage::Size;
-        return line.empty();
-    }
-    // Blanks may stand before an extension, and nowhere else.
-    const size_t digits = line.find_first_of(" \t;");
-    if (digits != kNone && !trimmed(line.substr(digits)).starts_with(';')) return false;
-    const auto size = number_of(line.substr(0, digits), 16);
-    left_ = size.value_or(0);
-    stage_ = left_ > 0 ? Stage::Chunk : Stage::Trailer;
-    return size.has_value();
 }
 
 std::string lower(std::string_view text) {
@@ -202,23 +78,11 @@ std::string lower(std::string_view text) {
     return out;
 }
 
-std::string_view trimmed(std::string_view text) {
-    text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));
-    return text.substr(0, text.find_last_not_of(" \t") + 1);
-}
-
 std::vector<std::string_view> items_of(std::string_view list) {
     std::vector<std::string_view> items;
     while (!list.empty())
         if (const auto item = trimmed(cut(list, ",")); !item.empty()) items.push_back(item);
     return items;
-}
-
-std::optional<uint64_t> number_of(std::string_view text, int base) {
-    uint64_t number = 0;
-    const auto [end, error] = std::from_chars(text.begin(), text.end(), number, base);
-    if (error != std::errc() || end != text.end()) return std::nullopt;
-    return number;
 }
 
 std::optional<std::string> percent_decoded(std::string_view text) {
@@ -252,7 +116,15 @@ std::optional<Pairs> parse_query(std::string_view text) {
 std::string_view reason_of(int code) {
     static constexpr std::pair<int, std::string_view> kReasons[] = {
         {200, "OK"},
+        {201, "Created"},
+        {202, "Accepted"},
+        {204, "No Content"},
+        {301, "Moved Permanently"},
+        {302, "Found"},
+        {303, "See Other"},
         {304, "Not Modified"},
+        {307, "Temporary Redirect"},
+        {308, "Permanent Redirect"},
         {400, "Bad Request"},
         {401, "Unauthorized"},
         {403, "Forbidden"},
@@ -268,15 +140,18 @@ std::string_view reason_of(int code) {
         {423, "Locked"},
         {429, "Too Many Requests"},
         {431, "Request Header Fields Too Large"},
+        {500, "Internal Server Error"},
+        {501, "Not Implemented"},
         {502, "Bad Gateway"},
         {503, "Service Unavailable"},
         {504, "Gateway Timeout"},
         {505, "HTTP Version Not Supported"},
         {507, "Insufficient Storage"},
+        {508, "Loop Detected"},
     };
     for (const auto& [known, reason] : kReasons)
         if (known == code) return reason;
-    return "Internal Server Error";
+    return {};
 }
 
 std::string date_of(int64_t unix_seconds) {

@@ -5,22 +5,14 @@
 // Threading: one owner.
 #pragma once
 
-#include <expected>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "base/bytes.h"
+#include "proto/http/message.h"
 
 namespace asterias::http {
-
-struct Refusal {
-    int code;
-    std::string_view why;  // a literal
-};
-// Holds nullopt while more bytes are needed.
-template <typename T>
-using Parsed = std::expected<std::optional<T>, Refusal>;
 
 using Pairs = std::vector<std::pair<std::string, std::string>>;
 
@@ -47,44 +39,31 @@ public:
     Parsed<Head> next(const Bytes& input, size_t& at, size_t bytes_max);
 
 private:
-    bool fits_first_line(uint8_t c);
-    void skip_ordinary(std::string_view text);
-
-    size_t scanned_ = 0, spaces_ = 0;
-    bool in_first_line_ = true;
+    HeadScanner scanner_;
 };
 
 class BodyReader {
 public:
     BodyReader() = default;
     BodyReader(const Head& head, size_t bytes_max)
-        : stage_(head.chunked ? Stage::Size : Stage::Whole),
-          left_(head.length),
-          bytes_max_(bytes_max) {}
+        : pieces_(head.chunked, head.length), bytes_max_(bytes_max) {}
 
     Parsed<Bytes> next(const Bytes& input, size_t& at);
     size_t held_bytes() const { return body_.size(); }
 
 private:
-    enum class Stage : uint8_t { Whole, Size, Chunk, Trailer, Done };
-    bool take_line(std::string_view line);
-
-    Stage stage_ = Stage::Whole;
-    uint64_t left_ = 0;  // of the whole body, or of the chunk
+    BodyPieces pieces_;
     size_t bytes_max_ = 0;
     BytesBuilder body_;
 };
 
 std::string lower(std::string_view text);
-std::string_view trimmed(std::string_view text);
 // The items of a list with commas, trimmed, without the empty ones.
 std::vector<std::string_view> items_of(std::string_view list);
-// Digits only.
-std::optional<uint64_t> number_of(std::string_view text, int base = 10);
 // These return nullopt for a broken escape. A plus sign means a space only in a query.
 std::optional<std::string> percent_decoded(std::string_view text);
 std::optional<Pairs> parse_query(std::string_view text);
-// "Not Found" for 404.
+// "Not Found" for 404, and an empty text for a rare status.
 std::string_view reason_of(int code);
 // "Sun, 06 Nov 1994 08:49:37 GMT" (RFC 9110, section 5.6.7).
 std::string date_of(int64_t unix_seconds);

@@ -211,6 +211,7 @@ std::vector<std::string_view> categories(const CommandSpec& spec) {
         if (spec.group == CommandGroup::Hash) names.push_back("@hash");
         if (spec.group == CommandGroup::List) names.push_back("@list");
         if (spec.group == CommandGroup::Lock) names.push_back("@lock");
+        if (spec.group == CommandGroup::Flow) names.push_back("@flow");
         if (spec.group == CommandGroup::Queue) names.push_back("@queue");
         if (spec.group == CommandGroup::Service) names.push_back("@service");
         if (spec.group == CommandGroup::Set) names.push_back("@set");
@@ -246,6 +247,8 @@ std::string_view group_name(CommandGroup group) {
             return "list";
         case CommandGroup::Lock:
             return "lock";
+        case CommandGroup::Flow:
+            return "flow";
         case CommandGroup::Queue:
             return "queue";
         case CommandGroup::Service:

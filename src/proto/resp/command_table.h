@@ -175,6 +175,7 @@ enum CommandFlags : uint32_t {
 enum class CommandGroup : uint8_t {
     Bitmap,
     Connection,
+    Flow,
     Generic,
     Geo,
     Hash,

@@ -13,6 +13,7 @@ namespace {
 
 // A handshake waits for the event loop of the other node, and connect(2) only for its kernel.
 constexpr Duration kHandshakeTimeLeast = seconds(1);
+constexpr size_t kTrustsKept = 256;
 
 // Waits for one connect(2): the errno it ends with, ETIMEDOUT at the deadline.
 class Attempt final : private Pollable {
@@ -132,6 +133,30 @@ port::Task<Result<std::unique_ptr<port::Connection>>> EpollNet::connect_plain(po
     if (!connected) co_return std::unexpected(connected.error());
     const auto socket = Socket::make(*this, std::move(*connected), *to);
     if (!socket) co_return std::unexpected(socket.error());
+    co_return (*socket)->admit(nullptr);
+}
+
+port::Task<Result<std::unique_ptr<port::Connection>>> EpollNet::connect_tls(port::Address address,
+                                                                            port::ServerTrust trust,
+                                                                            Duration timeout) {
+    const auto to = numeric_address(address);
+    if (!to) co_return fail(Errc::InvalidArgument, address.describe() + " is no numeric address");
+    if (!trusts_.contains(trust.authorities)) {
+        auto made = TlsContext::to_servers(trust.authorities);
+        if (!made) co_return std::unexpected(made.error());
+        if (trusts_.size() == kTrustsKept) trusts_.clear();
+        trusts_[trust.authorities] = std::move(*made);
+    }
+    auto session = TlsSession::dial(trusts_[trust.authorities], "");
+    session->expect_server(trust.name.empty() ? address.host : trust.name, trust.asks_http2);
+    auto connected = co_await dial(*to, timeout);
+    if (!connected) co_return std::unexpected(connected.error());
+    const auto shaken = co_await shake_hands_as_client(shard_, *connected, *session,
+                                                       std::max(timeout, kHandshakeTimeLeast));
+    if (!shaken) co_return std::unexpected(shaken.error());
+    const auto socket = Socket::make(*this, std::move(*connected), *to);
+    if (!socket) co_return std::unexpected(socket.error());
+    (*socket)->adopt(std::move(session));
     co_return (*socket)->admit(nullptr);
 }
 

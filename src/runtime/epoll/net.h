@@ -41,6 +41,9 @@ public:
                                                                   Duration timeout) override;
     port::Task<Result<std::unique_ptr<port::Connection>>> connect_plain(port::Address address,
                                                                         Duration timeout) override;
+    port::Task<Result<std::unique_ptr<port::Connection>>> connect_tls(port::Address address,
+                                                                      port::ServerTrust trust,
+                                                                      Duration timeout) override;
     Result<std::unique_ptr<port::Listener>> serve_datagrams(
         const port::Address& address, size_t reply_bytes_max,
         port::DatagramHandler& handler) override;
@@ -96,7 +99,8 @@ private:
     std::unordered_map<Socket*, bool> plain_clients_;  // and whether the gauge counts them
     // The names that are being resolved, and the attempts that wait for each.
     std::map<port::Address, std::vector<std::shared_ptr<Lookup>>> lookups_;
-    int handshake_steps_ = 0;  // of this turn
+    std::map<std::string, std::shared_ptr<TlsContext>> trusts_;  // by their authorities
+    int handshake_steps_ = 0;                                    // of this turn
 };
 
 }  // namespace asterias::runtime

@@ -92,6 +92,16 @@ void Socket::pause_reading(bool paused) {
     if (readable_ || show_again_) call_again();
 }
 
+void Socket::drain_to(size_t bytes) {
+    drain_mark_ = bytes;
+    check_drained();
+}
+
+void Socket::end_output() {
+    output_ends_ = true;
+    if (stage_ == Stage::Open) mark_dirty();
+}
+
 void Socket::close_after_flush() {
     handler_ = nullptr;
     if (stage_ != Stage::Open) return;
@@ -135,8 +145,10 @@ void Socket::on_ready(uint32_t events) {
         blocked_ = false;
         mark_dirty();
     }
-    // Gone in both directions, and no receive is going to find out.
-    if ((events & kGone) && (end_seen_ || paused_) && !failure_) {
+    // Gone in both directions, and no receive is going to find out. After end_output(), a hang-up
+    // without an error is the other side's end of file, before which there may be data.
+    if ((events & (output_ended_ ? uint32_t{EPOLLERR} : kGone)) && (end_seen_ || paused_) &&
+        !failure_) {
         int error = 0;
         socklen_t size = sizeof error;
         ::getsockopt(fd_.get(), SOL_SOCKET, SO_ERROR, &error, &size);
@@ -292,14 +304,20 @@ void Socket::flush() {
     } else if (unsent() > 0) {
         mark_dirty();
     }
-    if (above_high_ && unsent() < port::kLowOutputMark) {
-        above_high_ = false;
-        drained_ = true;
-        call_again();
-    }
+    check_drained();
     if (unsent() > 0) return;
     if (tls_ && !tls_->is_between_nodes()) release_output();
     finish_flush();
+}
+
+void Socket::check_drained() {
+    const bool is_low = above_high_ && unsent() < port::kLowOutputMark;
+    const bool is_at_mark = drain_mark_ && unsent() <= *drain_mark_;
+    if (is_low) above_high_ = false;
+    if (is_at_mark) drain_mark_.reset();
+    if (!is_low && !is_at_mark) return;
+    drained_ = true;
+    call_again();
 }
 
 void Socket::fail(Error why) {
@@ -319,6 +337,7 @@ void Socket::report_closed() {
 // --- the end
 
 void Socket::finish_flush() {
+    if (output_ends_ && !std::exchange(output_ended_, true)) ::shutdown(fd_.get(), SHUT_WR);
     if (stage_ != Stage::Flushing) return;
     if (end_seen_) return close_descriptor();
     ::shutdown(fd_.get(), SHUT_WR);

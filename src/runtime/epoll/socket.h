@@ -89,6 +89,7 @@ private:
     void report_closed();
     void close_descriptor();
     void linger_step();
+    void check_drained();
     void finish_flush();
     void end_of_life();
     bool may_call() const { return stage_ == Stage::Open && handler_; }
@@ -101,6 +102,8 @@ private:
     }
     void mark_dirty();
     void pause_reading(bool paused);
+    void drain_to(size_t bytes);
+    void end_output();
     void close_after_flush();
     void release();
 
@@ -124,6 +127,8 @@ private:
     bool busy_ = false;          // inside on_ready, which then does the deletion
     bool doomed_ = false;        // to be deleted at the end of on_ready
     bool lingers_ = false;       // released while its output was on the way
+    bool output_ends_ = false, output_ended_ = false;
+    std::optional<size_t> drain_mark_;
     size_t wanted_ = 0;
     std::optional<Error> failure_;
     port::TimerId linger_timer_;

@@ -42,6 +42,11 @@ public:
                                                                         Duration timeout) override {
         return connect(std::move(address), "", timeout);
     }
+    port::Task<Result<std::unique_ptr<port::Connection>>> connect_tls(port::Address,
+                                                                      port::ServerTrust,
+                                                                      Duration) override {
+        co_return fail(Errc::Unsupported, "the simulator has no TLS");
+    }
     Result<std::unique_ptr<port::Listener>> serve_datagrams(
         const port::Address& address, size_t reply_bytes_max,
         port::DatagramHandler& handler) override {

@@ -48,6 +48,14 @@ void SimConnection::pause_reading(bool paused) {
     network_.queue_serve(*stream_, side_);
 }
 
+void SimConnection::drain_to(size_t bytes) {
+    if (stream_) stream_->ends[side_].drain_mark = bytes;
+}
+
+void SimConnection::end_output() {
+    if (stream_) stream_->ends[side_].output_ends = true;
+}
+
 void SimConnection::close_after_flush() {
     if (!stream_) return;
     network_.close(*std::exchange(stream_, nullptr), side_, true);

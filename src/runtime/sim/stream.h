@@ -42,6 +42,8 @@ struct End {
     Chain out;
     bool linger = false;  // close once `out` is sent
     bool above_high_mark = false;
+    std::optional<size_t> drain_mark;
+    bool output_ends = false;  // the end of file follows `out`, and has not been sent
     std::deque<Packet> in_flight;
     size_t bytes_in_flight = 0;
     Instant last_arrival{};
@@ -94,6 +96,8 @@ public:
     Chain& out() override;
     size_t unsent() const override;
     void pause_reading(bool paused) override;
+    void drain_to(size_t bytes) override;
+    void end_output() override;
     void close_after_flush() override;
     const port::PeerIdentity& peer() const override { return peer_; }
 

@@ -172,6 +172,8 @@ void Network::pump(Stream& stream, int side) {
         }
         send_segment(stream, side, segment.take());
     }
+    if (end.out.empty() && std::exchange(end.output_ends, false) && !end.failure)
+        send(stream, side, Packet::Kind::End, {});
     if (end.linger && end.out.empty() && end.state == End::State::Open && !end.failure) {
         send(stream, side, Packet::Kind::End, {});
         close_end(stream, side);
@@ -181,6 +183,11 @@ void Network::pump(Stream& stream, int side) {
 
 void Network::check_marks(Stream& stream, int side) {
     End& end = stream.ends[side];
+    if (end.drain_mark && end.out.size() <= *end.drain_mark && !end.failure) {
+        end.drain_mark.reset();
+        end.drained = true;
+        queue_serve(stream, side);
+    }
     if (end.out.size() > kHighMark) {
         end.above_high_mark = true;
     } else if (end.above_high_mark && end.out.size() < kLowMark) {
@@ -195,7 +202,8 @@ bool Network::flush(SimShard& shard) {
     // By position: pump() may take the entry at hand away.
     for (size_t i = 0; i < shard.open_ends.size();) {
         const auto [stream, side] = shard.open_ends[i];
-        if (!stream->ends[side].out.empty() || stream->ends[side].linger) {
+        const End& end = stream->ends[side];
+        if (!end.out.empty() || end.linger || end.drain_mark || end.output_ends) {
             if (!first && crash_point(kernel_, shard.node(), Fault::CrashMidFlush)) return false;
             first = false;
             pump(*stream, side);

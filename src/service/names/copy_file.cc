@@ -105,11 +105,12 @@ port::Task<Result<void>> CopyFile::rewrite() {
     std::ignore = co_await disk.remove(aside);
     auto file = co_await disk.open(aside, port::OpenMode::Create);
     if (!file) co_return std::unexpected(file.error());
-    std::string last_id, last_name;
+    std::string last_id, last_name, last_rule;
     uint64_t size = 0;
     for (bool is_last = false; !is_last;) {
         std::vector<Bytes> entries = next_instances(last_id);
         if (entries.empty()) entries = next_links(last_name);
+        if (entries.empty()) entries = next_rule(last_rule);
         is_last = entries.empty();
         std::vector<Bytes> frame{encode_frame({position, std::move(entries)})};
         const uint64_t at = std::exchange(size, size + frame[0].size());
@@ -146,6 +147,14 @@ std::vector<Bytes> CopyFile::next_links(std::string& after) const {
         after = at->first;
     }
     return entries;
+}
+
+std::vector<Bytes> CopyFile::next_rule(std::string& after) const {
+    const Directory::Rules& all = copy_.own().directory.rules();
+    const auto at = all.upper_bound(after);
+    if (at == all.end()) return {};
+    after = at->first;
+    return {encode(Rule{at->first, *at->second.text})};
 }
 
 }  // namespace asterias::names

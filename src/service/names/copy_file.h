@@ -35,6 +35,7 @@ private:
     // Moves `after` on. Returns no entries at the end.
     std::vector<Bytes> next_instances(std::string& after) const;
     std::vector<Bytes> next_links(std::string& after) const;
+    std::vector<Bytes> next_rule(std::string& after) const;
 
     const Parts& parts_;
     const SharedCopy& copy_;

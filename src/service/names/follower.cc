@@ -171,6 +171,7 @@ void Follower::apply(std::vector<Bytes> entries) {
     }
     const Directory& directory = copy_.own().directory;
     News news{.first_change = directory.next_change()};
+    const uint64_t rules_version = directory.rules_version();
     copy_.write([&](Copy& copy) {
         copy.revision = position_.revision;
         for (Entry& entry : decoded) {
@@ -179,6 +180,7 @@ void Follower::apply(std::vector<Bytes> entries) {
         }
     });
     news.next_change = directory.next_change();
+    if (directory.rules_version() != rules_version) news.topics.emplace(kRulesTopic);
     for (uint64_t number = news.first_change; number < news.next_change; ++number) {
         add_topics(directory.change(number), news.topics);
         checker_.take(directory.change(number));

@@ -50,6 +50,9 @@ void print_card(const LocalCluster& cluster, const DevOptions& options,
     if (const auto amqp = cluster.amqp(first))
         std::printf("  AMQP       amqp-declare-queue --url amqp://%s -d -q hello\n",
                     amqp->describe().c_str());
+    if (const auto proxy = cluster.proxy(first))
+        std::printf("  Proxy      curl http://%s/    # after %s route add\n",
+                    proxy->describe().c_str(), options.program.c_str());
     std::printf("  Metrics    curl http://%s/metrics\n", cluster.http(first).describe().c_str());
     std::printf("  Status     %s status --node %s\n", options.program.c_str(),
                 cluster.http(first).describe().c_str());
@@ -82,6 +85,7 @@ void print_summary_json(const LocalCluster& cluster, const DevOptions& options,
                           .add("etcd", cluster.etcd(i).transform(&port::Address::describe))
                           .add("dns", cluster.dns(i).transform(&port::Address::describe))
                           .add("amqp", cluster.amqp(i).transform(&port::Address::describe))
+                          .add("proxy", cluster.proxy(i).transform(&port::Address::describe))
                           .add("pid", cluster.pid(i)));
     print_json(json::Object()
                    .add("ready_seconds", json::Fixed{seconds_taken, 3})
@@ -101,6 +105,7 @@ Result<uint16_t> dashboard_port(uint16_t wanted) {
 }
 
 constexpr uint16_t kUsualEtcdPort = 2379, kUsualDnsPort = 8600, kUsualAmqpPort = 5672;
+constexpr uint16_t kUsualProxyPort = 8000;
 
 uint16_t optional_port(const DevOptions& options, uint16_t given, uint16_t usual) {
     if (given || !options.all_ports) return given;
@@ -162,7 +167,8 @@ int run_dev(const DevOptions& options) {
                           options.log_level, options.cache, SIGTERM, /*cuttable=*/true,
                           optional_port(options, options.etcd_port, kUsualEtcdPort),
                           optional_port(options, options.dns_port, kUsualDnsPort),
-                          optional_port(options, options.amqp_port, kUsualAmqpPort)});
+                          optional_port(options, options.amqp_port, kUsualAmqpPort),
+                          optional_port(options, options.proxy_port, kUsualProxyPort)});
     const Caller caller{"dev", "", options.json};
     if (const auto free = dashboard_port(options.dashboard_port); !free)
         return caller.fail(kFailed, free.error().context);

@@ -31,10 +31,11 @@ struct LocalClusterOptions {
     // What the nodes get when this process dies. Whoever stops nodes (SIGSTOP) wants SIGKILL: any
     // other signal waits for a SIGCONT that nobody sends any more.
     int death_signal = SIGTERM;
-    bool cuttable = false;   // the nodes obey cut_links_file()
-    uint16_t etcd_port = 0;  // of the first node; 0: the nodes have none
-    uint16_t dns_port = 0;   // likewise
-    uint16_t amqp_port = 0;  // likewise
+    bool cuttable = false;    // the nodes obey cut_links_file()
+    uint16_t etcd_port = 0;   // of the first node; 0: the nodes have none
+    uint16_t dns_port = 0;    // likewise
+    uint16_t amqp_port = 0;   // likewise
+    uint16_t proxy_port = 0;  // likewise
 };
 
 class LocalCluster {
@@ -72,6 +73,9 @@ public:
     std::optional<port::Address> etcd(size_t node) const { return door(options_.etcd_port, node); }
     std::optional<port::Address> dns(size_t node) const { return door(options_.dns_port, node); }
     std::optional<port::Address> amqp(size_t node) const { return door(options_.amqp_port, node); }
+    std::optional<port::Address> proxy(size_t node) const {
+        return door(options_.proxy_port, node);
+    }
     std::string directory(size_t node) const;
     std::string cut_links_file(size_t node) const { return directory(node) + ".cut"; }
     // The number that the cluster knows it by, once it has one. That of its directory, unless the

@@ -50,7 +50,8 @@ COMMANDS = [
         zmscore zrandmember zrange zrangebylex zrangebyscore zrank zrevrange zrevrangebylex
         zrevrangebyscore zrevrank zscan zscore zunion election.leader group.members group.read
         lock.describe lock.list lock.token queue.peek queue.info queue.list exchange.list
-        exchange.bindings asterias.siblings asterias.with"""),
+        exchange.bindings asterias.siblings asterias.with
+        flow.show flow.wait flow.result flow.list"""),
     # They change the keys that they name, or publish.
     (ADMIN, WRITES := """
         append asterias.request asterias.xmerge bitfield bitop blmove blmpop blpop brpop
@@ -68,6 +69,7 @@ COMMANDS = [
         group.ack group.join group.leave group.send lock.acquire lock.release service.register
         service.deregister service.renew service.link service.unlink queue.put queue.take
         queue.ack queue.nack queue.extend queue.create queue.delete queue.purge queue.retry
+        flow.start flow.call flow.signal flow.cancel flow.delete service.call
         exchange.create exchange.delete exchange.bind exchange.unbind exchange.publish"""),
     (ADMIN, """
         acl|deluser acl|dryrun acl|getuser acl|list acl|load acl|log acl|save acl|setuser
@@ -75,6 +77,7 @@ COMMANDS = [
         client|unblock client|unpause config|resetstat config|set debug flushall
         flushdb function|delete function|flush function|load function|restore latency|doctor
         latency|graph latency|histogram latency|history latency|latest latency|reset monitor
+        flow.retry flow.skip proxy.set proxy.delete proxy.list proxy.stats
         pfdebug script|flush slowlog|get slowlog|len slowlog|reset vhost.create vhost.delete"""),
 ]
 # fmt: on
@@ -85,6 +88,7 @@ ARGUMENTS = {
     "asterias.feed": "KEY K",
     "asterias.fence": "K 1 SET K v",
     **dict.fromkeys(["lock.list", "queue.list", "exchange.list"], "PREFIX K"),
+    "flow.list": "NAME K",
     "asterias.request": "client 1 SET K v",
     "asterias.with": "age=1s GET K",
     "blmpop": "0.01 1 K LEFT",
@@ -116,12 +120,16 @@ QUEUE_BODIES = {
     "exchange/create": {"type": "topic"},
     "exchange/bind": BINDING,
     "exchange/unbind": BINDING,
+    "flows": {"definition": {"step": {"name": "a", "sleep": "0s"}}},
+    "flows/signal": {"id": "a", "signal": "a"},
+    **{f"flows/{verb}": {"id": "a"} for verb in ("cancel", "retry", "skip", "delete")},
 }
 QUERIES = {
     **dict.fromkeys("/v1/queue/list /v1/exchange/list".split(), "?prefix=own:"),
     **dict.fromkeys("/v1/queue/info /v1/queue/peek /v1/exchange/bindings".split(), "?name=own:k"),
     "/v1/queue/put": "?name=own:k",
     "/v1/exchange/publish": "?name=own:k&routing_key=a",
+    **{f"/v1/flows/{page}": "?name=own:k&id=a" for page in ("show", "wait", "result")},
 }
 ROUTES = {
     **{("GET", path): EVERYBODY for path in PROBES.split()},
@@ -145,6 +153,8 @@ ROUTES = {
     **{("POST", f"/v1/service/{name}"): ADMIN for name in SERVICE_BODIES},
     **{("GET", path): READERS for path in QUERIES},
     **{("POST", path): ADMIN for path in [*QUERIES, *(f"/v1/{name}" for name in QUEUE_BODIES)]},
+    **{(method, "/v1/call/{name}/{path}"): ADMIN for method in ("GET", "PUT", "POST", "DELETE")},
+    ("GET", "/v1/flows"): READERS,
     ("GET", "/v1/vhost/list"): USERS,
     ("GET", "/metrics/queues"): USERS,
     ("GET", "/v1/transactions"): USERS,
@@ -235,7 +245,8 @@ def status_of(node, user, method, path):
     names_key = path == "/v1/feed" or (path == "/v1/kv" and method != "GET")
     query = "?" + urllib.parse.urlencode({"key": "own:k"}) if names_key else QUERIES.get(path, "")
     web = http_as(node, user)
-    web.send(method, path.replace("{key}", "own:k") + query, BODIES.get(path), asterias_command="1")
+    target = path.format(key="own:k", name="own:k", path="a")
+    web.send(method, target + query, BODIES.get(path), asterias_command="1")
     status = web.link.getresponse().status
     web.link.close()
     return status

@@ -4,6 +4,7 @@ import { dataPage, search } from "./data.js";
 import { h, patch, redraw } from "./dom.js";
 import { etcdPage } from "./etcd.js";
 import { eventsPage } from "./events.js";
+import { flowsPage } from "./flows.js";
 import { clock, sentence } from "./format.js";
 import { keyspacesPage } from "./keyspaces.js";
 import { locksPage } from "./locks.js";
@@ -23,6 +24,7 @@ const PAGES = {
   modes: modesPage,
   data: dataPage,
   queues: queuesPage,
+  flows: flowsPage,
   locks: locksPage,
   services: servicesPage,
   etcd: etcdPage,

@@ -1,16 +1,62 @@
-// The services and links in the copy of this node, and the instances of one of them.
+// The services and links in the copy of this node, the calls that it passes on to them, the routes,
+// and the instances of one service.
 import { runIn } from "./api.js";
 import { h, redraw } from "./dom.js";
-import { count, sentence } from "./format.js";
-import { badge, button, card, dialog, empty, heading, notice, table } from "./parts.js";
+import { count, millis, sentence } from "./format.js";
+import {
+  actions,
+  badge,
+  button,
+  card,
+  dialog,
+  empty,
+  field,
+  heading,
+  notice,
+  select,
+  table,
+} from "./parts.js";
 
 const REFRESH_MS = 2e3;
 const SHOWN = 200;
+const HELD_MAX = 1000; // proxy-page-max
 const TONES = { passing: "good", unchecked: "warning", failing: "critical" };
+const BREAKER_TONES = { closed: "good", "half-open": "warning", open: "critical" };
+const BREAKER_CHOICES = [
+  ["auto", "Automatic"],
+  ["open", "Held open"],
+  ["closed", "Held closed"],
+];
+const CALL_COLUMNS = ["Calls", "Failed", "Median / 99 %", "Breaker"];
 
 const run = runIn(0);
 // It is fetched only while this page is open. With STALE, looking creates no keyspace.
 const known = { list: null, chosen: "", found: null, trouble: "", due: 0 };
+// The first two are null for a user who is no administrator. `held` has the breakers that are set
+// by hand, because the figures of a node show such a change only after its next call.
+const proxy = { stats: null, routes: null, held: new Map() };
+
+// The members of a rule may be written in any letter case.
+const membersOf = (text) =>
+  Object.fromEntries(
+    Object.entries(JSON.parse(text)).map(([key, value]) => [key.toLowerCase(), value]),
+  );
+
+async function refreshProxy() {
+  try {
+    const { services } = JSON.parse(await run("PROXY.STATS"));
+    proxy.stats = new Map(services.map((one) => [one.name, one]));
+    // The list needs the leader of the names, and would create their keyspace.
+    if (known.list.services.length && !known.list.stale) {
+      proxy.routes = await run("PROXY.LIST", "route", "COUNT", SHOWN);
+      const held = await run("PROXY.LIST", "breaker", "COUNT", HELD_MAX);
+      proxy.held = new Map(held.map(([name, text]) => [name, membersOf(text).state.toLowerCase()]));
+    }
+  } catch (error) {
+    if (error.code !== "NOPERM") throw error;
+    Object.assign(proxy, { stats: null, routes: null });
+  }
+}
 
 async function refresh() {
   known.due = Number.POSITIVE_INFINITY;
@@ -20,6 +66,7 @@ async function refresh() {
     const found =
       chosen && (await run("SERVICE.FIND", "NAME", chosen, "ALL", "COUNT", SHOWN, "STALE"));
     if (chosen === known.chosen) known.found = found;
+    await refreshProxy();
     known.trouble = "";
   } catch (error) {
     known.trouble = error.message;
@@ -46,6 +93,43 @@ const deregister = ({ name, id }) =>
     },
   });
 
+const holdBreaker = (name) =>
+  dialog({
+    title: `Breaker of ${name}`,
+    verb: "Apply",
+    body: field(
+      "State",
+      select("state", BREAKER_CHOICES, proxy.held.get(name) ?? "auto"),
+      "It holds on all nodes. An open breaker refuses every call.",
+    ),
+    async submit({ state }) {
+      if (state === "auto") await run("PROXY.DELETE", "breaker", name);
+      else await run("PROXY.SET", "breaker", name, JSON.stringify({ state }));
+      await refresh();
+      return `Changed the breaker of ${name}.`;
+    },
+  });
+
+function breakerCell(name, stats) {
+  const held = proxy.held.get(name);
+  const state = held ?? (stats?.by_hand ? "closed" : stats?.breaker);
+  if (!state) return "–";
+  return [
+    badge(BREAKER_TONES[state], held ? `${state} by hand` : state),
+    stats?.ejected.length > 0 && ` ${count(stats.ejected.length)} ejected`,
+  ];
+}
+
+function callCells(name) {
+  const stats = proxy.stats.get(name);
+  return [
+    stats ? `${stats.rate.toFixed(1)}/s` : "–",
+    stats ? `${stats.failure_rate.toFixed(1)}/s` : "–",
+    stats?.rate ? `${millis(stats.p50_ms)} / ${millis(stats.p99_ms)}` : "–",
+    breakerCell(name, stats),
+  ];
+}
+
 const serviceRow = ({ name, link, instances, healthy }) => [
   name,
   link
@@ -55,8 +139,36 @@ const serviceRow = ({ name, link, instances, healthy }) => [
         `${count(healthy)} of ${count(instances)}`,
       ),
   link ?? "",
-  button("Show", () => choose(name), { label: `Show ${name}` }),
+  ...(proxy.stats ? callCells(name) : []),
+  actions(
+    button("Show", () => choose(name), { label: `Show ${name}` }),
+    proxy.stats &&
+      !link &&
+      button("Breaker", () => holdBreaker(name), { label: `Breaker of ${name}` }),
+  ),
 ];
+
+function routeRow([name, text]) {
+  const { host, path, port, service, ...others } = membersOf(text);
+  return [
+    name,
+    port ? `TCP port ${port}` : `${host || "*"}${path ?? "/"}`,
+    service,
+    Object.keys(others)
+      .filter((key) => others[key])
+      .join(", "),
+  ];
+}
+
+const routesCard = (routes) =>
+  card(
+    "Routes",
+    null,
+    routes.length
+      ? table("Routes", ["Name", "Requests for", "Service", "With"], routes.map(routeRow))
+      : empty("No route", "Try asterias route add NAME --service NAME."),
+    routes.length === SHOWN && h("p", "There may be more. Use asterias route list."),
+  );
 
 const instanceRow = (one) => [
   one.id,
@@ -85,7 +197,7 @@ export function servicesPage() {
   if (Date.now() >= known.due) refresh();
   const { list, found, trouble } = known;
   return [
-    heading("Services", "The names that DNS and searches answer, as this node knows them."),
+    heading("Services", "The names as this node knows them, and the calls that pass through it."),
     trouble && notice("warning", sentence(trouble)),
     list?.stale === 1 && notice("warning", "This node follows no leader, so the list may be old."),
     found && instancesCard(known),
@@ -96,11 +208,12 @@ export function servicesPage() {
         list.services.length
           ? table(
               "Services and links",
-              ["Name", "Healthy", "Link to", "Action"],
+              ["Name", "Healthy", "Link to", ...(proxy.stats ? CALL_COLUMNS : []), "Action"],
               list.services.map(serviceRow),
             )
           : empty("No service is registered", "Try asterias service register NAME ADDRESS:PORT."),
         list.next && h("p", "There are more. Use asterias service list --under."),
       ),
+    proxy.routes && routesCard(proxy.routes),
   ];
 }

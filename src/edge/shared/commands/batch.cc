@@ -52,6 +52,15 @@ bool only_tells(const resp::CommandSpec& spec) {
     }
 }
 
+bool changes_rule(const resp::CommandSpec& spec) {
+    return spec.id == CommandId::ProxySet || spec.id == CommandId::ProxyDelete;
+}
+
+bool is_of_facet(const Queued& part) {
+    return part.spec->group == resp::CommandGroup::Queue ||
+           part.spec->group == resp::CommandGroup::Flow;
+}
+
 kv::Translation translate_part(const Queued& part, uint16_t database,
                                const kv::TranslateLimits& limits) {
     if (part.spec->by == CommandClass::Keyed)
@@ -82,10 +91,11 @@ std::optional<std::string> Queue::refusal(const resp::CommandSpec& spec,
     }
     const bool reads_all = spec.by == CommandClass::Span && !(spec.flags & resp::kWrite);
     if (reads_all || awaits_users(spec) || spec.group == resp::CommandGroup::Lock ||
-        spec.group == resp::CommandGroup::Service || spec.wraps_command() ||
-        spec.id == CommandId::AsteriasConsistency || spec.id == CommandId::AsteriasEvidence ||
-        spec.id == CommandId::AsteriasRestore || spec.id == CommandId::AsteriasFeed ||
-        spec.id == CommandId::ClientReply || spec.id == CommandId::ClientTracking)
+        (spec.group == resp::CommandGroup::Service && !changes_rule(spec)) ||
+        spec.wraps_command() || spec.id == CommandId::AsteriasConsistency ||
+        spec.id == CommandId::AsteriasEvidence || spec.id == CommandId::AsteriasRestore ||
+        spec.id == CommandId::AsteriasFeed || spec.id == CommandId::ClientReply ||
+        spec.id == CommandId::ClientTracking)
         return "ERR '" + std::string(spec.name) + "' cannot be used inside MULTI";
     return std::nullopt;
 }
@@ -113,6 +123,12 @@ std::variant<Batch::Prepared, Refused> Batch::prepare(Client& client, std::vecto
     Gateway& gateway = client.gateway;
     gateway.command_budget.release(queue.bytes);
     if (auto error = check_rules(client, queue.commands)) return Refused{std::move(*error)};
+    // The store of the names takes no part in transactions over several groups.
+    const auto is_on_rule = [](const Queued& part) { return changes_rule(*part.spec); };
+    const bool has_rules = std::ranges::any_of(queue.commands, is_on_rule);
+    if (has_rules && (!watched.empty() || !std::ranges::all_of(queue.commands, is_on_rule)))
+        return Refused{
+            "ERR nothing was done: a transaction on rules has only PROXY.SET and PROXY.DELETE"};
     if (queue.local_commands > 0) client.spend(queue.local_commands * kWorkOfLocal);
     Prepared prepared{{.op = kv::Op::Batch}, {}};
     auto& [command, batch] = prepared;
@@ -124,9 +140,7 @@ std::variant<Batch::Prepared, Refused> Batch::prepare(Client& client, std::vecto
                                  .keys = {std::move(key)}});
     uint16_t database = client.database;
     size_t content = 0;  // may exceed that of the arguments, because RESTORE inflates its value
-    const bool has_queues = std::ranges::any_of(queue.commands, [](const Queued& part) {
-        return part.spec->group == resp::CommandGroup::Queue;
-    });
+    const bool has_facet = queue.rider || std::ranges::any_of(queue.commands, is_of_facet);
     for (Queued& part : queue.commands) {
         if (part.spec->by != CommandClass::Keyed && part.spec->by != CommandClass::Span) {
             // SELECT applies to the commands behind it. The client itself changes at the end.
@@ -147,7 +161,8 @@ std::variant<Batch::Prepared, Refused> Batch::prepare(Client& client, std::vecto
         }
         auto translated = translate_part(part, database, gateway.limits(client.user));
         if (auto* refused = std::get_if<Refused>(&translated)) {
-            if (has_queues) return std::move(*refused);  // all of it takes effect, or nothing
+            if (has_facet || has_rules)
+                return std::move(*refused);  // all of it takes effect, or nothing
             batch.parts_.emplace_back(NotRun{std::move(refused->text), part.spec});
             continue;
         }
@@ -158,6 +173,7 @@ std::variant<Batch::Prepared, Refused> Batch::prepare(Client& client, std::vecto
         batch.parts_.emplace_back(Stored{made.show, part.spec});
         command.batch.push_back(std::move(made.command));
     }
+    if (queue.rider) command.batch.push_back(std::move(*queue.rider));
     return prepared;
 }
 

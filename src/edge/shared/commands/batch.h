@@ -24,6 +24,7 @@ struct Queue {
     size_t content_bytes = 0;   // of their arguments
     size_t bytes =
         0;  // charged to CommandBudget, until Batch::prepare() or the owner releases them
+    std::optional<kv::Command> rider{};  // as in Call
 
     // The error if no transaction can have this command.
     static std::optional<std::string> refusal(const resp::CommandSpec& spec,

@@ -3,6 +3,7 @@
 #include "edge/shared/gateway.h"
 #include "facet/names/search.h"
 #include "facet/rights/check.h"
+#include "facet/route/requests.h"
 #include "service/names/view.h"
 
 namespace asterias::edge {
@@ -203,6 +204,11 @@ std::optional<std::string> admit_check(Client& client, const names::Instance& on
 void start_on_names(Client& client, kv::Command command, Show show) {
     if (!client.gateway.about.names) return client.refuse("ERR this node keeps no names");
     const names::Call call = names::call_of(command);
+    if (const auto own = static_cast<route::Call>(call);
+        own == route::Call::Service || own == route::Call::Stats) {
+        if (!client.gateway.start_on_proxy) return client.refuse(kNotServing);
+        return client.gateway.start_on_proxy(client, std::move(command), show);
+    }
     if (call >= names::Call::List && call <= names::Call::Watch) {
         auto search = names::read_search(call, command.values);
         if (!search) return client.refuse(search.error().context);

@@ -5,6 +5,7 @@
 #include <cstdlib>
 
 #include "edge/shared/gateway.h"
+#include "facet/flow/requests.h"
 #include "facet/queue/requests.h"
 #include "facet/stream/blocking.h"
 #include "proto/resp/errors.h"
@@ -31,10 +32,22 @@ bool is_wrong_type(const kv::Reply& reply) {
     return reply.kind == kv::Reply::Kind::Error && reply.text.view() == resp::kWrongType;
 }
 
+// Requires: the command is of the queues or the flows. Nothing if it does not wait.
+std::optional<uint64_t> wait_ms_of(const kv::Command& command) {
+    return command.facet == kv::Facet::Flows ? flow::request_in(command).wait_ms
+                                             : queue::read_request(command)->wait_ms;
+}
+
+std::string bell_for(const kv::Command& command) {
+    if (command.facet == kv::Facet::Queues) return queue::bell_of_queue(command.values[0].view());
+    const flow::Request request = flow::request_in(command);
+    return flow::bell_of(request.name, request.id);
+}
+
 // Returns nullopt for a time-out of 0, which means for ever. The store has checked the number.
 std::optional<Duration> timeout_of(const resp::CommandSpec& spec, const kv::Command& command) {
-    if (command.facet == kv::Facet::Queues) {
-        const uint64_t most = *queue::read_request(command)->wait_ms;
+    if (command.facet != kv::Facet::None) {
+        const uint64_t most = *wait_ms_of(command);
         return most > 0 ? std::optional<Duration>(milliseconds(most)) : std::nullopt;
     }
     if (spec.lists_streams()) {
@@ -50,9 +63,9 @@ std::optional<Duration> timeout_of(const resp::CommandSpec& spec, const kv::Comm
 }
 
 std::vector<Awaited> awaited_by(const resp::CommandSpec& spec, const kv::Command& command) {
-    if (command.facet == kv::Facet::Queues)
+    if (command.facet != kv::Facet::None)
         return {{.database = kv::kBellDatabase,
-                 .key = Bytes::copy(queue::bell_of_queue(command.values[0].view())),
+                 .key = Bytes::copy(bell_for(command)),
                  .facet = command.facet}};
     const kv::Type type = spec.lists_streams()          ? kv::Type::Stream
                           : spec.name.starts_with("bz") ? kv::Type::SortedSet
@@ -189,7 +202,7 @@ bool Wait::unblock(std::optional<kv::Reply> reply) {
 }  // namespace
 
 void wait_for(Client& client, const resp::CommandSpec& spec, kv::Command command) {
-    if (command.facet == kv::Facet::Queues && !queue::read_request(command)->wait_ms)
+    if (command.facet != kv::Facet::None && !wait_ms_of(command))
         return client.send(std::move(command), Show::AsIs);
     if (client.gateway.names_ap_key(command)) return client.refuse(kApTellsNoChanges);
     if (spec.lists_streams()) kv::begin_stream_wait(command);

@@ -36,6 +36,8 @@ private:
         std::array<uint8_t, 8 * 1024> bytes;
         const ssize_t n = ::recv(fd_.get(), bytes.data(), bytes.size(), MSG_DONTWAIT);
         if (n < 0 && (errno == EAGAIN || errno == EINTR)) return;
+        if (n <= 0 && !session_.is_between_nodes())
+            return finish(fail(Errc::Unavailable, "the other side ended the TLS handshake"));
         if (n <= 0)
             return finish(
                 fail(Errc::Unavailable,
@@ -92,6 +94,13 @@ Result<void> judge_dialed(const TlsSession& session, const PeerTls& peers,
 
 }  // namespace
 
+port::Task<Result<void>> shake_hands_as_client(EpollShard& shard, const Fd& fd, TlsSession& session,
+                                               Duration timeout) {
+    Handshake handshake(shard, fd, session);
+    handshake.begin(timeout);
+    co_return co_await handshake.done;
+}
+
 port::Task<Result<std::unique_ptr<TlsSession>>> shake_hands(EpollShard& shard, const Fd& fd,
                                                             std::string address,
                                                             std::string expected,
@@ -99,9 +108,7 @@ port::Task<Result<std::unique_ptr<TlsSession>>> shake_hands(EpollShard& shard, c
     const PeerTls& peers = *shard.common().options.peers;
     // A resumed session does not show the certificates of the authority again.
     auto session = TlsSession::dial(peers.own()->context(), expected.empty() ? address : "");
-    Handshake handshake(shard, fd, *session);
-    handshake.begin(timeout);
-    Result<void> result = co_await handshake.done;
+    Result<void> result = co_await shake_hands_as_client(shard, fd, *session, timeout);
     if (result) result = judge_dialed(*session, peers, expected);
     if (!result) co_return fail(result.error().code, address + ": " + result.error().context);
     co_return session;

@@ -15,4 +15,9 @@ port::Task<Result<std::unique_ptr<TlsSession>>> shake_hands(EpollShard& shard, c
                                                             std::string address,
                                                             std::string expected, Duration timeout);
 
+// The handshake alone, for a session that checks the certificate itself. The references outlive the
+// task. Errors: Unavailable, Timeout.
+port::Task<Result<void>> shake_hands_as_client(EpollShard& shard, const Fd& fd, TlsSession& session,
+                                               Duration timeout);
+
 }  // namespace asterias::runtime

@@ -164,7 +164,8 @@ void Socket::seal() {
         out_.consume(filled);
         tls_->take_output(sealed_);
     }
-    if (stage_ == Stage::Flushing && out_.empty() && !std::exchange(goodbye_, true))
+    if ((stage_ == Stage::Flushing || output_ends_) && out_.empty() &&
+        !std::exchange(goodbye_, true))
         tls_->say_goodbye();
     tls_->take_output(sealed_);
 }

@@ -138,6 +138,22 @@ Result<std::shared_ptr<TlsContext>> TlsContext::between_nodes(const Credentials&
     return std::shared_ptr<TlsContext>(new TlsContext(std::move(impl)));
 }
 
+Result<std::shared_ptr<TlsContext>> TlsContext::to_servers(const std::string& authorities) {
+    auto impl = std::make_unique<Impl>();
+    SSL_CTX* c = impl->context = new_context(TLS_client_method());
+    SSL_CTX_set_min_proto_version(c, TLS1_2_VERSION);
+    SSL_CTX_set_mode(c, SSL_MODE_RELEASE_BUFFERS);
+    SSL_CTX_set_verify(c, SSL_VERIFY_PEER, nullptr);
+    X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(c), X509_V_FLAG_PARTIAL_CHAIN);
+    const auto trusted = read_certificates(authorities);
+    if (authorities.empty()) SSL_CTX_set_default_verify_paths(c);
+    if (!authorities.empty() && trusted.empty())
+        return fail(Errc::InvalidArgument, "the certificates of the authority cannot be read");
+    for (const OwnedCertificate& one : trusted)
+        X509_STORE_add_cert(SSL_CTX_get_cert_store(c), one.get());
+    return std::shared_ptr<TlsContext>(new TlsContext(std::move(impl)));
+}
+
 // A time that cannot be parsed counts as long ago: clients reject such a certificate.
 WallTime TlsContext::expires() const {
     std::tm end{};
@@ -240,6 +256,15 @@ TlsSession::TlsSession(std::shared_ptr<TlsContext> context)
 
 void TlsSession::offer_http2() { SSL_set_app_data(impl_->ssl, this); }
 
+void TlsSession::expect_server(const std::string& name, bool asks_http2) {
+    constexpr unsigned char kHttp2[] = {2, 'h', '2'};
+    if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(impl_->ssl), name.c_str()) != 1) {
+        CHECK(SSL_set1_host(impl_->ssl, name.c_str()) == 1, "there is memory for a name");
+        SSL_set_tlsext_host_name(impl_->ssl, name.c_str());
+    }
+    if (asks_http2) SSL_set_alpn_protos(impl_->ssl, kHttp2, sizeof kHttp2);
+}
+
 std::unique_ptr<TlsSession> TlsSession::dial(std::shared_ptr<TlsContext> context,
                                              std::string address) {
     TlsContext::Impl& shared = *context->impl_;
@@ -275,6 +300,9 @@ bool TlsSession::failed(int result) {
     const int error = SSL_get_error(impl_->ssl, result);
     if (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE) return false;
     failure_ = "TLS: " + last_tls_error("the connection broke");
+    if (const long verdict = SSL_get_verify_result(impl_->ssl);
+        verdict != X509_V_OK && !SSL_is_server(impl_->ssl))
+        failure_.append(": ").append(X509_verify_cert_error_string(verdict));
     return true;
 }
 

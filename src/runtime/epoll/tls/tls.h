@@ -27,6 +27,8 @@ public:
     static Result<std::shared_ptr<TlsContext>> for_clients(const Credentials& own,
                                                            const std::string& client_ca);
     static Result<std::shared_ptr<TlsContext>> between_nodes(const Credentials& own);
+    // For port::Net::connect_tls(). Errors: InvalidArgument.
+    static Result<std::shared_ptr<TlsContext>> to_servers(const std::string& authorities);
     ~TlsContext();
 
     // The end of the certificate itself, not of those between it and its root.
@@ -48,6 +50,8 @@ public:
     ~TlsSession();
     // Before the handshake: a client that asks for HTTP/2 by ALPN gets it.
     void offer_http2();
+    // Before the handshake: the name or numeric address that the certificate must have.
+    void expect_server(const std::string& name, bool asks_http2);
 
     enum class Step : unsigned char { Done, More, Failed };
     Step handshake();

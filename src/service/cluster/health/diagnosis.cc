@@ -6,6 +6,7 @@
 #include "service/cluster/calls.h"
 #include "service/cluster/health/causes.h"
 #include "service/cluster/health/etcd.h"
+#include "service/cluster/health/flows.h"
 #include "service/cluster/health/modes.h"
 #include "service/cluster/home_shard.h"
 #include "service/cluster/keyspaces/locks.h"
@@ -157,6 +158,7 @@ port::Task<Result<admin::Diagnosis>> Diagnoser::diagnose(std::string keyspace) {
     if (is_asked(kv::Facet::Locks)) add(co_await find_stuck_locks(access_));
     if (is_asked(kv::Facet::Etcd)) add(co_await find_etcd_troubles(access_));
     if (is_asked(kv::Facet::Queues)) add(co_await queue_troubles_.find(access_));
+    if (is_asked(kv::Facet::Flows)) add(co_await find_stuck_flows(access_));
     for (Finding& finding : out.findings)
         finding.absence.reset();
     out.causes = merge_by_cause(std::move(silent), reported);

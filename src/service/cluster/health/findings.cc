@@ -46,6 +46,10 @@ std::string way_below_quota(const std::string& keyspace) {
             return "Delete keys and run etcdctl compaction" + raise;
         case kv::Facet::Names:
             return "Deregister instances" + raise;
+        case kv::Facet::Flows:
+            return "Runs go on, and new ones are refused. Delete runs that have ended" + raise;
+        case kv::Facet::Limits:
+            return "Each node counts for itself meanwhile. Use limits with shorter times" + raise;
         case kv::Facet::Queues:
             return "Consumers go on, and publishers are refused or blocked. Consume or purge the "
                    "longest queues of asterias queue list" +

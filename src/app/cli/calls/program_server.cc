@@ -1,0 +1,193 @@
+#include "app/cli/calls/program_server.h"
+
+#include <algorithm>
+#include <cstring>
+#include <poll.h>
+#include <sys/socket.h>
+
+#include "app/cli/guarded_program.h"
+#include "app/cli/hold_link.h"
+#include "proto/http/request.h"
+#include "runtime/epoll/system.h"
+
+namespace asterias::app {
+namespace {
+
+constexpr size_t kVisitsMax = 256;                // service-run-connections-max
+constexpr size_t kVisitHeadBytesMax = 64 * 1024;  // service-run-head-bytes-max
+constexpr Duration kVisitPatience = seconds(10);  // for the head, and for the response to leave
+constexpr Duration kVisitLinger = seconds(1);     // for a refused request to end
+constexpr Duration kVisitLook = milliseconds(50);
+constexpr std::string_view kBodyTooLong = "a body has at most 16 MiB (service-run-bytes-max)";
+constexpr int kBadInput = 65;  // EX_DATAERR of sysexits.h
+
+struct ProgramResponse {
+    int status;
+    std::string body;
+    std::optional<int> exit_code{};  // if the body is the output of the program
+};
+
+ProgramResponse refusal_with(int status, std::string_view why) {
+    return {status, std::string(why) + "\n"};
+}
+
+std::vector<std::string> variables_of(const http::Head& head) {
+    std::vector<std::string> all{"REQUEST_METHOD=" + head.method, "REQUEST_PATH=" + head.path,
+                                 "QUERY_STRING=" + head.query_text};
+    for (const auto& [variable, header] : {std::pair{"CONTENT_TYPE=", "content-type"},
+                                           {"REMOTE_USER=", "asterias-user"},
+                                           {"IDEMPOTENCY_KEY=", "idempotency-key"},
+                                           {"TRACEPARENT=", "traceparent"}})
+        all.push_back(variable + std::string(head.header(header).value_or("")));
+    return all;
+}
+
+ProgramResponse response_to(ProgramRun run) {
+    using enum ProgramRun::End;
+    if (run.end == NotStarted) return refusal_with(503, "no process can be started now");
+    if (run.end == TooLate) return refusal_with(504, "the program was killed at its deadline");
+    if (run.end == TooMuch)
+        return refusal_with(500, "the program has written over 16 MiB (service-run-bytes-max)");
+    const int status = run.exit_code == 0 ? 200 : run.exit_code == kBadInput ? 422 : 500;
+    return {status, std::move(run.output), run.exit_code};
+}
+
+}  // namespace
+
+class ProgramServer::Exchange {
+public:
+    Exchange(ProgramServer& server, Descriptor socket)
+        : server_(server), socket_(std::move(socket)), deadline_(uptime() + kVisitPatience) {}
+
+    void run() {
+        http::HeadReader reader;
+        const auto head = read([&] { return reader.next(input_, at_, kVisitHeadBytesMax); });
+        if (!head) return respond(refusal_with(head.error().code, head.error().why));
+        if (!*head) return;
+        sends_body_ = (*head)->method != "HEAD";
+        serve(**head);
+    }
+
+private:
+    void serve(const http::Head& head) {
+        if (head.length > kProgramBodyBytesMax) return respond(refusal_with(413, kBodyTooLong));
+        const auto own_ms = static_cast<uint64_t>(server_.options_.timeout_s * 1000);
+        const auto given_ms = http::number_of(head.header("asterias-timeout").value_or(""));
+        deadline_ = uptime() + milliseconds(std::min(own_ms, given_ms.value_or(own_ms)));
+        while (!server_.places_.try_acquire_for(kVisitLook))
+            if (is_late())
+                return respond(refusal_with(503,
+                                            "the program was not run: as many as "
+                                            "--concurrency allows ran until the deadline"));
+        respond(run_program(head));
+        server_.places_.release();
+    }
+
+    ProgramResponse run_program(const http::Head& head) {
+        if (head.has_body() && http::lower(head.header("expect").value_or("")) == "100-continue")
+            send("HTTP/1.1 100 Continue\r\n\r\n");
+        http::BodyReader reader(head, kProgramBodyBytesMax);
+        const auto body = read([&] { return reader.next(input_, at_); });
+        if (!body)
+            return refusal_with(body.error().code,
+                                body.error().code == 413 ? kBodyTooLong : body.error().why);
+        if (!*body || is_late()) return refusal_with(408, "the request was not complete in time");
+        is_read_ = true;
+        const Launch launch(server_.options_.command, variables_of(head));
+        return response_to(run_once(launch, (*body)->view(), deadline_, server_.aborts_));
+    }
+
+    // Calls `next` until it has a result. That is empty if the input ends or the time is over.
+    template <typename Next>
+    auto read(Next next) -> decltype(next()) {
+        while (true) {
+            auto parsed = next();
+            if (!parsed || *parsed) return parsed;
+            const std::string more = receive();
+            if (more.empty()) return parsed;
+            input_ = Bytes::copy(std::string(input_.view().substr(at_)) + more);
+            at_ = 0;
+        }
+    }
+
+    bool is_late() const { return server_.aborts_ || uptime() >= deadline_; }
+
+    bool await(short event) const {
+        for (pollfd one{socket_.number(), event, 0}; !is_late();)
+            if (::poll(&one, 1, kVisitLook / milliseconds(1)) > 0) return true;
+        return false;
+    }
+
+    std::string receive() const {
+        char part[65536];
+        const ssize_t n = await(POLLIN) ? ::recv(socket_.number(), part, sizeof part, 0) : 0;
+        return {part, static_cast<size_t>(std::max<ssize_t>(n, 0))};
+    }
+
+    void send(std::string_view rest) const {
+        while (!rest.empty()) {
+            const ssize_t n = ::send(socket_.number(), rest.data(), rest.size(), MSG_NOSIGNAL);
+            if (n < 0 && (errno != EAGAIN || !await(POLLOUT))) return;
+            rest.remove_prefix(static_cast<size_t>(std::max<ssize_t>(n, 0)));
+        }
+    }
+
+    void respond(const ProgramResponse& response) {
+        deadline_ = uptime() + kVisitPatience;
+        std::string text = "HTTP/1.1 " + std::to_string(response.status) + " " +
+                           std::string(http::reason_of(response.status)) +
+                           "\r\nConnection: close\r\nX-Content-Type-Options: nosniff\r\n";
+        if (response.exit_code)
+            text += "Exit-Code: " + std::to_string(*response.exit_code) + "\r\n";
+        text +=
+            "Content-Type: " + (response.exit_code ? server_.options_.content_type : "text/plain");
+        text += "\r\nContent-Length: " + std::to_string(response.body.size()) + "\r\n\r\n";
+        send(sends_body_ ? text + response.body : text);
+        // Closing with unread input would reset the connection, and could discard the response.
+        ::shutdown(socket_.number(), SHUT_WR);
+        for (deadline_ = uptime() + kVisitLinger; !is_read_ && !receive().empty();) {
+        }
+    }
+
+    ProgramServer& server_;
+    const Descriptor socket_;
+    Duration deadline_;  // an uptime()
+    Bytes input_;
+    size_t at_ = 0;
+    bool sends_body_ = true, is_read_ = false;
+};
+
+Result<port::Address> ProgramServer::listen(const port::Address& address) {
+    const runtime::SocketAddress at = TRY(resolve(address)).front();
+    listener_ = Descriptor(::socket(at.family(), SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+    const int on = 1, fd = listener_.number();
+    ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    if (::bind(fd, at.get(), at.size) != 0 || ::listen(fd, SOMAXCONN) != 0)
+        return fail(Errc::Unavailable, "cannot listen at " + address.describe() + ": " +
+                                           std::strerror(errno) + ". Choose another --listen");
+    return runtime::local_address(fd).to_address();
+}
+
+void ProgramServer::accept_for(Duration time) {
+    pollfd waiting{requests() < kVisitsMax ? listener_.number() : -1, POLLIN, 0};
+    if (::poll(&waiting, 1, static_cast<int>(time / milliseconds(1))) <= 0) return;
+    while (visits_.size() < kVisitsMax) {
+        Descriptor socket(::accept4(waiting.fd, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
+        if (!socket.is_open()) {
+            if (errno != EAGAIN) std::this_thread::sleep_for(time);  // no descriptor is left
+            return;
+        }
+        Visit& visit = visits_.emplace_back();
+        visit.thread = std::jthread([this, &visit, own = std::move(socket)]() mutable {
+            Exchange(*this, std::move(own)).run();
+            visit.has_ended = true;
+        });
+    }
+}
+
+size_t ProgramServer::requests() {
+    std::erase_if(visits_, [](const Visit& visit) { return visit.has_ended.load(); });
+    return visits_.size();
+}
+
+}  // namespace asterias::app

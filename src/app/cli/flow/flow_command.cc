@@ -1,0 +1,255 @@
+// asterias flow: starts runs from TOML files, waits for them, and changes them.
+#include <chrono>
+#include <cstdio>
+#include <filesystem>
+#include <random>
+#include <thread>
+
+#include "app/cli/calls/commands.h"
+#include "app/cli/flow/commands.h"
+#include "app/config/toml_document.h"
+#include "client/console/json_output.h"
+#include "client/console/text.h"
+#include "client/keys.h"
+#include "facet/flow/definition.h"
+#include "facet/flow/requests.h"
+#include "wire/json/document.h"
+
+namespace asterias::app {
+namespace {
+
+using FlowClock = std::chrono::steady_clock;
+
+// A wait is cut into slices, so that a node that hangs is noticed.
+constexpr Duration kWaitSlice = seconds(3);
+constexpr Duration kClusterPatience = seconds(15), kAskAgain = milliseconds(200);
+
+struct FlowFile {
+    std::string name, definition;
+    size_t steps = 0;
+};
+
+Result<FlowFile> read_flow_file(const std::string& path) {
+    const std::string text = TRY(read_input(path, config::kTomlBytesMax));
+    const config::TomlDocument file = TRY(config::read_toml(text, path));
+    const auto definition = flow::read_definition(Bytes::copy(file.json));
+    if (!definition) return fail(Errc::InvalidArgument, file.explain(definition.error()));
+    std::string name = definition->name;
+    if (name.empty() && path != "-") name = std::filesystem::path(path).stem();
+    if (!flow::is_name(name))
+        return fail(
+            Errc::InvalidArgument,
+            file.explain({"", "the flow needs a name; begin the file with name = \"...\""}));
+    return FlowFile{name, file.json, definition->actions.size()};
+}
+
+// With an ID, a start can be sent again.
+std::string new_run_id() {
+    std::random_device source;
+    return flow::hexadecimal(uint64_t{source()} << 32 | source());
+}
+
+Result<RespClient::Command> flow_words_of(FlowOptions& options) {
+    RespClient::Command words{"flow." + options.op, options.name, options.id};
+    const char* keyword = "DATA";
+    if (options.op == "start" || options.op == "run") {
+        FlowFile file = TRY(read_flow_file(options.file));
+        options.name = file.name;
+        if (options.id.empty()) options.id = new_run_id();
+        words = {"flow.start", file.name, file.definition, "ID", options.id};
+        keyword = "INPUT";
+    }
+    if (options.op == "signal") words.push_back(options.signal);
+    if (!options.step.empty()) words.insert(words.end(), {"STEP", options.step});
+    if (options.data.empty()) return words;
+    words.emplace_back(keyword);
+    words.push_back(options.data);
+    if (options.data.starts_with('@'))
+        words.back() = TRY(read_input(options.data.substr(1), flow::kDataBytesMax));
+    return words;
+}
+
+class FlowCommand {
+public:
+    FlowCommand(const FlowOptions& options, const Caller& caller, RedisDoors& doors)
+        : options_(options), caller_(caller), doors_(doors), link_(doors) {}
+
+    int run(const RespClient::Command& words) {
+        if (options_.op == "list") return list();
+        if (options_.op == "wait") return wait();
+        const bool is_once = options_.op == "retry" || options_.op == "skip";
+        const auto reply = is_once ? ask_once(words) : ask(words);
+        if (!reply && reply.error() == kFailed && words[0] == "flow.start")
+            caller_.tell("the run may have begun; repeat the command with --id " + options_.id);
+        if (!reply) return reply.error();
+        if (options_.op == "run") return wait();
+        if (options_.op == "show") return print_run(reply->text, kDone);
+        if (options_.op != "start") return report(reply->integer);
+        options_.json ? print_json(names()) : void(std::puts(options_.id.c_str()));
+        return kDone;
+    }
+
+private:
+    // An error is the exit code, and its reason is printed already.
+    using Reply = std::expected<resp::Value, int>;
+
+    json::Object names() const {
+        return json::Object().add("name", options_.name).add("id", options_.id);
+    }
+
+    Reply checked(resp::Value reply) const {
+        if (!reply.is_error()) return reply;
+        const std::string text = reply.text.str();
+        if (text.starts_with("ERR ") && !text.contains("upgrade finalize"))
+            return std::unexpected(caller_.fail(kUsage, text.substr(4)));
+        const bool is_about_run = text.starts_with("NOTFOUND ") || text.starts_with("CONFLICT ") ||
+                                  text.starts_with("EXISTS ");
+        return std::unexpected(
+            caller_.fail(is_about_run ? kCheckFailed : exit_code_of(reply), text));
+    }
+
+    // For a command that may be repeated. It outlasts the election of a leader.
+    Reply ask(const RespClient::Command& words) {
+        const auto deadline = FlowClock::now() + kClusterPatience;
+        for (;; std::this_thread::sleep_for(kAskAgain)) {
+            auto replies = link_.ask({words});
+            if (!replies && (replies.error() != kUnreachable || FlowClock::now() >= deadline))
+                return std::unexpected(caller_.fail(
+                    words[0] == "flow.start" ? kFailed : replies.error(), link_.trouble));
+            if (!replies) continue;
+            const std::string_view text = replies->front().text.view();
+            const bool passes = text.starts_with("TRYAGAIN ") || text.starts_with("UNKNOWN ") ||
+                                text.starts_with("CLUSTERDOWN ") || text.starts_with("LOADING ");
+            if (!replies->front().is_error() || !passes || FlowClock::now() >= deadline)
+                return checked(std::move(replies->front()));
+            link_.pass_on();
+        }
+    }
+
+    Reply ask_once(const RespClient::Command& words) {
+        auto client = doors_.enter();
+        if (!client) return std::unexpected(client.error());
+        auto reply = client->call(words);
+        if (reply) return checked(std::move(*reply));
+        return std::unexpected(caller_.fail(
+            kFailed, reply.error().context + "; the change may or may not have been made"));
+    }
+
+    int report(int64_t count) const {
+        const std::string& op = options_.op;
+        if (op == "delete" && count == 0) return caller_.fail(kCheckFailed, "there is no such run");
+        const std::string compensations = count_text(static_cast<uint64_t>(count), "compensation");
+        const std::string sentence =
+            op == "signal"   ? count ? "The run has the signal." : "The run had the signal already."
+            : op == "cancel" ? count ? "The run is cancelled." : "The run had stopped already."
+            : op == "retry"  ? "Trying " + compensations + " again."
+            : op == "skip"   ? "Skipped " + compensations + "."
+                             : "Deleted the run.";
+        options_.json ? print_json(names().add("changed", count))
+                      : void(std::puts(sentence.c_str()));
+        return kDone;
+    }
+
+    int print_run(const Bytes& document, int code) const {
+        const json::Value run = json::parse_or_null(document.view());
+        if (!options_.json) {
+            std::fputs(flow_run_text(run, options_.op == "show").c_str(), stdout);
+            return code;
+        }
+        json::Object all;
+        for (size_t i = 0; i + 1 < run.items.size(); i += 2)
+            all.add(run.items[i].text.view(), json::Raw{json::document_of(run.items[i + 1])});
+        print_json(code == kDone ? all : all.add("exit_code", code));
+        return code;
+    }
+
+    int wait() {
+        const auto deadline = FlowClock::now() + std::chrono::duration<double>(options_.timeout_s);
+        for (bool is_first = true;; is_first = false) {
+            Duration slice = is_first ? kWaitSlice / 3 : kWaitSlice;
+            if (options_.timeout_s > 0)
+                slice = std::min(slice,
+                                 std::chrono::duration_cast<Duration>(deadline - FlowClock::now()));
+            const int64_t ms = std::max<int64_t>(slice / milliseconds(1), 1);
+            const Reply run = ask({"flow.wait", options_.name, options_.id, std::to_string(ms)});
+            if (!run && options_.op == "run") caller_.tell(goes_on());
+            if (!run) return run.error();
+            if (!run->is_null()) {
+                const bool is_complete =
+                    json::parse_or_null(run->text.view()).string("state") == "completed";
+                return print_run(run->text, is_complete ? kDone : kCheckFailed);
+            }
+            if (options_.timeout_s > 0 && FlowClock::now() >= deadline)
+                return caller_.fail(kFailed, "the time to wait is over; " + goes_on());
+            if (is_first && options_.op == "run" && !options_.json) caller_.tell(goes_on());
+        }
+    }
+
+    std::string goes_on() const {
+        return "the run " + options_.name + " " + options_.id +
+               " goes on, also without this command";
+    }
+
+    int list() {
+        std::vector<json::Value> runs;
+        json::Value page;
+        do {
+            const uint64_t count = std::min(options_.limit - runs.size(), flow::kListCountMax);
+            RespClient::Command words{"flow.list", "COUNT", std::to_string(count)};
+            for (const auto& [keyword, value] : {std::pair{"NAME", options_.name},
+                                                 {"STATE", options_.state},
+                                                 {"AFTER", page.string("next")}})
+                if (!value.empty()) words.insert(words.end(), {keyword, value});
+            const Reply reply = ask(words);
+            if (!reply) return reply.error();
+            page = json::parse_or_null(reply->text.view());
+            runs.insert(runs.end(), page["runs"].items.begin(), page["runs"].items.end());
+        } while (!page.string("next").empty() && runs.size() < options_.limit);
+        const bool has_more = !page.string("next").empty();
+        if (options_.json) {
+            json::Array all;
+            for (const json::Value& run : runs)
+                all.add(json::Raw{json::document_of(run)});
+            print_json(json::Object().add("runs", all).add("more", has_more));
+            return kDone;
+        }
+        std::fputs(flow_list_text(runs).c_str(), stdout);
+        if (has_more) caller_.tell("there may be older runs; raise --limit to see them");
+        return kDone;
+    }
+
+    const FlowOptions& options_;
+    const Caller& caller_;
+    RedisDoors& doors_;
+    ReadLink link_;
+};
+
+int check_flow_file(const FlowOptions& options, const Caller& caller) {
+    const auto file = read_flow_file(options.file);
+    if (!file) return caller.fail(kUsage, file.error().context);
+    if (options.json)
+        print_json(
+            json::Object().add("name", file->name).add("definition", json::Raw{file->definition}));
+    else
+        std::printf("The flow %s has %s, and no mistake.\n", file->name.c_str(),
+                    count_text(file->steps, "step").c_str());
+    return kDone;
+}
+
+}  // namespace
+
+int run_flow(const FlowOptions& given) {
+    const std::string command = "flow " + given.op;
+    const Caller caller{command.c_str(), "--node", given.json};
+    if (given.op == "check") return check_flow_file(given, caller);
+    FlowOptions options = given;
+    const auto words = flow_words_of(options);
+    if (!words) return caller.fail(kUsage, words.error().context);
+    auto doors = RedisDoors::make(options.access, caller);
+    if (!doors) return doors.error();
+    // This asks for a password, and reports at once if no node is there.
+    if (const auto client = doors->enter(); !client) return client.error();
+    return FlowCommand(options, caller, *doors).run(*words);
+}
+
+}  // namespace asterias::app

@@ -1,0 +1,40 @@
+// app/cli/hold_link.h: the connection over which a command keeps a lease alive.
+// Threading: one thread.
+#pragma once
+
+#include <optional>
+
+#include "client/access.h"
+#include "client/console/version.h"
+
+namespace asterias::app {
+
+inline Duration duration_of(double in_seconds) {
+    return std::chrono::duration_cast<Duration>(std::chrono::duration<double>(in_seconds));
+}
+
+// A connection that goes on to the next node after any trouble.
+class HoldLink {
+public:
+    explicit HoldLink(RedisDoors doors) : doors_(std::move(doors)) {}
+
+    // nullopt: there was no answer, or one that may change.
+    std::optional<resp::Value> ask(const RespClient::Command& command, Duration within) {
+        if (!client_)
+            if (auto entered = doors_.enter(true)) client_ = std::move(*entered);
+        if (!client_) return std::nullopt;
+        client_->set_timeout(within);
+        auto answer = client_->call(command);
+        if (answer && (!answer->is_error() || exit_code_of(*answer) != kFailed))
+            return std::move(*answer);
+        client_.reset();
+        doors_.pass_on();
+        return std::nullopt;
+    }
+
+private:
+    RedisDoors doors_;
+    std::optional<RespClient> client_;
+};
+
+}  // namespace asterias::app

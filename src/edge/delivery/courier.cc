@@ -1,0 +1,175 @@
+#include "edge/delivery/courier.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include "base/hash.h"
+#include "base/text.h"
+#include "wire/json/json.h"
+
+namespace asterias::edge_delivery {
+namespace {
+
+constexpr Duration kTakeWait = seconds(60);
+constexpr uint64_t kFailuresReported = 5;
+constexpr Duration kFailureRemembered = seconds(600);
+constexpr int64_t kRetryAfterSecondsMax = 3600;
+
+// These statuses blame the message itself. Others, such as 403 or 404, may pass with a deployment.
+bool is_hopeless(int64_t status) {
+    return status == 400 || status == 413 || status == 415 || status == 422;
+}
+
+std::optional<Duration> retry_after_of(const kv::Reply& headers) {
+    for (size_t i = 0; i + 1 < headers.items.size(); i += 2) {
+        if (!edge::is(headers.items[i].text, "retry-after")) continue;
+        const std::string_view text = headers.items[i + 1].text.view();
+        int64_t number = 0;
+        if (std::from_chars(text.begin(), text.end(), number).ptr == text.end() && number > 0)
+            return seconds(std::min(number, kRetryAfterSecondsMax));
+    }
+    return std::nullopt;
+}
+
+bool fits_header(std::string_view value) {
+    return !value.empty() && value.size() <= 255 &&
+           std::ranges::all_of(value, [](char c) { return c >= ' ' && c <= '~'; });
+}
+
+}  // namespace
+
+bool Courier::has_service() const {
+    return parts_.gateway.about.names->read([this](const names::Copy& copy) {
+        names::Path path;
+        if (!path.append(rule_.service) || !copy.directory.resolve(path)) return false;
+        const names::Service* service = copy.directory.service(path.view());
+        return service && !service->healthy.empty();
+    });
+}
+
+// The name may be a link, so any change can bring an instance.
+void Courier::await_service() {
+    recover();
+    watcher_.emplace(*parts_.gateway.about.names, "",
+                     [this] { look_.start(Duration(), [this] { start(); }); });
+}
+
+void Courier::start() {
+    watcher_.reset();
+    // After a trouble, one message at a time shows whether it is over.
+    const size_t places = is_troubled() ? 1 : rule_.concurrency;
+    if (!may_go_on() || is_taking_ || held_.size() >= places) return;
+    if (!has_service()) return await_service();
+    is_taking_ = true;
+    // A trouble is also over when other nodes have taken all messages, so that wait is short.
+    await({"QUEUE.TAKE", rule_.queue, "COUNT", std::to_string(places - held_.size()), "LEASE",
+           rule_.lease, "WAIT", is_troubled() ? Duration(seconds(2)) : kTakeWait},
+          [this](const kv::Reply& messages) { take(messages); });
+}
+
+void Courier::take(const kv::Reply& messages) {
+    is_taking_ = false;
+    if (is_error(messages)) return pause(messages);
+    if (messages.items.empty()) recover();
+    for (const kv::Reply& message : messages.items) {
+        const Bytes& receipt = member_of(message, "receipt").text;
+        if (is_stopped()) {
+            ask({give_back_untried(receipt)});
+            continue;
+        }
+        const auto held = held_.emplace(held_.end(), receipt.compact(), parts_.gateway.shard);
+        prolong_later(held);
+        ask({call_for(message)}, [this, held](const kv::Reply& reply) { settle(held, reply); });
+    }
+    start();
+}
+
+Words Courier::call_for(const kv::Reply& message) const {
+    const Bytes& body = member_of(message, "body").text;
+    // After a restore, the ID of a lost message is used again. The hash tells the two apart.
+    const std::string key = parts_.name + "-" + std::to_string(member_of(message, "id").integer) +
+                            "-" + std::to_string(stable_hash(body.view()));
+    Words words{"SERVICE.CALL", rule_.service, rule_.method, rule_.path,
+                "BODY",         body,          "TIMEOUT",    rule_.timeout};
+    const auto add_header = [&words](const char* name, const std::string& value) {
+        if (fits_header(value)) words.insert(words.end(), {"HEADER", name, value});
+    };
+    const json::Value properties =
+        json::parse_or_null(member_of(message, "properties").text.view());
+    add_header("Idempotency-Key", key);
+    add_header("Delivery-Attempt", std::to_string(member_of(message, "deliveries").integer));
+    add_header("Content-Type", properties.string("content_type"));
+    add_header("Content-Encoding", properties.string("content_encoding"));
+    add_header("traceparent", properties["headers"].string("traceparent"));
+    return words;
+}
+
+void Courier::prolong_later(Place held) {
+    held->renewal.start(rule_.lease / 4, [this, held] {
+        ask({{"QUEUE.EXTEND", rule_.queue, held->receipt, rule_.lease}});
+        prolong_later(held);
+    });
+}
+
+// The message keeps its place until the queue has answered, which bounds the commands under way.
+void Courier::settle(Place held, const kv::Reply& response) {
+    held->renewal.cancel();
+    ask({verdict_on(held->receipt, response)}, [this, held](const kv::Reply& reply) {
+        held_.erase(held);
+        // The lease ends by itself then, and the message is delivered again.
+        if (is_error(reply) && !is_error(reply, "NOLEASE")) pause(reply);
+        start();
+    });
+}
+
+Words Courier::give_back_untried(const Bytes& receipt) {
+    parts_.figures.untried.add();
+    return {"QUEUE.NACK", rule_.queue, receipt, "UNTRIED"};
+}
+
+Words Courier::verdict_on(const Bytes& receipt, const kv::Reply& response) {
+    if (is_error(response, "TRYAGAIN") || is_error(response, "LIMIT")) {
+        pause(
+            "cannot call " + rule_.service + ": " + without_controls(response.text.view()),
+            "The messages wait in the queue, and use up no attempts. Run asterias service stats " +
+                rule_.service + ".");
+        return give_back_untried(receipt);
+    }
+    recover();
+    const int64_t status = response.items.empty() ? 0 : response.items[0].integer;
+    if (status / 100 == 2) {
+        failures_ = 0;
+        parts_.figures.acknowledged.add();
+        return {"QUEUE.ACK", rule_.queue, receipt};
+    }
+    ++failures_;
+    failed_at_ = parts_.gateway.now();
+    last_failure_ =
+        status ? "the status " + std::to_string(status) : without_controls(response.text.view());
+    Words words{"QUEUE.NACK", rule_.queue, receipt};
+    (is_hopeless(status) ? parts_.figures.rejected : parts_.figures.failed).add();
+    if (is_hopeless(status))
+        words.emplace_back("DEAD");
+    else if (const auto delay = status ? retry_after_of(response.items[1]) : std::nullopt)
+        words.insert(words.end(), {"DELAY", *delay});
+    return words;
+}
+
+void Courier::add_findings(std::vector<admin::Finding>& all) const {
+    if (!has_service())
+        return all.push_back(finding(admin::Severity::Advice,
+                                     "waits, because " + rule_.service + " has no healthy instance",
+                                     "Start the service. Run asterias service find " +
+                                         rule_.service + " --all to see its instances."));
+    Worker::add_findings(all);
+    if (failures_ >= kFailuresReported && parts_.gateway.now() - failed_at_ < kFailureRemembered)
+        all.push_back(finding(
+            admin::Severity::Warning,
+            "has failed " + std::to_string(failures_) + " times in a row, last with " +
+                last_failure_,
+            "Read the log of " + rule_.service +
+                ". To set such messages aside as dead letters, give their queue a limit with "
+                "asterias queue create NAME --attempts N."));
+}
+
+}  // namespace asterias::edge_delivery

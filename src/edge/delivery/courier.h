@@ -1,0 +1,49 @@
+// edge/delivery/courier.h: takes the messages of a queue, and calls a service with each.
+// 1. A message is acknowledged only after a status of 2xx, so it is delivered at least once.
+// 2. Every call for one message has the same Idempotency-Key, on whichever node.
+// 3. A message whose call was certainly not sent goes back without using up an attempt. No message
+//    is taken while the service has no healthy instance.
+#pragma once
+
+#include <list>
+
+#include "edge/delivery/worker.h"
+#include "service/names/view.h"
+
+namespace asterias::edge_delivery {
+
+class Courier final : public Worker {
+public:
+    using Worker::Worker;
+
+    void start() override;
+    void add_findings(std::vector<admin::Finding>& all) const override;
+
+private:
+    struct Held {
+        Held(Bytes given, port::Shard& shard) : receipt(std::move(given)), renewal(shard) {}
+
+        Bytes receipt;
+        edge::Timer renewal;
+    };
+    using Place = std::list<Held>::iterator;
+
+    bool has_service() const;
+    void await_service();
+    void take(const kv::Reply& messages);
+    Words call_for(const kv::Reply& message) const;
+    void prolong_later(Place held);
+    void settle(Place held, const kv::Reply& response);
+    Words verdict_on(const Bytes& receipt, const kv::Reply& response);
+    Words give_back_untried(const Bytes& receipt);
+
+    std::list<Held> held_;
+    bool is_taking_ = false;
+    std::optional<names::View::Watcher> watcher_;
+    edge::Timer look_{parts_.gateway.shard};
+    uint64_t failures_ = 0;  // in a row
+    std::string last_failure_;
+    Instant failed_at_{};
+};
+
+}  // namespace asterias::edge_delivery

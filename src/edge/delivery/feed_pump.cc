@@ -1,0 +1,157 @@
+#include "edge/delivery/feed_pump.h"
+
+#include "wire/json/writer.h"
+
+namespace asterias::edge_delivery {
+namespace {
+
+constexpr Duration kCursorWait = seconds(10);
+constexpr Duration kGapRemembered = seconds(3600);
+constexpr Duration kLongestWindow = seconds(int64_t{3650} * 86400);
+
+std::string json_of_event(const kv::Reply& event) {
+    json::Object object;
+    for (size_t i = 0; i + 1 < event.items.size(); i += 2) {
+        const std::string_view name = event.items[i].text.view();
+        const kv::Reply& value = event.items[i + 1];
+        if (value.kind == kv::Reply::Kind::Integer)
+            object.add(name, value.integer);
+        else if (value.kind == kv::Reply::Kind::Array)
+            object.add(name, json::Array::of(value.items, &kv::Reply::integer));
+        else if (name != "cursor")
+            object.add(name, json::Data{value.text.view()});
+    }
+    return std::move(object).text();
+}
+
+}  // namespace
+
+Words FeedPump::feed_words() const { return {"ASTERIAS.FEED", rule_.feed->by, rule_.feed->text}; }
+
+Words FeedPump::take_words() const { return {"QUEUE.TAKE", cursors_, "LEASE", rule_.lease}; }
+
+Words FeedPump::put_words(const std::string& event) const {
+    return {"QUEUE.PUT", rule_.queue, event, "CONTENTTYPE", "application/json"};
+}
+
+void FeedPump::start() {
+    if (!may_go_on()) return;
+    ask({{"QUEUE.INFO", cursors_}}, [this](const kv::Reply& info) {
+        if (is_stopped()) return;
+        if (is_error(info, "NOTFOUND")) return make_first_cursor();
+        if (is_error(info)) return pause(info);
+        const auto count = [&info](const char* state) { return member_of(info, state).integer; };
+        if (count("ready") + count("delayed") + count("unacked") != 1)
+            return pause(
+                "stands still, because its cursor is not the one message of the queue " + cursors_,
+                "Run asterias queue delete " + cursors_ +
+                    ". The feed then begins anew, without the changes in between.");
+        Words take = take_words();
+        take.insert(take.end(), {"WAIT", kCursorWait});
+        await(std::move(take), [this](const kv::Reply& messages) {
+            if (!is_error(messages) && messages.items.empty()) recover();
+            take_cursor(messages);
+        });
+    });
+}
+
+// All nodes try this at once, and the ID of deduplication lets only one cursor in.
+void FeedPump::make_first_cursor() {
+    ask({feed_words()}, [this](const kv::Reply& page) {
+        if (is_error(page)) return pause(page);
+        ask({{"QUEUE.CREATE", cursors_, "BACKOFF", "0", "DEDUPWINDOW", kLongestWindow},
+             {"QUEUE.PUT", cursors_, member_of(page, "cursor").text, "DEDUP", "first"}},
+            [this](const kv::Reply& reply) { is_error(reply) ? pause(reply) : start(); });
+    });
+}
+
+void FeedPump::take_cursor(const kv::Reply& messages) {
+    if (is_error(messages)) return pause(messages);
+    if (messages.items.empty()) return start();
+    receipt_ = member_of(messages.items[0], "receipt").text;
+    cursor_ = member_of(messages.items[0], "body").text;
+    read();
+}
+
+void FeedPump::read() {
+    if (is_stopped()) return let_go({});
+    Words words = feed_words();
+    words.insert(words.end(), {"CURSOR", cursor_, "COUNT", std::to_string(page_events_), "BLOCK",
+                               rule_.lease / 3});
+    await(std::move(words), [this](const kv::Reply& page) { take_page(page); });
+}
+
+void FeedPump::take_page(const kv::Reply& page) {
+    if (is_error(page, "COMPACTED")) return report_gap(page.text.str());
+    if (is_error(page) || is_stopped()) return let_go(page);
+    has_history_ = member_of(page, "history").integer != 0;
+    std::vector<Words> puts;
+    for (const kv::Reply& event : member_of(page, "events").items)
+        puts.push_back(put_words(json_of_event(event)));
+    // A cursor also moves without events, and must be stored before the history has passed it.
+    if (const Bytes& next = member_of(page, "cursor").text; next != cursor_ || !puts.empty()) {
+        const size_t count = puts.size();
+        return store(std::move(puts), next, [this, count] { parts_.figures.events.add(count); });
+    }
+    ask({{"QUEUE.EXTEND", cursors_, receipt_, rule_.lease}}, [this](const kv::Reply& reply) {
+        if (is_error(reply)) return let_go(reply);
+        recover();
+        read();
+    });
+}
+
+void FeedPump::report_gap(const std::string& error) {
+    // The rest of the error is advice for a client.
+    const size_t begin = error.find(' ') + 1;
+    const std::string reason = error.substr(begin, error.find(". ") - begin);
+    ask({feed_words()}, [this, reason](const kv::Reply& fresh) {
+        if (is_error(fresh)) return let_go(fresh);
+        store({put_words(json::Object().add("event", "gap").add("reason", reason).text())},
+              member_of(fresh, "cursor").text, [this, reason] {
+                  gap_at_ = parts_.gateway.now();
+                  gap_reason_ = reason;
+                  parts_.figures.gaps.add();
+                  parts_.gateway.log.warn("the delivery " + parts_.name +
+                                          " has missed changes: " + reason);
+              });
+    });
+}
+
+void FeedPump::store(std::vector<Words> puts, const Bytes& cursor,
+                     std::function<void()> on_stored) {
+    puts.insert(puts.begin(), Words{"QUEUE.ACK", cursors_, receipt_});
+    puts.push_back({"QUEUE.PUT", cursors_, cursor});
+    puts.push_back(take_words());
+    ask(std::move(puts), [this, stored = std::move(on_stored)](const kv::Reply& replies) {
+        // A queue that is nearly full may have room for a smaller page.
+        page_events_ = is_error(replies, "FULL") ? 1 : std::min(2 * page_events_, kPageEventsMax);
+        if (is_error(replies)) return let_go(replies);
+        receipt_ = {};
+        recover();
+        stored();
+        take_cursor(replies.items.back());
+    });
+}
+
+// If the transaction has committed after all, this receipt is void, and the new lease runs out.
+void FeedPump::let_go(const kv::Reply& error) {
+    ask({{"QUEUE.NACK", cursors_, std::exchange(receipt_, {}), "UNTRIED"}});
+    pause(error);
+}
+
+void FeedPump::add_findings(std::vector<admin::Finding>& all) const {
+    Worker::add_findings(all);
+    if (gap_at_ && parts_.gateway.now() - *gap_at_ < kGapRemembered)
+        all.push_back(finding(
+            admin::Severity::Warning, "has missed changes within the last hour: " + gap_reason_,
+            "An event `gap` tells " + rule_.service +
+                " to read the keys again. To keep more changes, run asterias keyspace set "
+                "NAME --history TIME."));
+    if (!has_history_ && !receipt_.empty())
+        all.push_back(
+            finding(admin::Severity::Advice,
+                    "will miss changes when a node fails, because their keyspace keeps no history",
+                    "Run asterias keyspace set NAME --history on."));
+}
+
+}  // namespace asterias::edge_delivery

@@ -1,0 +1,112 @@
+#include "edge/delivery/worker.h"
+
+#include "base/text.h"
+
+namespace asterias::edge_delivery {
+namespace {
+
+constexpr Duration kFirstPause = milliseconds(50), kLongestPause = seconds(2);
+constexpr Duration kTroubleReported = seconds(3);  // an election is over sooner
+
+Counter& outcome_counter(Registry& registry, const std::string& outcome) {
+    return registry.counter("asterias_delivery_messages_total",
+                            "Messages that this node took for deliveries, by their outcome.",
+                            "outcome=\"" + outcome + "\"");
+}
+
+}  // namespace
+
+Figures::Figures(Registry& registry)
+    : acknowledged(outcome_counter(registry, "acknowledged")),
+      failed(outcome_counter(registry, "failed")),
+      rejected(outcome_counter(registry, "rejected")),
+      untried(outcome_counter(registry, "untried")),
+      events(registry.counter("asterias_delivery_events_total",
+                              "Events of feeds that this node put into the queues of deliveries.")),
+      gaps(registry.counter(
+          "asterias_delivery_gaps_total",
+          "Times that the feed of a delivery could not continue from its cursor.")) {}
+
+const kv::Reply& member_of(const kv::Reply& map, std::string_view name) {
+    static const kv::Reply kNil;
+    for (size_t i = 0; i + 1 < map.items.size(); i += 2)
+        if (map.items[i].text.view() == name) return map.items[i + 1];
+    return kNil;
+}
+
+Worker::Worker(Parts parts) : parts_(std::move(parts)), pause_timer_(parts_.gateway.shard) {}
+
+Worker::~Worker() {
+    if (give_up_) give_up_();
+}
+
+void Worker::stop() {
+    is_stopped_ = true;
+    pause_timer_.cancel();
+    if (give_up_) give_up_();
+}
+
+edge::GiveUp Worker::ask(std::vector<Words> commands, Then then) {
+    edge::Call call;
+    call.transaction = commands.size() > 1;
+    call.door = "delivery";
+    // The name of a user has no blank, so no change of users can affect this one.
+    call.user.name = "delivery " + parts_.name;
+    for (Words& words : commands) {
+        resp::Request& request = call.commands.emplace_back();
+        for (Word& word : words)
+            request.push_back(std::move(word.bytes));
+    }
+    ++commands_;
+    auto finish = [self = anchor_.weak(), next = std::move(then)](const kv::Reply& reply) mutable {
+        Worker* worker = self.get();
+        if (!worker) return;
+        --worker->commands_;
+        if (next) next(reply);
+        if (worker->has_ended()) std::function(worker->parts_.on_end)();
+    };
+    return parts_.gateway.run(
+        std::move(call),
+        [&shard = parts_.gateway.shard, last = std::move(finish)](edge::Answer answer) mutable {
+            shard.post(
+                [reply = std::move(answer.reply), run = std::move(last)]() mutable { run(reply); });
+        });
+}
+
+void Worker::await(Words command, Then then) {
+    give_up_ = ask({std::move(command)}, std::move(then));
+}
+
+void Worker::pause(std::string what, std::string next) {
+    if (!may_go_on()) return;
+    const Duration time = trouble_ ? std::min(2 * trouble_->pause, kLongestPause) : kFirstPause;
+    trouble_ = {std::move(what), std::move(next), trouble_ ? trouble_->since : parts_.gateway.now(),
+                time};
+    pause_timer_.start(time, [this] { start(); });
+}
+
+void Worker::pause(const kv::Reply& error) {
+    pause("stands still: " + without_controls(error.text.view()),
+          "It goes on by itself when this cause is gone. To see its rule, run asterias service "
+          "deliver " +
+              parts_.name + ".");
+}
+
+void Worker::recover() { trouble_.reset(); }
+
+admin::Finding Worker::finding(admin::Severity severity, const std::string& what,
+                               std::string next) const {
+    return {NodeId(parts_.gateway.about.node),
+            {},
+            {},
+            "the delivery " + parts_.name + " " + what,
+            std::move(next),
+            severity};
+}
+
+void Worker::add_findings(std::vector<admin::Finding>& all) const {
+    if (trouble_ && parts_.gateway.now() - trouble_->since >= kTroubleReported)
+        all.push_back(finding(admin::Severity::Warning, trouble_->what, trouble_->next));
+}
+
+}  // namespace asterias::edge_delivery

@@ -1,0 +1,95 @@
+// edge/delivery/worker.h: what the courier and the feed pump of a delivery share.
+// Threading: one shard. A worker is destroyed before its gateway, and its callbacks end with it.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/metrics.h"
+#include "edge/shared/gateway.h"
+#include "facet/route/delivery.h"
+#include "wire/admin/findings.h"
+
+namespace asterias::edge_delivery {
+
+struct Figures {
+    explicit Figures(Registry& registry);
+
+    Counter &acknowledged, &failed, &rejected, &untried, &events, &gaps;
+};
+
+// A word of a command.
+struct Word {
+    Word(Bytes given) : bytes(std::move(given)) {}
+    Word(const char* literal) : bytes(Bytes::literal(literal)) {}
+    Word(const std::string& text) : bytes(Bytes::copy(text)) {}
+    Word(Duration time) : Word(std::to_string(time / milliseconds(1))) {}
+
+    Bytes bytes;
+};
+using Words = std::vector<Word>;
+
+// The member of a reply that is a map, or nil.
+const kv::Reply& member_of(const kv::Reply& map, std::string_view name);
+inline bool is_error(const kv::Reply& reply, std::string_view word = "") {
+    return reply.kind == kv::Reply::Kind::Error && reply.text.view().starts_with(word);
+}
+
+class Worker {
+public:
+    struct Parts {
+        edge::Gateway& gateway;
+        Figures& figures;
+        std::string name;  // of the rule
+        route::Delivery rule;
+        std::function<void()> on_end;  // never called inside a method of the worker
+    };
+
+    explicit Worker(Parts parts);
+    virtual ~Worker();
+
+    virtual void start() = 0;
+    // Begins nothing new, and settles what it holds.
+    void stop();
+    bool has_ended() const { return is_stopped_ && commands_ == 0; }
+    virtual void add_findings(std::vector<admin::Finding>& all) const;
+
+protected:
+    using Then = std::move_only_function<void(const kv::Reply&)>;
+
+    // `then` is never called inside these calls. Several commands are one transaction.
+    edge::GiveUp ask(std::vector<Words> commands, Then then = nullptr);
+    // For the one command that waits. stop() ends its wait.
+    void await(Words command, Then then);
+    // Calls start() again after a pause that doubles, until recover() is called. If the trouble
+    // lasts, `why` reports it.
+    void pause(std::string what, std::string next);
+    void pause(const kv::Reply& error);
+    void recover();
+    bool may_go_on() const { return !is_stopped_ && !pause_timer_.running(); }
+    bool is_stopped() const { return is_stopped_; }
+    bool is_troubled() const { return trouble_.has_value(); }
+    admin::Finding finding(admin::Severity severity, const std::string& what,
+                           std::string next) const;
+
+    const Parts parts_;
+    const route::Delivery& rule_ = parts_.rule;
+
+private:
+    struct Trouble {
+        std::string what, next;
+        Instant since;
+        Duration pause;
+    };
+
+    std::optional<Trouble> trouble_;
+    edge::Timer pause_timer_;
+    edge::GiveUp give_up_;
+    size_t commands_ = 0;  // under way
+    bool is_stopped_ = false;
+    edge::Anchor<Worker> anchor_{*this};
+};
+
+}  // namespace asterias::edge_delivery

@@ -1,0 +1,223 @@
+// The worker takes tasks from the store, and gives it their reports (facet/flow/work.h).
+// 1. One exchange is under way at a time, and takes all that has come meanwhile.
+// 2. It begins one when the bell rings, when a task ends, and to renew its claims. So a worker
+//    without tasks has no timer, and one without the keyspace @flows sends nothing.
+#include "edge/flow/door.h"
+
+#include "edge/flow/runner.h"
+#include "port/sync.h"
+#include "service/feed/channel.h"
+
+namespace asterias::edge_flow {
+namespace {
+
+constexpr size_t kTasksMax = 2048;  // flow-node-tasks-max
+constexpr size_t kHeldBytesMost = 64 * 1024 * 1024, kReportsBytesGoal = 1024 * 1024;
+constexpr size_t kTasksOfExchange = 128, kReportsOfExchange = 256, kDefinitionsKept = 64;
+constexpr Duration kExchangeTime = seconds(2), kExchangeAgain = milliseconds(100);
+constexpr Duration kRenewalAge = milliseconds(flow::kClaimMs / 4), kRenewalLook = kRenewalAge / 2;
+constexpr Duration kCloseLook = milliseconds(10);
+const execute::StreamId kWorkerStream(UINT64_MAX - 1);  // those of clients count from 1
+
+size_t bytes_of(const flow::Report& report) {
+    return report.result ? report.result->body.size() + 512 * report.result->headers.size() : 0;
+}
+
+class Worker final : public edge::Door, private feed::Listener {
+public:
+    explicit Worker(edge::Gateway& gateway);
+
+    Result<void> listen() override;
+    port::Task<> close() override;
+
+private:
+    void on_event(KeyspaceId, const feed::Event&) override { want_tasks(); }
+    void on_open(KeyspaceId) override {
+        is_first_ = true;
+        want_tasks();
+    }
+    void on_moved() override { on_open({}); }
+
+    void want_tasks();
+    size_t room() const;
+    void exchange_soon();
+    void exchange();
+    void add_renewals(flow::Exchange& exchange);
+    void on_exchanged(const flow::Exchange& sent, Instant sent_at, const kv::Reply& reply);
+    void begin(const flow::Tasks& given, Instant claimed_at);
+    void on_ended(flow::Report report, bool is_stored);
+    void watch_claims();
+    void drop_reports(size_t count);
+
+    edge::Gateway& gateway_;
+    std::optional<feed::Subscription> bell_;
+    bool wants_tasks_ = false, is_first_ = true, is_exchanging_ = false, is_closing_ = false;
+    bool looks_at_claims_ = false;
+    std::map<flow::Claim, Instant> running_;  // with the time of the last renewal
+    std::deque<flow::Report> reports_;
+    size_t reports_bytes_ = 0;
+    std::map<Bytes, std::expected<flow::Definition, json::Mistake>> definitions_;  // by text
+    Runner runner_;
+    edge::Timer again_{gateway_.shard}, renewal_{gateway_.shard};
+    Gauge &running_gauge_, &stuck_gauge_;
+    std::vector<Counter*> attempts_;  // by outcome
+    edge::Anchor<Worker> anchor_{*this};
+};
+
+Worker::Worker(edge::Gateway& gateway)
+    : gateway_(gateway),
+      runner_(gateway, std::bind_front(&Worker::on_ended, this)),
+      running_gauge_(gateway.registry.gauge("asterias_flow_running_steps",
+                                            "Steps of flows that this node is running.")),
+      stuck_gauge_(gateway.registry.gauge("asterias_flow_stuck_runs",
+                                          "Runs of the whole cluster that wait for an operator.")) {
+    for (const std::string_view outcome : flow::kOutcomeNames)
+        attempts_.push_back(&gateway.registry.counter(
+            "asterias_flow_attempts_total",
+            "Attempts at steps and compensations that this node has made.",
+            "outcome=\"" + std::string(outcome) + "\""));
+}
+
+Result<void> Worker::listen() {
+    if (gateway_.about.feed && gateway_.shard.id().value == 0)
+        bell_.emplace(
+            *gateway_.about.feed,
+            feed::Selection{.filter = {feed::Filter::Kind::Key, Bytes::literal(flow::kWorkBell)},
+                            .facet = kv::Facet::Flows},
+            static_cast<feed::Listener&>(*this));
+    return {};
+}
+
+// What is not reported in time is given to another worker when its claim ends.
+port::Task<> Worker::close() {
+    is_closing_ = true;
+    const Instant deadline = gateway_.now() + gateway_.options.drain_timeout;
+    while ((!running_.empty() || !reports_.empty() || is_exchanging_) && gateway_.now() < deadline)
+        co_await port::sleep(gateway_.shard, kCloseLook);
+    bell_.reset();
+}
+
+void Worker::want_tasks() {
+    wants_tasks_ = true;
+    exchange_soon();
+}
+
+size_t Worker::room() const {
+    const size_t held = running_.size() + reports_.size();
+    if (is_closing_ || held >= kTasksMax || runner_.held_bytes() + reports_bytes_ > kHeldBytesMost)
+        return 0;
+    return std::min(kTasksMax - held, kTasksOfExchange);
+}
+
+void Worker::exchange_soon() {
+    if (std::exchange(is_exchanging_, true)) return;
+    gateway_.shard.post([self = anchor_.weak()] {
+        if (self.get()) self.get()->exchange();
+    });
+}
+
+void Worker::add_renewals(flow::Exchange& exchange) {
+    if (!std::exchange(looks_at_claims_, false)) return;
+    for (const auto& [claim, renewed] : running_)
+        if (gateway_.now() - renewed >= kRenewalAge) exchange.renewals.push_back(claim);
+}
+
+void Worker::drop_reports(size_t count) {
+    for (; count > 0; --count, reports_.pop_front())
+        reports_bytes_ -= bytes_of(reports_.front());
+}
+
+// Only the command of a client may create the keyspace. Else a drop would be undone at once.
+void Worker::exchange() {
+    is_exchanging_ = false;
+    if (!bell_ || bell_->parts().empty()) {
+        stuck_gauge_.set(0);
+        return drop_reports(reports_.size());
+    }
+    flow::Exchange next{.room = room(), .is_first = is_first_};
+    for (size_t bytes = 0; next.reports.size() < std::min(reports_.size(), kReportsOfExchange) &&
+                           bytes < kReportsBytesGoal;)
+        bytes += bytes_of(next.reports.emplace_back(reports_[next.reports.size()]));
+    add_renewals(next);
+    // When the subscription opens again, it asks for tasks.
+    const bool asks = wants_tasks_ && next.room > 0 && bell_->is_open();
+    if (next.reports.empty() && next.renewals.empty() && !asks) return;
+    is_exchanging_ = true;
+    wants_tasks_ = is_first_ = false;
+    kv::Command command = flow::command_of(next);
+    gateway_.strategy.execute({std::move(command), {}, kExchangeTime, kWorkerStream},
+                              [self = anchor_.weak(), sent = std::move(next),
+                               at = gateway_.now()](const execute::Outcome& outcome) {
+                                  if (self.get()) self.get()->on_exchanged(sent, at, outcome.reply);
+                              });
+}
+
+void Worker::on_exchanged(const flow::Exchange& sent, Instant sent_at, const kv::Reply& reply) {
+    const auto given = reply.kind == kv::Reply::Kind::Bulk
+                           ? members::decode<flow::Tasks>(reply.text)
+                           : std::nullopt;
+    if (!given) {
+        wants_tasks_ = looks_at_claims_ = true;
+        is_first_ |= sent.is_first;
+        return again_.start(kExchangeAgain, [this] { exchange(); });
+    }
+    drop_reports(sent.reports.size());
+    for (const flow::Claim& claim : sent.renewals)
+        if (const auto found = running_.find(claim); found != running_.end())
+            found->second = sent_at;
+    stuck_gauge_.set(static_cast<int64_t>(given->stuck_runs));
+    wants_tasks_ |= given->has_more;
+    begin(*given, sent_at);
+    is_exchanging_ = false;
+    exchange_soon();
+}
+
+// After a pause of this node, another worker may have the tasks, or may have compensated them.
+void Worker::begin(const flow::Tasks& given, Instant claimed_at) {
+    if (gateway_.now() - claimed_at >= milliseconds(flow::kClaimMs)) return;
+    if (definitions_.size() > kDefinitionsKept) definitions_.clear();
+    for (const flow::Task& task : given.tasks) {
+        const Bytes& text = given.definitions.at(task.definition);
+        auto known = definitions_.find(text);
+        if (known == definitions_.end()) {
+            const Bytes own = Bytes::copy(text.view());
+            known = definitions_.emplace(own, flow::read_definition(own)).first;
+        }
+        running_[task.claim] = claimed_at;
+        if (is_closing_)
+            on_ended(flow::report_of(task.claim, flow::Outcome::Busy, edge::kNotServing), false);
+        else if (known->second)
+            runner_.run(*known->second, task);
+        else  // a node of a later version may be able to run it
+            on_ended(flow::report_of(task.claim, flow::Outcome::Busy,
+                                     flow::error_text(known->second.error())),
+                     false);
+    }
+    running_gauge_.set(std::ssize(running_));
+    if (!renewal_.running()) watch_claims();
+}
+
+void Worker::watch_claims() {
+    if (running_.empty()) return;
+    renewal_.start(kRenewalLook, [this] {
+        looks_at_claims_ = true;
+        exchange_soon();
+        watch_claims();
+    });
+}
+
+void Worker::on_ended(flow::Report report, bool is_stored) {
+    running_.erase(report.claim);
+    running_gauge_.set(std::ssize(running_));
+    attempts_[std::to_underlying(report.outcome)]->add();
+    if (!is_stored) reports_bytes_ += bytes_of(reports_.emplace_back(std::move(report)));
+    exchange_soon();
+}
+
+}  // namespace
+
+std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, edge::DoorOptions) {
+    return std::make_unique<Worker>(gateway);
+}
+
+}  // namespace asterias::edge_flow

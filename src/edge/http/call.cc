@@ -1,0 +1,97 @@
+// /v1/call/NAME/PATH: a request to a service, as SERVICE.CALL, or as FLOW.CALL if it is queued.
+#include <algorithm>
+
+#include "edge/http/calls.h"
+#include "port/sync.h"
+
+namespace asterias::edge_http {
+namespace {
+
+constexpr std::string_view kCallPrefix = "/v1/call/";
+
+// These are meant for the node. A cookie of its address may belong to any program on that host.
+bool stays_here(const Request& request, const std::string& name) {
+    constexpr std::string_view kOwn[] = {"authorization", "cookie", "asterias-timeout",
+                                         "asterias-page"};
+    return http::known_field(name) != http::Known::Other || std::ranges::count(kOwn, name) > 0 ||
+           std::ranges::count(
+               http::items_of(http::lower(request.header("connection").value_or(""))), name) > 0;
+}
+
+// RFC 7240, section 4.1.
+bool wants_queue(const Request& request) {
+    return std::ranges::any_of(request.fields, [](const auto& field) {
+        return field.first == "prefer" &&
+               std::ranges::count(http::items_of(http::lower(field.second)), "respond-async") > 0;
+    });
+}
+
+resp::Request call_words(const Request& request, std::string_view service, std::string target,
+                         bool is_queued) {
+    resp::Request words;
+    const auto add = [&words](const auto&... texts) { (words.push_back(Bytes::copy(texts)), ...); };
+    if (request.target.contains('?')) target += '?' + request.query_text;
+    add(is_queued ? "FLOW.CALL" : "SERVICE.CALL", service, request.method, target, "BODY");
+    words.push_back(request.body);
+    for (const auto& [name, value] : request.fields)
+        if (!stays_here(request, name) && !(is_queued && name == "prefer"))
+            add("HEADER", name, value);
+    if (const auto timeout = request.header("asterias-timeout")) add("TIMEOUT", *timeout);
+    if (const auto key = request.header("idempotency-key"); key && is_queued) add("ID", *key);
+    return words;
+}
+
+Response call_refusal(const edge::Answer& answer) {
+    const std::string_view text = answer.reply.text.view(), code = text.substr(0, text.find(' '));
+    Response response = code == "LIMIT" ? problem(429, text) : response_of(answer);
+    response.headers.append("Asterias-Error: ").append(code).append("\r\n");
+    constexpr std::string_view kWait = "Try again in ";
+    if (const size_t at = text.find(kWait); code == "LIMIT" && at != text.npos) {
+        std::string_view rest = text.substr(at + kWait.size());
+        response.headers.append("Retry-After: ").append(http::cut(rest, " ")).append("\r\n");
+    }
+    return response;
+}
+
+// The response has the origin of the dashboard, so it must not act as a page of it, or set anything
+// for it.
+Response relayed(const kv::Reply& reply) {
+    constexpr std::string_view kLeftOut[] = {"date",
+                                             "set-cookie",
+                                             "clear-site-data",
+                                             "alt-svc",
+                                             "strict-transport-security",
+                                             "service-worker-allowed"};
+    Response response{.code = static_cast<int>(reply.items[0].integer),
+                      .body = reply.items[2].text};
+    response.took_effect = true;
+    response.headers = "Content-Security-Policy: sandbox\r\n";
+    const std::vector<kv::Reply>& headers = reply.items[1].items;
+    for (size_t i = 0; i + 1 < headers.size(); i += 2) {
+        const std::string name = http::lower(headers[i].text.view());
+        if (std::ranges::count(kLeftOut, name) == 0 && !name.starts_with("access-control-"))
+            response.headers += headers[i].text.str() + ": " + headers[i + 1].text.str() + "\r\n";
+    }
+    return response;
+}
+
+}  // namespace
+
+port::Task<Response> serve_call(Calls& calls, Request& request) {
+    std::string_view rest = std::string_view(request.path).substr(kCallPrefix.size());
+    const std::string service = http::percent_decoded(http::cut(rest, "/")).value_or("");
+    const bool is_queued = wants_queue(request);
+    edge::Call call;
+    call.commands.push_back(call_words(request, service, "/" + std::string(rest), is_queued));
+    call.peer = request.peer;
+    call.user = request.user;
+    port::OneShot<edge::Answer> answered(calls.gateway().shard);
+    calls.gateway().run(std::move(call),
+                        [&answered](edge::Answer answer) { answered.set(std::move(answer)); });
+    const edge::Answer answer = co_await answered;
+    if (answer.failed()) co_return call_refusal(answer);
+    co_return is_queued ? accepted_run("result", service, answer.reply.text.view())
+                        : relayed(answer.reply);
+}
+
+}  // namespace asterias::edge_http

@@ -1,0 +1,12 @@
+// edge/proxy/call.h: SERVICE.CALL and PROXY.STATS, for the clients of all doors.
+// Threading: one shard.
+#pragma once
+
+#include "edge/proxy/parts.h"
+
+namespace asterias::edge_proxy {
+
+// As Gateway::start_on_proxy.
+void start_command(Parts& parts, edge::Client& client, kv::Command command, edge::Show show);
+
+}  // namespace asterias::edge_proxy

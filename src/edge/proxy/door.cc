@@ -1,0 +1,165 @@
+#include "edge/proxy/door.h"
+
+#include "edge/proxy/call.h"
+#include "edge/proxy/heads.h"
+#include "edge/proxy/session.h"
+#include "edge/proxy/tunnel.h"
+
+namespace asterias::edge_proxy {
+namespace {
+
+constexpr Duration kListenAgain = seconds(1);
+
+class Door final : public edge::Door {
+public:
+    Door(edge::Gateway& gateway, Options options) : parts_{gateway, std::move(options)} {
+        gateway.start_on_proxy = [this](edge::Client& client, kv::Command command,
+                                        edge::Show show) {
+            start_command(parts_, client, std::move(command), show);
+        };
+    }
+    ~Door() override { parts_.gateway.start_on_proxy = nullptr; }
+
+    Result<void> listen() override;
+    port::Address address() const override { return listener_->address(); }
+    size_t connections() const override { return parts_.descriptors(); }
+    void shed() override {
+        if (connections() > parts_.options.descriptors()) parts_.make_room();
+    }
+    void tune() override {
+        for (auto& [id, guest] : parts_.guests)
+            guest->review();
+    }
+    port::Task<> close() override;
+
+private:
+    struct TcpPort {
+        RoutePtr route;
+        std::unique_ptr<port::Listener> listener;
+    };
+    void read_rules();
+    void open_ports();
+    Result<std::unique_ptr<port::Listener>> listen_for(const Route& route);
+    void accept(bool is_encrypted, std::unique_ptr<port::Connection> connection);
+    void accept_tcp(uint16_t number, std::unique_ptr<port::Connection> connection);
+
+    Parts parts_;
+    std::unique_ptr<port::Listener> listener_;
+    std::map<uint16_t, TcpPort> ports_;
+    std::optional<names::View::Watcher> watcher_;
+    edge::Timer listening_{parts_.shard};
+};
+
+Result<void> Door::listen() {
+    if (parts_.options.address.port != 0)
+        listener_ = TRY(
+            parts_.options.listener(parts_.shard, {std::bind_front(&Door::accept, this, false),
+                                                   std::bind_front(&Door::accept, this, true)}));
+    if (parts_.gateway.about.names) read_rules();
+    return {};
+}
+
+void Door::read_rules() {
+    names::View& view = *parts_.gateway.about.names;
+    watcher_.reset();
+    watcher_.emplace(view, std::string(names::kRulesTopic), [this] { read_rules(); });
+    parts_.targets.doubt_all();
+    if (!listener_) return;
+    const auto texts =
+        view.read([](const names::Copy& copy) { return Table::texts_in(copy.directory); });
+    parts_.board.note("routes", parts_.table.replace(texts),
+                      "Change or remove one with asterias route.");
+    open_ports();
+}
+
+// The connections of a port that is closed go on.
+void Door::open_ports() {
+    const auto& wanted = parts_.table.ports();
+    std::erase_if(ports_, [&](const auto& open) {
+        const auto found = wanted.find(open.first);
+        return found == wanted.end() || found->second->tls != open.second.route->tls ||
+               found->second->http2 != open.second.route->http2;
+    });
+    std::string trouble;
+    for (const auto& [number, route] : wanted) {
+        TcpPort& own = ports_[number];
+        own.route = route;
+        if (own.listener) continue;
+        if (auto listener = listen_for(*route))
+            own.listener = std::move(*listener);
+        else
+            trouble = "cannot open the port of the " + route->key + ": " + listener.error().context;
+    }
+    parts_.board.note(
+        "ports", trouble,
+        "Free the port or choose another one. Nodes on one machine need proxy-tcp-offset.");
+    if (!trouble.empty()) listening_.start(kListenAgain, [this] { open_ports(); });
+}
+
+Result<std::unique_ptr<port::Listener>> Door::listen_for(const Route& route) {
+    if (route.port + parts_.options.tcp_offset > UINT16_MAX)
+        return fail(Errc::InvalidArgument, "with proxy-tcp-offset it is above 65535");
+    edge::DoorOptions own = parts_.options;
+    own.address.port = static_cast<uint16_t>(route.port + parts_.options.tcp_offset);
+    edge::Acceptor acceptor{std::bind_front(&Door::accept_tcp, this, route.port)};
+    acceptor.is_never_encrypted = !route.tls;
+    acceptor.offers_http2 = route.http2;
+    if (route.tls) {
+        acceptor.encrypted = std::move(acceptor.accept);
+        acceptor.accept = [](std::unique_ptr<port::Connection>) {};
+    }
+    return own.listener(parts_.shard, std::move(acceptor));
+}
+
+void Door::accept(bool is_encrypted, std::unique_ptr<port::Connection> connection) {
+    if (parts_.make_room()) {
+        const uint64_t id = ++parts_.last_guest;
+        parts_.guests.emplace(
+            id, std::make_unique<Session>(parts_, id, std::move(connection), is_encrypted));
+        return;
+    }
+    const Refusal refusal = not_sent(503, "busy", "this node has no file descriptor left");
+    std::string answer;
+    write_refusal(answer, refusal);
+    connection->out().append(
+        std::string_view(answer.append("Connection: close\r\n\r\n").append(body_of(refusal))));
+    connection->close_after_flush();
+}
+
+void Door::accept_tcp(uint16_t number, std::unique_ptr<port::Connection> connection) {
+    const auto open = ports_.find(number);
+    if (open == ports_.end() || !parts_.make_room()) return;
+    const uint64_t id = ++parts_.last_guest;
+    parts_.guests.emplace(
+        id, std::make_unique<Tunnel>(parts_, id, std::move(connection), open->second.route));
+}
+
+port::Task<> Door::close() {
+    listener_.reset();
+    ports_.clear();
+    listening_.cancel();
+    port::Signal done(parts_.shard);
+    edge::Timer patience(parts_.shard);
+    for (auto& [id, guest] : parts_.guests)
+        guest->finish();
+    if (!parts_.guests.empty()) {
+        parts_.on_empty = [&done] { done.notify(); };
+        patience.start(parts_.options.drain_timeout, [&done] { done.notify(); });
+        co_await done.wait();
+        parts_.on_empty = nullptr;
+    }
+    parts_.gateway.start_on_proxy = nullptr;
+    parts_.is_closed = true;
+    parts_.guests.clear();
+    co_await parts_.scope.close();
+}
+
+}  // namespace
+
+std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, Options options) {
+    if (!options.board)
+        options.board = std::make_shared<Board>(gateway.registry, options.cache_bytes_max);
+    return std::make_unique<Door>(gateway, std::move(options));
+}
+
+}  // namespace asterias::edge_proxy

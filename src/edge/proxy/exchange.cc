@@ -1,0 +1,336 @@
+#include "edge/proxy/exchange.h"
+
+#include "base/hash.h"
+#include "edge/proxy/heads.h"
+
+namespace asterias::edge_proxy {
+namespace {
+
+using Outcome = Service::Outcome;
+
+constexpr size_t kKeptBytesMax = 64 * 1024;  // proxy-retry-bytes-max
+// An instance may close an idle connection just as a request is sent. A request that cannot be
+// repeated takes only a connection that is younger than any usual limit on idle time.
+constexpr Duration kSafeIdleTime = milliseconds(500);
+
+Duration idle_time_of(const http::Message& response) {
+    if (!response.keep_alive) return {};
+    for (const http::Field& field : response.fields) {
+        if (field.known != http::Known::KeepAlive) continue;
+        for (std::string_view rest = field.value; !rest.empty();) {
+            std::string_view item = http::cut(rest, ",");
+            if (!http::is_named(http::trimmed(http::cut(item, "=")), "timeout")) continue;
+            const uint64_t told = std::min<uint64_t>(http::number_of(item).value_or(60), 60);
+            return std::min(Pool::kIdleTimeMax, seconds(told) - kSafeIdleTime);
+        }
+    }
+    return Pool::kIdleTimeMax;
+}
+
+}  // namespace
+
+Exchange::Exchange(Parts& parts, Receiver& receiver)
+    : parts_(parts), receiver_(receiver), timer_(parts.shard, [this] { on_time(); }) {}
+
+void Exchange::start(Plan plan) {
+    const route::Policy& policy = plan.target->policy;
+    const http::Message* request = plan.sender.request;
+    const std::string_view trait =
+        policy.balance == balance::Method::Hash ? plan.sender.trait(policy.hash_by) : "";
+    call_.number = trait.empty() ? parts_.random() : stable_hash(trait);
+    call_.began = parts_.now();
+    parts_.plan_sweep();
+    if (call_.began >= plan.deadline)
+        return receiver_.on_failure(not_sent(504, "timeout", "the time of the call was over"));
+    if (const auto refusal = plan.target->service->admit(call_, plan.caller))
+        return receiver_.on_failure(*refusal);
+    target_ = std::move(plan.target);
+    deadline_ = plan.deadline;
+    body_ = std::move(plan.body);
+    is_tcp_ = !request;
+    is_head_ = request && request->method == "HEAD";
+    is_chunked_ = request && request->chunked;
+    is_idempotent_ = request && !plan.is_once && is_idempotent(*request);
+    has_host_ = plan.has_host;
+    upgrades_ = plan.upgrades;
+    asks_http2_ = plan.asks_http2;
+    is_kept_ = !request || request->length <= kKeptBytesMax || !plan.has_body;
+    has_request_ended_ = !plan.has_body;
+    was_sent_ = has_response_ended_ = false;
+    wait(policy.timeout);
+    attempt();
+}
+
+void Exchange::attempt() {
+    const balance::Member& member = *call_.member;
+    stage_ = Stage::Dialing;
+    scanner_ = {};
+    ++serial_;
+    // A retry takes a new connection, because the others may have been closed as well.
+    if (!is_tcp_ && std::ranges::count(call_.tried, call_.member) == 0) {
+        const Duration age =
+            is_idempotent_ && is_kept_ && !is_chunked_ ? Duration::max() : kSafeIdleTime;
+        if (auto link = parts_.pool.take(member.host, member.port, target_->trust, age))
+            return use(std::move(link));
+    }
+    if (!parts_.make_room())
+        return fail(503, "busy", "cannot be called, because this node has no file descriptor left",
+                    false);
+    parts_.scope.spawn("proxy.dial", dial(parts_, anchor_.weak(), serial_, target_,
+                                          {member.host, member.port}, asks_http2_));
+}
+
+// The scope of `parts` outlives the task.
+port::Task<> Exchange::dial(Parts& parts, edge::Weak<Exchange> self, uint64_t serial,
+                            TargetPtr target, port::Address address, bool asks_http2) {
+    const route::Policy& policy = target->policy;
+    port::Net& net = parts.shard.net();
+    Result<std::unique_ptr<port::Connection>> made;
+    ++parts.dials;
+    if (policy.tls) {
+        port::ServerTrust trust{policy.tls->name, policy.tls->ca, asks_http2};
+        made = co_await net.connect_tls(address, std::move(trust), policy.connect_timeout);
+    } else {
+        made = co_await net.connect_plain(address, policy.connect_timeout);
+    }
+    --parts.dials;
+    Exchange* exchange = self.get();
+    if (!exchange || exchange->serial_ != serial) co_return;
+    if (made) {
+        exchange->use(std::make_unique<Link>(
+            parts.pool, Link::Place{address.port, address.host, target->trust}, std::move(*made)));
+    } else if (made.error().code == Errc::Limit) {
+        exchange->fail(503, "busy", "cannot be called, because this node has no socket left",
+                       false);
+    } else if (!exchange->retry({Outcome::Unreachable, made.error().describe(), true})) {
+        exchange->fail(502, "unreachable", "cannot be reached. Run asterias why", true);
+    }
+}
+
+void Exchange::use(std::unique_ptr<Link> link) {
+    link_ = std::move(link);
+    link_->user = this;
+    if (is_tcp_) {
+        stage_ = Stage::Tunnel;
+        target_->service->judge(call_, false, parts_.now());
+        wait(target_->policy.idle_timeout);
+        return receiver_.on_head({}, {}, true);
+    }
+    stage_ = Stage::Head;
+    was_sent_ = true;
+    const size_t size = head.size();
+    if (!has_host_) {
+        const auto& tls = target_->policy.tls;
+        const port::Address address{tls && !tls->name.empty() ? tls->name : call_.member->host,
+                                    call_.member->port};
+        put_header(head, "Host", address.describe());
+    }
+    head += "Asterias-Timeout: ";
+    put_number(head, static_cast<uint64_t>(std::max<int64_t>(
+                         (std::min(due_, deadline_) - parts_.now()) / milliseconds(1), 1)));
+    Chain& out = link_->connection->out();
+    out.append(std::string_view(head.append("\r\n\r\n")));
+    head.resize(size);
+    out.append(std::string_view(kept_));
+    out.append(body_);
+    if (!has_request_ended_) receiver_.on_room();
+}
+
+void Exchange::keep(std::string_view sent) {
+    is_kept_ = is_kept_ && is_idempotent_ && stage_ == Stage::Head &&
+               kept_.size() + sent.size() <= kKeptBytesMax;
+    if (is_kept_) kept_ += sent;
+}
+
+void Exchange::put(std::string_view framing) {
+    link_->connection->out().append(framing);
+    keep(framing);
+}
+
+// Requires: is_full() was false in this turn.
+void Exchange::send(const Bytes& piece) {
+    if (piece.empty()) return;
+    if (is_chunked_) {
+        parts_.buffer.clear();
+        put_number(parts_.buffer, piece.size(), 16);
+        put(parts_.buffer.append("\r\n"));
+    }
+    pass_on(link_->connection->out(), piece);
+    keep(piece.view());
+    if (is_chunked_) put("\r\n");
+    if (is_full()) link_->connection->drain_to(kWindowBytes / 2);
+    // The service is not slow while the client is still sending.
+    if (stage_ == Stage::Head) call_.began = parts_.now();
+    wait(stage_ == Stage::Head ? target_->policy.timeout : target_->policy.idle_timeout);
+}
+
+void Exchange::end_request() {
+    has_request_ended_ = true;
+    if (is_chunked_) put("0\r\n\r\n");
+    if (stage_ != Stage::Tunnel) return;
+    link_->connection->end_output();
+    link_->connection->drain_to(0);
+}
+
+void Exchange::pause(bool is_paused) {
+    if (link_) link_->connection->pause_reading(is_paused);
+}
+
+// A call of the receiver may have ended this exchange, and even begun the next one.
+port::Consumed Exchange::on_data(const Bytes& available) {
+    const uint64_t serial = serial_;
+    size_t at = 0;
+    while (serial == serial_) {
+        if (stage_ == Stage::Body && pieces_.is_done()) {
+            complete(at == available.size());
+        } else if (at == available.size() ||
+                   !(stage_ == Stage::Head ? read_head(available, at) : read_body(available, at))) {
+            return {at, 0};
+        }
+    }
+    return {available.size(), 0};
+}
+
+bool Exchange::read_head(const Bytes& input, size_t& at) {
+    const auto text = scanner_.next(input.view(), at, kHeadBytesMax, true);
+    if (text && !*text) return false;
+    http::Message& response = parts_.response;
+    auto wrong = text ? http::parse_response(**text, response) : text.error();
+    if (!wrong && response.status == 101 && !upgrades_)
+        wrong = {502, "it has changed the protocol without being asked"};
+    if (wrong) {
+        const std::string why =
+            wrong->code == 431
+                ? "its head has too many headers, or is longer than proxy-head-bytes-max"
+                : std::string(wrong->why);
+        retry({Outcome::Failed, why});
+        fail(502, "bad-response", "has sent a response that cannot be passed on: " + why, true);
+    } else if (response.status >= 200 || response.status == 101) {
+        take_head(response, **text);
+    }
+    return true;
+}
+
+// Status 500 is often the fault of one request, so it counts against no instance and no breaker.
+void Exchange::take_head(const http::Message& response, std::string_view text) {
+    const int status = response.status;
+    const bool has_failed = status >= 502 && status <= 504;
+    if (has_failed && retry({Outcome::Failed, "status " + std::to_string(status),
+                             status == 503 && may_repeat(), true}))
+        return;
+    target_->service->judge(call_, has_failed, parts_.now());
+    const bool has_body = !is_head_ && status != 204 && status != 304 && response.length != 0;
+    const bool is_framed = response.chunked || response.length;
+    idle_time_ = has_body && !is_framed ? Duration() : idle_time_of(response);
+    pieces_ = has_body ? http::BodyPieces(response.chunked,
+                                          response.length.value_or(http::BodyPieces::kUntilClosed))
+                       : http::BodyPieces();
+    stage_ = status == 101 ? Stage::Tunnel : Stage::Body;
+    if (status == 101) has_request_ended_ = false;
+    wait(target_->policy.idle_timeout);
+    receiver_.on_head(response, text, has_body);
+}
+
+bool Exchange::read_body(const Bytes& input, size_t& at) {
+    size_t size = input.size() - at;
+    if (stage_ == Stage::Tunnel) {
+        at = input.size();
+    } else if (const auto piece = pieces_.next(input.view(), at); !piece) {
+        lose(piece.error().why);
+        return true;
+    } else if (!*piece) {
+        return false;
+    } else {
+        size = (*piece)->size();
+    }
+    wait(target_->policy.idle_timeout);
+    if (size > 0) receiver_.on_piece(input.slice(at - size, size));
+    return true;
+}
+
+void Exchange::on_end_of_stream() {
+    if (stage_ == Stage::Body && pieces_.announced() == http::BodyPieces::kUntilClosed &&
+        idle_time_ == Duration())
+        return complete(false);
+    if (stage_ != Stage::Tunnel) return lose("it has closed the connection");
+    has_response_ended_ = true;
+    if (has_request_ended_) link_->connection->drain_to(0);
+    receiver_.on_half_closed();
+}
+
+void Exchange::on_closed(const Error& why) { lose(why.describe()); }
+
+void Exchange::on_drained() {
+    if (stage_ == Stage::Tunnel && has_request_ended_ && has_response_ended_)
+        return link_->connection->unsent() == 0 ? complete(false) : link_->connection->drain_to(0);
+    if (is_full()) return link_->connection->drain_to(kWindowBytes / 2);
+    if (!has_request_ended_) receiver_.on_room();
+}
+
+void Exchange::complete(bool is_clean) {
+    if (is_clean && has_request_ended_ && idle_time_ > Duration() &&
+        link_->connection->unsent() == 0)
+        parts_.pool.give(std::move(link_), idle_time_);
+    else if (stage_ == Stage::Tunnel)
+        link_->connection->close_after_flush();
+    cancel();
+    receiver_.on_end();
+}
+
+bool Exchange::retry(Service::Failure failure) {
+    failure.may_retry = failure.may_retry && may_repeat();
+    if (!target_->service->retry(call_, failure, parts_.now())) return false;
+    if (link_) parts_.pool.retire(std::move(link_));
+    attempt();
+    return true;
+}
+
+// An instance may close a connection that was idle, or one whose upload it refuses. Neither counts
+// against it.
+void Exchange::lose(std::string_view why) {
+    const bool is_early = stage_ == Stage::Head;
+    const bool was_uploading = !has_request_ended_ || link_->connection->unsent() > 0;
+    const bool is_excused =
+        was_uploading || (is_early ? link_->is_reused : stage_ == Stage::Tunnel);
+    if (!retry({is_excused ? std::nullopt : std::optional(Outcome::Failed), why, is_early}))
+        fail(502, "broken", "has broken off the connection", !was_uploading);
+}
+
+void Exchange::wait(Duration time) {
+    due_ = parts_.now() + time;
+    timer_.set(std::min(due_, deadline_));
+}
+
+// A short deadline and a slow upload are the caller's choice, and must not open the breaker.
+void Exchange::on_time() {
+    if (stage_ == Stage::Head && !has_request_ended_ && !is_full())
+        return fail(408, "timeout", "has not received the whole request in time", false);
+    const route::Policy& policy = target_->policy;
+    const Duration slow = policy.breaker.slow > Duration() ? policy.breaker.slow : Duration::max();
+    const bool counts =
+        stage_ <= Stage::Head && (due_ <= deadline_ || parts_.now() - call_.began > slow);
+    if (counts) retry({Outcome::Failed, "no response in time"});
+    fail(504, "timeout", "has not answered in time", counts);
+}
+
+void Exchange::fail(int status, std::string_view cause, std::string_view why, bool counts) {
+    const std::string text = "the service " + target_->service->name + " " + std::string(why);
+    if (counts && !call_.is_judged) target_->service->judge(call_, true, parts_.now());
+    cancel();
+    receiver_.on_failure(was_sent_
+                             ? Refusal{status, cause, "UNKNOWN the request may have run: " + text}
+                             : not_sent(status, cause, text));
+}
+
+void Exchange::cancel() {
+    if (!target_) return;
+    ++serial_;
+    timer_.clear();
+    if (link_) parts_.pool.retire(std::move(link_));
+    target_->service->end(call_);
+    target_.reset();
+    body_ = {};
+    if (!kept_.empty()) kept_ = std::string();
+}
+
+}  // namespace asterias::edge_proxy

@@ -1,0 +1,133 @@
+#include "edge/proxy/node/board.h"
+
+#include "service/names/view.h"
+
+namespace asterias::edge_proxy {
+namespace {
+
+constexpr size_t kLabelledMax = 256;       // proxy-metric-services-max
+constexpr size_t kAloneKeysMax = 100'000;  // proxy-limit-keys-max
+constexpr size_t kFindingsMax = 20, kNamedIds = 5;
+
+std::string listed(const std::vector<std::string>& ids) {
+    std::string all;
+    for (size_t i = 0; i < std::min(ids.size(), kNamedIds); ++i)
+        all += (i > 0 ? ", " : "") + ids[i];
+    return ids.size() > kNamedIds ? all + " and others" : all;
+}
+
+}  // namespace
+
+Board::Board(Registry& registry, size_t cache_bytes_max)
+    : cache(cache_bytes_max, registry.gauge("asterias_proxy_cache_bytes",
+                                            "Memory of the responses that the proxy keeps.")),
+      connections(registry.gauge("asterias_proxy_connections",
+                                 "Clients that are connected to the proxy or to a TCP route.")),
+      unrouted(registry.counter("asterias_proxy_unrouted_total",
+                                "Requests that were malformed, or that matched no route.")),
+      limited(registry.counter("asterias_proxy_limited_total",
+                               "Requests and calls that a rate limit has refused.")),
+      cache_hits(registry.counter("asterias_proxy_cache_hits_total",
+                                  "Requests that the proxy answered from its cache.")),
+      cache_misses(registry.counter("asterias_proxy_cache_misses_total",
+                                    "Requests that went to a service to fill the cache.")),
+      registry_(registry) {
+    std::ignore = ServiceMetrics(registry, "");
+}
+
+std::shared_ptr<Service> Board::service(const std::string& name) {
+    const std::lock_guard lock(mutex_);
+    if (const auto found = services_.find(name); found != services_.end())
+        if (auto known = found->second.lock()) return known;
+    if (std::has_single_bit(services_.size()))
+        std::erase_if(services_, [](const auto& one) { return one.second.expired(); });
+    if (labelled_.size() < kLabelledMax) labelled_.insert(name);
+    auto made = std::make_shared<Service>(
+        name, ServiceMetrics(registry_, labelled_.contains(name) ? name : ""));
+    services_[name] = made;
+    return made;
+}
+
+std::vector<std::shared_ptr<Service>> Board::services() {
+    const std::lock_guard lock(mutex_);
+    std::vector<std::shared_ptr<Service>> all;
+    for (const auto& [name, weak] : services_)
+        if (auto service = weak.lock()) all.push_back(std::move(service));
+    return all;
+}
+
+// The generic cell rate algorithm, as in CL.THROTTLE. Each call also looks at two other keys.
+Duration Board::take_alone(const std::string& key, const route::Limit& limit, Instant now) {
+    const std::lock_guard lock(mutex_);
+    auto at = whole_at_.upper_bound(swept_);
+    for (int i = 0; i < 2 && at != whole_at_.end(); ++i) {
+        swept_ = at->first;
+        at = at->second <= now ? whole_at_.erase(at) : std::next(at);
+    }
+    if (at == whole_at_.end()) swept_.clear();
+    if (whole_at_.size() >= kAloneKeysMax && !whole_at_.contains(key)) return {};
+    Instant& whole_at = whole_at_[key];
+    const Duration interval = limit.per / limit.calls;
+    const Instant next = std::max(whole_at, now) + interval;
+    if (const Duration excess = next - now - interval * limit.burst; excess > Duration())
+        return excess;
+    whole_at = next;
+    return {};
+}
+
+void Board::note(const std::string& subject, std::string what, std::string next) {
+    const std::lock_guard lock(mutex_);
+    if (what.empty())
+        notes_.erase(subject);
+    else
+        notes_[subject] = {std::move(what), std::move(next), Instant::max()};
+}
+
+void Board::note_passing(const std::string& subject, std::string what, std::string next,
+                         Instant now) {
+    const std::lock_guard lock(mutex_);
+    notes_[subject] = {std::move(what), std::move(next), now + seconds(60)};
+}
+
+std::string Board::stats(std::string_view name, Instant now) {
+    json::Array all;
+    for (const auto& service : services())
+        if (name.empty() || name == service->name) all.add(service->stats(now));
+    return json::Object().add("services", all).text();
+}
+
+std::vector<admin::Finding> Board::findings(NodeId self, const names::View& view, Instant now) {
+    std::vector<admin::Finding> found;
+    const std::string node = "node " + to_string(self);
+    const auto add = [&](std::string what, std::string next, admin::Severity severity) {
+        if (found.size() < kFindingsMax)
+            found.push_back({self, {}, "", std::move(what), std::move(next), severity});
+    };
+    for (const auto& service : services()) {
+        const std::string& name = service->name;
+        const Service::Troubles seen = service->troubles(now);
+        const bool is_gone =
+            view.read([&](const names::Copy& copy) { return !copy.directory.service(name); });
+        const std::string cause = " The last failure was at the instance " + seen.last_error + ".";
+        if (seen.is_open && seen.is_held)
+            add("an operator holds the circuit breaker of " + name + " open, so " + node +
+                    " refuses its calls",
+                "Run asterias service breaker " + name + " auto.", admin::Severity::Warning);
+        else if (seen.is_open && !is_gone)
+            add(node + " has opened the circuit breaker of " + name +
+                    ", because too many calls failed",
+                "Repair the service; the breaker closes after a call has succeeded." + cause,
+                admin::Severity::Warning);
+        else if (!seen.ejected.empty() && !is_gone)
+            add(node + " avoids instances of " + name +
+                    " that have failed: " + listed(seen.ejected),
+                "Repair or deregister them." + cause, admin::Severity::Note);
+    }
+    const std::lock_guard lock(mutex_);
+    std::erase_if(notes_, [now](const auto& one) { return one.second.until <= now; });
+    for (const auto& [subject, note] : notes_)
+        add(node + " " + note.what, note.next, admin::Severity::Warning);
+    return found;
+}
+
+}  // namespace asterias::edge_proxy

@@ -1,0 +1,327 @@
+#include "edge/proxy/passage.h"
+
+#include <algorithm>
+
+#include "edge/proxy/heads.h"
+#include "facet/route/paths.h"
+#include "facet/route/requests.h"
+
+namespace asterias::edge_proxy {
+namespace {
+
+Refusal malformed(std::string_view why) {
+    return {400, "bad-request", std::string("ERR ").append(why)};
+}
+
+bool wants_websocket(const http::Message& request) {
+    return request.has_options && request.method == "GET" && !request.old_version &&
+           request.lists("upgrade", "websocket") && request.lists("connection", "upgrade");
+}
+
+http::Message message_of(int status, const http::Pairs& headers) {
+    http::Message message;
+    message.status = status;
+    message.reason = http::reason_of(status);
+    for (const auto& [name, value] : headers)
+        message.fields.push_back({name, value, http::known_field(name)});
+    return message;
+}
+
+}  // namespace
+
+Passage::Passage(Parts& parts, Outlet& outlet, Client client)
+    : exchange(parts, *this), parts_(parts), outlet_(outlet), client_(std::move(client)) {}
+
+std::optional<http::Refusal> Passage::read(std::string_view head) {
+    text_ = head;
+    auto wrong = http::parse_request(text_, request_);
+    is_head_ = !wrong && request_.method == "HEAD";
+    if (wrong) return wrong;
+    if (!std::ranges::all_of(request_.fields, route::is_header_value, &http::Field::value))
+        return http::Refusal{400, "a header has a control character"};
+    upgrades_ = !has_body() && wants_websocket(request_);
+    drop_own_headers(request_);
+    return std::nullopt;
+}
+
+void Passage::begin() {
+    if (const auto refusal = choose_route()) {
+        parts_.board.unrouted.add();
+        return refuse(*refusal);
+    }
+    route_->login ? check_login() : check_limits();
+}
+
+std::optional<Refusal> Passage::choose_route() {
+    std::string_view target = request_.target, authority = request_.header("host").value_or("");
+    if (request_.method == "CONNECT")
+        return Refusal{501, "bad-request", "ERR this is a reverse proxy, which has no CONNECT"};
+    if (!target.starts_with('/') && target.contains("://")) {
+        http::cut(target, "://");
+        authority = target.substr(0, target.find_first_of("/?"));
+        target.remove_prefix(authority.size());
+    }
+    if (!route::is_host(authority) || authority.size() > 261)
+        return malformed("Host is no name of a host");
+    const size_t mark = std::min(target.find('?'), target.size());
+    auto path = route::normal_path(mark == 0 ? "/" : target.substr(0, mark), parts_.buffer);
+    if (!path || target.contains(' '))
+        return malformed(
+            "the path has a blank, a broken escape, or dots that servers read in different ways");
+    host_ = authority;
+    const std::string host = http::lower(route::host_of(authority));
+    const RoutePtr* found = parts_.table.find(host, *path);
+    if (!found && parts_.has_no_copy())
+        return not_sent(503, "no-route",
+                        "this node has no copy of the routes yet. Ask another node");
+    if (!found)
+        return Refusal{404, "no-route",
+                       "NOTFOUND no route has this host and path. See asterias route list"};
+    if (parts_.table.evades_guard(host, *path, **found))
+        return malformed(
+            "the service could take this path for one of another route; write it plainly");
+    if ((*found)->tls && !client_.is_encrypted)
+        return Refusal{403, "tls", "NOPERM this route needs TLS: use https:// on this port"};
+    if (is_looping(request_))
+        return Refusal{508, "loop",
+                       "LOOP the request has passed the proxy 8 times (proxy-passes-max)"};
+    deadline_ = Instant::max();
+    if (const auto told = request_.header("asterias-timeout")) {
+        const auto ms = http::number_of(*told);
+        if (!ms) return malformed("Asterias-Timeout takes a number of milliseconds");
+        deadline_ = parts_.now() +
+                    milliseconds(std::min<uint64_t>(*ms, route::kCallTimeMax / milliseconds(1)));
+    }
+    route_ = *found;
+    // CGI and WSGI take X_Tenant for X-Tenant, so it could pass a hook or the cache unseen.
+    if (route_->before_hook || route_->cache > Duration())
+        std::erase_if(request_.fields, [](const auto& field) { return field.name.contains('_'); });
+    prefix_ = route_->strip_path && route_->path != "/" ? std::string_view(route_->path) : "";
+    path->remove_prefix(prefix_.size());
+    target_.assign(path->empty() ? "/" : *path).append(target.substr(mark));
+    request_.target = target_;
+    return std::nullopt;
+}
+
+void Passage::check_login() {
+    login_ = std::make_unique<Login>(parts_, client_.peer, route_->service);
+    login_->check(
+        request_.header("authorization"), client_.is_encrypted,
+        [this](std::optional<Refusal> refusal) { refusal ? refuse(*refusal) : check_limits(); });
+}
+
+void Passage::check_limits() {
+    const auto target = parts_.targets.find(route_->service, parts_.now());
+    if (route_->limit.empty() && (!target || (*target)->policy.limit.empty())) return run_before();
+    std::vector<Limiter::Claim> claims;
+    Limiter::add_claims(claims, route_->key, route_->limit, sender());
+    if (target) Limiter::add_claims(claims, (*target)->key, (*target)->policy.limit, sender());
+    parts_.plan_sweep();
+    parts_.limiter.take(
+        std::move(claims), [weak = anchor_.weak(), serial = serial_](Duration wait) {
+            Passage* self = weak.get();
+            if (!self || self->serial_ != serial) return;
+            wait > Duration() ? self->refuse(rate_limited(wait)) : self->run_before();
+        });
+}
+
+route::Hooked Passage::hooked() const {
+    route::Hooked seen{
+        std::string(request_.method), target_, std::string(sender().user), client_.address, {}};
+    seen.request_headers.emplace_back("host", host_);
+    for (const http::Field& field : request_.fields)
+        if (field.known == http::Known::Other &&
+            !(login_ && http::is_named(field.name, "authorization")))
+            seen.request_headers.emplace_back(http::lower(field.name), field.value);
+    return seen;
+}
+
+// A request whose hook fails does not pass, because the hook may be a check.
+bool Passage::run_hook(const route::Hook& hook, route::Hooked& seen) {
+    const bool has_run = seen.status != 0;
+    const auto why = parts_.hooks.run(hook, seen, parts_.random());
+    if (!why) return true;
+    parts_.board.note_passing("hook", "has a hook of the " + route_->key + " that failed: " + *why,
+                              "Correct it with asterias route apply.", parts_.now());
+    refuse({500, "hook",
+            std::string(has_run ? "UNKNOWN the request has run, but" : "ERR nothing was done:") +
+                " a hook of the route has failed. Run asterias why"});
+    return false;
+}
+
+void Passage::run_before() {
+    if (!route_->before_hook) return look_up();
+    route::Hooked seen = hooked();
+    if (!run_hook(*route_->before_hook, seen)) return;
+    if (seen.body) return answer_with(seen);
+    std::string head = seen.method + " " + seen.target +
+                       (request_.old_version ? " HTTP/1.0\r\n" : " HTTP/1.1\r\n");
+    for (const auto& [name, value] : seen.request_headers)
+        put_header(head, name, value);
+    for (const http::Field& field : request_.fields)
+        if (http::is_framing(field.known)) put_header(head, field.name, field.value);
+    head.resize(head.size() - 2);
+    text_ = std::move(head);
+    // Only the client decides whether the answer has a body.
+    if (http::parse_request(text_, request_) || (request_.method == "HEAD" && !is_head_))
+        return refuse(
+            {500, "hook", "ERR nothing was done: a hook of the route has left no valid request"});
+    request_.has_options = false;
+    host_ = request_.header("host").value_or("");
+    request_.target = target_ = std::move(seen.target);
+    look_up();
+}
+
+void Passage::look_up() {
+    if (route_->cache == Duration()) return forward();
+    if (!reuse_) reuse_ = std::make_unique<Reuse>(parts_, *route_, host_, target_);
+    const Reuse::Asking asking{request_, sender().user, client_.is_encrypted, deadline_};
+    switch (reuse_->look_up(asking, [this] { look_up(); })) {
+        case Reuse::Next::Use:
+            return answer_from(reuse_->stored());
+        case Reuse::Next::Forward:
+            return forward();
+        case Reuse::Next::Wait:
+            return;
+    }
+}
+
+void Passage::forward() {
+    auto target = parts_.targets.find(route_->service, parts_.now());
+    if (!target) return refuse(target.error());
+    const Sender from = sender();
+    const bool has_host = write_request(exchange.head, request_, target_,
+                                        {.address = from.address,
+                                         .user = from.user,
+                                         .host = host_,
+                                         .prefix = prefix_,
+                                         .is_proxied = true,
+                                         .is_encrypted = client_.is_encrypted,
+                                         .hides_password = route_->login,
+                                         .is_unconditional = reuse_ && reuse_->is_filling(),
+                                         .upgrades = upgrades_},
+                                        route_->request_headers);
+    exchange.start({.target = std::move(*target),
+                    .sender = from,
+                    .caller = from.user.empty() ? route_->key : from.user,
+                    .deadline = deadline_,
+                    .has_host = has_host,
+                    .has_body = has_body(),
+                    .upgrades = upgrades_});
+}
+
+void Passage::refuse(const Refusal& refusal) {
+    parts_.buffer.clear();
+    write_refusal(parts_.buffer, refusal);
+    answer_whole(refusal.status, Bytes::copy(body_of(refusal)));
+}
+
+void Passage::answer_with(const route::Hooked& seen) {
+    parts_.buffer.clear();
+    write_response(parts_.buffer, message_of(seen.status, seen.response_headers),
+                   route_->response_headers);
+    answer_whole(seen.status, Bytes::copy(seen.body.value_or("")));
+}
+
+// Requires: the buffer has the head.
+void Passage::answer_whole(int status, const Bytes& body) {
+    const bool is_empty = status == 204 || status == 304, has_body = !is_head_ && !is_empty;
+    outlet_.begin_answer(
+        {parts_.buffer, status, is_empty ? std::nullopt : std::optional(body.size()), has_body});
+    if (has_body) outlet_.send_piece(body);
+    cancel();
+    outlet_.end_answer();
+}
+
+void Passage::answer_from(const Stored& stored) {
+    http::Message response;
+    const std::string age = std::to_string((parts_.now() - stored.fetched) / seconds(1));
+    std::ignore = http::parse_response(stored.head, response);
+    std::erase_if(response.fields, [](auto& field) { return http::is_named(field.name, "age"); });
+    response.fields.push_back({"Age", age});
+    response.length = stored.body.size();
+    const auto tag = response.header("etag");
+    if (response.status == 200 && tag && tag == request_.header("if-none-match")) {
+        response.status = 304;
+        response.reason = http::reason_of(304);
+    }
+    const bool has_body = !is_head_ && response.status != 204 && response.status != 304;
+    if (!pass_head(response, has_body)) return;
+    if (has_body) outlet_.send_piece(stored.body);
+    cancel();
+    outlet_.end_answer();
+}
+
+// Returns false if a hook has ended the request.
+bool Passage::pass_head(const http::Message& response, bool has_body) {
+    const auto is_bare = [](int status) { return status == 101 || status == 204 || status == 304; };
+    int status = response.status;
+    parts_.buffer.clear();
+    if (route_->after_hook && status != 101) {
+        route::Hooked seen = hooked();
+        seen.status = status;
+        for (const http::Field& field : response.fields)
+            if (is_passed_on(response, field))
+                seen.response_headers.emplace_back(http::lower(field.name), field.value);
+        if (!run_hook(*route_->after_hook, seen)) return false;
+        if (seen.body || (seen.status != status && (is_bare(status) || is_bare(seen.status)))) {
+            answer_with(seen);
+            return false;
+        }
+        status = seen.status;
+        write_response(parts_.buffer, message_of(status, seen.response_headers),
+                       route_->response_headers);
+    } else {
+        write_response(parts_.buffer, response, route_->response_headers);
+    }
+    has_answered_ = true;
+    outlet_.begin_answer({parts_.buffer, status, is_bare(status) ? std::nullopt : response.length,
+                          has_body && !is_head_});
+    return true;
+}
+
+void Passage::on_head(const http::Message& response, std::string_view text, bool has_body) {
+    if (reuse_) reuse_->take_head(request_, response, text);
+    pass_head(response, has_body);
+}
+
+// A slow client must not hold up those that wait for the same response.
+void Passage::on_piece(const Bytes& piece) {
+    const bool is_kept = reuse_ && reuse_->take_piece(piece);
+    if (!is_head_ && !outlet_.send_piece(piece) && !is_kept) exchange.pause(true);
+}
+
+void Passage::on_end() {
+    if (reuse_) reuse_->take_end();
+    cancel();
+    outlet_.end_answer();
+}
+
+void Passage::on_failure(const Refusal& refusal) {
+    if (reuse_) reuse_->take_failure();
+    if (!has_answered_) return refuse(refusal);
+    cancel();
+    outlet_.break_off();
+}
+
+void Passage::cancel() {
+    ++serial_;
+    has_answered_ = false;
+    exchange.cancel();
+    if (reuse_) reuse_->stop();
+    login_.reset();
+}
+
+void Passage::release() {
+    is_head_ = false;
+    reuse_.reset();
+    route_.reset();
+}
+
+void Passage::shrink() {
+    request_ = {};
+    for (std::string* text : {&text_, &target_, &exchange.head})
+        std::string().swap(*text);
+}
+
+}  // namespace asterias::edge_proxy

@@ -1,0 +1,102 @@
+// edge/proxy/passage.h: one request on its way through the interceptors of its route. Their order
+// is fixed, so that none can undo a check: login, rate limits, the hook `before`, the cache, and
+// the rules for the headers of the request; on the way back the hook `after`, and the rules for the
+// headers of the response. Threading: one shard. A session uses one passage for all its requests.
+#pragma once
+
+#include "edge/proxy/exchange.h"
+#include "edge/proxy/login.h"
+#include "edge/proxy/reuse.h"
+
+namespace asterias::edge_proxy {
+
+// The connection of the client. It does not destroy the passage inside these calls.
+class Outlet {
+public:
+    // `head` has the status line and the headers without the framing, and may be appended to.
+    struct Answer {
+        std::string& head;
+        int status;
+        std::optional<uint64_t> length;
+        bool has_body;
+    };
+    virtual void begin_answer(Answer answer) = 0;
+    // Returns false if the client has to read before it takes more. Passage::resume() follows.
+    virtual bool send_piece(const Bytes& piece) = 0;
+    virtual void end_answer() = 0;
+    // The answer cannot be completed.
+    virtual void break_off() = 0;
+    virtual void end_tunnel_output() = 0;
+    // Exchange::send() may be called.
+    virtual void read_on() = 0;
+
+protected:
+    ~Outlet() = default;
+};
+
+class Passage final : private Receiver {
+public:
+    struct Client {
+        port::PeerIdentity peer;
+        std::string address;
+        bool is_encrypted;
+    };
+
+    Passage(Parts& parts, Outlet& outlet, Client client);
+
+    // Parses a head. If that succeeds, begin() follows.
+    std::optional<http::Refusal> read(std::string_view head);
+    const http::Message& request() const { return request_; }
+    bool has_body() const { return request_.chunked || request_.length > 0; }
+    void begin();
+    void refuse(const Refusal& refusal);
+    void resume() { exchange.pause(false); }
+    // Returns false if the user of the request has lost the right to it.
+    bool review() { return !login_ || login_->review(); }
+    // Ends all work on the request. No call of the outlet follows.
+    void cancel();
+    // The client has received the answer.
+    void release();
+    void shrink();
+
+    Exchange exchange;
+
+private:
+    std::optional<Refusal> choose_route();
+    void check_login();
+    void check_limits();
+    void run_before();
+    void look_up();
+    void forward();
+    Sender sender() const { return {&request_, client_.address, login_ ? login_->name() : ""}; }
+    route::Hooked hooked() const;
+    bool run_hook(const route::Hook& hook, route::Hooked& seen);
+    void answer_with(const route::Hooked& seen);
+    void answer_whole(int status, const Bytes& body);
+    void answer_from(const Stored& stored);
+    bool pass_head(const http::Message& response, bool has_body);
+
+    void on_head(const http::Message& response, std::string_view text, bool has_body) override;
+    void on_piece(const Bytes& piece) override;
+    void on_half_closed() override { outlet_.end_tunnel_output(); }
+    void on_room() override { outlet_.read_on(); }
+    void on_end() override;
+    void on_failure(const Refusal& refusal) override;
+
+    Parts& parts_;
+    Outlet& outlet_;
+    const Client client_;
+    std::string text_;  // the head, in which the views of `request_` lie
+    http::Message request_;
+    RoutePtr route_;
+    std::string host_, target_;  // the latter is normal, and as the service receives it
+    std::string_view prefix_;    // that the route has taken off
+    Instant deadline_{};
+    uint64_t serial_ = 0;  // of the request
+    bool has_answered_ = false, is_head_ = false, upgrades_ = false;
+    std::unique_ptr<Login> login_;
+    std::unique_ptr<Reuse> reuse_;
+    edge::Anchor<Passage> anchor_{*this};
+};
+
+}  // namespace asterias::edge_proxy

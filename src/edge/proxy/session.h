@@ -1,0 +1,64 @@
+// edge/proxy/session.h: one connection of the proxy port. It reads a request, gives it to its
+// passage, and frames the answer. The next request is read when that answer has been sent.
+// Threading: one shard.
+#pragma once
+
+#include "edge/proxy/passage.h"
+
+namespace asterias::edge_proxy {
+
+class Session final : public Guest, private port::ConnectionHandler, private Outlet {
+public:
+    Session(Parts& parts, uint64_t id, std::unique_ptr<port::Connection> connection,
+            bool is_encrypted);
+    ~Session() override;
+
+    bool is_idle() const override { return stage_ == Stage::Head && connection_->unsent() == 0; }
+    void finish() override;
+    void review() override;
+
+private:
+    enum class Stage : uint8_t {
+        Head,
+        Working,
+        Tunnel,   // WebSocket
+        Sending,  // the answer is whole, and the client has to read it
+        Ended,
+    };
+
+    port::Consumed on_data(const Bytes& available) override;
+    void on_end_of_stream() override;
+    void on_closed(const Error&) override { end(); }
+    void on_drained() override;
+    // These return false if they need more bytes, or have to wait.
+    bool read_head(const Bytes& input, size_t& at);
+    bool read_body(const Bytes& input, size_t& at);
+    void reject(const http::Refusal& refusal);
+
+    void begin_answer(Answer answer) override;
+    bool send_piece(const Bytes& piece) override;
+    void end_answer() override;
+    void break_off() override;
+    void end_tunnel_output() override { connection_->end_output(); }
+    void read_on() override;
+
+    void go_on();
+    void on_time();
+    void end();
+
+    Parts& parts_;
+    const uint64_t id_;
+    const std::unique_ptr<port::Connection> connection_;
+    Passage passage_;
+    Stage stage_ = Stage::Head;
+    http::HeadScanner scanner_;
+    http::BodyPieces body_;
+    Deadline timer_;
+    size_t last_unsent_ = 0;
+    bool is_in_head_ = false, is_shrunk_ = true;
+    bool is_closing_ = false, has_client_ended_ = false;
+    bool is_old_ = false, expects_continue_ = false;
+    bool is_answering_ = false, is_chunking_ = false;
+};
+
+}  // namespace asterias::edge_proxy

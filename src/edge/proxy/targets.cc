@@ -1,0 +1,105 @@
+#include "edge/proxy/targets.h"
+
+#include "facet/lua/sha1.h"
+
+namespace asterias::edge_proxy {
+namespace {
+
+constexpr Duration kTargetKept = seconds(600);
+
+std::optional<json::Value> rule_in(const names::Directory& directory, route::Kind kind,
+                                   std::string_view name) {
+    const auto found = directory.rules().find(route::key_of(kind, name));
+    if (found == directory.rules().end()) return std::nullopt;
+    return json::parse_or_null(*found->second.text);
+}
+
+// Returns why there are none, in case there are none.
+std::string_view add_places(const names::Copy& copy, const names::Service* service,
+                            std::vector<balance::Place>& places) {
+    if (!service || service->all.empty())
+        return " has no instance. Register one, or see asterias service list";
+    std::string_view why_none = " has no healthy instance. See asterias service list";
+    for (const names::Instance* one : service->healthy) {
+        if (!copy.check_networks.allows(one->address))
+            why_none = " has no instance at an address that the setting check-networks allows";
+        else if (one->port == 0)
+            why_none = " has no instance with a port";
+        else if (copy.directory.rules().contains(route::key_of(route::Kind::Drain, one->id)))
+            why_none = " has only instances that are drained";
+        else
+            places.push_back({one->id, one->address.text(), one->port, one->weight});
+    }
+    return why_none;
+}
+
+Refusal no_copy() {
+    return not_sent(503, "no-instance", "this node has no copy of the names yet. Ask another node");
+}
+
+}  // namespace
+
+std::expected<TargetPtr, Refusal> Targets::find(const std::string& name, Instant now) {
+    auto at = entries_.find(name);
+    if (at != entries_.end() && !at->second.is_stale) [[likely]] {
+        at->second.used = now;
+        return at->second.target;
+    }
+    if (!view_) return std::unexpected(no_copy());
+    auto target = view_->read([&](const names::Copy& copy) { return read(copy, name); });
+    if (!target) {
+        entries_.erase(name);
+        return target;
+    }
+    Entry& entry = entries_[name];
+    entry.target = *target;
+    entry.is_stale = false;
+    entry.used = now;
+    entry.watcher.reset();
+    entry.watcher.emplace(*view_, entry.target->service->name, [&entry] { entry.is_stale = true; });
+    return target;
+}
+
+// A name that is unknown leaves no state behind, since a client can make up any number of them.
+std::expected<TargetPtr, Refusal> Targets::read(const names::Copy& copy, const std::string& name) {
+    if (copy.state == names::Copy::State::Missing) return std::unexpected(no_copy());
+    names::Path path;
+    if (!path.append(name) || !copy.directory.resolve(path))
+        return std::unexpected(Refusal{503, "no-instance", std::string(names::kLinkLoop)});
+    const std::string real(path.view());
+    const names::Service* registered = copy.directory.service(real);
+    std::vector<balance::Place> places;
+    const std::string_view why_none = add_places(copy, registered, places);
+    if (!registered && !entries_.contains(name))
+        return std::unexpected(
+            not_sent(503, "no-instance", "the service " + real + std::string(why_none)));
+    Target target{board_.service(real), {}, route::key_of(route::Kind::Service, real), ""};
+    if (const auto document = rule_in(copy.directory, route::Kind::Service, real)) {
+        auto policy = route::read_policy(*document);
+        if (!policy)
+            return std::unexpected(
+                not_sent(503, "no-instance", "this node cannot read the policy of " + real));
+        target.policy = std::move(*policy);
+    }
+    if (const auto& tls = target.policy.tls)
+        target.trust = lua::sha1_hex(tls->name + ' ' + tls->ca);
+    std::optional<balance::Held> held;
+    if (const auto document = rule_in(copy.directory, route::Kind::Breaker, real))
+        held = route::read_breaker(*document).value_or(balance::Held::Open);
+    target.service->update(target.policy, held, places, why_none);
+    return std::make_shared<const Target>(std::move(target));
+}
+
+void Targets::doubt_all() {
+    for (auto& [name, entry] : entries_)
+        entry.is_stale = true;
+}
+
+bool Targets::sweep(Instant now) {
+    std::erase_if(entries_, [now](const auto& one) {
+        return now - one.second.used > kTargetKept && one.second.target.use_count() == 1;
+    });
+    return !entries_.empty();
+}
+
+}  // namespace asterias::edge_proxy

@@ -1,0 +1,43 @@
+// edge/proxy/tunnel.h: one connection of a TCP route. Each side can close its half and go on
+// reading. Threading: one shard.
+#pragma once
+
+#include "edge/proxy/exchange.h"
+
+namespace asterias::edge_proxy {
+
+class Tunnel final : public Guest, private port::ConnectionHandler, private Receiver {
+public:
+    Tunnel(Parts& parts, uint64_t id, std::unique_ptr<port::Connection> connection, RoutePtr route);
+    ~Tunnel() override;
+
+    // A tunnel has no point at which it owes nothing, so it ends at once.
+    void finish() override { end(); }
+
+private:
+    void connect();
+    port::Consumed on_data(const Bytes& available) override;
+    void on_end_of_stream() override { exchange_.end_request(); }
+    void on_closed(const Error&) override { end(); }
+    void on_drained() override;
+
+    void on_head(const http::Message&, std::string_view, bool) override { on_room(); }
+    void on_piece(const Bytes& piece) override;
+    void on_half_closed() override { connection_->end_output(); }
+    void on_room() override { connection_->pause_reading(false); }
+    void on_end() override;
+    void on_failure(const Refusal&) override { on_end(); }
+    void end();
+
+    Parts& parts_;
+    const uint64_t id_;
+    const std::unique_ptr<port::Connection> connection_;
+    const RoutePtr route_;
+    const std::string address_;
+    Exchange exchange_{parts_, *this};
+    bool is_flushing_ = false, has_ended_ = false;
+    edge::Timer patience_{parts_.shard};
+    edge::Anchor<Tunnel> anchor_{*this};
+};
+
+}  // namespace asterias::edge_proxy

@@ -1,0 +1,51 @@
+// facet/flow/definition.h: reads and checks the definition of a flow, which is a JSON object
+// (docs/guide/flows.md). Threading: pure functions.
+#pragma once
+
+#include <expected>
+#include <set>
+
+#include "facet/flow/outline.h"
+#include "wire/json/form.h"
+
+namespace asterias::flow {
+
+inline constexpr size_t kDefinitionBytesMax = 64 * 1024;  // flow-definition-bytes-max
+inline constexpr size_t kDataDepthMax = 24;               // flow-data-depth-max
+inline constexpr size_t kHeadersMax = 64;                 // flow-headers-max
+inline constexpr uint64_t kAttemptsMax = 10'000;          // flow-attempts-max
+inline constexpr Duration kCallTimeMost = std::chrono::hours(1);
+inline constexpr Duration kTimeMost = std::chrono::days(3650);
+
+// What an action sends. Its texts have placeholders.
+struct Pattern {
+    std::string method = "POST", path = "/";
+    std::vector<std::pair<std::string, std::string>> headers{};
+    std::optional<json::Value> body{};
+    std::vector<std::vector<json::Value>> commands{};  // of a transaction or a message
+};
+
+struct Definition {
+    std::string name;  // may be empty
+    Outline outline;
+    std::vector<Pattern> actions, compensations;  // by step
+    std::set<std::string> input_paths;            // that placeholders name
+
+    // Nothing if there is no such step.
+    std::optional<size_t> step_named(std::string_view step) const;
+};
+
+std::expected<Definition, json::Mistake> read_definition(const Bytes& text);
+// A whole error reply.
+std::string error_text(const json::Mistake& mistake);
+
+// Of a flow, or the ID of a run.
+bool is_name(std::string_view text);
+inline constexpr std::string_view kNameRule =
+    "takes 1 to 255 bytes of UTF-8 without blanks and control characters (flow-name-bytes-max)";
+bool is_header_value(std::string_view text);
+std::string upper_case(std::string_view word);
+// Reads an input, the data of a signal or a result. Errors: InvalidArgument, as in "is not JSON".
+Result<json::Value> read_data(const Bytes& text);
+
+}  // namespace asterias::flow

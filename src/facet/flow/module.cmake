@@ -1,0 +1,3 @@
+module(DEPS base wire wire/json core/store core/collection proto/resp proto/http facet/parse
+            facet/names
+       TEST_DEPS facet/all)

@@ -1,0 +1,231 @@
+#include "facet/flow/store.h"
+
+#include "base/check.h"
+#include "base/hash.h"
+#include "core/store/lease.h"
+#include "facet/flow/definition.h"
+
+namespace asterias::flow {
+namespace {
+
+// A command with many writes leaves the event loop, like one with many reads.
+constexpr uint64_t kWorkOfWrite = 256, kWorkOfParsedByte = 16;
+// A search for timers passes over those that were deleted, so a busy store does not look far.
+constexpr int64_t kLookAheadMsLeast = 1000, kLookAheadMsMost = 8000;
+constexpr size_t kTimerSubjectAt = 9;
+
+std::string timer_key(int64_t at_ms, std::string_view subject = {}) {
+    return key_of(Table::Timer, static_cast<uint64_t>(at_ms)).append(subject);
+}
+
+std::string state_key(const Run& run) {
+    return key_of(Table::ByState, uint64_t{std::to_underlying(run.state)}, run.serial);
+}
+
+}  // namespace
+
+Store::Store(kv::Run& evaluation)
+    : evaluation_(evaluation), collection_(evaluation, 0, kv::Type::Internal) {
+    CHECK(!collection_.is_other_type(), "nothing else is stored at the key of the flows");
+    const int64_t wall_ms = evaluation.context.now_ms;
+    head.now_ms = head.wall_ms = wall_ms;
+    if (collection_.is_spread()) {
+        prefix_ = collection_.prefix(kv::Space::Elements);
+        wire::Reader content = collection_.content();
+        head = members::decode<Head>(content.raw(content.remaining())).value();
+        head.now_ms += std::max<int64_t>(0, wall_ms - std::exchange(head.wall_ms, wall_ms));
+    }
+    head.runs.resize(std::size(kStateNames));
+    stored_head_ = members::encode(head);
+    had_turns_ = has_turns();
+    were_stuck_ = runs_in(State::Stuck);
+}
+
+void Store::finish() {
+    for (const auto& [serial, run] : runs_)
+        write_back(key_of(Table::Run, serial), run.stored,
+                   run.value ? members::encode(*run.value, run.stored.size() + 256) : Bytes());
+    for (const auto& [name, lane] : lanes_) {
+        const Lane& now = *lane.value;
+        const bool is_used = now.first < now.next || now.claimed || now.has_turn || now.due_ms;
+        write_back(key_of(Table::Lane, name), lane.stored,
+                   is_used ? members::encode(now) : Bytes());
+    }
+    if ((has_turns() && !had_turns_) || runs_in(State::Stuck) != were_stuck_)
+        kv::ring(evaluation_, kWorkBell);
+    arm_timer();
+    const Bytes content = members::encode(head);
+    if (is_changed_ || content != stored_head_) collection_.store(content.view());
+}
+
+void Store::write_back(std::string_view key, const Bytes& stored, Bytes now) {
+    if (now != stored) now.empty() ? remove(key) : put(key, std::move(now));
+}
+
+// The timer also runs while tasks wait, because no bell rings for those that were restored.
+void Store::arm_timer() {
+    int64_t wanted_ms = head.timers > 0 ? head.look_ms : INT64_MAX;
+    if (has_turns()) wanted_ms = std::min(wanted_ms, now() + kLookAheadMsLeast);
+    if (wanted_ms == INT64_MAX || (head.armed_ms != 0 && head.armed_ms <= wanted_ms)) return;
+    head.armed_ms = wanted_ms;
+    kv::begin_lease(evaluation_, kTimerLease, std::max<int64_t>(1, wanted_ms - now()));
+}
+
+std::optional<Bytes> Store::get(std::string_view key) {
+    if (prefix_.empty()) return std::nullopt;
+    return evaluation_.elements.get(kv::element_key(prefix_, key));
+}
+
+std::vector<kv::Pair> Store::range(std::string_view from, std::string_view to, size_t limit,
+                                   kv::Direction direction) {
+    if (prefix_.empty() || from >= to || limit == 0) return {};
+    auto found = evaluation_.elements.range(kv::element_key(prefix_, from),
+                                            kv::element_key(prefix_, to), limit, direction);
+    for (kv::Pair& pair : found)
+        pair.key = pair.key.suffix(prefix_.size());
+    return found;
+}
+
+void Store::put(std::string_view key, Bytes value) {
+    if (prefix_.empty()) {
+        collection_.spread();
+        prefix_ = collection_.prefix(kv::Space::Elements);
+    }
+    is_changed_ = true;
+    evaluation_.elements.expect(kWorkOfWrite);
+    evaluation_.elements.put(kv::element_key(prefix_, key), std::move(value));
+}
+
+void Store::remove(std::string_view key) {
+    is_changed_ = true;
+    evaluation_.elements.expect(kWorkOfWrite);
+    evaluation_.elements.remove(kv::element_key(prefix_, key));
+}
+
+template <typename Record>
+Store::Cached<Record> Store::load(std::string_view key) {
+    const std::optional<Bytes> stored = get(key);
+    if (!stored) return {};
+    return {members::decode<Record>(*stored).value(), *stored};
+}
+
+Run* Store::run(uint64_t serial) {
+    auto at = runs_.find(serial);
+    if (at == runs_.end()) at = runs_.emplace(serial, load<Run>(key_of(Table::Run, serial))).first;
+    return at->second.value ? &*at->second.value : nullptr;
+}
+
+Run* Store::run(std::string_view name, std::string_view id) {
+    const auto serial = get_as<Number>(key_of(Table::Id, name, id));
+    return serial ? run(serial->number) : nullptr;
+}
+
+Run& Store::add(Run run, const Bytes& input) {
+    put(key_of(Table::Id, run.name, run.id), members::encode(Number{run.serial}));
+    put(key_of(Table::ByName, run.name, run.serial), kv::kPresent);
+    put(state_key(run), kv::kPresent);
+    if (!input.empty()) put(key_of(Table::Input, run.serial), input);
+    ++runs_in(run.state);
+    std::optional<Run>& place = runs_[run.serial].value;
+    return place.emplace(std::move(run));
+}
+
+void Store::remove(const Run& run) {
+    remove(key_of(Table::Id, run.name, run.id));
+    remove(key_of(Table::ByName, run.name, run.serial));
+    remove(state_key(run));
+    remove(key_of(Table::Input, run.serial));
+    for (uint64_t step = 0; step < run.steps.size(); ++step)
+        if (run.steps[step].has_result) remove(key_of(Table::Result, run.serial, step));
+    --runs_in(run.state);
+    const std::string uses = key_of(Table::Uses, run.digest);
+    if (const uint64_t left = get_as<Number>(uses).value().number - 1; left > 0) {
+        put(uses, members::encode(Number{left}));
+    } else {
+        for (const Table table : {Table::Uses, Table::Definition, Table::Outline})
+            remove(key_of(table, run.digest));
+        outlines_.erase(run.digest);
+    }
+    runs_.at(run.serial).value.reset();
+}
+
+void Store::set_state(Run& run, State state) {
+    if (state == run.state) return;
+    remove(state_key(run));
+    --runs_in(std::exchange(run.state, state));
+    ++runs_in(state);
+    put(state_key(run), kv::kPresent);
+    if (state >= State::Stuck) kv::ring(evaluation_, bell_of(run.name, run.id));
+}
+
+const Outline& Store::outline_of(const Run& run) {
+    if (const auto known = outlines_.find(run.digest); known != outlines_.end())
+        return known->second;
+    Outline outline = get_as<Outline>(key_of(Table::Outline, run.digest)).value();
+    return outlines_[run.digest] = std::move(outline);
+}
+
+Lane& Store::lane(const std::string& name) {
+    auto at = lanes_.find(name);
+    if (at == lanes_.end()) at = lanes_.emplace(name, load<Lane>(key_of(Table::Lane, name))).first;
+    return at->second.value ? *at->second.value : at->second.value.emplace();
+}
+
+// Users can make the hashes of two texts equal, so the text is compared. The next digest to try is
+// one that they cannot foresee.
+Result<uint64_t> Store::use_definition(const Bytes& text) {
+    uint64_t digest = stable_hash(text.view());
+    auto stored = get(key_of(Table::Definition, digest));
+    for (uint64_t other = evaluation_.context.random; stored && *stored != text; ++other)
+        stored = get(key_of(Table::Definition, digest = other));
+    if (!stored) {
+        evaluation_.elements.expect(kWorkOfParsedByte * text.size());
+        const auto definition = read_definition(text);
+        if (!definition) return fail(Errc::InvalidArgument, error_text(definition.error()));
+        put(key_of(Table::Definition, digest), text);
+        put(key_of(Table::Outline, digest), members::encode(definition->outline));
+    }
+    const std::string uses = key_of(Table::Uses, digest);
+    put(uses, members::encode(Number{get_as<Number>(uses).value_or(Number()).number + 1}));
+    return digest;
+}
+
+void Store::set_timer(int64_t& due_ms, int64_t at_ms, std::string_view subject) {
+    if (due_ms == at_ms) return;
+    if (const int64_t old_ms = std::exchange(due_ms, at_ms)) {
+        --head.timers;
+        remove(timer_key(old_ms, subject));
+    }
+    head.look_ahead_ms = kLookAheadMsLeast;
+    if (at_ms == 0) return;
+    if (head.timers++ == 0) head.timed_from_ms = head.look_ms = at_ms;
+    head.timed_from_ms = std::min(head.timed_from_ms, at_ms);
+    head.look_ms = std::min({head.look_ms, at_ms, now() + kLookAheadMsMost});
+    put(timer_key(at_ms, subject), kv::kPresent);
+}
+
+std::vector<std::string> Store::due_subjects(size_t limit) {
+    std::vector<std::string> subjects;
+    if (head.timers == 0 || head.look_ms > now()) return subjects;
+    const auto first_in = [this](int64_t from_ms, int64_t to_ms, size_t most) {
+        return range(timer_key(from_ms), timer_key(to_ms), most, kv::Direction::Up);
+    };
+    const auto time_of = [](const kv::Pair& timer) {
+        return static_cast<int64_t>(number_at(timer.key.view(), 1));
+    };
+    const auto due = first_in(head.timed_from_ms, now() + 1, limit);
+    for (const kv::Pair& timer : due)
+        subjects.emplace_back(timer.key.view().substr(kTimerSubjectAt));
+    if (due.size() == limit) {
+        head.timed_from_ms = time_of(due.back());
+        return subjects;
+    }
+    const int64_t horizon_ms = now() + head.look_ahead_ms;
+    const auto next = first_in(std::max(head.timed_from_ms, now() + 1), horizon_ms, 1);
+    head.look_ms = next.empty() ? horizon_ms : time_of(next[0]);
+    head.timed_from_ms = std::max(head.timed_from_ms, head.look_ms);
+    head.look_ahead_ms = std::min(2 * head.look_ahead_ms, kLookAheadMsMost);
+    return subjects;
+}
+
+}  // namespace asterias::flow

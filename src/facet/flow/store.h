@@ -1,0 +1,84 @@
+// facet/flow/store.h: the collection of the keyspace @flows during one command.
+// 1. Runs and lanes are read once, changed in place, and written by finish().
+// 2. The clock follows the wall clock of each leader forwards, and never goes back.
+// 3. One lease of the leader calls the store when its first timer is due.
+#pragma once
+
+#include <map>
+#include <set>
+
+#include "core/collection/collection.h"
+#include "facet/flow/records.h"
+
+namespace asterias::flow {
+
+inline constexpr std::string_view kTimerLease = "timer";
+
+class Store {
+public:
+    explicit Store(kv::Run& evaluation);
+    // Behind the last change. A command that has changed nothing writes nothing.
+    void finish();
+
+    kv::Run& evaluation() const { return evaluation_; }
+    int64_t now() const { return head.now_ms; }
+    int64_t wall_ms() const { return head.wall_ms; }
+    bool has_turns() const { return head.first_turn < head.next_turn; }
+    uint64_t& runs_in(State state) { return head.runs[std::to_underlying(state)]; }
+
+    std::optional<Bytes> get(std::string_view key);
+    template <typename Record>
+    std::optional<Record> get_as(std::string_view key) {
+        return get(key).transform(
+            [](const Bytes& bytes) { return members::decode<Record>(bytes).value(); });
+    }
+    // The keys lack the prefix of the collection.
+    std::vector<kv::Pair> range(std::string_view from, std::string_view to, size_t limit,
+                                kv::Direction direction);
+    void put(std::string_view key, Bytes value);
+    void remove(std::string_view key);
+
+    // Null if there is none. All of these last as long as the store.
+    Run* run(uint64_t serial);
+    Run* run(std::string_view name, std::string_view id);
+    Run& add(Run run, const Bytes& input);
+    // Requires: it has no timer. The run may not be used afterwards.
+    void remove(const Run& run);
+    void set_state(Run& run, State state);
+    const Outline& outline_of(const Run& run);
+    // A lane that does not exist is empty.
+    Lane& lane(const std::string& name);
+
+    // Counts one more run of the definition, and returns its digest. Errors: InvalidArgument.
+    Result<uint64_t> use_definition(const Bytes& text);
+
+    // Moves the timer of a subject, whose record keeps its time in `due_ms`. 0 is no timer.
+    void set_timer(int64_t& due_ms, int64_t at_ms, std::string_view subject);
+    // The subjects of some timers that are due, the earliest first.
+    std::vector<std::string> due_subjects(size_t limit);
+
+    Head head;
+
+private:
+    template <typename Record>
+    struct Cached {
+        std::optional<Record> value;
+        Bytes stored;
+    };
+    template <typename Record>
+    Cached<Record> load(std::string_view key);
+    void write_back(std::string_view key, const Bytes& stored, Bytes now);
+    void arm_timer();
+
+    kv::Run& evaluation_;
+    kv::Collection collection_;
+    Bytes prefix_;  // empty until there are elements
+    Bytes stored_head_;
+    bool had_turns_ = false, is_changed_ = false;
+    uint64_t were_stuck_ = 0;
+    std::map<uint64_t, Cached<Run>> runs_;
+    std::map<std::string, Cached<Lane>> lanes_;
+    std::map<uint64_t, Outline> outlines_;
+};
+
+}  // namespace asterias::flow

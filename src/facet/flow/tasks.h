@@ -1,0 +1,25 @@
+// facet/flow/tasks.h: what a worker sends for a task, and what it reports of the reply.
+// Threading: pure functions.
+#pragma once
+
+#include "facet/flow/definition.h"
+#include "facet/flow/work.h"
+
+namespace asterias::flow {
+
+using Words = std::vector<Bytes>;
+
+const Action& action_of(const Definition& definition, const Task& task);
+// The same for each attempt of this step of this run, and for nothing else.
+std::string idempotency_key_of(const Definition& definition, const Task& task);
+// One SERVICE.CALL, or the commands of a transaction. Errors: InvalidArgument, if a value is
+// missing or cannot stand in its place.
+Result<std::vector<Words>> commands_of(const Definition& definition, const Task& task);
+
+// The task needs neither its input nor its results.
+Report report_of_call(const Task& task, const kv::Reply& reply);
+// Requires: the transaction that carried commit_of() this claim has ended with this error.
+Report report_of_transaction(const Claim& claim, std::string_view error);
+Report report_of(const Claim& claim, Outcome outcome, std::string_view error);
+
+}  // namespace asterias::flow

@@ -1,0 +1,147 @@
+// facet/flow/work.h: what a worker and the store say to each other.
+// 1. A worker holds a task under a claim, which ends after kClaimMs unless the worker renews it.
+// 2. An exchange may be sent again. The store ignores a report whose claim has ended, except that
+//    it believes the success of a call.
+// 3. A transaction commits together with commit_of() its claim, which fails if the claim has
+//    ended. So a transaction takes effect once, and never after its failure was reported.
+// Threading: values.
+#pragma once
+
+#include "core/store/facet.h"
+#include "wire/members.h"
+
+namespace asterias::flow {
+
+inline constexpr int64_t kClaimMs = 4000;
+inline constexpr size_t kDataBytesMax = 1024 * 1024;  // flow-data-bytes-max
+inline constexpr size_t kErrorBytesMost = 240;
+// It rings when tasks begin to wait for a worker, and when the number of stuck runs changes.
+inline constexpr std::string_view kWorkBell = "w";
+
+enum class Call : int16_t { Timer = 520, Begin, Change, Read, Exchange, Commit };
+
+// The user who has started a run. The serial tells it from a later user of the same name.
+struct Owner {
+    std::string name;
+    uint64_t serial = 0;
+
+    bool operator==(const Owner&) const = default;
+    auto fields(this auto& self) { return std::tie(self.name, self.serial); }
+};
+
+// The input of a run that is a queued call.
+struct QueuedCall {
+    Bytes method, path;
+    std::vector<Bytes> headers{};  // a name and its value in turn
+    std::optional<Bytes> body{};
+
+    auto fields(this auto& self) {
+        return std::tie(self.method, self.path, self.headers, self.body);
+    }
+};
+
+// The response to a call, or the data of a signal.
+struct StepResult {
+    enum class Form : uint8_t { Bytes, Json, TooLarge };
+    Form form = Form::Bytes;
+    uint64_t status = 0;
+    std::vector<Bytes> headers{};  // only of a queued call
+    Bytes body{};
+
+    auto fields(this auto& self) {
+        return std::tie(self.form, self.status, self.headers, self.body);
+    }
+};
+
+struct Claim {
+    uint64_t run = 0, step = 0, ticket = 0;
+    bool compensates = false;
+
+    auto operator<=>(const Claim&) const = default;
+    auto fields(this auto& self) {
+        return std::tie(self.run, self.step, self.ticket, self.compensates);
+    }
+};
+
+struct Task {
+    Claim claim;
+    uint64_t definition = 0;  // its place in Tasks::definitions
+    std::string name{}, id{};
+    uint64_t nonce = 0;
+    Owner owner{};
+    bool is_queued_call = false;
+    bool may_have_run = false;  // by an earlier attempt
+    // Only those that the placeholders of the action name. The results are by step.
+    Bytes input{};
+    std::vector<std::optional<StepResult>> results{};
+
+    auto fields(this auto& self) {
+        return std::tie(self.claim, self.definition, self.name, self.id, self.nonce, self.owner,
+                        self.is_queued_call, self.may_have_run, self.input, self.results);
+    }
+};
+
+enum class Outcome : uint8_t {
+    Done,
+    Refused,  // it had no effect, and another attempt would have none either
+    Failed,   // it had no effect
+    Unknown,  // the call may have had its effect
+    Busy,     // it could not be sent, which costs no attempt
+    Away,     // the same, and no other call of this service can be sent either
+};
+inline constexpr std::string_view kOutcomeNames[] = {"done",    "refused", "failed",
+                                                     "unknown", "busy",    "away"};
+
+struct Report {
+    Claim claim;
+    Outcome outcome = Outcome::Done;
+    std::string error{};
+    std::optional<StepResult> result{};
+
+    auto fields(this auto& self) {
+        return std::tie(self.claim, self.outcome, self.error, self.result);
+    }
+};
+
+struct Exchange {
+    std::vector<Report> reports{};
+    std::vector<Claim> renewals{};
+    uint64_t room = 0;      // for so many tasks
+    bool is_first = false;  // with this leader, whose timer has begun anew
+
+    auto fields(this auto& self) {
+        return std::tie(self.reports, self.renewals, self.room, self.is_first);
+    }
+};
+
+// The reply to an exchange.
+struct Tasks {
+    std::vector<Bytes> definitions{};
+    std::vector<Task> tasks{};
+    bool has_more = false;
+    uint64_t stuck_runs = 0;
+
+    auto fields(this auto& self) {
+        return std::tie(self.definitions, self.tasks, self.has_more, self.stuck_runs);
+    }
+};
+
+struct Commit {
+    std::vector<Claim> claims;
+
+    auto fields(this auto& self) { return std::tie(self.claims); }
+};
+inline constexpr std::string_view kStaleClaim =
+    "TRYAGAIN nothing was done: the claim of the worker has ended";
+
+inline kv::Command command_of(Call call, Bytes value) {
+    return kv::facet_call(kv::Facet::Flows, std::to_underlying(call), {std::move(value)});
+}
+inline kv::Command command_of(const Exchange& exchange) {
+    return command_of(Call::Exchange, members::encode(exchange));
+}
+inline kv::Command commit_of(std::vector<Claim> claims) {
+    return command_of(Call::Commit, members::encode(Commit{std::move(claims)}));
+}
+
+}  // namespace asterias::flow

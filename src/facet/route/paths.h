@@ -1,0 +1,28 @@
+// facet/route/paths.h: the host and the path of a request, in the form by which a route is chosen.
+// Reference: RFC 3986, section 6.2.2. Threading: pure functions.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace asterias::route {
+
+// The value of Host without its port and its final dot.
+std::string_view host_of(std::string_view authority);
+// Whether the text is a host with an optional port, which every server reads alike. It may be empty.
+bool is_host(std::string_view authority);
+
+// A service may read /open/../admin, //admin and /%61dmin as /admin. So the route is chosen by this
+// form, and the service receives this form: escapes of unreserved characters are decoded, slashes
+// are merged, and dot segments are resolved. The result may lie in `buffer`. It is empty if the
+// path does not begin with a slash, has a broken escape, or has a dot segment that only some
+// servers would see, as in /..%2F, /..\ and /..;/.
+std::optional<std::string_view> normal_path(std::string_view path, std::string& buffer);
+
+// The path as the most lenient server reads it: all escapes are decoded, a backslash is a slash,
+// parameters behind a semicolon are left out, and letters are in lower case.
+// Requires: the path is normal.
+std::string lenient_path(std::string_view path);
+
+}  // namespace asterias::route

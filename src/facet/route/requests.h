@@ -1,0 +1,39 @@
+// facet/route/requests.h: the words of the commands in commands.def, as data.
+// Errors: InvalidArgument, with a whole error reply.
+#pragma once
+
+#include <span>
+
+#include "core/store/command.h"
+#include "facet/route/rules.h"
+#include "proto/http/request.h"
+
+namespace asterias::route {
+
+// The proxy of a gateway answers the last two, so they have no evaluator.
+enum class Call : int16_t { Set = 460, Delete, List, Service, Stats };
+
+inline constexpr size_t kListedMax = 1000;                // proxy-page-max
+inline constexpr size_t kCallHeadBytesMax = 60 * 1024;    // call-head-bytes-max
+inline constexpr Duration kCallTimeMax = seconds(86400);  // call-timeout-max
+
+struct ServiceCall {
+    std::string service, method, target;
+    http::Pairs headers{};
+    Bytes body{};
+    std::optional<Duration> timeout{};
+    bool is_once = false;  // it is not sent again once an instance may have it
+};
+// `words` are those behind the name of the command.
+Result<ServiceCall> read_call(std::span<const Bytes> words);
+
+// The words of PROXY.SET, PROXY.DELETE and PROXY.LIST.
+struct RuleRequest {
+    Kind kind{};
+    std::string name{};  // of PROXY.LIST: the one behind which it begins
+    std::string text{};  // of PROXY.SET, without white space
+    size_t count = kListedMax;
+};
+Result<RuleRequest> read_request(Call call, std::span<const Bytes> words);
+
+}  // namespace asterias::route

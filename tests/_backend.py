@@ -1,0 +1,190 @@
+"""Services for the tests of the proxy, and a client of its port."""
+import contextlib
+import dataclasses
+import http.client
+import http.server
+import json
+import socket
+import ssl
+import threading
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from _cluster import HOST, Node
+from _locks import surely
+from _tap import poll
+
+
+@dataclasses.dataclass
+class Seen:
+    method: str
+    target: str
+    headers: Any
+    body: bytes
+    port: int  # of the connection that has brought it
+
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+    server: "Backend"
+
+    def log_message(self, *_: Any) -> None:
+        pass
+
+    def read_body(self) -> bytes:
+        if "Transfer-Encoding" not in self.headers:
+            return self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        body = b""
+        while size := int(self.rfile.readline() or b"0", 16):
+            body += self.rfile.read(size + 2)[:-2]
+        self.rfile.readline()
+        return body
+
+    def answer(self, status: int = 200, body: bytes = b"", **headers: str) -> None:
+        self.send_response(status)
+        for name, value in headers.items():
+            self.send_header(name.replace("_", "-"), value)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        if self.command != "HEAD":
+            self.wfile.write(body)
+
+    def raw(self, data: bytes = b"") -> None:
+        """Sends these bytes, and closes the connection."""
+        self.wfile.write(data)
+        self.close_connection = True
+
+    def serve(self) -> None:
+        body = self.read_body()
+        seen = Seen(self.command, self.path, self.headers, body, self.client_address[1])
+        self.server.seen.append(seen)
+        if self.server.act:
+            self.server.act(self)
+        else:
+            self.answer(200, body or self.server.id.encode())
+
+    do_GET = do_HEAD = do_POST = do_PUT = do_DELETE = serve
+
+
+class Backend(http.server.ThreadingHTTPServer):
+    """Answers with the body of the request or else with its ID, unless `act` is set."""
+
+    request_queue_size = 128
+
+    def __init__(self, name: str, tls: ssl.SSLContext | None = None) -> None:
+        super().__init__((HOST, 0), Handler)
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_side=True)
+        self.id = name
+        self.seen: list[Seen] = []
+        self.act: Callable[[Handler], object] | None = None
+        self.clients: list[socket.socket] = []
+        threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
+
+    def process_request(self, request: Any, client_address: Any) -> None:
+        self.clients.append(request)
+        super().process_request(request, client_address)
+
+    def handle_error(self, *_: Any) -> None:
+        pass
+
+    def kill(self) -> None:
+        self.shutdown()
+        self.socket.close()
+        for client in self.clients:
+            with contextlib.suppress(OSError):
+                client.shutdown(socket.SHUT_RDWR)
+
+
+@dataclasses.dataclass
+class Response:
+    status: int
+    headers: Any
+    body: bytes
+
+    @property
+    def cause(self) -> str | None:
+        return str(self.headers["Asterias-Error"]) if "Asterias-Error" in self.headers else None
+
+    @property
+    def code(self) -> str:
+        return str(json.loads(self.body)["code"])
+
+
+class Site:
+    """A service with a route of the same name, whose host is that name, too."""
+
+    def __init__(self, node: Node, name: str) -> None:
+        self.node, self.name = node, name
+        self.backends: list[Backend] = []
+
+    def settle(self, node: Node | None = None) -> None:
+        """Returns when the copy of the node has all changes."""
+        surely(node or self.node, "SERVICE.LIST", "COUNT", 1)
+        surely(node or self.node, "PING")
+
+    def add(self, *options: Any, tls: ssl.SSLContext | None = None) -> Backend:
+        backend = Backend(f"{self.name}-{len(self.backends)}", tls)
+        self.backends.append(backend)
+        self.register(backend.id, backend.server_port, *options)
+        return backend
+
+    def register(self, instance: str, port: int, *options: Any) -> None:
+        assert surely(self.node, "SERVICE.REGISTER", self.name, instance, HOST, port, *options) == 1
+        self.settle()
+
+    def rule(self, kind: str, name: str, members: dict[str, Any]) -> None:
+        assert surely(self.node, "PROXY.SET", kind, name, json.dumps(members)) in (0, 1)
+        self.settle()
+
+    def route(self, suffix: str = "", **members: Any) -> None:
+        place = {} if "port" in members else {"host": self.name}
+        self.rule("route", self.name + suffix, {"service": self.name, **place, **members})
+
+    def policy(self, **members: Any) -> None:
+        self.rule("service", self.name, members)
+
+    def stats(self) -> Any:
+        return json.loads(surely(self.node, "PROXY.STATS", self.name))["services"][0]
+
+    def ask(
+        self,
+        method: str = "GET",
+        target: str = "/",
+        body: Any = None,
+        node: Node | None = None,
+        tls: ssl.SSLContext | None = None,
+        **headers: str,
+    ) -> Response:
+        host, port = (node or self.node).proxy
+        client = (
+            http.client.HTTPSConnection(host, port, timeout=30, context=tls)
+            if tls
+            else http.client.HTTPConnection(host, port, timeout=30)
+        )
+        with contextlib.closing(client):
+            named = {name.replace("_", "-"): value for name, value in headers.items()}
+            client.request(method, target, body, {"host": self.name, **named})
+            response = client.getresponse()
+            return Response(response.status, response.headers, response.read())
+
+    @contextlib.contextmanager
+    def connect(self) -> Iterator[socket.socket]:
+        with socket.create_connection(self.node.proxy, 30) as client:
+            yield client
+
+    def exchange(self, data: bytes) -> bytes:
+        """Sends bytes, in which HOST stands for its Host header, and reads to the end."""
+        with self.connect() as client:
+            client.sendall(data.replace(b"HOST", b"Host: " + self.name.encode()))
+            client.shutdown(socket.SHUT_WR)
+            return read_all(client)
+
+    def await_requests(self, count: int) -> None:
+        poll(lambda: sum(len(one.seen) for one in self.backends) >= count, 30, "requests")
+
+
+def read_all(client: socket.socket) -> bytes:
+    with client.makefile("rb") as stream:
+        return stream.read()

@@ -1,0 +1,169 @@
+"""Balancing, retries, breakers and limits, while instances and nodes fail."""
+import collections
+import concurrent.futures
+import threading
+
+import pytest
+from _cluster import fetch
+from _locks import surely
+from _tap import poll
+
+
+def at_once(count, action):
+    with concurrent.futures.ThreadPoolExecutor(16) as pool:
+        return list(pool.map(lambda _: action(), range(count)))
+
+
+def holding(backend):
+    """The backend answers when the event is set."""
+    go = threading.Event()
+    backend.act = lambda handler: (go.wait(30), handler.answer(200, backend.id.encode()))
+    return go
+
+
+def test_round_robin_follows_the_weights_and_a_hash_stays(site):
+    light, heavy = site.add(), site.add("WEIGHT", 3)
+    site.policy(balance="round-robin")
+    counts = collections.Counter(site.ask().body.decode() for _ in range(20))
+    assert counts == {light.id: 5, heavy.id: 15}
+    site.policy(hash_by="cookie:cart")
+    first = [site.ask(cookie=f"a=b; cart={i}").body for i in range(40)]
+    assert len(set(first)) == 2
+    third = site.add().id.encode()
+    assert all(site.ask(cookie=f"cart={i}").body in (first[i], third) for i in range(40))
+
+
+def test_a_busy_instance_is_avoided_and_a_drained_one_finishes(site):
+    busy = site.add()
+    go = holding(busy)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        held = pool.submit(site.ask)
+        site.await_requests(1)
+        site.policy(calls_max=1)
+        assert site.ask().cause == "busy"
+        site.policy()
+        free = site.add()
+        assert {site.ask().body.decode() for _ in range(10)} == {free.id}
+        site.rule("drain", busy.id, {})
+        surely(site.node, "PROXY.DELETE", "route", site.name)
+        go.set()
+        assert held.result().body.decode() == busy.id
+    site.route()
+    assert {site.ask().body.decode() for _ in range(10)} == {free.id}
+
+
+def test_no_get_fails_while_an_instance_dies_and_routes_change(site):
+    backends = [site.add() for _ in range(3)]
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        load = pool.submit(at_once, 400, lambda: site.ask().status)
+        site.await_requests(50)
+        # It dies with a request, and never within a response.
+        backends[0].act = lambda handler: handler.raw()
+        site.route(response_headers={"set": {"A": "b"}})
+        assert set(load.result()) == {200}
+    backends[0].kill()
+    assert set(at_once(30, lambda: site.ask().status)) == {200}
+    assert site.stats()["ejected"] == [backends[0].id]
+
+
+def test_only_an_idempotent_request_is_sent_again(site):
+    for _ in range(2):
+        site.add().act = lambda handler: handler.raw()
+    site.policy(retries=1)
+
+    def deliveries(method, **headers):
+        assert site.ask(method, "/", b"order", **headers).code == "UNKNOWN"
+        bodies = [backend.seen.pop().body for backend in site.backends if backend.seen]
+        assert set(bodies) == {b"order"}
+        return len(bodies)
+
+    assert [deliveries("POST"), deliveries("PUT")] == [1, 2]
+    assert deliveries("POST", idempotency_key="7") == 2
+    for backend in site.backends:
+        backend.kill()
+    assert site.ask("POST").code == "TRYAGAIN"
+
+
+def test_retries_stay_within_their_budget(site):
+    for _ in range(3):
+        site.add().act = lambda handler: handler.answer(503)
+    site.policy(retry_percent=10, eject_after=0, breaker={"failure_percent": 0})
+    with site.node.resp_client() as client:
+        client.send(f"SERVICE.CALL {site.name} GET /\r\n".encode() * 150)
+        assert {client.reply()[0] for _ in range(150)} == {503}
+    retries = sum(len(backend.seen) for backend in site.backends) - 150
+    # A slow run may see the budget of a second window.
+    assert retries == site.stats()["retries"] and 100 <= retries <= 2 * 100 + 15
+
+
+def test_a_breaker_opens_closes_after_a_trial_and_obeys_an_operator(site):
+    backend = site.add()
+    backend.act = lambda handler: handler.answer(502)
+    site.policy(breaker={"calls_min": 4, "window": "1h", "pause": "1h"})
+    assert [site.ask().cause for _ in range(6)] == 4 * [None] + 2 * ["breaker-open"]
+    assert int(site.ask().headers["Retry-After"]) > 3000 and len(backend.seen) == 4
+    assert f"circuit breaker of {site.name}" in fetch(site.node.http, "/v1/why")
+    backend.act = None
+    site.add()
+    assert site.ask().status == 200 and site.stats()["breaker"] == "closed"
+    site.rule("breaker", site.name, {"state": "open"})
+    assert site.ask().cause == "breaker-open" and site.stats()["by_hand"]
+    surely(site.node, "PROXY.DELETE", "breaker", site.name)
+    site.settle()
+    assert site.ask().status == 200
+
+
+def test_only_the_timeout_of_the_service_counts_against_it(site):
+    go = holding(site.add())
+    site.policy(breaker={"calls_min": 1, "pause": "1h"})
+    assert [site.ask(asterias_timeout="20").status for _ in range(2)] == [504, 504]
+    site.policy(timeout="20ms", breaker={"calls_min": 1, "pause": "1h"})
+    assert [site.ask().cause for _ in range(2)] == ["timeout", "breaker-open"]
+    go.set()
+
+
+def test_an_address_outside_the_list_is_not_called(start_cluster, sites):
+    cluster = start_cluster(nodes=1, proxy=True, options=["--check-networks", "none"])
+    site = sites(cluster.nodes[0])
+    backend = site.add()
+    assert b"check-networks" in site.ask().body and not backend.seen
+
+
+@pytest.mark.cluster(nodes=1, proxy=True)
+def test_a_node_that_stops_finishes_its_requests(cluster, sites):
+    site = sites(cluster.nodes[0])
+    go = holding(site.add())
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        held = pool.submit(site.ask)
+        site.await_requests(1)
+        stopped = pool.submit(site.node.terminate, 30)
+        poll(lambda: "stopping" in site.node.log(), 30, "the stop")
+        go.set()
+        assert (held.result().status, stopped.result()) == (200, 0)
+
+
+@pytest.mark.cluster(proxy=True)
+def test_a_rate_holds_for_the_cluster_and_the_proxy_needs_no_majority(cluster, sites):
+    first, second, third = cluster.nodes
+    site = sites(first)
+    site.add()
+    site.route("-few", path="/few", limit={"by": "header:X-Tenant", "calls": 6, "per": "1d"})
+    for node in cluster.nodes:
+        site.settle(node)
+
+    def admitted(tenant, nodes):
+        answers = [site.ask("GET", "/few", node=node, x_tenant=tenant) for node in nodes]
+        assert all(one.status == 200 or int(one.headers["Retry-After"]) > 0 for one in answers)
+        return sum(one.status == 200 for one in answers)
+
+    # The nodes count by themselves while the keyspace of the limits is being created.
+    tenants = (f"t{i}" for i in range(1000))
+    poll(lambda: admitted(next(tenants), 4 * cluster.nodes) == 6, 30, "one limit for all nodes")
+    revision = first.metric("asterias_names_revision")
+    poll(lambda: first.metric("asterias_names_saved_revision") >= revision, 30, "the saved copy")
+    for node in (second, third, first):
+        node.kill()
+    first.start()
+    poll(first.status, 30, "the node")
+    poll(lambda: site.ask().status == 200, 30, "the route of the saved copy")
+    assert admitted("alone", 9 * [first]) == 6
