@@ -28,6 +28,9 @@ std::set<KeyspaceId> owners_of(const std::vector<Part>& parts) {
     return owners;
 }
 
+// Every node listens to the flows all the time, which says nothing about its clients.
+bool is_counted(const Selection& selection) { return selection.facet != kv::Facet::Flows; }
+
 }  // namespace
 
 // ------------------------------------------------------------------------------- Subscription
@@ -41,13 +44,13 @@ Subscription::Subscription(Channel& channel, Selection selection, Listener& list
       id_(++channel.last_id_),
       reach_(reach) {
     channel_.subscriptions_[id_] = this;
-    channel_.subscribed_.add(1);
+    if (is_counted(selection_)) channel_.subscribed_.add(1);
     channel_.set_parts(*this, channel_.parts_of(*this));
 }
 
 Subscription::~Subscription() {
     channel_.set_parts(*this, {});
-    channel_.subscribed_.add(-1);
+    if (is_counted(selection_)) channel_.subscribed_.add(-1);
     channel_.subscriptions_.erase(id_);
 }
 
