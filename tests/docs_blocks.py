@@ -86,7 +86,7 @@ case "$1" in
     replica | keyspace)
         names --node-address "$@" || flags=(--node-address 127.0.0.1:%(http)s) ;;
     lock | elect | service) set -- "$1" "$2" --node 127.0.0.1:%(resp)s "${@:3}" ;;  # before --
-    queue | route | call) flags=(--node 127.0.0.1:%(resp)s) ;;
+    queue | route | call | flow) flags=(--node 127.0.0.1:%(resp)s) ;;
     user | audit) [[ "$2" == hash || "$2" == reset ]] || flags=(--node 127.0.0.1:%(http)s) ;;
 esac
 names --help "$@" && flags=()

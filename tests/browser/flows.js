@@ -1,5 +1,17 @@
 // The page of the flows. It comes late, because the first run adds a keyspace.
-import { NARROW, WIDE, audit, card, claim, confirm, page, places, press, redis, see } from "./harness.js";
+import {
+  NARROW,
+  WIDE,
+  audit,
+  card,
+  claim,
+  confirm,
+  page,
+  places,
+  press,
+  redis,
+  see,
+} from "./harness.js";
 
 const expectText = (key) => ({ transaction: [["ASTERIAS.EXPECT", key, "yes"]] });
 const STEPS = [
@@ -15,7 +27,8 @@ await claim("a run is drawn as it goes on, and a stuck compensation can be retri
   await page.goto(`${places.dev}#flows`);
   await press("Look at <i>order 7");
   const run = card("Run <i>order 7");
-  const box = (name) => run.locator("g.step").filter({ has: page.getByText(name, { exact: true }) });
+  const box = (name) =>
+    run.locator("g.step").filter({ has: page.getByText(name, { exact: true }) });
   await see("<b>x</b>", run);
   await see("waiting", box("approve"));
   await redis("FLOW.SIGNAL", "<i>order", "7", "approved");

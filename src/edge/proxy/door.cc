@@ -8,7 +8,7 @@
 namespace asterias::edge_proxy {
 namespace {
 
-constexpr Duration kListenAgain = seconds(1);
+constexpr Duration kListenAgain = seconds(1), kRefreshAfter = milliseconds(1);
 
 class Door final : public edge::Door {
 public:
@@ -47,7 +47,7 @@ private:
     std::unique_ptr<port::Listener> listener_;
     std::map<uint16_t, TcpPort> ports_;
     std::optional<names::View::Watcher> watcher_;
-    edge::Timer listening_{parts_.shard};
+    edge::Timer listening_{parts_.shard}, refreshing_{parts_.shard};
 };
 
 Result<void> Door::listen() {
@@ -64,6 +64,8 @@ void Door::read_rules() {
     watcher_.reset();
     watcher_.emplace(view, std::string(names::kRulesTopic), [this] { read_rules(); });
     parts_.targets.doubt_all();
+    if (parts_.sweeper.running())
+        refreshing_.start(kRefreshAfter, [this] { parts_.targets.refresh(parts_.now()); });
     if (!listener_) return;
     const auto texts =
         view.read([](const names::Copy& copy) { return Table::texts_in(copy.directory); });

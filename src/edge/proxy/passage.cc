@@ -298,7 +298,8 @@ void Passage::on_end() {
 }
 
 void Passage::on_failure(const Refusal& refusal) {
-    if (reuse_) reuse_->take_failure();
+    // If only this client has run out of time, the next one that waits fills the cache.
+    if (reuse_ && parts_.now() < deadline_) reuse_->take_failure();
     if (!has_answered_) return refuse(refusal);
     cancel();
     outlet_.break_off();

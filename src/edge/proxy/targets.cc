@@ -95,6 +95,14 @@ void Targets::doubt_all() {
         entry.is_stale = true;
 }
 
+void Targets::refresh(Instant now) {
+    std::vector<std::pair<std::string, Instant>> stale;
+    for (const auto& [name, entry] : entries_)
+        if (entry.is_stale) stale.emplace_back(name, entry.used);
+    for (const auto& [name, used] : stale)
+        if (find(name, now)) entries_.at(name).used = used;
+}
+
 bool Targets::sweep(Instant now) {
     std::erase_if(entries_, [now](const auto& one) {
         return now - one.second.used > kTargetKept && one.second.target.use_count() == 1;

@@ -24,6 +24,8 @@ public:
     std::expected<TargetPtr, Refusal> find(const std::string& name, Instant now);
     // The rules have changed.
     void doubt_all();
+    // Reads the doubtful targets again, so that their figures are true before the next call.
+    void refresh(Instant now);
     // Forgets the targets that have not been used for long. Returns whether any are left.
     bool sweep(Instant now);
 

@@ -129,6 +129,13 @@ Verdict check_service(const Grant& grant, const CommandSpec& spec, const Request
             1 + (std::ranges::find(words, search->text, &Bytes::view) - words.begin());
         return Denial{Reason::Key, request[at].view(), at};
     }
+    // A rule can name any service, queue or feed, and take a login away.
+    if (spec.flags & resp::kAdmin) {
+        const bool changes = spec.flags & resp::kWrite;
+        if (!grant.covers(Space::Key, changes ? users::kReadWrite : users::kRead))
+            return Denial{Reason::AllKeys, spec.name};
+        return {};
+    }
     if (auto denial = check_keys(grant, spec, request)) return denial;
     if (spec.id == CommandId::ServiceLink &&
         !grant.allows(Space::Key, users::kRead, words[1].view()))

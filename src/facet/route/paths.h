@@ -10,7 +10,7 @@ namespace asterias::route {
 
 // The value of Host without its port and its final dot.
 std::string_view host_of(std::string_view authority);
-// Whether the text is a host with an optional port, which every server reads alike. It may be empty.
+// Whether the text is empty, or a host with an optional port that every server reads alike.
 bool is_host(std::string_view authority);
 
 // A service may read /open/../admin, //admin and /%61dmin as /admin. So the route is chosen by this

@@ -107,7 +107,8 @@ def test_a_breaker_opens_closes_after_a_trial_and_obeys_an_operator(site):
     site.add()
     assert site.ask().status == 200 and site.stats()["breaker"] == "closed"
     site.rule("breaker", site.name, {"state": "open"})
-    assert site.ask().cause == "breaker-open" and site.stats()["by_hand"]
+    poll(lambda: site.stats()["by_hand"], 5, "the breaker without a call")
+    assert site.ask().cause == "breaker-open"
     surely(site.node, "PROXY.DELETE", "breaker", site.name)
     site.settle()
     assert site.ask().status == 200

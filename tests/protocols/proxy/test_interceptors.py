@@ -94,6 +94,16 @@ def test_one_request_goes_to_the_origin_however_many_wait(site):
     assert [seen.method for seen in backend.seen] == ["GET", "DELETE", "GET"]
 
 
+def test_a_short_deadline_of_one_client_does_not_turn_the_cache_off(site):
+    backend, go = site.add(), threading.Event()
+    backend.act = lambda handler: (go.wait(30), handler.answer())
+    site.route(cache="1h")
+    assert site.ask(asterias_timeout="50").status == 504
+    go.set()
+    site.ask()
+    assert "Age" in site.ask().headers
+
+
 @pytest.mark.parametrize(
     ("asked", "answered"),
     [
@@ -101,6 +111,7 @@ def test_one_request_goes_to_the_origin_however_many_wait(site):
         ({"cache_control": "no-store"}, {}),
         ({"authorization": "Bearer a"}, {}),
         ({}, {"Set_Cookie": "a=b"}),
+        ({}, {"Cache_Control": "max-age = 0"}),
         ({}, {"Cache_Control": "max-age=60, Private"}),
         ({}, {"Cache_Control": "max-age=5", "Age": "5"}),
         ({"origin": "a"}, {"Vary": "Origin"}),
@@ -140,6 +151,16 @@ def test_a_login_needs_the_right_to_call_and_has_no_way_around(cluster, sites):
     for host in (":80:80", ":80]", "..", ":x"):
         assert site.ask(host=site.name + host).status == 400, host
     assert len(backend.seen) == 1
+
+
+@pytest.mark.cluster(nodes=1)
+def test_rules_are_not_for_a_user_with_some_keys(cluster):
+    surely(cluster.nodes[0], "ACL", "SETUSER", "ann", "on", ">password", "~a", "+@write", "+@read")
+    with cluster.nodes[0].resp_client() as client:
+        client.call("AUTH", "ann", "password")
+        for words in ('SET route a {"service":"a"}', "DELETE route a", "LIST route", "STATS"):
+            with pytest.raises(Error, match="^NOPERM"):
+                client.call(*f"PROXY.{words}".split())
 
 
 def test_both_sides_speak_tls_and_a_wrong_certificate_is_refused(start_cluster, sites, tmp_path):

@@ -174,7 +174,10 @@ export function flowsPage() {
   return [
     heading("Flows", "Sagas and queued calls, with each of their steps."),
     h("div", !!known.trouble && notice("warning", sentence(known.trouble))),
-    h("div", stuck > 0 && notice("warning", `An operator is needed for ${plural(stuck, "run")}`, advice)),
+    h(
+      "div",
+      stuck > 0 && notice("warning", `An operator is needed for ${plural(stuck, "run")}`, advice),
+    ),
     h("div", known.run && runCard(known.run)),
     runsCard(known),
   ];

@@ -30,7 +30,11 @@ function placesOf(steps) {
     filled[column] = row + 1;
     places.set(name, { column, x: 1 + column * (BOX + GAP), y: 1 + row * ROW });
   }
-  return { places, width: filled.length * (BOX + GAP) - GAP + 2, height: Math.max(...filled) * ROW };
+  return {
+    places,
+    width: filled.length * (BOX + GAP) - GAP + 2,
+    height: Math.max(...filled) * ROW,
+  };
 }
 
 // A line that passes other columns runs below the boxes of its row.

@@ -12,7 +12,7 @@ std::optional<Duration> directive_of(const http::Message& response, std::string_
     for (const http::Field& field : response.fields) {
         if (!http::is_named(field.name, "cache-control")) continue;
         for (std::string_view item : http::items_of(field.value))
-            if (http::is_named(http::cut(item, "="), name))
+            if (http::is_named(http::trimmed(http::cut(item, "=")), name))
                 return seconds(std::min<uint64_t>(http::number_of(item).value_or(0), INT32_MAX));
     }
     return std::nullopt;

@@ -1,5 +1,5 @@
-// edge/proxy/node/service.h: what one node knows about the calls to one service. The shards share it,
-// so that a node has one breaker, one limit and one count of calls for each instance.
+// edge/proxy/node/service.h: what one node knows about the calls to one service. The shards share
+// it, so that a node has one breaker, one limit and one count of calls for each instance.
 // Threading: any shard. A call takes the lock when it begins, at its response, and when it ends.
 #pragma once
 
