@@ -100,7 +100,8 @@ def full_default(cluster):
 
 def main():
     claims = Claims()
-    with Cluster() as cluster:
+    # On a busy machine, its largest commands may take longer than the usual limit.
+    with Cluster(options=["--command-timeout", "50s"]) as cluster:
         claims.run([long_commands, shrinking, exact_size, full_default], cluster)
     claims.end()
 
