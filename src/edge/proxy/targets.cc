@@ -60,7 +60,7 @@ std::expected<TargetPtr, Refusal> Targets::find(const std::string& name, Instant
     return target;
 }
 
-// A name that is unknown leaves no state behind, since a client can make up any number of them.
+// A name without instances leaves no state behind, since there can be any number of them.
 std::expected<TargetPtr, Refusal> Targets::read(const names::Copy& copy, const std::string& name) {
     if (copy.state == names::Copy::State::Missing) return std::unexpected(no_copy());
     names::Path path;
@@ -70,7 +70,7 @@ std::expected<TargetPtr, Refusal> Targets::read(const names::Copy& copy, const s
     const names::Service* registered = copy.directory.service(real);
     std::vector<balance::Place> places;
     const std::string_view why_none = add_places(copy, registered, places);
-    if (!registered && !entries_.contains(name))
+    if (!registered)
         return std::unexpected(
             not_sent(503, "no-instance", "the service " + real + std::string(why_none)));
     Target target{board_.service(real), {}, route::key_of(route::Kind::Service, real), ""};
@@ -104,6 +104,7 @@ void Targets::refresh(Instant now) {
 }
 
 bool Targets::sweep(Instant now) {
+    refresh(now);
     std::erase_if(entries_, [now](const auto& one) {
         return now - one.second.used > kTargetKept && one.second.target.use_count() == 1;
     });
