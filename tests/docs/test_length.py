@@ -9,6 +9,7 @@ from _cluster import ROOT
 
 WORDS_MAX = 33_700  # a new facet may add one page
 README_WORDS_MAX = 1_100
+NOT_FOR_USERS = ("docs/internals/", "docs/next.md")
 
 GENERATED = {
     "docs/reference/configuration.md": r".*",  # asterias config --markdown
@@ -28,7 +29,7 @@ def words_of(page):
 
 def test_the_manual_is_short():
     pages = [str(path.relative_to(ROOT)) for path in sorted((ROOT / "docs").rglob("*.md"))]
-    words = {p: words_of(p) for p in ["README.md", *pages] if not p.startswith("docs/internals/")}
+    words = {p: words_of(p) for p in ["README.md", *pages] if not p.startswith(NOT_FOR_USERS)}
     total = sum(words.values())
     assert total <= WORDS_MAX, f"Shorten a page, or generate its tables: {words}"
 
