@@ -88,7 +88,7 @@ Result<void> Worker::listen() {
     return {};
 }
 
-// What is not reported in time is given to another worker when its claim ends.
+// If a step is not reported in time, another worker receives it when its claim ends.
 port::Task<> Worker::close() {
     is_closing_ = true;
     const Instant deadline = gateway_.now() + gateway_.options.drain_timeout;

@@ -18,7 +18,7 @@ public:
     Runner(edge::Gateway& gateway, Ended ended) : gateway_(gateway), ended_(std::move(ended)) {}
 
     void run(const flow::Definition& definition, const flow::Task& task);
-    // Of the commands that are not answered.
+    // The memory of the commands that are not answered.
     size_t held_bytes() const { return held_bytes_; }
 
 private:

@@ -46,7 +46,7 @@ struct Parts {
     edge::Timer sweeper{shard};
     size_t clients = 0, dials = 0;
     bool is_closed = false;
-    // Whoever writes a head or parses a response uses these, and keeps nothing in them.
+    // Sessions and exchanges share these buffers for heads, and keep nothing in them.
     std::string buffer{};
     http::Message response{};
     std::function<void()> on_empty{};

@@ -53,7 +53,7 @@ void read_label(Form& form, std::string_view name, std::string& to) {
     if (!is_label(to)) form.refuse(name, "takes only letters, digits, - and _");
 }
 
-// What is wrong with a command of a transaction, or nothing.
+// Returns the mistake in a command of a transaction, or an empty text.
 std::string trouble_with(const std::vector<json::Value>& words) {
     resp::Request request;
     for (const json::Value& word : words)

@@ -39,7 +39,7 @@ std::expected<Definition, json::Mistake> read_definition(const Bytes& text);
 // A whole error reply.
 std::string error_text(const json::Mistake& mistake);
 
-// Of a flow, or the ID of a run.
+// Whether the text can be the name of a flow, or the ID of a run.
 bool is_name(std::string_view text);
 inline constexpr std::string_view kNameRule =
     "takes 1 to 255 bytes of UTF-8 without blanks and control characters (flow-name-bytes-max)";

@@ -24,7 +24,7 @@ struct Bench {
     std::string say(resp::CommandId command, const std::vector<std::string>& texts) {
         return shown(run(command, texts));
     }
-    // Of the flow "f".
+    // Starts a run of the flow "f".
     std::string start(const std::string& id, const std::string& steps,
                       const std::string& input = "{}") {
         return say(resp::CommandId::FlowStart,

@@ -35,7 +35,7 @@ json::Object action_in(const Action& action, Phase phase) {
         .add("state", kPhaseNames[std::to_underlying(phase)]);
 }
 
-// Of the step, or of its compensation once that has begun.
+// Returns the progress of the step, or of its compensation once that has begun.
 json::Object progress_of(Store& store, const Saga& saga, size_t step) {
     const Step& now = saga.run().steps[step];
     const bool is_timed = now.due_ms && now.phase != Phase::Claimed;

@@ -25,7 +25,7 @@ struct FlowOptions {
 // for is compensated or stuck.
 int run_flow(const FlowOptions& options);
 
-// Of the documents that FLOW.SHOW and FLOW.LIST return.
+// These format the documents that FLOW.SHOW and FLOW.LIST return.
 std::string flow_run_text(const json::Value& run, bool with_history);
 std::string flow_list_text(const std::vector<json::Value>& runs);
 
