@@ -3,6 +3,7 @@
 #include <array>
 #include <cerrno>
 #include <netinet/tcp.h>
+#include <sys/ioctl.h>
 #include <sys/uio.h>
 
 #include "base/check.h"
@@ -14,6 +15,7 @@ namespace {
 constexpr size_t kPiecesPerSend = 64;
 constexpr size_t kMostPerReceive = 1024 * 1024;  // of a long message; others have their turn, too
 constexpr size_t kQuietRemainder = 4096;         // buffer for the rest of a message, to begin with
+constexpr int kLastReceivesMost = 8;
 
 // Whoever lost its power says no goodbye. A silent connection is probed after as long as Redis'
 // tcp-keepalive, and given up three probes later.
@@ -177,7 +179,20 @@ void Socket::advance() {
         rest_.size() >= std::max<size_t>(wanted_, 1))
         present(rest_.bytes(), false);
     if (may_call() && !failure_ && !paused_ && readable_ && !end_seen_) receive();
+    if (std::exchange(send_failed_, false)) receive_last_words();
     if (may_call() && failure_) report_closed();
+}
+
+// A server that refuses an upload answers and closes, and its answer is here when the send fails.
+// Only data is read: the end of file behind it would hide that the connection was reset.
+void Socket::receive_last_words() {
+    for (int i = 0; i < kLastReceivesMost && may_call() && !paused_ && !end_seen_; ++i) {
+        int waiting = 0;
+        ::ioctl(fd_.get(), FIONREAD, &waiting);
+        if (waiting == 0 && !(tls_ && tls_->pending())) return;
+        more_raw_ = waiting > 0;
+        receive();
+    }
 }
 
 void Socket::receive() {
@@ -292,7 +307,8 @@ void Socket::flush() {
     ++net_.shard().counts().sends;
     if (n < 0) {
         if (errno == EINTR) return mark_dirty();
-        if (errno != EAGAIN) return fail(errno_error(errno, peer_.address));
+        send_failed_ = errno != EAGAIN;
+        if (send_failed_) return fail(errno_error(errno, peer_.address));
         blocked_ = true;
         return;
     }

@@ -84,6 +84,7 @@ private:
     void receive();
     void receive_into_rest();
     void keep(const Bytes& rest);
+    void receive_last_words();
     bool received(ssize_t result, size_t room);
     void present(const Bytes& available, bool from_shared);
     void report_closed();
@@ -119,6 +120,7 @@ private:
     bool paused_ = false;
     bool show_again_ = false;  // the remainder was not yet shown as it is now
     bool end_seen_ = false;
+    bool send_failed_ = false;
     bool dirty_ = false;  // on the list of sockets to flush
     bool again_ = false;  // on the shard's list to be called again
     bool above_high_ = false;
