@@ -42,6 +42,7 @@ public:
     void hasten() { next_trial_ = {}; }
 
     State state(Instant now) const;
+    bool is_closed() const { return state({}) == State::Closed; }
     bool is_held() const { return held_.has_value(); }
     // After this time a call may be admitted.
     Duration wait(Instant now) const;

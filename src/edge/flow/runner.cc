@@ -1,6 +1,7 @@
 #include "edge/flow/runner.h"
 
 #include <ranges>
+#include <set>
 
 namespace asterias::edge_flow {
 namespace {
@@ -11,9 +12,29 @@ constexpr size_t kSharedJobsMost = 64, kSharedBytesMost = 256 * 1024;
 constexpr std::string_view kOwnerGone =
     "NOPERM the user who has started the run was removed or turned off";
 
-bool is_on_queue(const flow::Words& command) {
-    const resp::CommandSpec* spec = resp::find_command(command[0].view());
-    return spec && spec->group == resp::CommandGroup::Queue;
+resp::Request request_of(const flow::Words& words) {
+    resp::Request request;
+    for (const Bytes& word : words)
+        request.push_back(word);
+    return request;
+}
+
+// The empty name stands for all queues, and comes first.
+std::set<Bytes> locked_by(const std::vector<flow::Words>& commands) {
+    std::set<Bytes> keys;
+    for (const flow::Words& words : commands) {
+        const resp::Request request = request_of(words);
+        const auto resolved = resp::resolve_command(request);
+        const auto* spec = std::get_if<const resp::CommandSpec*>(&resolved);
+        if (!spec) continue;
+        const auto found = resp::key_positions(**spec, request);
+        if ((*spec)->group == resp::CommandGroup::Queue)
+            keys.emplace();
+        else if (const auto* positions = std::get_if<std::vector<size_t>>(&found))
+            for (const size_t at : *positions)
+                keys.insert(words[at]);
+    }
+    return keys;
 }
 
 std::optional<edge::User> present_user(const edge::Guard* guard, const flow::Owner& owner) {
@@ -32,14 +53,12 @@ void Runner::run(const flow::Definition& definition, const flow::Task& task) {
         return ended_(flow::report_of(task.claim, flow::Outcome::Refused, commands.error().context),
                       false);
     const flow::Kind kind = flow::action_of(definition, task).kind;
-    Job job{task.claim, task.owner, std::move(*commands), 0, kind == flow::Kind::Message};
+    Job job{task.claim, task.owner, std::move(*commands)};
     for (const Bytes& word : job.commands | std::views::join)
         job.bytes += word.size();
     held_bytes_ += job.bytes;
     if (kind == flow::Kind::Call) return call_service(std::move(job), task);
-    if (std::ranges::none_of(job.commands, is_on_queue)) return commit({std::move(job)}, false);
-    with_queue_.push_back(std::move(job));
-    if (!std::exchange(is_at_queues_, true)) commit_next_with_queue();
+    commit_or_wait(std::move(job));
 }
 
 std::optional<edge::Call> Runner::call_of(std::span<const Job> jobs) const {
@@ -47,11 +66,7 @@ std::optional<edge::Call> Runner::call_of(std::span<const Job> jobs) const {
     if (!user) return std::nullopt;
     edge::Call call{.door = "flow", .user = std::move(*user)};
     for (const Job& job : jobs)
-        for (const flow::Words& words : job.commands) {
-            resp::Request& request = call.commands.emplace_back();
-            for (const Bytes& word : words)
-                request.push_back(word);
-        }
+        std::ranges::transform(job.commands, std::back_inserter(call.commands), request_of);
     return call;
 }
 
@@ -73,27 +88,38 @@ void Runner::call_service(Job job, const flow::Task& task) {
     });
 }
 
-void Runner::commit(std::vector<Job> jobs, bool has_queue) {
+void Runner::commit_or_wait(Job job) {
+    const std::set<Bytes> keys = locked_by(job.commands);
+    for (const Bytes& key : keys)
+        if (const auto line = lines_.find(key); line != lines_.end())
+            return line->second.push_back(std::move(job));
+    for (const Bytes& key : keys)
+        lines_.try_emplace(key);
+    commit({std::move(job)}, {keys.begin(), keys.end()});
+}
+
+// Jobs that share a transaction come from one line.
+void Runner::commit(std::vector<Job> jobs, std::vector<Bytes> lines) {
     auto call = call_of(jobs);
     if (!call) {
         for (const Job& job : jobs)
             end(job, flow::report_of(job.claim, flow::Outcome::Failed, kOwnerGone));
-        return has_queue ? commit_next_with_queue() : void();
+        return on_committed({}, lines, {});
     }
     std::vector<flow::Claim> claims;
     std::ranges::transform(jobs, std::back_inserter(claims), &Job::claim);
     call->transaction = true;
     call->rider = flow::commit_of(std::move(claims));
     gateway_.run(std::move(*call), [self = anchor_.weak(), all = std::move(jobs),
-                                    has_queue](const edge::Answer& answer) mutable {
-        if (!self.get()) return;
-        self.get()->on_committed(std::move(all), answer.reply);
-        if (has_queue) self.get()->commit_next_with_queue();
+                                    held = std::move(lines)](const edge::Answer& answer) mutable {
+        if (self.get()) self.get()->on_committed(std::move(all), held, answer.reply);
     });
 }
 
-// The error of a shared transaction may be that of any job, so each is tried alone.
-void Runner::on_committed(std::vector<Job> jobs, const kv::Reply& reply) {
+// The error of a shared transaction may be that of any job, so each is tried alone. The next
+// transactions are posted, so that refusals do not nest.
+void Runner::on_committed(std::vector<Job> jobs, const std::vector<Bytes>& lines,
+                          const kv::Reply& reply) {
     for (Job& job : jobs | std::views::reverse) {
         if (reply.kind == kv::Reply::Kind::Array) {
             end(job, {job.claim}, true);
@@ -101,29 +127,31 @@ void Runner::on_committed(std::vector<Job> jobs, const kv::Reply& reply) {
             end(job, flow::report_of_transaction(job.claim, reply.text.view()));
         } else {
             job.may_share = false;
-            with_queue_.push_front(std::move(job));
+            lines_.at(lines[0]).push_front(std::move(job));
         }
     }
+    for (const Bytes& line : lines)
+        if (lines_.at(line).empty())
+            lines_.erase(line);
+        else
+            gateway_.shard.post([self = anchor_.weak(), line] {
+                if (self.get()) self.get()->commit_next(line);
+            });
 }
 
-// It is posted, so the tasks of one reply share a transaction, and refusals do not nest.
-void Runner::commit_next_with_queue() {
-    gateway_.shard.post([self = anchor_.weak()] {
-        if (!self.get()) return;
-        std::deque<Job>& waiting = self.get()->with_queue_;
-        std::vector<Job> jobs;
-        for (size_t bytes = 0; !waiting.empty() && jobs.size() < kSharedJobsMost;) {
-            Job& next = waiting.front();
-            bytes += next.bytes;
-            if (!jobs.empty() && (!jobs[0].may_share || !next.may_share ||
-                                  next.owner != jobs[0].owner || bytes > kSharedBytesMost))
-                break;
-            jobs.push_back(std::move(next));
-            waiting.pop_front();
-        }
-        self.get()->is_at_queues_ = !jobs.empty();
-        if (!jobs.empty()) self.get()->commit(std::move(jobs), true);
-    });
+void Runner::commit_next(const Bytes& line) {
+    std::deque<Job>& waiting = lines_.at(line);
+    std::vector<Job> jobs;
+    for (size_t bytes = 0; !waiting.empty() && jobs.size() < kSharedJobsMost;) {
+        Job& next = waiting.front();
+        bytes += next.bytes;
+        if (!jobs.empty() && (!jobs[0].may_share || !next.may_share ||
+                              next.owner != jobs[0].owner || bytes > kSharedBytesMost))
+            break;
+        jobs.push_back(std::move(next));
+        waiting.pop_front();
+    }
+    commit(std::move(jobs), {line});
 }
 
 }  // namespace asterias::edge_flow

@@ -1,10 +1,12 @@
 // edge/flow/runner.h: runs tasks through the gateway, with the present rights of their owners.
-// A transaction with a queue locks all queues until it commits. So a node runs one such transaction
-// at a time, and puts the messages of one user that wait meanwhile into the same one.
+// A transaction locks its keys for two commits, and one with a queue locks all queues. So a node
+// runs one transaction at a time on a key, and the steps of one user that wait meanwhile share the
+// next one. A hot key thus serves many steps with each commit, in the order in which they came.
 // Threading: one shard.
 #pragma once
 
 #include <deque>
+#include <map>
 
 #include "edge/shared/gateway.h"
 #include "facet/flow/tasks.h"
@@ -27,22 +29,23 @@ private:
         flow::Owner owner;
         std::vector<flow::Words> commands;
         size_t bytes = 0;
-        bool may_share = false;  // its transaction
+        bool may_share = true;  // its transaction
     };
 
     // Nothing if the user is gone or turned off.
     std::optional<edge::Call> call_of(std::span<const Job> jobs) const;
     void call_service(Job job, const flow::Task& task);
-    void commit(std::vector<Job> jobs, bool has_queue);
-    void on_committed(std::vector<Job> jobs, const kv::Reply& reply);
-    void commit_next_with_queue();
+    void commit_or_wait(Job job);
+    void commit(std::vector<Job> jobs, std::vector<Bytes> lines);
+    void on_committed(std::vector<Job> jobs, const std::vector<Bytes>& lines,
+                      const kv::Reply& reply);
+    void commit_next(const Bytes& line);
     void end(const Job& job, flow::Report report, bool is_stored = false);
 
     edge::Gateway& gateway_;
     const Ended ended_;
     size_t held_bytes_ = 0;
-    std::deque<Job> with_queue_;
-    bool is_at_queues_ = false;
+    std::map<Bytes, std::deque<Job>> lines_;  // by the keys of the transactions under way
     edge::Anchor<Runner> anchor_{*this};
 };
 

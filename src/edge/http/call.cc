@@ -55,7 +55,7 @@ Response call_refusal(const edge::Answer& answer) {
 
 // The response has the origin of the dashboard, so it must not act as a page of it, or set anything
 // for it.
-Response relayed(const kv::Reply& reply) {
+Response relayed(const kv::Reply& reply, bool is_head) {
     constexpr std::string_view kLeftOut[] = {"date",
                                              "set-cookie",
                                              "clear-site-data",
@@ -65,6 +65,7 @@ Response relayed(const kv::Reply& reply) {
     Response response{.code = static_cast<int>(reply.items[0].integer),
                       .body = reply.items[2].text};
     response.took_effect = true;
+    response.omits_body = is_head;
     response.headers = "Content-Security-Policy: sandbox\r\n";
     const std::vector<kv::Reply>& headers = reply.items[1].items;
     for (size_t i = 0; i + 1 < headers.size(); i += 2) {
@@ -91,7 +92,7 @@ port::Task<Response> serve_call(Calls& calls, Request& request) {
     const edge::Answer answer = co_await answered;
     if (answer.failed()) co_return call_refusal(answer);
     co_return is_queued ? accepted_run("result", service, answer.reply.text.view())
-                        : relayed(answer.reply);
+                        : relayed(answer.reply, request.method == "HEAD");
 }
 
 }  // namespace asterias::edge_http

@@ -57,6 +57,7 @@ struct Response {
     bool took_effect = false;  // so a shortage of memory must not turn it into TRYAGAIN
     bool stream = false;       // the connection then receives the events of `source`,
     std::shared_ptr<EventSource> source{};  // or else those of its door
+    bool omits_body = false;  // it answers HEAD, and `headers` have the length if it is known
 };
 
 Response json_response(std::string json, int code = 200);

@@ -54,7 +54,8 @@ void DoorParts::write(Chain& out, const Response& response, const http::Head& as
     const auto put = [this](const auto&... texts) { (head.append(std::string_view(texts)), ...); };
     head.clear();
     put("HTTP/1.1 ", std::to_string(response.code), " ", http::reason_of(response.code), date);
-    if (!response.stream) put("Content-Length: ", std::to_string(response.body.size()), "\r\n");
+    if (!response.stream && !response.omits_body)
+        put("Content-Length: ", std::to_string(response.body.size()), "\r\n");
     if (response.stream && !asked.old_version) put("Transfer-Encoding: chunked\r\n");
     if (!response.type.empty()) put("Content-Type: ", response.type, "\r\n");
     put(response.headers, "Cache-Control: no-cache\r\nX-Content-Type-Options: nosniff\r\n");

@@ -3,6 +3,7 @@
 #include "edge/proxy/exchange.h"
 #include "edge/proxy/heads.h"
 #include "facet/route/requests.h"
+#include "proto/http/message.h"
 
 namespace asterias::edge_proxy {
 namespace {
@@ -115,10 +116,9 @@ void Call::begin() {
 void Call::send() {
     auto target = parts_.targets.find(call_.service, parts_.now());
     if (!target) return on_failure(target.error());
-    const Forwarding forwarding{
-        .address = address_,
-        .user = route::is_header_value(user_) ? std::string_view(user_) : "",
-        .host = request_.header("host").value_or("")};
+    const Forwarding forwarding{.address = address_,
+                                .user = http::is_header_value(user_) ? std::string_view(user_) : "",
+                                .host = request_.header("host").value_or("")};
     const bool has_host = write_request(exchange_.head, request_, call_.target, forwarding, {});
     exchange_.start({.target = std::move(*target),
                      .sender = sender(),
@@ -135,6 +135,9 @@ void Call::on_head(const http::Message& response, std::string_view, bool) {
     for (const http::Field& field : response.fields)
         if (is_passed_on(response, field))
             headers.insert(headers.end(), {edge::bulk_of(field.name), edge::bulk_of(field.value)});
+    if (call_.method == "HEAD" && response.length)
+        headers.insert(headers.end(), {edge::bulk_of("Content-Length"),
+                                       edge::bulk_of(std::to_string(*response.length))});
 }
 
 void Call::on_piece(const Bytes& piece) {

@@ -5,6 +5,7 @@
 #include "edge/proxy/heads.h"
 #include "facet/route/paths.h"
 #include "facet/route/requests.h"
+#include "proto/http/message.h"
 
 namespace asterias::edge_proxy {
 namespace {
@@ -37,7 +38,7 @@ std::optional<http::Refusal> Passage::read(std::string_view head) {
     auto wrong = http::parse_request(text_, request_);
     is_head_ = !wrong && request_.method == "HEAD";
     if (wrong) return wrong;
-    if (!std::ranges::all_of(request_.fields, route::is_header_value, &http::Field::value))
+    if (!std::ranges::all_of(request_.fields, http::is_header_value, &http::Field::value))
         return http::Refusal{400, "a header has a control character"};
     upgrades_ = !has_body() && wants_websocket(request_);
     drop_own_headers(request_);

@@ -164,7 +164,7 @@ private:
             else if (http::is_named(name, "idempotency-key") ||
                      http::is_framing(http::known_field(name)))
                 headers.refuse(name, "is set by Asterias");
-            else if (items[i + 1].kind >= ValueKind::Array || !is_header_value(value))
+            else if (items[i + 1].kind >= ValueKind::Array || !http::is_header_value(value))
                 headers.refuse(name, "takes one line of text");
             check_text(headers, name, value);
             pattern_.headers.emplace_back(name, value);
@@ -327,11 +327,6 @@ std::string error_text(const json::Mistake& mistake) {
 bool is_name(std::string_view text) {
     return !text.empty() && text.size() <= kNameBytesMax && !text.contains(' ') &&
            without_controls(text) == text;
-}
-
-bool is_header_value(std::string_view text) {
-    return std::ranges::none_of(
-        text, [](char c) { return (c != '\t' && static_cast<uint8_t>(c) < 0x20) || c == 0x7F; });
 }
 
 std::string upper_case(std::string_view word) {

@@ -11,7 +11,7 @@ void check_call(const flow::Words& words) {
     CHECK(http::is_origin_target(words[3].view()), "a value does not break the request line");
     for (size_t i = 4; i + 1 < words.size(); i += words[i].view() == "HEADER" ? 3 : 2)
         if (words[i].view() == "HEADER")
-            CHECK(flow::is_header_value(words[i + 2].view()), "a value does not break a header");
+            CHECK(http::is_header_value(words[i + 2].view()), "a value does not break a header");
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include "core/store/arguments.h"
 #include "facet/flow/definition.h"
 #include "facet/flow/placeholders.h"
+#include "facet/flow/tasks.h"
 #include "facet/names/path.h"
 #include "facet/parse/request.h"
 #include "proto/http/message.h"
@@ -87,6 +88,8 @@ Result<> read_start(WordReader& words, Request& request) {
         if (!value_at(input, path))
             return refuse("the input", "has no value for ${input." +
                                            without_controls(path.substr(0, 128)) + "}");
+    if (const auto fits = check_input(*definition, input); !fits)
+        return refuse("the input", "does not fit the definition: " + fits.error().context);
     request.data = Bytes::copy(json::document_of(input));
     request.fingerprint = stable_hash(request.data.view());
     return {};
@@ -95,7 +98,7 @@ Result<> read_start(WordReader& words, Request& request) {
 Result<> read_header(WordReader& words, QueuedCall& call) {
     const Bytes name = TRY(words.next());
     const Bytes value = TRY(words.next());
-    if (!http::is_token(name.view()) || !is_header_value(value.view()))
+    if (!http::is_token(name.view()) || !http::is_header_value(value.view()))
         return refuse("a header", "takes a name without blanks, and one line of text");
     if (http::is_framing(http::known_field(name.view())))
         return refuse("the header " + name.str(), "is set by Asterias");

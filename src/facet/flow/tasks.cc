@@ -1,6 +1,7 @@
 #include "facet/flow/tasks.h"
 
 #include <map>
+#include <ranges>
 
 #include "base/text.h"
 #include "facet/flow/placeholders.h"
@@ -70,7 +71,7 @@ Result<QueuedCall> filled_call(const Pattern& pattern, Filler& filler) {
     QueuedCall call{Bytes::copy(pattern.method), Bytes::copy(path)};
     for (const auto& [name, text] : pattern.headers) {
         const std::string value = TRY(filler.text(text));
-        if (!is_header_value(value))
+        if (!http::is_header_value(value))
             return fail(Errc::InvalidArgument,
                         "the header " + name + " would have a line end or a control character");
         call.headers.insert(call.headers.end(), {Bytes::copy(name), Bytes::copy(value)});
@@ -163,6 +164,32 @@ Result<std::vector<Words>> commands_of(const Definition& definition, const Task&
         }
     }
     return commands;
+}
+
+// A value is replaced by a short one that is refused in the same places, so the cost does not
+// grow with the number of its uses.
+Result<> check_input(const Definition& definition, const json::Value& input) {
+    const json::Value harmless{json::Value::Kind::String, Bytes::literal("x"), {}};
+    std::map<const json::Value*, json::Value> shortened;
+    const auto lookup = [&](std::string_view path) -> Result<const json::Value*> {
+        if (http::cut(path, ".") != "input") return &harmless;
+        const json::Value* value = value_at(input, path);
+        if (value && value->kind == json::Value::Kind::Null) return value;
+        if (!value || value->kind != json::Value::Kind::String) return &harmless;
+        const auto [known, is_new] = shortened.try_emplace(value, *value);
+        if (is_new && value->text.size() > 2)
+            known->second.text =
+                http::is_header_value(value->text.view()) ? harmless.text : Bytes::literal("\n");
+        return &known->second;
+    };
+    for (const auto* patterns : {&definition.actions, &definition.compensations})
+        for (const Pattern& pattern : *patterns) {
+            Filler filler(lookup);
+            TRY(filled_call(pattern, filler));
+            for (const json::Value& word : pattern.commands | std::views::join)
+                TRY(filler.word(word));
+        }
+    return {};
 }
 
 Report report_of(const Claim& claim, Outcome outcome, std::string_view error) {

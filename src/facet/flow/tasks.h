@@ -15,6 +15,9 @@ std::string idempotency_key_of(const Definition& definition, const Task& task);
 // One SERVICE.CALL, or the commands of a transaction. Errors: InvalidArgument, if a value is
 // missing or cannot stand in its place.
 Result<std::vector<Words>> commands_of(const Definition& definition, const Task& task);
+// Tries the input in every action and compensation, with a harmless value for each result.
+// Errors: InvalidArgument, as commands_of().
+Result<> check_input(const Definition& definition, const json::Value& input);
 
 // The task needs neither its input nor its results.
 Report report_of_call(const Task& task, const kv::Reply& reply);

@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "facet/lua/sha1.h"
 #include "facet/route/rules.h"
+#include "proto/http/message.h"
 
 namespace asterias::route {
 namespace {
@@ -79,7 +80,7 @@ std::optional<std::string> take_headers(const kv::Reply& flat, http::Pairs& to) 
     for (size_t i = 0; i + 1 < flat.items.size(); i += 2) {
         const std::string_view name = flat.items[i].text.view();
         const std::string_view value = flat.items[i + 1].text.view();
-        if (!is_header_name(name) || !is_header_value(value))
+        if (!http::is_token(name) || !http::is_header_value(value))
             return "it wrote a header with a control character, or with a name that is none";
         if (!is_framing(name)) to.emplace_back(http::lower(name), value);
     }

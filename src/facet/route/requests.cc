@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "core/store/facet.h"
 #include "facet/parse/request.h"
+#include "proto/http/message.h"
 #include "wire/json/document.h"
 
 namespace asterias::route {
@@ -30,7 +31,7 @@ Result<> read_call_option(std::span<const Bytes>& words, ServiceCall& call) {
             return wrong("a timeout is 1 to 86400000 milliseconds (call-timeout-max)");
         call.timeout = milliseconds(static_cast<int64_t>(*ms));
     } else if (option == "header") {
-        if (!is_header_name(first) || !is_header_value(words[2].view()))
+        if (!http::is_token(first) || !http::is_header_value(words[2].view()))
             return wrong("the header '" + without_controls(first.substr(0, 64)) +
                          "' has a control character, or a name that is none");
         if (is_framing(first))

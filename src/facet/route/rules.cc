@@ -29,7 +29,7 @@ void read_trait(Form& form, std::string_view member, Trait& to) {
     to.name = http::trimmed(std::string_view(text).substr(std::min(colon + 1, text.size())));
     if (to.of == Trait::Of::Header) to.name = http::lower(to.name);
     if (word == std::end(kWords) ||
-        (to.of >= Trait::Of::Header ? !is_header_name(to.name) : !to.name.empty()))
+        (to.of >= Trait::Of::Header ? !http::is_token(to.name) : !to.name.empty()))
         form.refuse(member, "takes all, address, user, path, header:NAME or cookie:NAME");
 }
 
@@ -50,7 +50,7 @@ std::vector<Limit> read_limits(Form& owner) {
 }
 
 void check_header(Form& form, std::string_view member, std::string_view name) {
-    if (!is_header_name(name))
+    if (!http::is_token(name))
         form.refuse(member, "has " + json::quoted(name) + ", which is no name of a header");
     else if (is_framing(name))
         form.refuse(member, "has " + std::string(name) + ", which only the proxy may write");
@@ -70,7 +70,7 @@ HeaderRules read_header_rules(Form& owner, std::string_view member) {
             const auto& [name, value] =
                 rules.added.emplace_back(items[i].text.str(), items[i + 1].text.str());
             check_header(*form, verb, name);
-            if (items[i + 1].kind >= json::Value::Kind::Array || !is_header_value(value))
+            if (items[i + 1].kind >= json::Value::Kind::Array || !http::is_header_value(value))
                 form->refuse(verb, "takes texts of one line as values");
             if (verb == "set") rules.removed.push_back(http::lower(name));
             if (verb == "add" && http::lower(name) == "host")
@@ -255,13 +255,6 @@ std::optional<json::Mistake> check(Kind kind, std::string_view name, const json:
             break;
     }
     return mistake_of(read_rule<bool>(document, [](Form&, bool&) {}));
-}
-
-bool is_header_name(std::string_view name) { return http::is_token(name); }
-
-bool is_header_value(std::string_view value) {
-    return std::ranges::none_of(
-        value, [](char c) { return c == 0x7F || (c >= 0 && c < ' ' && c != '\t'); });
 }
 
 bool is_framing(std::string_view name) { return http::is_framing(http::known_field(name)); }

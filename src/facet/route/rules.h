@@ -95,9 +95,6 @@ std::optional<json::Mistake> check(Kind kind, std::string_view name, const json:
 // Returns why this is no name of a rule of that kind.
 std::optional<std::string> check_name(Kind kind, std::string_view name);
 
-// These say what a rule, a hook or a call may put into a message.
-bool is_header_name(std::string_view name);
-bool is_header_value(std::string_view value);
 // The proxy writes these headers itself, since they frame a message or belong to one connection.
 bool is_framing(std::string_view name);
 

@@ -223,6 +223,11 @@ bool is_token(std::string_view text) {
            std::ranges::all_of(text, [](char c) { return kTokenBytes[static_cast<uint8_t>(c)]; });
 }
 
+bool is_header_value(std::string_view text) {
+    return std::ranges::none_of(
+        text, [](char c) { return (c != '\t' && static_cast<uint8_t>(c) < 0x20) || c == 0x7F; });
+}
+
 bool is_origin_target(std::string_view target) {
     return target.starts_with('/') && std::ranges::none_of(target, [](char c) {
                return static_cast<uint8_t>(c) <= ' ' || c == 0x7F;

@@ -110,6 +110,8 @@ private:
 };
 
 bool is_token(std::string_view text);
+// One line without control characters.
+bool is_header_value(std::string_view text);
 // A path with its query, which can stand in a request line.
 bool is_origin_target(std::string_view target);
 // `lower` is in lower case.

@@ -62,6 +62,39 @@ def test_a_bad_message_does_not_take_those_beside_it_along(node):
     assert sorted(map(int, bodies(node, "many"))) == [n for n in range(20) if n != 7]
 
 
+def test_steps_on_a_hot_key_share_transactions_and_see_each_other(node):
+    """Only one run can take each ticket, although many try it in the same transaction."""
+    take = [["ASTERIAS.EXPECT", "ticket:${input}", "free"], ["SET", "ticket:${input}", "taken"]]
+    text = definition(COUNT, {"transaction": [["INCR", "sold"], *take]})
+    surely(node, "MSET", *(word for n in range(10) for word in (f"ticket:{n}", "free")))
+
+    def start_all(text, name, count):
+        starts = [["FLOW.START", name, text, "ID", n, "INPUT", n // 3] for n in range(count)]
+        Http(node).ask("POST", "/v1/transaction", starts).ok()
+        return [ended(node, name, n)["state"] for n in range(count)]
+
+    before = node.metric("asterias_transaction_commands_total")
+    assert set(start_all(definition(COUNT), "hot", 200)) == {"completed"}
+    assert node.metric("asterias_transaction_commands_total") - before < 150
+    assert start_all(text, "tickets", 30).count("completed") == 10
+    assert surely(node, "MGET", "hot", "tickets", "sold") == [b"200", b"30", b"10"]
+
+
+@pytest.mark.parametrize(
+    "undo, given, why",
+    [
+        ({"call": "pay", "path": "/refund/${input.a}"}, "", "is empty or only dots"),
+        ({"call": "pay", "path": "/refund/${input.a}"}, "..", "is empty or only dots"),
+        ({"call": "pay", "headers": {"X-A": "${input.a}"}}, "one\ntwo", "a line end"),
+        ({"transaction": [["DEL", "k:${input.a}"]]}, None, "is null"),
+    ],
+)
+def test_an_input_that_a_compensation_cannot_use_is_refused_at_the_start(node, undo, given, why):
+    text = definition({**COUNT, "compensation": undo})
+    assert why in str(surely(node, "FLOW.START", "unfit", text, "INPUT", json.dumps({"a": given})))
+    assert isinstance(surely(node, "FLOW.START", "fit", text, "INPUT", '{"a": "..."}'), bytes)
+
+
 def test_a_start_commits_with_the_keys_of_its_transaction(node):
     surely(node, "SET", "text", "x")
     words = ["FLOW.START", "outbox", definition(COUNT), "ID", "r"]

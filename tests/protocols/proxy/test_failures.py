@@ -1,11 +1,14 @@
 """Balancing, retries, breakers and limits, while instances and nodes fail."""
 import collections
 import concurrent.futures
+import contextlib
+import json
+import socket
 import threading
 
 import pytest
-from _cluster import fetch
-from _locks import surely
+from _cluster import HOST, fetch
+from _locks import asterias, code_of, surely
 from _tap import poll
 
 
@@ -103,9 +106,12 @@ def test_a_breaker_opens_closes_after_a_trial_and_obeys_an_operator(site):
     assert [site.ask().cause for _ in range(6)] == 4 * [None] + 2 * ["breaker-open"]
     assert int(site.ask().headers["Retry-After"]) > 3000 and len(backend.seen) == 4
     assert f"circuit breaker of {site.name}" in fetch(site.node.http, "/v1/why")
+    gauge = f'asterias_proxy_open_breakers{{service="{site.name}"}} '
+    assert gauge + "1" in fetch(site.node.http, "/metrics")
     backend.act = None
     site.add()
     assert site.ask().status == 200 and site.stats()["breaker"] == "closed"
+    assert gauge + "0" in fetch(site.node.http, "/metrics")
     site.rule("breaker", site.name, {"state": "open"})
     poll(lambda: site.stats()["by_hand"], 5, "the breaker without a call")
     assert site.ask().cause == "breaker-open"
@@ -121,6 +127,47 @@ def test_only_the_timeout_of_the_service_counts_against_it(site):
     site.policy(timeout="20ms", breaker={"calls_min": 1, "pause": "1h"})
     assert [site.ask().cause for _ in range(2)] == ["timeout", "breaker-open"]
     go.set()
+
+
+def test_a_service_without_instances_leaves_no_state_behind(site):
+    backend = site.add()
+    assert site.ask().status == 200 and site.stats()["calls"] == 1
+    surely(site.node, "SERVICE.DEREGISTER", site.name, backend.id)
+    site.settle()
+    assert site.ask().cause == "no-instance"
+    poll(lambda: site.name.encode() not in surely(site.node, "PROXY.STATS", site.name), 30, "none")
+
+
+def test_the_refusal_of_an_upload_arrives_although_the_instance_resets(site):
+    def refuse(listener):
+        with contextlib.suppress(OSError):
+            while True:
+                with listener.accept()[0] as client:
+                    client.recv(2**16)
+                    client.sendall(b"HTTP/1.1 413 Too Large\r\nContent-Length: 2\r\n\r\nno")
+
+    def upload():
+        with site.connect() as client:
+            head = f"POST / HTTP/1.1\r\nHost: {site.name}\r\nContent-Length: {2**24}\r\n\r\n"
+            with contextlib.suppress(OSError):
+                client.sendall(head.encode() + bytes(2**21))
+            return client.recv(12)
+
+    with socket.create_server((HOST, 0)) as listener:
+        threading.Thread(target=refuse, args=[listener], daemon=True).start()
+        site.register(site.name, listener.getsockname()[1])
+        assert {upload() for _ in range(100)} == {b"HTTP/1.1 413"}
+        listener.shutdown(socket.SHUT_RDWR)
+
+
+@pytest.mark.cluster(nodes=1, proxy=True)
+def test_at_the_quota_a_rule_is_refused_and_can_be_deleted(cluster, sites):
+    site = sites(cluster.nodes[0])
+    site.policy(timeout="1s")
+    asterias(site.node, "keyspace", "set", "@names", "--bytes-max", "1")
+    again = ("PROXY.SET", "route", site.name, json.dumps({"service": "other", "host": "other"}))
+    poll(lambda: code_of(surely(site.node, *again)) == "OOM", 30, "the refusal")
+    assert surely(site.node, "PROXY.DELETE", "service", site.name) == 1
 
 
 def test_an_address_outside_the_list_is_not_called(start_cluster, sites):

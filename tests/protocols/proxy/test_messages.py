@@ -181,6 +181,17 @@ def test_a_call_takes_the_same_way_from_every_door(site):
     assert len(backend.seen) == 2
 
 
+def test_a_call_with_head_tells_the_length_of_the_body(site):
+    backend = site.add()
+    client = http.client.HTTPConnection(*site.node.http, timeout=30)
+    for method in ("HEAD", "GET"):
+        client.request(method, f"/v1/call/{site.name}/")
+        response = client.getresponse()
+        assert response.headers.get_all("Content-Length") == [str(len(backend.id))]
+        response.read()
+    client.close()
+
+
 def test_a_route_to_the_proxy_itself_ends(site):
     site.register(site.name, site.node.proxy[1])
     assert site.ask().status == 508

@@ -8,6 +8,7 @@
 #include "app/cli/hold_link.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
+#include "proto/http/message.h"
 #include "proto/http/request.h"
 #include "wire/json/json.h"
 
@@ -17,13 +18,6 @@ namespace {
 constexpr size_t kCallInputBytesMax = 64 * 1024 * 1024;  // cli-call-bytes-max
 constexpr Duration kBeyondCall = seconds(5);             // so that the node's own answer arrives
 constexpr Duration kResultSlice = seconds(10);
-
-bool is_http_token(std::string_view text) {
-    return !text.empty() && std::ranges::all_of(text, [](unsigned char c) {
-        return std::isalnum(c) ||
-               std::string_view("!#$%&'*+-.^_`|~").contains(static_cast<char>(c));
-    });
-}
 
 // What a URL cannot hold is escaped, and escapes that it has already stay.
 std::string call_target_of(const CallOptions& options) {
@@ -39,7 +33,7 @@ Result<std::vector<std::string>> call_headers_of(const CallOptions& options,
     http::Pairs fields;
     for (const std::string_view header : options.headers) {
         const std::string_view name = header.substr(0, header.find(':'));
-        if (name.size() == header.size() || !is_http_token(name))
+        if (name.size() == header.size() || !http::is_token(name))
             return fail(Errc::InvalidArgument,
                         "--header takes 'NAME: VALUE', not '" + shown(header) + "'");
         const std::string lower = http::lower(name);
@@ -77,7 +71,7 @@ Result<std::vector<std::string>> call_headers_of(const CallOptions& options,
 
 Result<std::string> call_method_of(const CallOptions& options) {
     if (options.method.empty()) return options.body || !options.file.empty() ? "POST" : "GET";
-    if (!is_http_token(options.method))
+    if (!http::is_token(options.method))
         return fail(Errc::InvalidArgument, "--method takes a word such as GET or PUT, not '" +
                                                shown(options.method) + "'");
     std::string method = options.method;

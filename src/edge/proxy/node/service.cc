@@ -28,7 +28,18 @@ ServiceMetrics::ServiceMetrics(Registry& registry, const std::string& service)
                                  "Times that an instance was ejected.", label_of(service))),
       duration(registry.histogram("asterias_proxy_call_seconds",
                                   "Time from the start of a call to the head of its response.",
-                                  label_of(service))) {}
+                                  label_of(service))),
+      open_breakers(registry.gauge("asterias_proxy_open_breakers",
+                                   "Circuit breakers that are open or half open.",
+                                   label_of(service))) {}
+
+Service::~Service() { show_breaker(false); }
+
+// Services may share a gauge, so each adds its own part.
+void Service::show_breaker(bool is_open) {
+    if (std::exchange(is_shown_open_, is_open) != is_open)
+        metrics_.open_breakers.add(is_open ? 1 : -1);
+}
 
 void Service::update(const route::Policy& policy, std::optional<balance::Held> held,
                      const std::vector<balance::Place>& places, std::string_view why_none) {
@@ -36,6 +47,7 @@ void Service::update(const route::Policy& policy, std::optional<balance::Held> h
     policy_ = policy;
     why_none_ = why_none;
     breaker_.configure(policy.breaker, held);
+    show_breaker(!breaker_.is_closed());
     if (balancer_.replace(places)) breaker_.hasten();
 }
 
@@ -106,6 +118,7 @@ void Service::judge(Admission& call, bool has_failed, Instant now) {
     const std::lock_guard lock(mutex_);
     if (!has_failed) balancer_.record(*call.member, Outcome::Fine, {}, now);
     breaker_.record(now, call.ticket, has_failed, taken);
+    show_breaker(!breaker_.is_closed());
     recent_.add(now, {1, has_failed});
     latencies_.add(now, taken);
     ++calls_;

@@ -19,6 +19,7 @@ struct ServiceMetrics {
 
     Counter &answered, &failed, &refused, &retries, &ejections;
     Histogram& duration;
+    Gauge& open_breakers;
 };
 
 // A call that a service has admitted.
@@ -38,6 +39,7 @@ public:
 
     Service(std::string own_name, ServiceMetrics metrics)
         : name(std::move(own_name)), metrics_(metrics) {}
+    ~Service();
 
     // `why_none` is a literal that says why there are no places.
     void update(const route::Policy& policy, std::optional<balance::Held> held,
@@ -71,6 +73,7 @@ public:
 
 private:
     std::optional<Refusal> refusal(Admission& call);
+    void show_breaker(bool is_open);
 
     ServiceMetrics metrics_;
     mutable std::mutex mutex_;
@@ -78,6 +81,7 @@ private:
     std::string_view why_none_;
     balance::Balancer balancer_;
     balance::Breaker breaker_;
+    bool is_shown_open_ = false;
     std::map<std::string, balance::RetryBudget, std::less<>> budgets_;  // by caller
     balance::Window recent_{seconds(10)};
     balance::Latencies latencies_;
