@@ -17,6 +17,8 @@ SIZES = (20, 500)  # a collection of more than 128 elements is stored in another
 ROUND_SECONDS = 0.5
 UNPIPELINED_SHARE = 0.1  # of the rate of a pipelined client
 GROWTH_RATIO_MAX, GROWTH_ALLOWED_MIB = 1.25, 32
+# A large cache would still be filling at the end of the run, which looks like a leak.
+SMALL_CACHE = ("--cache", "32MiB")
 
 # One step of each type; its first command also fills the collection. {key} keeps {size} elements,
 # from {old} to {new}. {brief} grows to that size, is left alone then, and expires.

@@ -11,7 +11,7 @@ from _locks import fields
 from _resp import Error, Resp
 from _tap import Claims, equal, expect, poll
 from processes import pss_mib
-from soak.ageing import SECONDS, Churn, age, disk_mib
+from soak.ageing import SECONDS, SMALL_CACHE, Churn, age, disk_mib
 from soak.checks import FILL_SECONDS_MAX, Check, load
 from soak.memory import BESIDE_CACHE_MIB, expect_within
 from soak.rounds import terms
@@ -119,8 +119,7 @@ class AmqpChurn(Churn):
 
 
 def queues_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
-    # A large cache would still be filling at the end of the run, which looks like a leak.
-    with start_broker(chosen, "--cache", "32MiB") as cluster:
+    with start_broker(chosen, *SMALL_CACHE) as cluster:
         with cluster.nodes[0].resp_client() as client:
             client.call("QUEUE.CREATE", "dead")
         expiring = Churn("queues with timers", EXPIRING_STEPS, True)

@@ -16,7 +16,7 @@ from _locks import surely
 from _resp import encode
 from _tap import Claims, equal, expect, poll
 from processes import cpu_seconds
-from soak.ageing import SECONDS, Churn, age
+from soak.ageing import SECONDS, SMALL_CACHE, Churn, age
 from soak.broker import DELAY_MS_MAX, set_p99_ms
 from soak.checks import Check
 from soak.rounds import terms
@@ -53,13 +53,13 @@ def serve(listener: socket.socket) -> None:
 
 
 @contextlib.contextmanager
-def shop(chosen: argparse.Namespace) -> Iterator[Cluster]:
+def shop(chosen: argparse.Namespace, *options: str) -> Iterator[Cluster]:
     """A balancer that hands a lead over would raise a term, so it is off."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
         service = multiprocessing.Process(target=serve, args=[listener], daemon=True)
         service.start()
         try:
-            with Cluster(options=["--balance", "off", *chosen.serve.split()]) as cluster:
+            with Cluster(options=["--balance", "off", *options, *chosen.serve.split()]) as cluster:
                 node = cluster.nodes[0]
                 surely(node, "SERVICE.REGISTER", "echo", "echo", *listener.getsockname())
                 surely(node, "QUEUE.CREATE", "mail", "MAXLEN", 1000, "OVERFLOW", "drop-head")
@@ -146,7 +146,7 @@ def churn_steps() -> str:
 
 
 def flows_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
-    with shop(chosen) as cluster:
+    with shop(chosen, *SMALL_CACHE) as cluster:
         churns = [Churn("flows", churn_steps(), pipelined) for pipelined in (True, False)]
         age(claims, cluster, "@flows", churns, RATE_LEAST, chosen.seconds or SECONDS)
 

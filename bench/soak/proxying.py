@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from _cluster import Cluster, Node
 from _idle import allow_descriptors, pss
 from _tap import Claims, equal, expect, poll
-from soak.ageing import SECONDS, Churn, age
+from soak.ageing import SECONDS, SMALL_CACHE, Churn, age
 from soak.broker import DELAY_MS_MAX, set_p99_ms
 from soak.checks import Check
 from soak.rounds import terms
@@ -173,7 +173,7 @@ class RouteChurn(Churn):
 
 
 def proxy_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
-    with proxied(chosen, 3, 1) as (cluster, (backend,)):
+    with proxied(chosen, 3, 1, *SMALL_CACHE) as (cluster, (backend,)):
         with cluster.nodes[0].resp_client() as client:
             client.call("PROXY.DELETE", "route", "web")  # it would stand in for a missing route
         churns: list[Churn] = [RouteChurn(backend.ports[0], piped) for piped in (True, False)]
