@@ -1,0 +1,65 @@
+#include "facet/consumer/calls.h"
+
+#include "facet/consumer/records.h"
+
+namespace asterias::consumer {
+namespace {
+
+// In the order of Refusal.
+constexpr std::string_view kRefusalTexts[] = {
+    "ERR this call on consumer groups is malformed",
+    "ERR the name of a consumer group has 1 to 255 bytes (consumer-name-bytes-max), and no zero "
+    "byte",
+    "ERR a name has 1 to 255 bytes (consumer-name-bytes-max) and no zero byte, and a partition is "
+    "not negative",
+    "ERR a session lasts from 1000 to 1800000 ms (group-session-ms-min, group-session-ms-max)",
+    "CONFLICT the members of a group need a protocol in common, and have at most 64 protocols "
+    "(group-protocols-max)",
+    "NOTFOUND the group has no such member; join it again",
+    "CONFLICT another member has taken this instance ID",
+    "CONFLICT the group has begun another generation; join it again",
+    "CONFLICT the group is dividing its partitions anew; join it again",
+    "ERR a group has at most 2048 members (group-members-max), and 8388608 bytes each of "
+    "subscriptions and of assignments (group-bytes-max)",
+    "ERR there are already 100000 consumer groups (consumer-groups-max); delete some",
+    "NOTFOUND there is no consumer group with this name",
+    "CONFLICT the consumer group has members or an open transaction; stop its clients first",
+    "ERR a commit has at most 4096 offsets (commit-offsets-max); use several",
+    "ERR the metadata of an offset has at most 4096 bytes (offset-metadata-bytes-max)",
+    "CONFLICT the group has committed another offset than the expected one; read it again",
+    "ERR the timeout of a transaction is from 1 to 900000 ms (transaction-timeout-ms-max)",
+    "ERR there are already 100000 transactional IDs (transactional-ids-max); use one of them again",
+    "NOTFOUND the transactional ID does not have this producer",
+    "CONFLICT the transactional ID has begun a later epoch",
+    "CONFLICT the producer has used a later connection",
+    "CONFLICT the last transaction is not complete yet",
+    "CONFLICT no transaction is open, or it has ended in the other way",
+    "ERR a transaction has at most 4096 partitions and as many offsets, with 1 MiB of metadata "
+    "(transaction-partitions-max)",
+};
+static_assert(std::size(kRefusalTexts) == std::to_underlying(Refusal::TransactionTooLarge) + 1);
+
+}  // namespace
+
+kv::Reply reply_of(Refusal refusal) {
+    return kv::Reply::error(kRefusalTexts[std::to_underlying(refusal)]);
+}
+
+Refusal refusal_in(const kv::Reply& reply) {
+    const auto* const found = std::ranges::find(kRefusalTexts, reply.text.view());
+    if (found == std::end(kRefusalTexts)) return Refusal::Other;
+    return static_cast<Refusal>(found - std::begin(kRefusalTexts));
+}
+
+kv::Command command_of(Call call, Bytes argument) {
+    return kv::facet_call(kv::Facet::Consumers, std::to_underlying(call), {std::move(argument)});
+}
+
+kv::Command renewal_of(const Sender& sender) {
+    return kv::lease_command(kv::Facet::Consumers, kv::LeaseStep::Renew,
+                             Bytes::copy(key_of(Table::Member, sender.group, sender.member)));
+}
+
+std::string bell_of(std::string_view group) { return std::string("g").append(group); }
+
+}  // namespace asterias::consumer

@@ -1,0 +1,477 @@
+// facet/consumer/calls.h: the calls of the keyspace @consumers, with their results.
+// 1. command_of() makes the command of a request, and result_of() reads its reply.
+// 2. A refusal is an error reply that has changed nothing, so it takes a transaction over groups
+//    back.
+// 3. A write has a short result. Long results come from reads.
+// Threading: values.
+#pragma once
+
+#include <expected>
+
+#include "core/store/lease.h"
+#include "wire/members.h"
+
+namespace asterias::consumer {
+
+inline constexpr size_t kNameBytesMax = 255;                    // consumer-name-bytes-max
+inline constexpr size_t kGroupsMax = 100'000;                   // consumer-groups-max
+inline constexpr size_t kMembersMax = 2048;                     // group-members-max
+inline constexpr size_t kProtocolsMax = 64;                     // group-protocols-max
+inline constexpr size_t kGroupBytesMax = 8 * 1024 * 1024;       // group-bytes-max
+inline constexpr int32_t kSessionMsMin = 1000;                  // group-session-ms-min
+inline constexpr int32_t kSessionMsMax = 1'800'000;             // group-session-ms-max
+inline constexpr size_t kOffsetMetadataBytesMax = 4096;         // offset-metadata-bytes-max
+inline constexpr size_t kOffsetsMax = 4096;                     // commit-offsets-max
+inline constexpr size_t kTransactionalIdsMax = 100'000;         // transactional-ids-max
+inline constexpr size_t kTransactionPartitionsMax = 4096;       // transaction-partitions-max
+inline constexpr int32_t kTransactionMsMax = 900'000;           // transaction-timeout-ms-max
+inline constexpr int64_t kTransactionalIdKeptMs = 604'800'000;  // transactional-id-kept-ms
+inline constexpr size_t kPageItems = 1024;
+
+// The rows of commands.def.
+enum class Call : int16_t {
+    Timer = 600,
+    Join = 601,
+    AwaitJoin = 602,
+    Assign = 603,
+    AwaitAssignment = 604,
+    Heartbeat = 605,
+    Leave = 606,
+    Describe = 607,
+    List = 608,
+    Delete = 609,
+    Commit = 610,
+    ReadOffsets = 611,
+    InitProducer = 612,
+    Extend = 613,
+    CommitLater = 614,
+    Decide = 615,
+    ReadDecided = 616,
+    Complete = 617,
+    Locate = 618,
+};
+
+enum class Refusal : uint8_t {
+    Other,  // an error of the cluster, such as TRYAGAIN or UNKNOWN
+    InvalidGroup,
+    InvalidRequest,
+    InvalidSession,
+    InconsistentProtocol,
+    UnknownMember,
+    FencedInstance,
+    IllegalGeneration,
+    Rebalancing,
+    GroupFull,
+    TooManyGroups,
+    NoGroup,
+    HasMembers,
+    CommitTooLarge,
+    MetadataTooLarge,
+    OffsetChanged,
+    InvalidTimeout,
+    TooManyIds,
+    UnknownProducer,
+    FencedProducer,
+    Superseded,
+    Unfinished,
+    InvalidState,
+    TransactionTooLarge,
+};
+// The error begins with a word in capitals, as Redis' errors do.
+kv::Reply reply_of(Refusal refusal);
+Refusal refusal_in(const kv::Reply& reply);
+
+struct Done {
+    bool is_changed = false;
+
+    auto fields(this auto& self) { return std::tie(self.is_changed); }
+};
+
+// Reads nothing. It shows that the keyspace exists and has a leader.
+struct Locate {
+    static constexpr Call kCall = Call::Locate;
+    using Result = Done;
+
+    auto fields(this auto&) { return std::tie(); }
+};
+
+// ---- Groups ----
+
+enum class Phase : uint8_t { Empty, Joining, Assigning, Stable };
+inline constexpr std::string_view kPhaseNames[] = {"Empty", "PreparingRebalance",
+                                                   "CompletingRebalance", "Stable"};
+
+// The sender of a request. A client outside the group has no ID, and the generation -1.
+struct Sender {
+    std::string group;
+    std::string member{};
+    std::string instance{};  // of a static member
+    int32_t generation = -1;
+
+    auto fields(this auto& self) {
+        return std::tie(self.group, self.member, self.instance, self.generation);
+    }
+};
+
+struct Protocol {
+    std::string name;
+    Bytes metadata{};
+
+    bool operator==(const Protocol&) const = default;
+    auto fields(this auto& self) { return std::tie(self.name, self.metadata); }
+};
+
+struct MemberView {
+    std::string id, instance, client, host;
+    Bytes metadata, assignment;
+
+    auto fields(this auto& self) {
+        return std::tie(self.id, self.instance, self.client, self.host, self.metadata,
+                        self.assignment);
+    }
+};
+
+struct Admission {
+    std::string member;
+    bool must_repeat = false;  // it is no member until it joins again with this ID
+    // A static leader that returns to a stable group must not assign, so it is told of this leader.
+    std::string shown_leader{};
+
+    auto fields(this auto& self) {
+        return std::tie(self.member, self.must_repeat, self.shown_leader);
+    }
+};
+struct Join {
+    static constexpr Call kCall = Call::Join;
+    using Result = Admission;
+    Sender sender;
+    std::string client{}, host{};
+    int32_t session_ms = 0, rebalance_ms = 0;
+    std::string protocol_type{};
+    std::vector<Protocol> protocols{};  // the preferred one first
+    bool can_repeat = false;            // the client understands Admission::must_repeat
+
+    auto fields(this auto& self) {
+        return std::tie(self.sender, self.client, self.host, self.session_ms, self.rebalance_ms,
+                        self.protocol_type, self.protocols, self.can_repeat);
+    }
+};
+
+struct Generation {
+    bool must_wait = false;  // for the bell of the group
+    int32_t number = 0;
+    std::string protocol{}, leader{};
+    std::vector<MemberView> members{};  // only for the leader
+
+    auto fields(this auto& self) {
+        return std::tie(self.must_wait, self.number, self.protocol, self.leader, self.members);
+    }
+};
+// Refused with Rebalancing if another round has begun, which the member has to join too.
+struct AwaitJoin {
+    static constexpr Call kCall = Call::AwaitJoin;
+    using Result = Generation;
+    Sender sender;
+
+    auto fields(this auto& self) { return std::tie(self.sender); }
+};
+
+struct Share {
+    std::string member;
+    Bytes assignment;
+
+    auto fields(this auto& self) { return std::tie(self.member, self.assignment); }
+};
+// Changes nothing unless the sender is the leader, and the group waits for its shares.
+struct Assign {
+    static constexpr Call kCall = Call::Assign;
+    using Result = Done;
+    Sender sender;
+    std::vector<Share> shares{};
+
+    auto fields(this auto& self) { return std::tie(self.sender, self.shares); }
+};
+
+struct Assignment {
+    bool must_wait = false;  // for the bell of the group
+    bool is_leader = false;
+    int32_t session_ms = 0;
+    Bytes bytes{};
+
+    auto fields(this auto& self) {
+        return std::tie(self.must_wait, self.is_leader, self.session_ms, self.bytes);
+    }
+};
+struct AwaitAssignment {
+    static constexpr Call kCall = Call::AwaitAssignment;
+    using Result = Assignment;
+    Sender sender;
+
+    auto fields(this auto& self) { return std::tie(self.sender); }
+};
+
+// A read. The session lasts by renewal_of().
+struct Heartbeat {
+    static constexpr Call kCall = Call::Heartbeat;
+    using Result = Done;
+    Sender sender;
+
+    auto fields(this auto& self) { return std::tie(self.sender); }
+};
+
+// The instance alone names a static member too.
+struct Leave {
+    static constexpr Call kCall = Call::Leave;
+    using Result = Done;
+    Sender sender;
+
+    auto fields(this auto& self) { return std::tie(self.sender); }
+};
+
+struct GroupView {
+    std::string name;
+    Phase phase = Phase::Empty;
+    int32_t generation = 0;
+    std::string protocol_type{}, protocol{};
+    uint64_t member_count = 0;
+    std::vector<MemberView> members{};  // only from Describe
+
+    auto fields(this auto& self) {
+        return std::tie(self.name, self.phase, self.generation, self.protocol_type, self.protocol,
+                        self.member_count, self.members);
+    }
+};
+// Refused with NoGroup if the group has neither members nor offsets.
+struct Describe {
+    static constexpr Call kCall = Call::Describe;
+    using Result = GroupView;
+    std::string group;
+
+    auto fields(this auto& self) { return std::tie(self.group); }
+};
+
+struct Groups {
+    std::vector<GroupView> groups;  // by name, at most kPageItems
+    bool has_more = false;
+    std::string last{};  // List::after for the rest
+
+    auto fields(this auto& self) { return std::tie(self.groups, self.has_more, self.last); }
+};
+struct List {
+    static constexpr Call kCall = Call::List;
+    using Result = Groups;
+    std::string after{};
+    std::string topic{};  // if set, only groups with offsets of it, so a page may be empty
+    std::string name{};   // if set, only this group
+
+    auto fields(this auto& self) { return std::tie(self.after, self.topic, self.name); }
+};
+
+// Deletes a group with its offsets. Refused with NoGroup or HasMembers.
+struct Delete {
+    static constexpr Call kCall = Call::Delete;
+    using Result = Done;
+    std::string group;
+
+    auto fields(this auto& self) { return std::tie(self.group); }
+};
+
+// ---- Offsets ----
+
+struct Partition {
+    std::string topic;
+    int32_t index = 0;
+    // An offset belongs to the topic with this ID, and not to a later one of the same name. The
+    // store does not know topics, so the reader of an offset compares the ID.
+    uint64_t topic_id = 0;
+
+    auto operator<=>(const Partition&) const = default;
+    auto fields(this auto& self) { return std::tie(self.topic, self.index, self.topic_id); }
+};
+
+struct Offset {
+    Partition partition;
+    int64_t offset = -1;  // of the next record to read, or -1 if none is committed
+    Bytes metadata{};
+    // These two are only read.
+    int64_t committed_ms = 0;
+    bool is_pending = false;  // an open transaction has another offset for it
+    // If a Commit has this, it is refused with OffsetChanged unless this is the present offset.
+    std::optional<int64_t> expected{};
+
+    auto fields(this auto& self) {
+        return std::tie(self.partition, self.offset, self.metadata, self.committed_ms,
+                        self.is_pending, self.expected);
+    }
+};
+
+// Stores all offsets or none, and creates the group. A sender outside the group is refused with
+// HasMembers while the group has members. The offset -1 deletes the stored one.
+struct Commit {
+    static constexpr Call kCall = Call::Commit;
+    using Result = Done;
+    Sender sender;
+    std::vector<Offset> offsets{};
+
+    auto fields(this auto& self) { return std::tie(self.sender, self.offsets); }
+};
+
+struct Offsets {
+    std::vector<Offset> offsets;
+    Bytes next{};  // ReadOffsets::from for the rest, or empty
+
+    auto fields(this auto& self) { return std::tie(self.offsets, self.next); }
+};
+// Returns one offset for each of `partitions` (at most kPageItems), in their order. Without them,
+// it returns a page of the stored offsets of `topic`, or of all topics.
+struct ReadOffsets {
+    static constexpr Call kCall = Call::ReadOffsets;
+    using Result = Offsets;
+    std::string group;
+    std::vector<Partition> partitions{};
+    std::string topic{};
+    Bytes from{};
+
+    auto fields(this auto& self) {
+        return std::tie(self.group, self.partitions, self.topic, self.from);
+    }
+};
+
+// ---- Producers and transactions ----
+
+struct Producer {
+    int64_t id = -1;
+    int16_t epoch = -1;
+
+    bool operator==(const Producer&) const = default;
+    auto fields(this auto& self) { return std::tie(self.id, self.epoch); }
+};
+
+// The sender of a call on a transaction. Once the producer has used another connection, its
+// earlier connections are refused with Superseded. The connection 0 is not checked.
+struct Writer {
+    std::string transactional_id{};
+    Producer producer{};
+    uint64_t connection = 0;
+
+    auto fields(this auto& self) {
+        return std::tie(self.transactional_id, self.producer, self.connection);
+    }
+};
+
+struct Grant {
+    Producer producer;
+    bool must_finish = false;  // the last transaction has to be finished, and the call repeated
+
+    auto fields(this auto& self) { return std::tie(self.producer, self.must_finish); }
+};
+// Without a transactional ID it returns a new producer. With one, it begins the next epoch.
+struct InitProducer {
+    static constexpr Call kCall = Call::InitProducer;
+    using Result = Grant;
+    Writer writer{};
+    int32_t timeout_ms = 0;
+
+    auto fields(this auto& self) { return std::tie(self.writer, self.timeout_ms); }
+};
+
+struct Numbered {
+    uint64_t number = 0;  // of the transaction; it rises for each transactional ID
+
+    auto fields(this auto& self) { return std::tie(self.number); }
+};
+// Opens a transaction if none is open, and adds the partitions to it.
+struct Extend {
+    static constexpr Call kCall = Call::Extend;
+    using Result = Numbered;
+    Writer writer;
+    std::vector<Partition> partitions{};
+
+    auto fields(this auto& self) { return std::tie(self.writer, self.partitions); }
+};
+
+// The offsets are committed when the open transaction commits.
+struct CommitLater {
+    static constexpr Call kCall = Call::CommitLater;
+    using Result = Done;
+    Writer writer;
+    Commit commit;
+
+    auto fields(this auto& self) { return std::tie(self.writer, self.commit); }
+};
+
+// The result is_changed while markers have to be written.
+struct Decide {
+    static constexpr Call kCall = Call::Decide;
+    using Result = Done;
+    Writer writer;
+    bool commits = false;
+
+    auto fields(this auto& self) { return std::tie(self.writer, self.commits); }
+};
+
+struct Decision {
+    std::string transactional_id;
+    Producer producer{};  // for the markers
+    uint64_t number = 0;
+    bool commits = false;
+    std::vector<Partition> partitions{};
+
+    auto fields(this auto& self) {
+        return std::tie(self.transactional_id, self.producer, self.number, self.commits,
+                        self.partitions);
+    }
+};
+struct Decisions {
+    std::vector<Decision> decisions;
+
+    auto fields(this auto& self) { return std::tie(self.decisions); }
+};
+// The transactions that are decided and not complete: that of one ID, or some of those behind it.
+struct ReadDecided {
+    static constexpr Call kCall = Call::ReadDecided;
+    using Result = Decisions;
+    std::string transactional_id{};
+    bool is_behind = false;
+
+    auto fields(this auto& self) { return std::tie(self.transactional_id, self.is_behind); }
+};
+
+// Requires: all partitions of the transaction have their marker.
+struct Complete {
+    static constexpr Call kCall = Call::Complete;
+    using Result = Done;
+    std::string transactional_id;
+    int64_t producer_id = 0;
+    uint64_t number = 0;
+
+    auto fields(this auto& self) {
+        return std::tie(self.transactional_id, self.producer_id, self.number);
+    }
+};
+
+// ---- Commands and bells ----
+
+kv::Command command_of(Call call, Bytes argument);
+template <typename Request>
+kv::Command command_of(const Request& request) {
+    return command_of(Request::kCall, members::encode(request));
+}
+
+template <typename Request>
+std::expected<typename Request::Result, Refusal> result_of(const kv::Reply& reply) {
+    if (reply.kind != kv::Reply::Kind::Bulk) return std::unexpected(refusal_in(reply));
+    auto result = members::decode<typename Request::Result>(reply.text);
+    if (!result) return std::unexpected(Refusal::Other);
+    return std::move(*result);
+}
+
+// Starts the session of a member anew. The reply is nil if the session has ended.
+kv::Command renewal_of(const Sender& sender);
+
+// It rings when the phase of the group changes, and when a member that may be waiting is removed.
+std::string bell_of(std::string_view group);
+// It rings again and again while a decided transaction is not complete.
+inline constexpr std::string_view kDecidedBell = "d";
+
+}  // namespace asterias::consumer

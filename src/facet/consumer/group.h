@@ -1,0 +1,67 @@
+// facet/consumer/group.h: one consumer group during one command, and its state machine.
+// 1. A change of its members begins a round (Joining). The round ends when all have joined again,
+//    or when its lease ends. The leader then sends the shares (Assigning), and the group is Stable.
+// 2. A member lasts as long as its lease, which gateways renew for its heartbeats and while it
+//    waits.
+// 3. A call of one member reads only that member, unless it ends a round.
+// 4. The group exists while it has members or offsets.
+#pragma once
+
+#include "facet/consumer/store.h"
+
+namespace asterias::consumer {
+
+class Group {
+public:
+    // Requires: is_name(name). A group that does not exist is empty.
+    Group(Store& store, std::string name);
+    // Behind the last change.
+    void save();
+
+    bool exists() const { return exists_; }
+    bool has_room() const { return exists_ || store_.head.groups < kGroupsMax; }
+
+    Answer<Admission> join(const Join& request);
+    Answer<Generation> generation_for(const Sender& sender);
+    Answer<Done> assign(const Assign& request);
+    Answer<Assignment> assignment_for(const Sender& sender);
+    Answer<Done> heartbeat(const Sender& sender);
+    Answer<Done> leave(const Sender& sender);
+    // The sender, if it is a member of the present generation.
+    Answer<Member> current_member(const Sender& sender);
+    GroupView summary() const;
+    GroupView describe();
+
+    void on_session_end(std::string_view member);
+    void on_round_end();
+
+    GroupRecord record;
+
+private:
+    std::string key(Table table, std::string_view part) const { return key_of(table, name_, part); }
+    std::optional<std::string> holder_of(std::string_view instance);
+    Answer<Member> find(const Sender& sender);
+    std::vector<Member> all_members();
+    bool has_joined(const Member& member) const;
+    MemberView view_of(const Member& member) const;
+    Bytes share_of(std::string_view member);
+
+    Answer<std::optional<Member>> former_self(const Sender& sender);
+    Answer<Done> check_fit(const Member& member, std::string_view protocol_type) const;
+    bool needs_round(const Member& before, const Member& now) const;
+    void count(const Member& member, int64_t sign);
+    void hand_over(const Member& from, const Member& to);
+    void erase(const Member& member);
+    void expel(const Member& member);
+
+    void set_phase(Phase phase);
+    void begin_round();
+    void end_round();
+    std::string elect_protocol(const std::vector<Member>& all) const;
+
+    Store& store_;
+    const std::string name_;
+    bool exists_ = false;
+};
+
+}  // namespace asterias::consumer

@@ -1,0 +1,169 @@
+#include "facet/consumer/offsets.h"
+
+#include <map>
+
+#include "facet/consumer/group.h"
+
+namespace asterias::consumer {
+namespace {
+
+constexpr size_t kHeldBytesMost = 1024 * 1024;
+
+bool is_outside(const Sender& sender) {
+    return sender.generation < 0 && sender.member.empty() && sender.instance.empty();
+}
+
+Answer<Done> check_offsets(const Group& group, const std::vector<Offset>& offsets) {
+    if (offsets.size() > kOffsetsMax) return refuse(Refusal::CommitTooLarge);
+    for (const Offset& offset : offsets) {
+        if (!is_name(offset.partition.topic) || offset.partition.index < 0)
+            return refuse(Refusal::InvalidRequest);
+        if (offset.metadata.size() > kOffsetMetadataBytesMax)
+            return refuse(Refusal::MetadataTooLarge);
+    }
+    if (!group.has_room()) return refuse(Refusal::TooManyGroups);
+    return Done{};
+}
+
+// The record of an offset that is about to be written, so the group counts a new one.
+OffsetRecord record_to_write(Store& store, Group& group, std::string_view key) {
+    auto stored = store.get_as<OffsetRecord>(key);
+    group.record.offsets += !stored;
+    return std::move(stored).value_or(OffsetRecord());
+}
+
+// A record that says nothing is removed.
+void write_record(Store& store, Group& group, std::string_view key, OffsetRecord record) {
+    if (record.committed && record.committed->offset == -1) record.committed.reset();
+    if (record.committed || record.pending > 0) return store.put_as(key, record);
+    store.remove(key);
+    --group.record.offsets;
+}
+
+Position position_of(const Store& store, const Offset& offset) {
+    return {offset.partition.topic_id, offset.offset, offset.metadata, store.now_ms()};
+}
+
+bool is_as_expected(const OffsetRecord& record, const Offset& offset) {
+    const bool has_one =
+        record.committed && record.committed->topic_id == offset.partition.topic_id;
+    return !offset.expected || *offset.expected == (has_one ? record.committed->offset : -1);
+}
+
+Offset offset_of(Partition partition, const OffsetRecord& record) {
+    const Position position = record.committed.value_or(Position{partition.topic_id});
+    partition.topic_id = position.topic_id;
+    return {std::move(partition), position.offset, position.metadata, position.committed_ms,
+            record.pending > 0};
+}
+
+Partition partition_in(std::string_view key) {
+    key.remove_prefix(1);
+    take_name(key);
+    Partition partition{take_name(key)};
+    for (const char byte : key)
+        partition.index = partition.index << 8 | static_cast<uint8_t>(byte);
+    return partition;
+}
+
+}  // namespace
+
+Answer<Done> commit_offsets(Store& store, const Commit& request) {
+    Group group(store, request.sender.group);
+    if (is_outside(request.sender)) {
+        if (group.record.members > 0) return refuse(Refusal::HasMembers);
+    } else if (const auto member = group.current_member(request.sender); !member) {
+        return refuse(member.error());
+    } else if (group.record.phase == Phase::Assigning) {
+        return refuse(Refusal::Rebalancing);
+    }
+    if (const auto fits = check_offsets(group, request.offsets); !fits) return fits;
+    const uint64_t offsets_before = group.record.offsets;
+    for (const Offset& offset : request.offsets) {
+        const std::string key = key_of(Table::Offset, request.sender.group, offset.partition);
+        OffsetRecord record = record_to_write(store, group, key);
+        if (!is_as_expected(record, offset)) return refuse(Refusal::OffsetChanged);
+        record.committed = position_of(store, offset);
+        write_record(store, group, key, std::move(record));
+    }
+    if (group.record.offsets != offsets_before) group.save();
+    return Done{true};
+}
+
+Answer<Offsets> read_offsets(Store& store, const ReadOffsets& request) {
+    if (request.partitions.size() > kPageItems) return refuse(Refusal::InvalidRequest);
+    Offsets result;
+    for (const Partition& partition : request.partitions) {
+        const auto found =
+            store.get_as<OffsetRecord>(key_of(Table::Offset, request.group, partition));
+        result.offsets.push_back(offset_of(partition, found.value_or(OffsetRecord())));
+    }
+    if (!request.partitions.empty()) return result;
+    const std::string prefix = request.topic.empty()
+                                   ? key_of(Table::Offset, request.group)
+                                   : key_of(Table::Offset, request.group, request.topic);
+    for (const auto& [key, value] : store.scan(prefix, request.from.view(), kPageItems + 1)) {
+        if (result.offsets.size() == kPageItems)
+            result.next = key;
+        else
+            result.offsets.push_back(
+                offset_of(partition_in(key.view()), members::decode<OffsetRecord>(value).value()));
+    }
+    return result;
+}
+
+Answer<Done> delete_group(Store& store, const Delete& request) {
+    Group group(store, request.group);
+    if (!group.exists()) return refuse(Refusal::NoGroup);
+    if (group.record.members > 0 || group.record.pending > 0) return refuse(Refusal::HasMembers);
+    store.remove_all(key_of(Table::Offset, request.group), std::exchange(group.record.offsets, 0));
+    group.save();
+    return Done{true};
+}
+
+// Early clients do not say which member has read the records, so only the epoch fences them.
+Answer<Done> hold_offsets(Store& store, const Commit& request, std::vector<PendingOffset>& held) {
+    Group group(store, request.sender.group);
+    if (request.sender.generation >= 0 || !request.sender.member.empty())
+        if (const auto member = group.current_member(request.sender); !member)
+            return refuse(member.error());
+    if (const auto fits = check_offsets(group, request.offsets); !fits) return fits;
+    std::map<Bytes, Position> all;
+    for (PendingOffset& one : std::exchange(held, {}))
+        all.emplace(std::move(one.key), std::move(one.position));
+    for (const Offset& offset : request.offsets) {
+        const std::string key = key_of(Table::Offset, request.sender.group, offset.partition);
+        if (!all.insert_or_assign(Bytes::copy(key), position_of(store, offset)).second) continue;
+        OffsetRecord record = record_to_write(store, group, key);
+        ++record.pending;
+        ++group.record.pending;
+        store.put_as(key, record);
+    }
+    size_t bytes = 0;
+    for (auto& [key, position] : all) {
+        bytes += position.metadata.size();
+        held.push_back({key, std::move(position)});
+    }
+    if (held.size() > kTransactionPartitionsMax || bytes > kHeldBytesMost)
+        return refuse(Refusal::TransactionTooLarge);
+    group.save();
+    return Done{true};
+}
+
+void release_offsets(Store& store, const std::vector<PendingOffset>& held, bool commits) {
+    std::map<std::string, Group> groups;
+    for (const PendingOffset& one : held) {
+        std::string_view rest = one.key.view().substr(1);
+        const std::string name = take_name(rest);
+        Group& group = groups.try_emplace(name, store, name).first->second;
+        OffsetRecord record = store.get_as<OffsetRecord>(one.key.view()).value();
+        --record.pending;
+        --group.record.pending;
+        if (commits) record.committed = one.position;
+        write_record(store, group, one.key.view(), std::move(record));
+    }
+    for (auto& [name, group] : groups)
+        group.save();
+}
+
+}  // namespace asterias::consumer

@@ -1,0 +1,142 @@
+// facet/consumer/records.h: the records of the collection in the keyspace @consumers, and their
+// keys (docs/internals/formats/consumers.md). The lease of a record has the record's key as its ID.
+// Threading: values.
+#pragma once
+
+#include "facet/consumer/calls.h"
+
+namespace asterias::consumer {
+
+// The first byte of an element's own key.
+enum class Table : char {
+    Share = 'a',        // by group and member: the assignment
+    Decided = 'd',      // by transactional ID: nothing
+    Group = 'g',        // by name
+    Instance = 'i',     // by group and instance: the ID of the member
+    Member = 'm',       // by group and member
+    Newcomer = 'n',     // by group and member: nothing
+    Offset = 'o',       // by group, topic and partition
+    Transaction = 't',  // by transactional ID
+};
+
+inline bool is_name(std::string_view name) {
+    return !name.empty() && name.size() <= kNameBytesMax && !name.contains('\0');
+}
+
+// A name ends with a zero byte. A partition has four bytes, big-endian.
+inline void append_part(std::string& key, std::string_view name) { key.append(name) += '\0'; }
+inline void append_part(std::string& key, const Partition& partition) {
+    append_part(key, partition.topic);
+    for (int shift = 24; shift >= 0; shift -= 8)
+        key += static_cast<char>(static_cast<uint32_t>(partition.index) >> shift);
+}
+std::string key_of(Table table, const auto&... parts) {
+    std::string key(1, static_cast<char>(table));
+    (append_part(key, parts), ...);
+    return key;
+}
+// Removes the first name from the rest of a key.
+inline std::string take_name(std::string_view& rest) {
+    std::string name(rest.substr(0, rest.find('\0')));
+    rest.remove_prefix(std::min(rest.size(), name.size() + 1));
+    return name;
+}
+
+struct Head {
+    int64_t last_producer = 0;
+    uint64_t groups = 0, transactional_ids = 0;
+
+    bool operator==(const Head&) const = default;
+    auto fields(this auto& self) {
+        return std::tie(self.last_producer, self.groups, self.transactional_ids);
+    }
+};
+
+struct Support {
+    std::string protocol;
+    uint64_t members = 0;
+
+    auto fields(this auto& self) { return std::tie(self.protocol, self.members); }
+};
+
+struct GroupRecord {
+    Phase phase = Phase::Empty;
+    int32_t generation = 0;
+    std::string protocol_type, protocol, leader;
+    uint64_t members = 0, joined = 0;  // `joined` of them wait for the next generation
+    uint64_t member_bytes = 0, offsets = 0;
+    uint64_t pending = 0;      // offsets that open transactions have for it
+    int32_t rebalance_ms = 0;  // the longest of its members, as of the last generation
+    std::vector<Support> supports;
+
+    auto fields(this auto& self) {
+        return std::tie(self.phase, self.generation, self.protocol_type, self.protocol, self.leader,
+                        self.members, self.joined, self.member_bytes, self.offsets, self.pending,
+                        self.rebalance_ms, self.supports);
+    }
+};
+
+struct Member {
+    std::string id, instance, client, host;
+    int32_t session_ms = 0, rebalance_ms = 0;
+    int32_t generation = 0;  // the last one that it has asked to join
+    std::vector<Protocol> protocols;
+
+    auto fields(this auto& self) {
+        return std::tie(self.id, self.instance, self.client, self.host, self.session_ms,
+                        self.rebalance_ms, self.generation, self.protocols);
+    }
+};
+
+struct Value {
+    Bytes bytes;
+
+    auto fields(this auto& self) { return std::tie(self.bytes); }
+};
+
+struct Position {
+    uint64_t topic_id = 0;
+    int64_t offset = -1;
+    Bytes metadata{};
+    int64_t committed_ms = 0;
+
+    auto fields(this auto& self) {
+        return std::tie(self.topic_id, self.offset, self.metadata, self.committed_ms);
+    }
+};
+
+struct OffsetRecord {
+    std::optional<Position> committed;
+    uint64_t pending = 0;  // open transactions that have an offset for it
+
+    auto fields(this auto& self) { return std::tie(self.committed, self.pending); }
+};
+
+struct PendingOffset {
+    Bytes key;  // of the OffsetRecord
+    Position position;
+
+    auto fields(this auto& self) { return std::tie(self.key, self.position); }
+};
+
+// How the transaction with the present number stands.
+enum class Stage : uint8_t { None, Open, Committed, Aborted };
+
+struct TransactionRecord {
+    Producer producer;
+    Producer previous;  // if set, this producer may still ask for its next epoch
+    int32_t timeout_ms = 0;
+    uint64_t number = 0;
+    Stage stage = Stage::None;
+    std::optional<Producer> marking;     // set from the decision until all markers are written
+    std::vector<Partition> partitions;   // ascending
+    std::vector<PendingOffset> offsets;  // by key
+    std::vector<uint64_t> connections;   // the present one last
+
+    auto fields(this auto& self) {
+        return std::tie(self.producer, self.previous, self.timeout_ms, self.number, self.stage,
+                        self.marking, self.partitions, self.offsets, self.connections);
+    }
+};
+
+}  // namespace asterias::consumer
