@@ -117,7 +117,25 @@ struct ClientRequest {
 };
 
 // Those with a keyspace of their own (facet.h).
-enum class Facet : uint8_t { None, Locks, Etcd, Names, Queues, Flows, Limits };
+enum class Facet : uint8_t {
+    None,
+    Locks,
+    Etcd,
+    Names,
+    Queues,
+    Flows,
+    Limits,
+    Topics,
+    Log1,
+    Log2,
+    Log3,
+    Log4,
+    Log5,
+    Log6,
+    Log7,
+    Log8,
+    Consumers
+};
 
 struct Command {
     Op op = Op::Get;

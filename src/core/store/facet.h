@@ -20,11 +20,18 @@ struct FacetRow {
     int64_t revoke_call;  // the leader runs it with the id of a lease whose time is up
 };
 inline constexpr FacetRow kFacetRows[] = {
-    {Facet::Locks, "@locks", false, 371}, {Facet::Etcd, "@etcd", true, 400},
-    {Facet::Names, "@names", true, 454},  {Facet::Queues, "@queues", true, 470},
-    {Facet::Flows, "@flows", true, 520},  {Facet::Limits, "@limits", false, 0},
+    {Facet::Locks, "@locks", false, 371},  {Facet::Etcd, "@etcd", true, 400},
+    {Facet::Names, "@names", true, 454},   {Facet::Queues, "@queues", true, 470},
+    {Facet::Flows, "@flows", true, 520},   {Facet::Limits, "@limits", false, 0},
+    {Facet::Topics, "@topics", true, 0},   {Facet::Log1, "@topics.1", true, 550},
+    {Facet::Log2, "@topics.2", true, 550}, {Facet::Log3, "@topics.3", true, 550},
+    {Facet::Log4, "@topics.4", true, 550}, {Facet::Log5, "@topics.5", true, 550},
+    {Facet::Log6, "@topics.6", true, 550}, {Facet::Log7, "@topics.7", true, 550},
+    {Facet::Log8, "@topics.8", true, 550}, {Facet::Consumers, "@consumers", true, 600},
 };
 constexpr const FacetRow& row_of(Facet facet) { return kFacetRows[static_cast<size_t>(facet) - 1]; }
+// True for the groups that hold the partitions of topics.
+constexpr bool is_log(Facet facet) { return facet >= Facet::Log1 && facet <= Facet::Log8; }
 // Facet::None for any other keyspace.
 constexpr Facet facet_of(std::string_view keyspace) {
     for (const FacetRow& row : kFacetRows)

@@ -213,6 +213,7 @@ std::vector<std::string_view> categories(const CommandSpec& spec) {
         if (spec.group == CommandGroup::Lock) names.push_back("@lock");
         if (spec.group == CommandGroup::Flow) names.push_back("@flow");
         if (spec.group == CommandGroup::Queue) names.push_back("@queue");
+        if (spec.group == CommandGroup::Topic) names.push_back("@topic");
         if (spec.group == CommandGroup::Service) names.push_back("@service");
         if (spec.group == CommandGroup::Set) names.push_back("@set");
         if (spec.group == CommandGroup::SortedSet) names.push_back("@sortedset");
@@ -251,6 +252,8 @@ std::string_view group_name(CommandGroup group) {
             return "flow";
         case CommandGroup::Queue:
             return "queue";
+        case CommandGroup::Topic:
+            return "topic";
         case CommandGroup::Service:
             return "service";
         case CommandGroup::PubSub:

@@ -191,6 +191,7 @@ enum class CommandGroup : uint8_t {
     SortedSet,
     Stream,
     String,
+    Topic,
     Transactions
 };
 

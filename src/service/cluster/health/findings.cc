@@ -54,6 +54,12 @@ std::string way_below_quota(const std::string& keyspace) {
             return "Consumers go on, and publishers are refused or blocked. Consume or purge the "
                    "longest queues of asterias queue list" +
                    raise;
+        case kv::Facet::Consumers:
+            return "Delete consumer groups that are no longer used" + raise;
+        default:
+            return "Consumers go on, and producers are refused. Delete topics or shorten their "
+                   "retention" +
+                   raise;
     }
     return "Delete keys, or run asterias keyspace set with a larger --bytes-max, or with --evict.";
 }

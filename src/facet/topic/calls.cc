@@ -1,0 +1,136 @@
+#include "facet/topic/calls.h"
+
+#include <set>
+
+#include "base/hash.h"
+#include "facet/topic/log.h"
+
+namespace asterias::topic {
+namespace {
+
+static_assert(kv::row_of(kv::Facet::Log8).revoke_call == std::to_underlying(Call::Timer));
+static_assert(log_group(kLogGroups - 1) == kv::Facet::Log8);
+
+kv::Command call_of(kv::Facet facet, Call call, const auto& argument) {
+    return kv::facet_call(facet, std::to_underlying(call), {members::encode(argument)});
+}
+
+}  // namespace
+
+kv::Facet group_of(std::string_view topic, int32_t index) {
+    return log_group((stable_hash(topic) + static_cast<uint64_t>(index)) % kLogGroups);
+}
+
+std::string_view describe(Refusal refusal) {
+    switch (refusal) {
+        case Refusal::None:
+            break;
+        case Refusal::OffsetOutOfRange:
+            return "the offset is before the start of the partition, or behind its end";
+        case Refusal::UnknownPartition:
+            return "there is no such topic, or it has no such partition";
+        case Refusal::TooMuchWork:
+            return "the request searches too many partitions by time; ask again for the others";
+        case Refusal::TooLarge:
+            return "the batch is larger than the topic's max.message.bytes; send less at once, or raise that setting";
+        case Refusal::Policy:
+            return "the topic is only compacted; add delete to its cleanup.policy to delete records";
+        case Refusal::OutOfOrderSequence:
+            return "the sequence number of the batch does not follow the producer's last one";
+        case Refusal::DuplicateSequence:
+            return "the batch was stored before";
+        case Refusal::StaleEpoch:
+            return "a producer with the same ID and a later epoch has replaced this one";
+        case Refusal::NoTransaction:
+            return "the request does not belong to a transaction that is open in this partition";
+        case Refusal::Busy:
+            return "the producer's last transaction has not ended in this partition yet; try again";
+        case Refusal::Keyless:
+            return "the topic is compacted, so each record needs a key";
+    }
+    return {};
+}
+
+kv::Command command_of(const Change& change) {
+    const Topic& topic = change.after ? *change.after : change.before.value();
+    kv::Command all{.op = kv::Op::Batch};
+    all.batch.push_back(call_of(kv::Facet::Topics, Call::ChangeList, change));
+    Definition definition{.name = topic.name,
+                          .id = topic.id,
+                          .partitions = change.after ? topic.partitions : 0,
+                          .policy = policy_of(topic.settings)};
+    for (int32_t index = 0; index < std::min<int32_t>(topic.partitions, kLogGroups); ++index) {
+        const kv::Facet group = group_of(topic.name, index);
+        definition.group = number_of(group);
+        all.batch.push_back(call_of(group, Call::Define, definition));
+    }
+    return all;
+}
+
+std::optional<std::string> error_in(const kv::Reply& reply) {
+    if (reply.kind == kv::Reply::Kind::Error) return reply.text.str();
+    for (const kv::Reply& item : reply.items)
+        if (item.kind == kv::Reply::Kind::Error) return item.text.str();
+    return std::nullopt;
+}
+
+kv::Command command_of(const List& list) { return call_of(kv::Facet::Topics, Call::List, list); }
+
+kv::Command command_of(kv::Facet group, const Append& append) {
+    Appended argument{.is_all_or_nothing = append.is_all_or_nothing};
+    for (const Append::Item& item : append.items)
+        argument.items.push_back({item.partition, item.batch.has_keyless});
+    kv::Command command = call_of(group, Call::Append, argument);
+    for (const Append::Item& item : append.items)
+        command.values.push_back(item.batch.bytes);
+    return command;
+}
+
+kv::Command command_of(kv::Facet group, const Fetch& fetch) {
+    return call_of(group, Call::Fetch, fetch);
+}
+kv::Command command_of(kv::Facet group, const Look& look) {
+    return call_of(group, Call::Look, look);
+}
+kv::Command command_of(kv::Facet group, const Trim& trim) {
+    return call_of(group, Call::Trim, trim);
+}
+kv::Command command_of(kv::Facet group, const Open& open) {
+    return call_of(group, Call::Open, open);
+}
+kv::Command command_of(kv::Facet group, const End& end) { return call_of(group, Call::End, end); }
+
+Result<Consumed> consume(const Fetched::Item& fetched, int64_t offset, size_t count_max) {
+    Consumed out{.next = offset};
+    std::set<int64_t> aborting;  // producers
+    auto next_aborted = fetched.aborted.begin();
+    uint64_t bytes = 0;
+    for (const Bytes& batch : records::split(fetched.batches)) {
+        if (out.records.size() >= count_max || bytes >= kFetchBytesMax) break;
+        const records::Head head = TRY(records::read_head(batch.view()));
+        for (; next_aborted != fetched.aborted.end() &&
+               next_aborted->first_offset <= head.last_offset();
+             ++next_aborted)
+            aborting.insert(next_aborted->producer);
+        if (head.is_control) {
+            aborting.erase(head.producer.id);
+        } else if (!head.is_transactional || !aborting.contains(head.producer.id)) {
+            bool is_full = false;
+            TRY(records::for_each_record(batch, [&](const records::Record& record) {
+                bytes += work_of(record);
+                if (record.offset < offset) return true;
+                is_full = out.records.size() == count_max;
+                if (!is_full) out.records.push_back(record);
+                return !is_full;
+            }));
+            if (is_full) {
+                out.next = out.records.back().offset + 1;
+                break;
+            }
+        }
+        out.next = std::max(out.next, head.last_offset() + 1);
+    }
+    return out;
+}
+
+}  // namespace asterias::topic

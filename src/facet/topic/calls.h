@@ -1,0 +1,259 @@
+// facet/topic/calls.h: all that gateways ask of topics, as data
+// (docs/internals/adr/0048-topics.md).
+// 1. The keyspace @topics has the list of topics. Each partition lies in one of eight groups of
+//    logs, which group_of() names.
+// 2. A call to a group of logs serves any number of its partitions. Its answer has one item for
+//    each, in the same order, and a refusal of one does not stop the others.
+// 3. command_of() makes the command, and read<Answer>() reads its reply.
+// 4. The bell of a topic rings in a group when the end or the stable offset of a partition there
+//    has moved, and when the topic is deleted.
+// Threading: pure functions.
+#pragma once
+
+#include "core/store/facet.h"
+#include "facet/topic/settings.h"
+#include "proto/records/batch.h"
+#include "wire/members.h"
+
+namespace asterias::topic {
+
+inline constexpr int32_t kPartitionsMax = 4096;            // topic-partitions-max
+inline constexpr uint64_t kTopicsMax = 10'000;             // topics-max
+inline constexpr size_t kFetchBytesMax = 4 * 1024 * 1024;  // topic-fetch-bytes-max
+inline constexpr size_t kCallPartitionsMax = 8192;         // topic-call-partitions-max
+inline constexpr size_t kListedMax = 1000;                 // topics in one Listing
+
+enum class Call : int16_t {
+    Timer = 550,
+    ChangeList,
+    List,
+    Define,
+    Append,
+    Fetch,
+    Look,
+    Open,
+    End,
+    Trim,
+};
+
+struct Partition {
+    std::string topic{};
+    int32_t index = 0;
+    auto operator<=>(const Partition&) const = default;
+    auto fields(this auto& self) { return std::tie(self.topic, self.index); }
+};
+
+inline constexpr size_t kLogGroups = 8;
+// Requires: number < kLogGroups.
+constexpr kv::Facet log_group(size_t number) {
+    return static_cast<kv::Facet>(static_cast<size_t>(kv::Facet::Log1) + number);
+}
+constexpr size_t number_of(kv::Facet group) {
+    return static_cast<size_t>(group) - static_cast<size_t>(kv::Facet::Log1);
+}
+kv::Facet group_of(std::string_view topic, int32_t index);
+inline kv::Facet group_of(const Partition& partition) {
+    return group_of(partition.topic, partition.index);
+}
+// A key of kv::kBellDatabase, in each group of logs.
+inline std::string bell_of(std::string_view topic) { return std::string("t").append(topic); }
+// It rings in kv::Facet::Topics whenever the list changes.
+inline constexpr std::string_view kListBell = "list";
+
+// The numbers are Kafka's error codes. A refused partition is unchanged.
+enum class Refusal : int16_t {
+    None = 0,
+    OffsetOutOfRange = 1,
+    UnknownPartition = 3,
+    TooMuchWork = 7,  // one Look has searched too much for this item; a further call goes on
+    TooLarge = 10,
+    Policy = 44,  // records of a topic that is only compacted cannot be deleted
+    OutOfOrderSequence = 45,
+    DuplicateSequence = 46,  // it is stored, but so long ago that its offset is forgotten
+    StaleEpoch = 47,
+    NoTransaction = 48,  // no transaction is open for this batch, or one is open for a plain batch
+    Busy = 51,           // an earlier transaction of the producer has no marker yet
+    Keyless = 87,        // the topic is compacted, and a record has no key
+};
+// A sentence for users, without a prefix.
+std::string_view describe(Refusal refusal);
+
+// The answer in a reply, or nothing if the reply is an error.
+template <typename Answer>
+std::optional<Answer> read(const kv::Reply& reply) {
+    if (reply.kind != kv::Reply::Kind::Bulk) return std::nullopt;
+    return members::decode<Answer>(reply.text);
+}
+
+// The list of topics.
+
+struct Topic {
+    std::string name{};
+    uint64_t id = 0;  // random and not 0; a later topic of the same name has another
+    int32_t partitions = 1;
+    Settings settings{};
+    int64_t created_ms = 0;
+    std::string source{};  // the keyspace whose changes it keeps, or empty
+    std::string owner{};   // the user whose rights read that keyspace
+    bool operator==(const Topic&) const = default;
+    auto fields(this auto& self) {
+        return std::tie(self.name, self.id, self.partitions, self.settings, self.created_ms,
+                        self.source, self.owner);
+    }
+};
+
+// Creates (no `before`), deletes (no `after`), grows or configures a topic. Name and ID stay, and
+// partitions are never taken away.
+struct Change {
+    std::optional<Topic> before{}, after{};
+    auto fields(this auto& self) { return std::tie(self.before, self.after); }
+};
+// The list does not have `before`: the caller reads the list again, and decides anew.
+inline constexpr std::string_view kChangedMeanwhile =
+    "CONFLICT the topic was created, changed or deleted meanwhile; try again";
+// One transaction over the list and the groups of the partitions. Requires: a side is given.
+kv::Command command_of(const Change& change);
+// The error that has refused a Change, or nothing if the change is made.
+std::optional<std::string> error_in(const kv::Reply& reply);
+
+// The answer is a Listing.
+struct List {
+    std::string from{};           // the first name, which need not exist
+    uint64_t count = kListedMax;  // 0 asks only for the version
+    auto fields(this auto& self) { return std::tie(self.from, self.count); }
+};
+struct Listing {
+    uint64_t version = 0;  // differs after each change, also after a drop or a restore
+    std::vector<Topic> topics{};
+    bool has_more = false;
+    auto fields(this auto& self) { return std::tie(self.version, self.topics, self.has_more); }
+};
+kv::Command command_of(const List& list);
+
+// The partitions of one group.
+
+// Where a partition stands behind the call.
+struct Position {
+    Refusal refusal = Refusal::None;
+    int64_t start = -1;   // the first offset that can be fetched
+    int64_t stable = -1;  // all transactions before it have ended
+    int64_t end = -1;     // the offset of the next record
+    // Append: the base offset, and the time of the append if the topic stamps it. Look: the record
+    // that was found. Else, and with a refusal, both are -1.
+    int64_t offset = -1, timestamp = -1;
+    uint64_t bytes = 0;  // of the stored batches
+    auto fields(this auto& self) {
+        return std::tie(self.refusal, self.start, self.stable, self.end, self.offset,
+                        self.timestamp, self.bytes);
+    }
+};
+// The answer to Append, Look, Open, End and Trim.
+struct Positions {
+    std::vector<Position> partitions{};
+    auto fields(this auto& self) { return std::tie(self.partitions); }
+};
+
+// A batch that repeats one of its producer's last five gets the offset of the first time.
+struct Append {
+    struct Item {
+        Partition partition{};
+        records::Valid batch{};
+    };
+    std::vector<Item> items{};
+    // A refusal is then an error reply, which takes back the command and its transaction.
+    bool is_all_or_nothing = false;
+};
+kv::Command command_of(kv::Facet group, const Append& append);
+
+// The answer is Fetched. The first partition that has a batch gets one, whatever the limits are.
+struct Fetch {
+    struct Item {
+        Partition partition{};
+        int64_t offset = 0;
+        uint64_t bytes_max = kFetchBytesMax;
+        auto fields(this auto& self) {
+            return std::tie(self.partition, self.offset, self.bytes_max);
+        }
+    };
+    std::vector<Item> items{};
+    uint64_t bytes_max = kFetchBytesMax;  // of all together; more is taken as kFetchBytesMax
+    bool reads_committed = false;         // it stops at the stable offset, and lists the aborted
+    auto fields(this auto& self) {
+        return std::tie(self.items, self.bytes_max, self.reads_committed);
+    }
+};
+struct Aborted {
+    int64_t producer = 0, first_offset = 0;
+    bool operator==(const Aborted&) const = default;
+    auto fields(this auto& self) { return std::tie(self.producer, self.first_offset); }
+};
+struct Fetched {
+    struct Item {
+        Position position{};  // it also has the offsets if the refusal is OffsetOutOfRange
+        std::vector<Aborted> aborted{};
+        Bytes batches{};  // whole ones with their offsets; the first may begin before the offset
+        auto fields(this auto& self) { return std::tie(self.position, self.aborted, self.batches); }
+    };
+    std::vector<Item> partitions{};
+    auto fields(this auto& self) { return std::tie(self.partitions); }
+};
+kv::Command command_of(kv::Facet group, const Fetch& fetch);
+
+// The records of a fetch from `offset` on, without markers and aborted records.
+struct Consumed {
+    std::vector<records::Record> records{};
+    int64_t next = 0;  // where the next fetch begins; it may advance without any record
+};
+// It stops at `count_max` records, or behind the batch at which they reach kFetchBytesMax.
+// Errors: Corrupt.
+Result<Consumed> consume(const Fetched::Item& fetched, int64_t offset, size_t count_max);
+
+// A partition with an offset or a time.
+struct At {
+    Partition partition{};
+    int64_t at = -1;
+    auto fields(this auto& self) { return std::tie(self.partition, self.at); }
+};
+
+// Reads the positions. If `at` is not negative, it also finds the first record whose time is at
+// least that. If there is none, the offset is -1.
+struct Look {
+    std::vector<At> items{};
+    bool reads_committed = false;  // it finds no record behind the stable offset
+    auto fields(this auto& self) { return std::tie(self.items, self.reads_committed); }
+};
+kv::Command command_of(kv::Facet group, const Look& look);
+
+// Deletes the records before the offset `at`, or all records if it is -1.
+struct Trim {
+    std::vector<At> items{};
+    auto fields(this auto& self) { return std::tie(self.items); }
+};
+kv::Command command_of(kv::Facet group, const Trim& trim);
+
+// Lets the partitions accept the transactional batches of a producer. It may be repeated.
+// `number` is at least 1, and rises with each transaction of the producer ID, over all epochs.
+// Refusals: UnknownPartition, StaleEpoch, Busy, and NoTransaction if that number has ended.
+struct Open {
+    std::vector<Partition> partitions{};
+    records::Producer producer{};
+    uint64_t number = 0;
+    auto fields(this auto& self) { return std::tie(self.partitions, self.producer, self.number); }
+};
+kv::Command command_of(kv::Facet group, const Open& open);
+
+// Writes the marker of the transaction where it has records, and keeps a late Open out. It may be
+// repeated, and it may come before its Open. A higher epoch than that of the Open fences the older
+// one. The only refusal is UnknownPartition, which means that nothing is left to end.
+struct End {
+    std::vector<Partition> partitions{};
+    records::Producer producer{};
+    uint64_t number = 0;
+    bool commits = false;
+    auto fields(this auto& self) {
+        return std::tie(self.partitions, self.producer, self.number, self.commits);
+    }
+};
+kv::Command command_of(kv::Facet group, const End& end);
+
+}  // namespace asterias::topic

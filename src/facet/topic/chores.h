@@ -1,0 +1,21 @@
+// facet/topic/chores.h: what a partition does by itself, and its retention.
+// 1. A step is bounded. The partition's timer runs the next one at once if work is left.
+// 2. Retention deletes whole batches from the front, by the time of their append or by the size of
+//    the partition. It never passes the stable offset.
+#pragma once
+
+#include "facet/topic/log.h"
+
+namespace asterias::topic {
+
+// Both make sure that the timer is set for what has just been appended.
+void plan_chores(Log& log);
+void plan_chores_behind_marker(Log& log);
+
+// One step of retention, of compaction and of forgetting producers.
+void run_chores(Log& log);
+
+// Moves the start to `offset`, or to the end if that is -1. The chores delete what lies before.
+Refusal trim(Log& log, int64_t offset);
+
+}  // namespace asterias::topic

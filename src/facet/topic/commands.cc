@@ -1,0 +1,225 @@
+// The calls that the leaders of @topics and of the groups of logs evaluate.
+#include "core/store/lease.h"
+#include "facet/topic/chores.h"
+#include "facet/topic/producers.h"
+#include "facet/topic/reading.h"
+
+namespace asterias::topic {
+namespace {
+
+using kv::Reply;
+
+constexpr std::string_view kTooManyTopics =
+    "ERR the cluster has 10000 topics (topics-max); delete one first";
+constexpr std::string_view kTooManyPartitions =
+    "ERR one call names at most 8192 partitions (topic-call-partitions-max)";
+
+Reply bad_call() { return Reply::error(kv::kSyntaxError); }
+
+Reply answer_with(const auto& answer, size_t bytes_expected = 64) {
+    return Reply::bulk(members::encode(answer, bytes_expected));
+}
+
+// ------------------------------------------------------------------------------- the list
+
+bool is_possible(const Change& change) {
+    const auto& [before, after] = change;
+    if (!after) return before.has_value();
+    if (!check_name(after->name) || after->id == 0 || after->partitions < 1 ||
+        after->partitions > kPartitionsMax)
+        return false;
+    return !before || (before->name == after->name && before->id == after->id &&
+                       before->partitions <= after->partitions);
+}
+
+Reply change_list(Logs& logs, const Change& change) {
+    if (!is_possible(change)) return bad_call();
+    Store& store = logs.store;
+    const std::string& name = (change.after ? change.after : change.before)->name;
+    const std::string key = key_of(Table::Name, name);
+    if (store.get_as<Topic>(key) != change.before) return Reply::error(kChangedMeanwhile);
+    if (!change.before && store.head.topics++ >= kTopicsMax) return Reply::error(kTooManyTopics);
+    if (change.after) {
+        store.put(key, members::encode(*change.after));
+    } else {
+        store.remove(key);
+        store.remove(key_of(Table::Cursor, name));
+        --store.head.topics;
+    }
+    store.head.version = std::max(store.head.version + 1, store.run().context.commit_time.value);
+    kv::ring(store.run(), kListBell);
+    return Reply::ok();
+}
+
+Reply read_list(Logs& logs, const List& list) {
+    Listing listing{.version = logs.store.head.version};
+    const size_t count = std::min<uint64_t>(list.count, kListedMax);
+    // No name has a byte above 0x7F.
+    const auto found =
+        logs.store.range(key_of(Table::Name, list.from), key_of(Table::Name, "\x80"), count + 1);
+    listing.has_more = found.size() > count;
+    for (const kv::Pair& pair : std::span(found).first(found.size() - listing.has_more))
+        listing.topics.push_back(members::decode<Topic>(pair.value).value());
+    return answer_with(listing);
+}
+
+// ------------------------------------------------------------------------------- definitions
+
+template <typename Visit>
+void for_each_log(Store& store, const Definition& topic, Visit visit) {
+    for (int32_t index = 0; index < topic.partitions; ++index)
+        if (number_of(group_of(topic.name, index)) == topic.group) {
+            Log log(store, topic, index);
+            visit(log, index);
+        }
+}
+
+// A producer that outlives the topic goes on counting in the next one of the name. So the group
+// remembers for a while which producers may do that.
+void delete_topic(Store& store, const Definition& topic) {
+    int64_t highest = topic.earlier_producer;
+    bool has_batches = false;
+    for_each_log(store, topic, [&](Log& log, int32_t index) {
+        highest = std::max(highest, log.head.highest_producer.value_or(-1));
+        has_batches |= log.head.end > 0;
+        if (log.head.armed_ms) kv::end_lease(store.run(), timer_of({topic.name, index}).view());
+    });
+    for (const Table table : {Table::Small, Table::Batch})
+        if (const std::string all = with_number(key_of(table), topic.id);
+            has_batches || table == Table::Small)
+            store.remove_range(all, all + '\xFF');
+    store.remove(key_of(Table::Name, topic.name));
+    kv::ring(store.run(), bell_of(topic.name));
+    if (highest < 0) return;
+    store.put(key_of(Table::Deleted, topic.name), members::encode(Number{highest}));
+    kv::begin_lease(store.run(), timer_of({topic.name, -1}).view(), kProducerKeptMs);
+}
+
+// The list decides whether the change is made, so a group takes any definition.
+Reply define(Logs& logs, Definition wanted) {
+    if (!check_name(wanted.name) || wanted.partitions > kPartitionsMax) return bad_call();
+    Store& store = logs.store;
+    auto old = store.get_as<Definition>(key_of(Table::Name, wanted.name));
+    if (old && (old->id != wanted.id || wanted.partitions <= 0))
+        delete_topic(store, *std::exchange(old, std::nullopt));
+    if (wanted.partitions <= 0) return Reply::ok();
+    wanted.earlier_producer =
+        old ? old->earlier_producer
+            : store.get_as<Number>(key_of(Table::Deleted, wanted.name)).value_or(Number{-1}).number;
+    store.put(key_of(Table::Name, wanted.name), members::encode(wanted));
+    if (old)
+        for_each_log(store, wanted, [&store](Log& log, int32_t) {
+            if (log.head.bytes > 0) log.wake_at(store.now_ms());
+            log.finish();
+        });
+    return Reply::ok();
+}
+
+Reply on_timer(Logs& logs, const Partition& partition) {
+    kv::Run& run = logs.store.run();
+    kv::end_lease(run, run.c.values[0].view());
+    if (partition.index < 0) logs.store.remove(key_of(Table::Deleted, partition.topic));
+    if (Log* log = logs.find(partition)) run_chores(*log);
+    return Reply::ok();
+}
+
+// ------------------------------------------------------------------------------- partitions
+
+const Partition& partition_in(const Partition& partition) { return partition; }
+const Partition& partition_in(const auto& item) { return item.partition; }
+
+// `serve` takes the log and the item, and returns the position.
+Positions serve_each(Logs& logs, const auto& items, auto serve) {
+    Positions answer;
+    for (const auto& item : items) {
+        Log* log = logs.find(partition_in(item));
+        answer.partitions.push_back(log ? serve(*log, item) : Position{Refusal::UnknownPartition});
+    }
+    return answer;
+}
+
+bool is_of_producer(const Bytes& batch) {
+    const auto head = records::read_head(batch.view());
+    return head && head->bytes == batch.size() && !head->is_control && head->count > 0 &&
+           head->last_offset_delta == head->count - 1;
+}
+
+Reply append_batches(Logs& logs, const Appended& request) {
+    const auto batches = std::span(logs.store.run().c.values).subspan(1);
+    if (batches.size() != request.items.size() || !std::ranges::all_of(batches, is_of_producer))
+        return bad_call();
+    const Positions answer =
+        serve_each(logs, request.items, [&](Log& log, const Appended::Item& item) {
+            return append(log, batches[static_cast<size_t>(&item - request.items.data())],
+                          item.has_keyless);
+        });
+    for (const Position& position : answer.partitions)
+        if (request.is_all_or_nothing && position.refusal != Refusal::None)
+            return kv::error_of(
+                (position.refusal == Refusal::UnknownPartition ? "NOTFOUND " : "ERR ") +
+                std::string(describe(position.refusal)));
+    return answer_with(answer);
+}
+
+Reply fetch_batches(Logs& logs, const Fetch& request) {
+    const Fetched answer = fetch(logs, request);
+    size_t bytes = 16;
+    for (const Fetched::Item& item : answer.partitions)
+        bytes += 80 + 20 * item.aborted.size() + item.batches.size();
+    return answer_with(answer, bytes);
+}
+
+Reply look_at(Logs& logs, const Look& request) { return answer_with(look(logs, request)); }
+
+Reply open_in(Logs& logs, const Open& open) {
+    if (open.producer.id < 0 || open.number == 0) return bad_call();
+    return answer_with(serve_each(logs, open.partitions, [&open](Log& log, const Partition&) {
+        return log.position(open_transaction(log, open));
+    }));
+}
+
+Reply end_in(Logs& logs, const End& end) {
+    if (end.producer.id < 0 || end.number == 0) return bad_call();
+    return answer_with(serve_each(logs, end.partitions, [&end](Log& log, const Partition&) {
+        end_transaction(log, end);
+        return log.position();
+    }));
+}
+
+Reply trim_logs(Logs& logs, const Trim& request) {
+    return answer_with(serve_each(logs, request.items, [](Log& log, const At& item) {
+        return log.position(trim(log, item.at));
+    }));
+}
+
+template <typename Argument>
+Reply evaluate_call(kv::Run& run, Reply (*evaluate)(Logs&, Argument)) {
+    auto argument = members::decode<std::remove_cvref_t<Argument>>(run.c.values[0]);
+    if (!argument || run.keys.size() != 1) return bad_call();
+    size_t named = 0;
+    if constexpr (requires { argument->items; }) named = argument->items.size();
+    if constexpr (requires { argument->partitions.size(); }) named = argument->partitions.size();
+    if (named > kCallPartitionsMax) return Reply::error(kTooManyPartitions);
+    Logs logs(run);
+    Reply reply = evaluate(logs, std::move(*argument));
+    if (reply.kind != Reply::Kind::Error && run.c.is_write()) logs.finish();
+    return reply;
+}
+
+}  // namespace
+}  // namespace asterias::topic
+
+namespace asterias::kv {
+
+Reply topic_timer(Run& run) { return topic::evaluate_call(run, topic::on_timer); }
+Reply topic_change_list(Run& run) { return topic::evaluate_call(run, topic::change_list); }
+Reply topic_read_list(Run& run) { return topic::evaluate_call(run, topic::read_list); }
+Reply topic_define(Run& run) { return topic::evaluate_call(run, topic::define); }
+Reply topic_append_batches(Run& run) { return topic::evaluate_call(run, topic::append_batches); }
+Reply topic_fetch(Run& run) { return topic::evaluate_call(run, topic::fetch_batches); }
+Reply topic_look(Run& run) { return topic::evaluate_call(run, topic::look_at); }
+Reply topic_open(Run& run) { return topic::evaluate_call(run, topic::open_in); }
+Reply topic_end(Run& run) { return topic::evaluate_call(run, topic::end_in); }
+Reply topic_trim(Run& run) { return topic::evaluate_call(run, topic::trim_logs); }
+
+}  // namespace asterias::kv

@@ -1,0 +1,140 @@
+#include "facet/topic/log.h"
+
+#include "core/store/lease.h"
+
+namespace asterias::topic {
+namespace {
+
+// A lease does not follow the wall clock, and a restore begins it anew. So none is longer than this.
+constexpr int64_t kTimerMsMost = 3'600'000, kTimerLateMs = 60'000;
+
+std::string partition_prefix(Table table, uint64_t id, int32_t index) {
+    return with_number(with_number(key_of(table), id), static_cast<uint64_t>(index), 2);
+}
+
+}  // namespace
+
+Log::Log(Store& store, const Definition& topic, int32_t index)
+    : store_(store),
+      topic_(topic),
+      index_(index),
+      small_(partition_prefix(Table::Small, topic.id, index)),
+      large_(partition_prefix(Table::Batch, topic.id, index)) {
+    const std::optional<Bytes> stored = store_.get(key(Part::Head));
+    stored_head_ = stored ? *stored : members::encode(head);
+    head = members::decode<Head>(stored_head_).value();
+    end_before_ = head.end;
+    stable_before_ = head.stable();
+}
+
+void Log::finish() {
+    if (wanted_ms_ != kNeverMs) {
+        const int64_t now_ms = store_.now_ms();
+        const int64_t at_ms = std::clamp(wanted_ms_, now_ms + 1, now_ms + kTimerMsMost);
+        if (head.armed_ms == 0 || at_ms < head.armed_ms || head.armed_ms + kTimerLateMs < now_ms) {
+            head.armed_ms = at_ms;
+            kv::begin_lease(store_.run(), timer_of({topic_.name, index_}).view(), at_ms - now_ms);
+        }
+    }
+    if (Bytes now = members::encode(head, 96); now != stored_head_)
+        store_.put(key(Part::Head), std::move(now));
+}
+
+Position Log::position(Refusal refusal) const {
+    return {.refusal = refusal,
+            .start = head.start,
+            .stable = head.stable(),
+            .end = head.end,
+            .bytes = head.bytes};
+}
+
+std::vector<Entry> Log::entries(int64_t from, int64_t to, size_t limit) const {
+    std::vector<Entry> found;
+    for (const kv::Pair& pair : range(Part::Entry, from, to, limit)) {
+        found.push_back(members::decode<Entry>(pair.value).value());
+        found.back().last = last_number_in(pair.key);
+    }
+    return found;
+}
+
+// The size behind decompression is not known yet, so a compressed batch never stays on the shard.
+Bytes Log::batch_to_open(const Entry& entry) const {
+    const Bytes stored = batch(entry);
+    const bool is_plain = records::read_head(stored.view()).value().codec == records::Codec::None;
+    store_.expect(is_plain ? entry.bytes + 64 * static_cast<uint64_t>(entry.count)
+                           : records::kInflatedBytesMax);
+    BytesBuilder out(stored.size());
+    records::append_at(out, stored.view(), entry.base());
+    return out.take();
+}
+
+bool Log::is_aborted(const Entry& entry) const {
+    return entry.transaction && store_.get(key(Part::Aborted, *entry.transaction));
+}
+
+int64_t Log::add(Bytes batch, std::optional<int64_t> transaction) {
+    const records::Head told = records::read_head(batch.view()).value();
+    const Entry entry{.last = head.end + told.last_offset_delta,
+                      .last_delta = told.last_offset_delta,
+                      .count = told.count,
+                      .bytes = batch.size(),
+                      .appended_ms = store_.now_ms(),
+                      .latest = told.is_control ? -1 : told.max_timestamp,
+                      .transaction = transaction,
+                      .is_marker = told.is_control};
+    store_.put(key(Part::Entry, entry.last), members::encode(entry, 32));
+    store_.put(batch_key(entry.last), std::move(batch));
+    head.bytes += entry.bytes;
+    head.block_latest = std::max(head.block_latest, entry.latest);
+    if (++head.block_batches == kBlockBatches) {
+        store_.put(key(Part::Block, entry.last), members::encode(Number{head.block_latest}));
+        head.block_batches = head.block_latest = 0;
+    }
+    return head.last_base = std::exchange(head.end, entry.last + 1);
+}
+
+void Log::replace(Entry entry, Bytes batch) {
+    head.bytes = head.bytes - entry.bytes + batch.size();
+    if (batch.empty()) {
+        store_.remove(key(Part::Entry, entry.last));
+        return store_.remove(batch_key(entry.last));
+    }
+    entry.bytes = batch.size();
+    entry.count = records::read_head(batch.view()).value().count;
+    store_.put(key(Part::Entry, entry.last), members::encode(entry, 32));
+    store_.put(batch_key(entry.last), std::move(batch));
+}
+
+uint64_t work_of(const records::Record& record) {
+    uint64_t bytes = record.key.value_or(Bytes()).size() + record.value.value_or(Bytes()).size();
+    for (const records::Header& header : record.headers)
+        bytes += 8 + header.name.size() + header.value.value_or(Bytes()).size();
+    return bytes + 16;
+}
+
+void Logs::finish() {
+    const Definition* rung = nullptr;
+    for (auto& [partition, log] : logs_) {
+        log.finish();
+        if (log.has_moved() && std::exchange(rung, &log.topic()) != &log.topic())
+            kv::ring(store.run(), bell_of(partition.topic));
+    }
+    store.finish();
+}
+
+const Definition* Logs::topic(const std::string& name) {
+    const auto [at, is_new] = topics_.try_emplace(name);
+    if (is_new && name.size() <= kNameBytesMax)
+        at->second = store.get_as<Definition>(key_of(Table::Name, name));
+    return at->second ? &*at->second : nullptr;
+}
+
+Log* Logs::find(const Partition& partition) {
+    const Definition* known = topic(partition.topic);
+    if (!known || partition.index < 0 || partition.index >= known->partitions ||
+        number_of(group_of(partition)) != known->group)
+        return nullptr;
+    return &logs_.try_emplace(partition, store, *known, partition.index).first->second;
+}
+
+}  // namespace asterias::topic

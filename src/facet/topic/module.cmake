@@ -1,0 +1,2 @@
+module(DEPS base wire core/store core/collection proto/records
+       TEST_DEPS facet/all)

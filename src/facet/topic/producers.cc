@@ -1,0 +1,182 @@
+#include "facet/topic/producers.h"
+
+#include "facet/topic/chores.h"
+
+namespace asterias::topic {
+namespace {
+
+constexpr size_t kProducersOfStep = 1024;
+
+// Sequence numbers go on with 0 behind the largest number of 31 bits.
+int32_t sequence_plus(int32_t sequence, int64_t more) {
+    return static_cast<int32_t>((sequence + more) & INT32_MAX);
+}
+
+// The state of a producer, which changes in the store only by save().
+class KnownProducer {
+public:
+    KnownProducer(Log& log, records::Producer producer) : log_(log), producer_(producer) {
+        const auto stored = log.store().get_as<ProducerState>(log.key(Part::Producer, producer.id));
+        const int64_t forgotten =
+            std::max(log.head.forgotten_producer.value_or(-1), log.topic().earlier_producer);
+        is_new_ = !stored;
+        state = stored.value_or(
+            ProducerState{.epoch = producer.epoch, .may_be_ahead = producer.id <= forgotten});
+    }
+
+    bool is_stale() const { return producer_.epoch < state.epoch; }
+    void take_epoch() {
+        if (producer_.epoch <= state.epoch) return;
+        state.epoch = producer_.epoch;
+        state.batches.clear();
+        state.may_be_ahead = false;
+    }
+    void save() {
+        Head& head = log_.head;
+        state.seen_ms = log_.store().now_ms();
+        log_.store().put(log_.key(Part::Producer, producer_.id), members::encode(state, 96));
+        if (!is_new_) return;
+        head.highest_producer = std::max(head.highest_producer.value_or(0), producer_.id);
+        if (head.producers++ == 0) head.producers_due_ms = state.seen_ms + kProducerKeptMs;
+        log_.wake_at(head.producers_due_ms);
+    }
+
+    ProducerState state;
+
+private:
+    Log& log_;
+    const records::Producer producer_;
+    bool is_new_ = false;
+};
+
+Refusal check_sequence(const ProducerState& state, int32_t first, int32_t last) {
+    if (state.batches.empty())
+        return first == 0 || state.may_be_ahead ? Refusal::None : Refusal::OutOfOrderSequence;
+    if (first == sequence_plus(state.batches.back().last, 1)) return Refusal::None;
+    // If the producer's beginning was not seen, an earlier batch need not have been stored.
+    const bool is_earlier = first <= last && last < state.batches.front().first &&
+                            state.batches.front().first - last < INT32_MAX / 2;
+    return is_earlier && !state.may_be_ahead ? Refusal::DuplicateSequence
+                                             : Refusal::OutOfOrderSequence;
+}
+
+Position store_batch(Log& log, const Bytes& batch, std::optional<int64_t> transaction) {
+    const bool stamps = log.policy().stamps_append_time;
+    const int64_t now_ms = log.store().now_ms();
+    const int64_t offset =
+        log.add(stamps ? records::with_append_time(batch, now_ms) : batch.compact(), transaction);
+    plan_chores(log);
+    Position position = log.position();
+    position.offset = offset;
+    if (stamps) position.timestamp = now_ms;
+    return position;
+}
+
+Position repeated(const Log& log, int64_t offset) {
+    Position position = log.position();
+    position.offset = offset;
+    if (log.policy().stamps_append_time)
+        for (const Entry& entry : log.entries(offset, log.head.end, 1))
+            if (entry.base() == offset) position.timestamp = entry.latest;
+    return position;
+}
+
+Refusal check_policy(const Policy& policy, const Bytes& batch, bool has_keyless) {
+    if (std::ssize(batch) > policy.batch_bytes_max) return Refusal::TooLarge;
+    return has_keyless && policy.compacts ? Refusal::Keyless : Refusal::None;
+}
+
+}  // namespace
+
+Position append(Log& log, const Bytes& batch, bool has_keyless) {
+    const records::Head told = records::read_head(batch.view()).value();
+    Refusal refusal = check_policy(log.policy(), batch, has_keyless);
+    if (told.producer.id < 0)
+        return refusal == Refusal::None ? store_batch(log, batch, {}) : log.position(refusal);
+
+    KnownProducer producer(log, told.producer);
+    ProducerState& state = producer.state;
+    if (producer.is_stale()) return log.position(Refusal::StaleEpoch);
+    const bool is_in_transaction = state.is_open && state.epoch == told.producer.epoch;
+    producer.take_epoch();
+    // A repetition is answered first, because the settings may have changed since it was stored.
+    const int32_t first = told.base_sequence, last = sequence_plus(first, told.last_offset_delta);
+    for (const ProducerState::Batch& known : state.batches)
+        if (known.first == first && known.last == last) return repeated(log, known.offset);
+    if (told.is_transactional ? !is_in_transaction : state.is_open)
+        refusal = Refusal::NoTransaction;
+    if (refusal == Refusal::None) refusal = check_sequence(state, first, last);
+    if (refusal != Refusal::None) return log.position(refusal);
+
+    if (told.is_transactional && !state.transaction) {
+        state.transaction = log.head.end;
+        log.store().put(log.key(Part::Open, log.head.end), kv::kPresent);
+        if (log.head.open++ == 0) log.head.first_open = log.head.end;
+    }
+    if (state.batches.size() == kRememberedBatches) state.batches.erase(state.batches.begin());
+    state.batches.push_back({first, last, log.head.end});
+    producer.save();
+    return store_batch(log, batch, state.transaction);
+}
+
+Refusal open_transaction(Log& log, const Open& open) {
+    KnownProducer producer(log, open.producer);
+    ProducerState& state = producer.state;
+    if (producer.is_stale()) return Refusal::StaleEpoch;
+    if (open.number < state.number || (open.number == state.number && !state.is_open))
+        return Refusal::NoTransaction;
+    if (open.number == state.number) return Refusal::None;
+    if (state.transaction) return Refusal::Busy;
+    producer.take_epoch();
+    state.number = open.number;
+    state.is_open = true;
+    producer.save();
+    return Refusal::None;
+}
+
+void end_transaction(Log& log, const End& end) {
+    KnownProducer producer(log, end.producer);
+    ProducerState& state = producer.state;
+    const bool has_ended = end.number == state.number && !state.is_open;
+    if (end.number < state.number || (has_ended && end.producer.epoch <= state.epoch)) return;
+    producer.take_epoch();
+    if (const auto first = std::exchange(state.transaction, std::nullopt)) {
+        // Only a restore of some groups can leave an earlier transaction open. It is aborted.
+        const bool commits = end.commits && end.number == state.number;
+        Store& store = log.store();
+        store.remove(log.key(Part::Open, *first));
+        if (--log.head.open > 0 && *first == log.head.first_open)
+            log.head.first_open =
+                last_number_in(log.range(Part::Open, *first + 1, log.head.end, 1).at(0).key);
+        if (!commits) store.put(log.key(Part::Aborted, *first), kv::kPresent);
+        log.add(records::build_marker({end.producer.id, state.epoch}, commits, store.now_ms()),
+                first);
+        plan_chores_behind_marker(log);
+    }
+    state.number = end.number;
+    state.is_open = false;
+    producer.save();
+}
+
+int64_t forget_producers(Log& log) {
+    Head& head = log.head;
+    const int64_t now_ms = log.store().now_ms();
+    if (head.producers == 0) return kNeverMs;
+    if (head.producers_due_ms > now_ms) return head.producers_due_ms;
+    // No ID is negative, so all keys lie before that of -1.
+    const auto found = log.range(Part::Producer, head.producers_from, -1, kProducersOfStep);
+    for (const kv::Pair& pair : found) {
+        const ProducerState state = members::decode<ProducerState>(pair.value).value();
+        if (state.is_open || state.seen_ms + kProducerKeptMs > now_ms) continue;
+        log.store().remove(pair.key.view());
+        head.forgotten_producer =
+            std::max(head.forgotten_producer.value_or(0), last_number_in(pair.key));
+        --head.producers;
+    }
+    const bool goes_on = found.size() == kProducersOfStep;
+    head.producers_from = goes_on ? last_number_in(found.back().key) : 0;
+    head.producers_due_ms = goes_on ? now_ms : now_ms + kProducerKeptMs / 2;
+    return head.producers ? head.producers_due_ms : kNeverMs;
+}
+
+}  // namespace asterias::topic

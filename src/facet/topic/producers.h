@@ -1,0 +1,23 @@
+// facet/topic/producers.h: what producers do to a partition.
+// 1. The batches of an epoch are stored in the order of their sequence numbers, without a gap and
+//    once. So a batch that overtakes a refused one is refused too, even the first of a producer.
+// 2. A transactional batch is stored only between the Open and the End of its transaction.
+// 3. The state of a producer changes in the command that stores its batch.
+#pragma once
+
+#include "facet/topic/log.h"
+
+namespace asterias::topic {
+
+inline constexpr size_t kRememberedBatches = 5;
+inline constexpr int64_t kProducerKeptMs = 86'400'000;  // topic-producer-timeout
+
+// Requires: records::validate() has accepted the batch.
+Position append(Log& log, const Bytes& batch, bool has_keyless);
+Refusal open_transaction(Log& log, const Open& open);
+void end_transaction(Log& log, const End& end);
+
+// One step of forgetting the producers that have been silent. Returns when the next step is due.
+int64_t forget_producers(Log& log);
+
+}  // namespace asterias::topic

@@ -1,0 +1,174 @@
+// facet/topic/records.h: the records of the list of topics and of the groups of logs, and their
+// keys (docs/internals/formats/topics.md). Times are by the wall clock of a leader.
+// Threading: values.
+#pragma once
+
+#include "facet/topic/calls.h"
+
+namespace asterias::topic {
+
+// The first byte of an element's own key.
+enum class Table : char {
+    Cursor = 'c',   // in the list, by name: how far the changes of the source are appended
+    Deleted = 'd',  // by name: the highest producer ID that the deleted topic had seen
+    Name = 'n',     // by name: a Topic in the list, and a Definition in a group of logs
+    Small = 'p',    // by topic ID, partition and Part
+    Batch = 'z',    // by topic ID, partition and last offset
+};
+
+// The byte behind the partition in Table::Small.
+enum class Part : char {
+    Aborted = 'a',    // by the first offset of a transaction: nothing
+    Block = 'b',      // by the last offset of kBlockBatches batches: their latest time
+    Entry = 'e',      // by the last offset of a batch
+    Head = 'h',       // once
+    Key = 'k',        // by the key of a record: Latest
+    Open = 'o',       // by the first offset of a transaction that has not ended: nothing
+    Producer = 'p',   // by ID
+    Replaced = 'r',   // by the offset of a record that compaction is to remove: nothing
+    Tombstone = 't',  // by the offset of a record without a value: its key in Part::Key
+};
+
+inline std::string key_of(Table table, std::string_view name = {}) {
+    return std::string(1, static_cast<char>(table)).append(name);
+}
+// Appends the number, big-endian.
+inline std::string with_number(std::string key, uint64_t number, int bytes = 8) {
+    for (int shift = 8 * bytes - 8; shift >= 0; shift -= 8)
+        key += static_cast<char>(number >> shift);
+    return key;
+}
+inline int64_t last_number_in(const Bytes& key) {
+    uint64_t number = 0;
+    for (const uint8_t byte : key.span().last(sizeof number))
+        number = number << 8 | byte;
+    return static_cast<int64_t>(number);
+}
+
+struct Number {
+    int64_t number = 0;
+    auto fields(this auto& self) { return std::tie(self.number); }
+};
+
+// The content of the list's collection.
+struct ListHead {
+    uint64_t version = 0, topics = 0;
+    auto fields(this auto& self) { return std::tie(self.version, self.topics); }
+};
+
+// A topic as a group of logs knows it, and the argument of Call::Define. One without partitions
+// deletes the topic.
+struct Definition {
+    std::string name{};
+    uint64_t id = 0;
+    int32_t partitions = 0;
+    uint64_t group = 0;  // the number of this group
+    Policy policy{};
+    // A producer up to this ID may have written to an earlier topic of the name.
+    int64_t earlier_producer = -1;
+    auto fields(this auto& self) {
+        return std::tie(self.name, self.id, self.partitions, self.group, self.policy,
+                        self.earlier_producer);
+    }
+};
+
+// The first argument of Call::Append. The batches are the further ones.
+struct Appended {
+    struct Item {
+        Partition partition{};
+        bool has_keyless = false;
+        auto fields(this auto& self) { return std::tie(self.partition, self.has_keyless); }
+    };
+    std::vector<Item> items{};
+    bool is_all_or_nothing = false;
+    auto fields(this auto& self) { return std::tie(self.items, self.is_all_or_nothing); }
+};
+
+// It describes a batch, so that only a fetch and compaction have to read one.
+struct Entry {
+    int64_t last = 0;  // from the key
+    int64_t last_delta = 0, count = 0;
+    uint64_t bytes = 0;
+    int64_t appended_ms = 0;
+    int64_t latest = 0;                    // no record has a later time
+    std::optional<int64_t> transaction{};  // the first offset of its transaction
+    bool is_marker = false;
+
+    int64_t base() const { return last - last_delta; }
+    auto fields(this auto& self) {
+        return std::tie(self.last_delta, self.count, self.bytes, self.appended_ms, self.latest,
+                        self.transaction, self.is_marker);
+    }
+};
+inline constexpr int64_t kBlockBatches = 512;
+
+struct ProducerState {
+    struct Batch {
+        int32_t first = 0, last = 0;  // sequence numbers
+        int64_t offset = 0;
+        auto fields(this auto& self) { return std::tie(self.first, self.last, self.offset); }
+    };
+    int16_t epoch = 0;
+    int64_t seen_ms = 0;
+    std::vector<Batch> batches{};  // the last ones of the epoch, the oldest first
+    bool may_be_ahead = false;     // its earlier state may have been forgotten
+    uint64_t number = 0;           // of its last transaction
+    bool is_open = false;
+    std::optional<int64_t> transaction{};  // the first offset, if the open one has records
+
+    auto fields(this auto& self) {
+        return std::tie(self.epoch, self.seen_ms, self.batches, self.may_be_ahead, self.number,
+                        self.is_open, self.transaction);
+    }
+};
+
+// The last record of a key that compaction has seen.
+struct Latest {
+    int64_t offset = 0;
+    bool is_tombstone = false;
+    auto fields(this auto& self) { return std::tie(self.offset, self.is_tombstone); }
+};
+
+struct Compaction {
+    int64_t read_to = 0;                             // Part::Key knows the records before it
+    int64_t keys = 0, replaced = 0, tombstones = 0;  // the sizes of their parts
+    int64_t replaced_since_ms = 0;
+    bool is_sweeping = false;  // the replaced records are being removed, from sweep_from on
+    int64_t sweep_from = 0;
+    // Since horizon_ms, no tombstone before the horizon has an earlier record of its key.
+    int64_t horizon = 0, horizon_ms = 0;
+    int64_t deleted = 0;  // so many keys may name records that retention has deleted
+    std::optional<std::string> prune_from{};
+
+    auto fields(this auto& self) {
+        return std::tie(self.read_to, self.keys, self.replaced, self.tombstones,
+                        self.replaced_since_ms, self.is_sweeping, self.sweep_from, self.horizon,
+                        self.horizon_ms, self.deleted, self.prune_from);
+    }
+};
+
+struct Head {
+    int64_t start = 0, end = 0;
+    int64_t stored_from = 0;  // no stored batch ends before it
+    int64_t last_base = 0;    // of the last batch
+    uint64_t bytes = 0;
+    int64_t open = 0, first_open = 0;  // the transactions with records, and where the first begins
+    int64_t block_batches = 0, block_latest = 0;  // of the block that is not complete
+    int64_t armed_ms = 0;                         // when the leader calls, or 0
+    bool is_held_up = false;                      // the last chores met an open transaction
+    // Producers are forgotten by a pass, which goes on at `producers_from` when it is due.
+    int64_t producers = 0, producers_due_ms = 0, producers_from = 0;
+    std::optional<int64_t> highest_producer{}, forgotten_producer{};
+    std::optional<Compaction> compaction{};
+
+    int64_t stable() const { return open ? std::max(start, first_open) : end; }
+    auto fields(this auto& self) {
+        return std::tie(self.start, self.end, self.stored_from, self.last_base, self.bytes,
+                        self.open, self.first_open, self.block_batches, self.block_latest,
+                        self.armed_ms, self.is_held_up, self.producers, self.producers_due_ms,
+                        self.producers_from, self.highest_producer, self.forgotten_producer,
+                        self.compaction);
+    }
+};
+
+}  // namespace asterias::topic

@@ -1,0 +1,62 @@
+// facet/topic/settings.h: the name and the settings of a topic, as Kafka's tools write them.
+// Threading: pure functions.
+#pragma once
+
+#include <span>
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "base/result.h"
+
+namespace asterias::topic {
+
+inline constexpr size_t kNameBytesMax = 249;  // topic-name-bytes-max
+
+// Errors: InvalidArgument, with a sentence that gives the rule.
+Result<> check_name(std::string_view name);
+
+// One setting that a user has given.
+struct Setting {
+    std::string name{}, value{};
+    bool operator==(const Setting&) const = default;
+    auto fields(this auto& self) { return std::tie(self.name, self.value); }
+};
+// They are in the order of their names. Only set() and unset() change them.
+using Settings = std::vector<Setting>;
+
+struct SettingRow {
+    std::string_view name, default_value, help;
+    // If false, clients send it by habit, and it is stored and shown but changes nothing here.
+    bool has_effect = true;
+};
+// All settings, in the order of their names.
+std::span<const SettingRow> setting_rows();
+
+// A time or a size may have a unit ("7d", "10 MiB"), and is stored as Kafka's plain number.
+// Errors: InvalidArgument, with a sentence that names the setting and the values that it takes.
+Result<> set(Settings& settings, std::string_view name, std::string_view value);
+// The setting has its default again. Errors: InvalidArgument for an unknown name.
+Result<> unset(Settings& settings, std::string_view name);
+// The value that was given, or else the default. Requires: setting_rows() has the name.
+std::string_view value_of(const Settings& settings, std::string_view name);
+
+// The settings that a partition acts on.
+struct Policy {
+    bool deletes = true, compacts = false;
+    bool stamps_append_time = false;
+    int64_t retention_ms = -1, retention_bytes = -1;  // -1 for no limit
+    int64_t batch_bytes_max = 0;
+    int64_t compaction_lag_ms_min = 0, compaction_lag_ms_max = 0;
+    int64_t tombstone_ms = 0;
+    int64_t dirty_per_mille = 0;
+
+    auto fields(this auto& self) {
+        return std::tie(self.deletes, self.compacts, self.stamps_append_time, self.retention_ms,
+                        self.retention_bytes, self.batch_bytes_max, self.compaction_lag_ms_min,
+                        self.compaction_lag_ms_max, self.tombstone_ms, self.dirty_per_mille);
+    }
+};
+Policy policy_of(const Settings& settings);
+
+}  // namespace asterias::topic

@@ -1,0 +1,227 @@
+#include <gtest/gtest.h>
+
+#include "facet/topic/producers.h"
+#include "facet/topic/topic_test_bench.h"
+
+namespace asterias::topic {
+namespace {
+
+constexpr int64_t kMinute = 60'000, kDay = 1440 * kMinute;
+
+Position send(Bench& bench, records::Producer producer, int32_t sequence,
+              bool is_transactional = false) {
+    return bench.append(
+        {keyed("k", std::to_string(sequence))},
+        {.producer = producer, .base_sequence = sequence, .is_transactional = is_transactional});
+}
+
+TEST(TopicSettings, TakeWhatPeopleTypeAndNameWhatIsWrong) {
+    Settings settings;
+    EXPECT_TRUE(set(settings, "Retention.MS", " 2 H\r\n"));
+    EXPECT_TRUE(set(settings, "retention.bytes", "10MiB"));
+    EXPECT_TRUE(set(settings, "cleanup.policy", "Compact, delete"));
+    EXPECT_EQ(settings, (Settings{{"cleanup.policy", "compact,delete"},
+                                  {"retention.bytes", "10485760"},
+                                  {"retention.ms", "7200000"}}));
+    for (const Setting& bad : Settings{{"retention.ms", "-2"},
+                                       {"retention.ms", "9223372036854775807d"},
+                                       {"retention.ms", "1MB"},
+                                       {"max.message.bytes", "9MiB"},
+                                       {"compression.type", "gzip"},
+                                       {"min.cleanable.dirty.ratio", "nan"},
+                                       {"retension.ms", "1"}})
+        EXPECT_TRUE(set(settings, bad.name, bad.value).error().context.contains(bad.name));
+    EXPECT_TRUE(unset(settings, "retention.ms"));
+    EXPECT_EQ(policy_of(settings).retention_ms, 7 * kDay);
+    for (const SettingRow& row : setting_rows())
+        EXPECT_TRUE(set(settings, row.name, row.default_value)) << row.name;
+    EXPECT_TRUE(std::ranges::is_sorted(setting_rows(), {}, &SettingRow::name));
+    for (const std::string& name :
+         {std::string(), std::string(".."), std::string("a b"), std::string(250, 'a')})
+        EXPECT_FALSE(check_name(name));
+}
+
+TEST(TopicList, ChangesOnlyFromWhatTheCallerHasSeen) {
+    Bench bench;
+    const Topic first{.name = "t", .id = 1, .partitions = 9}, other{.name = "t", .id = 2};
+    EXPECT_EQ(bench.look().refusal, Refusal::UnknownPartition);
+    EXPECT_FALSE(bench.change({{}, first}));
+    EXPECT_EQ(bench.change({{}, other}), kChangedMeanwhile);
+    EXPECT_EQ(bench.change({other, {}}), kChangedMeanwhile);
+    EXPECT_TRUE(bench.change({first, Topic{.name = "t", .id = 1, .partitions = 8}}));
+    for (const auto& [index, is_here] : {std::pair{8, true}, {1, false}, {16, false}, {-8, false}})
+        EXPECT_EQ(bench.ask(Look{{{{"t", index}}}}).refusal == Refusal::None, is_here) << index;
+    const Listing before = read<Listing>(bench.run(command_of(List{}))).value();
+    EXPECT_FALSE(bench.change({{}, Topic{.name = "u", .id = 3}}));
+    const Listing page = read<Listing>(bench.run(command_of(List{.count = 1}))).value();
+    EXPECT_TRUE(page.topics == std::vector{first} && page.has_more);
+    EXPECT_NE(page.version, before.version);
+}
+
+TEST(TopicList, ADeletedTopicLeavesNothingAndItsProducersGoOn) {
+    Bench bench;
+    bench.configure({});
+    send(bench, {4, 0}, 0);
+    bench.change({bench.topic, {}});
+    EXPECT_EQ(bench.tables(), "d");
+    bench.configure({});
+    EXPECT_EQ(send(bench, {5, 0}, 1).refusal, Refusal::OutOfOrderSequence);
+    EXPECT_EQ(send(bench, {4, 0}, 1).offset, 0);
+    bench.change({bench.topic, {}});
+    bench.pass(kProducerKeptMs);
+    EXPECT_EQ(bench.tables(), "");
+    EXPECT_EQ(bench.pass(30 * kDay), 0u);
+}
+
+TEST(TopicAppend, SequenceNumbersKeepOrderAndStoreOnce) {
+    Bench bench;
+    bench.configure({});
+    EXPECT_EQ(send(bench, {1, 0}, 1).refusal, Refusal::OutOfOrderSequence);
+    for (int32_t sequence = 0; sequence < 7; ++sequence)
+        EXPECT_EQ(send(bench, {1, 0}, sequence).offset, sequence);
+    EXPECT_EQ(send(bench, {1, 0}, 2).offset, 2);
+    EXPECT_EQ(send(bench, {1, 0}, 1).refusal, Refusal::DuplicateSequence);
+    EXPECT_EQ(send(bench, {1, 0}, 8).offset, -1);
+    EXPECT_EQ(send(bench, {1, 1}, 7).refusal, Refusal::OutOfOrderSequence);
+    EXPECT_EQ(send(bench, {1, 1}, 0).offset, 7);
+    EXPECT_EQ(send(bench, {1, 0}, 7).refusal, Refusal::StaleEpoch);
+
+    bench.pass(2 * kProducerKeptMs);
+    EXPECT_FALSE(bench.tables().contains('p'));
+    EXPECT_EQ(send(bench, {1, 1}, INT32_MAX).offset, 8);
+    EXPECT_EQ(send(bench, {1, 1}, 0).offset, 9);
+}
+
+TEST(TopicAppend, TheSettingsRefuseAndStamp) {
+    Bench bench;
+    bench.configure({{"max.message.bytes", "200"},
+                     {"cleanup.policy", "compact"},
+                     {"message.timestamp.type", "logappendtime"}});
+    EXPECT_EQ(bench.append({keyed("k", std::string(200, 'x'))}).refusal, Refusal::TooLarge);
+    EXPECT_EQ(bench.append({{}}).refusal, Refusal::Keyless);
+    EXPECT_EQ(bench.ask(Trim{{{bench.own, 0}}}).refusal, Refusal::Policy);
+    const records::Valid good = records::build(std::vector{keyed("k", "v")});
+    const Append both{{{bench.own, good}, {{"none", 0}, good}}, true};
+    EXPECT_TRUE(bench.run(command_of(bench.group, both)).text.view().starts_with("NOTFOUND"));
+    EXPECT_EQ(bench.tables(), "n");
+    const int64_t stamp = send(bench, {1, 0}, 0).timestamp;
+    EXPECT_EQ(stamp, bench.now_ms);
+    bench.pass(5);
+    EXPECT_EQ(send(bench, {1, 0}, 0).timestamp, stamp);
+    EXPECT_EQ(bench.look(1).timestamp, stamp);
+}
+
+TEST(TopicTransactions, LateAndRepeatedCallsChangeNothing) {
+    Bench bench;
+    bench.configure({});
+    const std::vector own{bench.own};
+    EXPECT_EQ(send(bench, {1, 0}, 0, true).refusal, Refusal::NoTransaction);
+    bench.ask(End{own, {1, 0}, 1, false});
+    EXPECT_EQ(bench.ask(Open{own, {1, 0}, 1}).refusal, Refusal::NoTransaction);
+    bench.ask(Open{own, {1, 0}, 2});
+    EXPECT_EQ(send(bench, {1, 0}, 0).refusal, Refusal::NoTransaction);
+    EXPECT_EQ(send(bench, {1, 0}, 0, true).stable, 0);
+    EXPECT_EQ(bench.ask(End{own, {1, 0}, 1, true}).stable, 0);
+    EXPECT_EQ(bench.ask(Open{own, {1, 0}, 3}).refusal, Refusal::Busy);
+    EXPECT_EQ(bench.ask(End{own, {1, 1}, 2, false}).stable, 2);
+    EXPECT_EQ(bench.ask(End{own, {1, 1}, 2, false}).end, 2);
+    EXPECT_EQ(send(bench, {1, 0}, 1, true).refusal, Refusal::StaleEpoch);
+    EXPECT_EQ(bench.fetch(0).aborted, (std::vector<Aborted>{{1, 0}}));
+    EXPECT_EQ(bench.shown(), "");
+}
+
+TEST(TopicFetch, GivesOneBatchAboveItsLimitsAndBeginsInsideABatch) {
+    Bench bench;
+    bench.configure({});
+    bench.append({keyed("a", "1"), keyed("b", "2")});
+    bench.append({keyed("c", "3")});
+    EXPECT_EQ(records::split(bench.fetch(1, true, 1).batches).size(), 1u);
+    EXPECT_EQ(records::read_head(bench.fetch(1).batches.view())->base_offset, 0);
+    EXPECT_EQ(bench.fetch(3).position.refusal, Refusal::None);
+    EXPECT_EQ(bench.fetch(4).position.refusal, Refusal::OffsetOutOfRange);
+    const Fetch twice{{{bench.own, 0}, {bench.own, 0}}, 100};
+    EXPECT_TRUE(
+        read<Fetched>(bench.run(command_of(bench.group, twice)))->partitions[1].batches.empty());
+}
+
+TEST(TopicLook, FindsTimesInAnyOrderAlsoBehindADeletedFutureRecord) {
+    Bench bench;
+    bench.configure({});
+    bench.append({keyed("k", "v", INT64_MAX)});
+    for (int64_t offset = 1; offset < 3 * kBlockBatches + 9; ++offset)
+        bench.append({keyed("k", "v", offset % 2 ? offset : 0)});
+    EXPECT_EQ(bench.look(900).offset, 0);
+    bench.ask(Trim{{{bench.own, 1}}});
+    for (const int64_t time : {0, 510, 511, 512, 1024, 1536, 1543})
+        EXPECT_EQ(bench.look(time).offset, time | 1);
+    EXPECT_EQ(bench.look(1544).offset, -1);
+}
+
+TEST(TopicRetention, DeletesByAgeAndSizeAndThenRests) {
+    Bench bench;
+    bench.configure({{"retention.ms", "10m"}});
+    for (int i = 0; i < 9000; ++i)
+        bench.append({keyed("k", "v")});
+    bench.pass(5 * kMinute);
+    const uint64_t each = bench.append({keyed("k", "v")}).bytes / 9001;
+    bench.pass(5 * kMinute - 1);
+    EXPECT_EQ(bench.look().start, 0);
+    bench.pass(10);
+    EXPECT_EQ(bench.look().start, 9000);
+    for (int i = 0; i < 9; ++i)
+        bench.append({keyed("k", "v")});
+    bench.configure({{"retention.bytes", std::to_string(3 * each)}});
+    bench.pass(10);
+    EXPECT_EQ(bench.look().start, 9007);
+    bench.pass(10 * kMinute);
+    EXPECT_EQ(bench.look().start, 9010);
+    EXPECT_EQ(bench.tables(), "nh");
+    EXPECT_EQ(bench.pass(30 * kDay), 0u);
+}
+
+TEST(TopicRetention, WaitsForAnOpenTransaction) {
+    Bench bench;
+    bench.configure({{"retention.ms", "10m"}});
+    bench.ask(Open{{bench.own}, {1, 0}, 1});
+    send(bench, {1, 0}, 0, true);
+    bench.pass(11 * kMinute);
+    EXPECT_EQ(bench.ask(End{{bench.own}, {1, 0}, 1, false}).start, 0);
+    bench.pass(1000);
+    EXPECT_EQ(bench.look().start, 1);
+    bench.pass(2 * kDay);
+    EXPECT_EQ(bench.tables(), "nh");
+}
+
+TEST(TopicCompaction, ATombstoneOutlastsItsValueByItsTime) {
+    Bench bench;
+    bench.configure({{"cleanup.policy", "compact"},
+                     {"delete.retention.ms", "10m"},
+                     {"max.compaction.lag.ms", "1h"}});
+    bench.append({keyed("a", "1"), keyed("b", "1"), keyed("c", "1")});
+    bench.append({keyed("a", {})});
+    bench.append({keyed("d", "1")});
+    bench.pass(59 * kMinute);
+    EXPECT_EQ(bench.shown(), "0:a=1 1:b=1 2:c=1 3:a 4:d=1");
+    bench.pass(10 * kMinute);
+    EXPECT_EQ(bench.shown(), "1:b=1 2:c=1 3:a 4:d=1");
+    bench.pass(2 * kMinute);
+    EXPECT_EQ(bench.shown(), "1:b=1 2:c=1 4:d=1");
+    EXPECT_EQ(bench.tables(), "neehkkkzz");
+    EXPECT_EQ(bench.pass(30 * kDay), 0u);
+}
+
+TEST(TopicCompaction, ALargeBatchTakesSeveralBoundedSteps) {
+    Bench bench;
+    bench.configure({{"cleanup.policy", "compact"}});
+    const std::string long_key(2000, 'k');
+    std::vector<records::Record> all{keyed(long_key + "1", "v"), keyed(long_key + "2", "v")};
+    for (int i = 0; i < 20'000; ++i)
+        all.push_back(keyed(std::to_string(i % 2), std::to_string(i)));
+    bench.append(all, {.codec = records::Codec::Zstd});
+    EXPECT_GT(bench.pass(kMinute), 5u);
+    EXPECT_EQ(bench.shown(),
+              "0:" + long_key + "1=v 1:" + long_key + "2=v 20000:0=19998 20001:1=19999");
+}
+
+}  // namespace
+}  // namespace asterias::topic

@@ -1,0 +1,345 @@
+#include "proto/records/batch.h"
+
+#include <algorithm>
+#include <bit>
+
+#include "base/check.h"
+#include "base/crc32c.h"
+
+namespace asterias::records {
+namespace {
+
+// The places of the header's fields, which are big-endian.
+constexpr size_t kLengthAt = 8, kLeaderEpochAt = 12, kMagicAt = 16, kChecksumAt = 17,
+                 kAttributesAt = 21, kLastDeltaAt = 23, kBaseTimeAt = 27, kMaxTimeAt = 35,
+                 kProducerAt = 43, kEpochAt = 51, kSequenceAt = 53, kCountAt = 57;
+constexpr uint16_t kCodecBits = 7, kAppendTimeBit = 8, kTransactionalBit = 16, kControlBit = 32;
+constexpr char kMagic = 2;
+
+template <typename Number>
+Number field_at(std::string_view batch, size_t at) {
+    Number number;
+    std::memcpy(&number, batch.data() + at, sizeof number);
+    return std::byteswap(number);
+}
+
+template <typename Number>
+void set_field(uint8_t* batch, size_t at, Number number) {
+    number = std::byteswap(number);
+    std::memcpy(batch + at, &number, sizeof number);
+}
+
+// The batch of this header, but for its size, and of records that are compressed already.
+Bytes assemble(const Head& head, std::string_view records) {
+    BytesBuilder out(kHeadBytes + records.size());
+    out.extend(kHeadBytes);
+    out.append(records);
+    uint8_t* const at = out.data();
+    set_field(at, 0, head.base_offset);
+    set_field(at, kLengthAt, static_cast<int32_t>(out.size() - kLeaderEpochAt));
+    set_field(at, kLeaderEpochAt, int32_t{-1});
+    at[kMagicAt] = kMagic;
+    set_field(at, kAttributesAt,
+              static_cast<uint16_t>(std::to_underlying(head.codec) |
+                                    (head.has_append_time ? kAppendTimeBit : 0) |
+                                    (head.is_transactional ? kTransactionalBit : 0) |
+                                    (head.is_control ? kControlBit : 0)));
+    set_field(at, kLastDeltaAt, head.last_offset_delta);
+    set_field(at, kBaseTimeAt, head.base_timestamp);
+    set_field(at, kMaxTimeAt, head.max_timestamp);
+    set_field(at, kProducerAt, head.producer.id);
+    set_field(at, kEpochAt, head.producer.epoch);
+    set_field(at, kSequenceAt, head.base_sequence);
+    set_field(at, kCountAt, head.count);
+    set_field(at, kChecksumAt, crc32c(out.view().substr(kAttributesAt)));
+    return out.take();
+}
+
+// Producers choose offsets and times, so sums of them may overflow.
+int64_t wrapping_sum(int64_t a, int64_t b) {
+    return static_cast<int64_t>(static_cast<uint64_t>(a) + static_cast<uint64_t>(b));
+}
+
+using Text = std::optional<std::string_view>;
+
+// It reads the zigzag varints of records, and the bytes whose length is one.
+struct Cursor {
+    std::string_view rest;
+    bool has_failed = false;
+
+    int64_t number(size_t bytes_max = 5) {
+        uint64_t bits = 0;
+        for (size_t i = 0; i < bytes_max && i < rest.size(); ++i) {
+            bits |= uint64_t{static_cast<uint8_t>(rest[i]) & 0x7Fu} << 7 * i;
+            if (rest[i] & 0x80) continue;
+            rest.remove_prefix(i + 1);
+            return static_cast<int64_t>(bits >> 1 ^ -(bits & 1));
+        }
+        has_failed = true;
+        return 0;
+    }
+    Text text() {
+        const int64_t size = number();
+        has_failed |= size < -1 || size > std::ssize(rest);
+        if (has_failed || size < 0) return std::nullopt;
+        const std::string_view found = rest.substr(0, static_cast<size_t>(size));
+        rest.remove_prefix(found.size());
+        return found;
+    }
+};
+
+// One record as views of the decompressed bytes.
+struct Raw {
+    std::string_view whole{};
+    int64_t offset_delta = 0, timestamp = 0;
+    Text key{}, value{};
+    int64_t header_count = 0;
+    std::string_view headers{};
+};
+
+std::unexpected<Error> malformed() {
+    return fail(Errc::Corrupt, "the records of the batch do not fit their lengths or their count");
+}
+
+Result<Raw> take_record(Cursor& all, const Head& head) {
+    const std::string_view before = all.rest;
+    Cursor in{all.text().value_or("")};
+    if (in.rest.empty()) return malformed();
+    in.rest.remove_prefix(1);  // attributes, of which none is defined
+    Raw raw{.whole = before.substr(0, before.size() - all.rest.size())};
+    raw.timestamp = wrapping_sum(head.base_timestamp, in.number(10));
+    if (head.has_append_time) raw.timestamp = head.max_timestamp;
+    raw.offset_delta = in.number();
+    raw.key = in.text();
+    raw.value = in.text();
+    raw.header_count = in.number();
+    raw.headers = in.rest;
+    if (raw.header_count > static_cast<int64_t>(kHeadersMax))
+        return fail(Errc::Limit, "a record has more than 4096 headers (topic-headers-max)");
+    for (int64_t i = 0; i < raw.header_count && !in.has_failed; ++i) {
+        if (!in.text()) return malformed();
+        in.text();
+    }
+    if (in.has_failed || raw.header_count < 0 || !in.rest.empty()) return malformed();
+    return raw;
+}
+
+// A batch with its decompressed records.
+struct Opened {
+    Head head;
+    Bytes plain;
+
+    template <typename Visit>
+    Result<> walk(Visit visit) const {
+        Cursor all{plain.view()};
+        for (int32_t i = 0; i < head.count; ++i)
+            if (!visit(TRY(take_record(all, head)))) return {};
+        if (!all.rest.empty()) return malformed();
+        return {};
+    }
+    std::optional<Bytes> slice(Text text) const {
+        if (!text) return std::nullopt;
+        return plain.slice(static_cast<size_t>(text->data() - plain.view().data()), text->size());
+    }
+    Record record(const Raw& raw) const {
+        Record made{wrapping_sum(head.base_offset, raw.offset_delta), raw.timestamp, slice(raw.key),
+                    slice(raw.value)};
+        for (Cursor in{raw.headers}; std::ssize(made.headers) < raw.header_count;)
+            made.headers.push_back({*slice(in.text()), slice(in.text())});
+        return made;
+    }
+};
+
+Result<Opened> open_batch(const Bytes& batch) {
+    const Head head = TRY(read_head(batch.view()));
+    const Bytes packed = batch.slice(kHeadBytes, head.bytes - kHeadBytes);
+    return Opened{head, TRY(decompress(head.codec, packed, kInflatedBytesMax))};
+}
+
+void put_number(BytesBuilder& out, int64_t number) {
+    uint64_t bits = static_cast<uint64_t>(number) << 1 ^ static_cast<uint64_t>(number >> 63);
+    for (; bits >= 0x80; bits >>= 7)
+        out.push_back(static_cast<uint8_t>(bits | 0x80));
+    out.push_back(static_cast<uint8_t>(bits));
+}
+
+void put_text(BytesBuilder& out, const std::optional<Bytes>& text) {
+    put_number(out, text ? static_cast<int64_t>(text->size()) : -1);
+    if (text) out.append(text->view());
+}
+
+// It fills in the counts and the times of the header.
+Valid build_with(Head head, std::span<const Record> records) {
+    CHECK(!records.empty(), "a batch has a record");
+    head.base_timestamp = head.max_timestamp = records.front().timestamp;
+    Valid made;
+    BytesBuilder all, one;
+    for (const Record& record : records) {
+        one.clear();
+        one.push_back(0);
+        put_number(one, static_cast<int64_t>(static_cast<uint64_t>(record.timestamp) -
+                                             static_cast<uint64_t>(head.base_timestamp)));
+        put_number(one, head.last_offset_delta = head.count++);
+        put_text(one, record.key);
+        put_text(one, record.value);
+        put_number(one, std::ssize(record.headers));
+        for (const Header& header : record.headers) {
+            put_text(one, header.name);
+            put_text(one, header.value);
+        }
+        put_number(all, static_cast<int64_t>(one.size()));
+        all.append(one.view());
+        head.max_timestamp = std::max(head.max_timestamp, record.timestamp);
+        made.has_keyless |= !record.key;
+    }
+    made.inflated_bytes = all.size();
+    made.bytes = assemble(head, compress(head.codec, all.take()).view());
+    return made;
+}
+
+Result<> check_of_producer(const Head& head, size_t bytes) {
+    if (head.bytes != bytes)
+        return fail(Errc::InvalidArgument, "a request has exactly one batch for each partition");
+    if (head.is_control)
+        return fail(Errc::InvalidArgument, "a producer may not write a control batch");
+    if (head.has_append_time)
+        return fail(Errc::InvalidArgument, "a producer may not set the time of the append");
+    if (head.count < 1 || head.last_offset_delta != head.count - 1)
+        return fail(Errc::InvalidArgument, "the batch has no record, or not one for each offset");
+    if (head.producer.id < 0 && head.is_transactional)
+        return fail(Errc::InvalidArgument, "a transactional batch needs a producer ID");
+    if (head.producer.id >= 0 && (head.producer.epoch < 0 || head.base_sequence < 0))
+        return fail(Errc::InvalidArgument,
+                    "a batch with a producer ID needs an epoch and a sequence number");
+    return {};
+}
+
+}  // namespace
+
+Result<Head> read_head(std::string_view bytes) {
+    if (bytes.size() > kMagicAt && bytes[kMagicAt] != kMagic)
+        return fail(Errc::Unsupported,
+                    "only batches of format 2 (Kafka 0.11 and later) are stored");
+    const int64_t size = bytes.size() < kHeadBytes ? 0
+                                                   : int64_t{field_at<int32_t>(bytes, kLengthAt)} +
+                                                         int64_t{kLeaderEpochAt};
+    if (size < int64_t{kHeadBytes} || size > std::ssize(bytes))
+        return fail(Errc::Corrupt, "the batch does not have the length that its header gives");
+    const auto attributes = field_at<uint16_t>(bytes, kAttributesAt);
+    if ((attributes & kCodecBits) > std::to_underlying(Codec::Zstd))
+        return fail(Errc::Unsupported, "the codec of the batch is not gzip, snappy, lz4 or zstd");
+    return Head{
+        .base_offset = field_at<int64_t>(bytes, 0),
+        .bytes = static_cast<size_t>(size),
+        .codec = static_cast<Codec>(attributes & kCodecBits),
+        .has_append_time = (attributes & kAppendTimeBit) != 0,
+        .is_transactional = (attributes & kTransactionalBit) != 0,
+        .is_control = (attributes & kControlBit) != 0,
+        .last_offset_delta = field_at<int32_t>(bytes, kLastDeltaAt),
+        .base_timestamp = field_at<int64_t>(bytes, kBaseTimeAt),
+        .max_timestamp = field_at<int64_t>(bytes, kMaxTimeAt),
+        .producer = {field_at<int64_t>(bytes, kProducerAt), field_at<int16_t>(bytes, kEpochAt)},
+        .base_sequence = field_at<int32_t>(bytes, kSequenceAt),
+        .count = field_at<int32_t>(bytes, kCountAt)};
+}
+
+std::vector<Bytes> split(const Bytes& bytes) {
+    std::vector<Bytes> batches;
+    for (size_t at = 0; at < bytes.size(); at += batches.back().size()) {
+        const auto head = read_head(bytes.view().substr(at));
+        if (!head) break;
+        batches.push_back(bytes.slice(at, head->bytes));
+    }
+    return batches;
+}
+
+Result<Valid> validate(const Bytes& bytes) {
+    if (bytes.size() > kBatchBytesMax)
+        return fail(Errc::Limit, "the batch has more than 8388608 bytes (topic-batch-bytes-max)");
+    Head head = TRY(read_head(bytes.view()));
+    const std::string_view whole = bytes.view().substr(0, head.bytes);
+    if (crc32c(whole.substr(kAttributesAt)) != field_at<uint32_t>(whole, kChecksumAt))
+        return fail(Errc::Corrupt, "the checksum of the batch is wrong");
+    TRY(check_of_producer(head, bytes.size()));
+    const Opened opened = TRY(open_batch(bytes));
+    Valid valid{.bytes = bytes, .inflated_bytes = opened.plain.size()};
+    int64_t next = 0, latest = INT64_MIN;
+    TRY(opened.walk([&](const Raw& raw) {
+        if (raw.offset_delta != next) return false;
+        ++next;
+        valid.has_keyless |= !raw.key;
+        latest = std::max(latest, raw.timestamp);
+        return true;
+    }));
+    if (next != head.count)
+        return fail(Errc::InvalidArgument, "the offsets in the batch do not count up from 0");
+    // Bits without a meaning are cleared, since a later client might give them one.
+    const bool has_other_bits = field_at<uint16_t>(whole, kAttributesAt) >= 2 * kControlBit;
+    if (std::exchange(head.max_timestamp, latest) != latest || has_other_bits)
+        valid.bytes = assemble(head, whole.substr(kHeadBytes));
+    return valid;
+}
+
+Result<> for_each_record(const Bytes& batch, const std::function<bool(const Record&)>& visit) {
+    const Opened opened = TRY(open_batch(batch));
+    return opened.walk([&](const Raw& raw) { return visit(opened.record(raw)); });
+}
+
+Result<std::vector<Record>> read_records(const Bytes& batch) {
+    std::vector<Record> all;
+    TRY(for_each_record(batch, [&all](const Record& record) {
+        all.push_back(record);
+        return true;
+    }));
+    return all;
+}
+
+Valid build(std::span<const Record> records, const BuildOptions& options) {
+    return build_with({.codec = options.codec,
+                       .is_transactional = options.is_transactional,
+                       .producer = options.producer,
+                       .base_sequence = options.base_sequence},
+                      records);
+}
+
+// The key is a version and the decision. The value is a version and the coordinator's epoch.
+Bytes build_marker(Producer producer, bool commits, int64_t timestamp) {
+    const Record marker{.timestamp = timestamp,
+                        .key = Bytes::literal({commits ? "\0\0\0\1" : "\0\0\0\0", 4}),
+                        .value = Bytes::literal({"\0\0\0\0\0\0", 6})};
+    const Head head{.is_transactional = true, .is_control = true, .producer = producer};
+    return build_with(head, {&marker, 1}).bytes;
+}
+
+Result<Bytes> filter(const Bytes& batch, const std::function<bool(const Record&)>& keeps) {
+    const Opened opened = TRY(open_batch(batch));
+    Head head = opened.head;
+    head.count = 0;
+    BytesBuilder kept(opened.plain.size());
+    TRY(opened.walk([&](const Raw& raw) {
+        if (keeps(opened.record(raw))) {
+            kept.append(raw.whole);
+            ++head.count;
+        }
+        return true;
+    }));
+    if (head.count == 0) return Bytes();
+    return assemble(head, compress(head.codec, kept.take()).view());
+}
+
+Bytes with_append_time(const Bytes& batch, int64_t timestamp) {
+    Head head = read_head(batch.view()).value();
+    head.has_append_time = true;
+    head.max_timestamp = timestamp;
+    return assemble(head, batch.view().substr(kHeadBytes, head.bytes - kHeadBytes));
+}
+
+void append_at(BytesBuilder& out, std::string_view batch, int64_t base_offset) {
+    CHECK(batch.size() >= kHeadBytes, "a batch has a header");
+    const size_t at = out.size();
+    out.append(batch);
+    set_field(out.data() + at, 0, base_offset);
+    set_field(out.data() + at, kLeaderEpochAt, int32_t{-1});
+}
+
+}  // namespace asterias::records

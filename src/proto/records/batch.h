@@ -1,0 +1,110 @@
+// proto/records/batch.h: Kafka's record batches of format 2, which are what a partition stores.
+// 1. A batch is a header of 61 bytes and its records, which one codec may have compressed.
+// 2. The checksum leaves out the base offset, so a batch takes its place without a new checksum.
+// 3. No function allocates more than kInflatedBytesMax, whatever the bytes claim.
+// Threading: pure functions.
+// Reference: "Message Format" in the documentation of Apache Kafka.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <span>
+#include <tuple>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/result.h"
+#include "proto/records/codec.h"
+
+namespace asterias::records {
+
+inline constexpr size_t kHeadBytes = 61;
+inline constexpr size_t kBatchBytesMax = 8 * 1024 * 1024;      // topic-batch-bytes-max
+inline constexpr size_t kInflatedBytesMax = 16 * 1024 * 1024;  // topic-inflated-bytes-max
+inline constexpr size_t kHeadersMax = 4096;                    // topic-headers-max
+
+struct Producer {
+    int64_t id = -1;  // negative if the batch has no sequence numbers
+    int16_t epoch = -1;
+    bool operator==(const Producer&) const = default;
+    auto fields(this auto& self) { return std::tie(self.id, self.epoch); }
+};
+
+struct Head {
+    int64_t base_offset = 0;
+    size_t bytes = 0;  // of the whole batch
+    Codec codec = Codec::None;
+    bool has_append_time = false;  // every record then has max_timestamp as its time
+    bool is_transactional = false;
+    bool is_control = false;  // it is the marker at the end of a transaction
+    int32_t last_offset_delta = 0;
+    int64_t base_timestamp = 0, max_timestamp = 0;
+    Producer producer{};
+    int32_t base_sequence = -1;
+    int32_t count = 0;  // after compaction, it may be less than last_offset_delta + 1
+
+    int64_t last_offset() const { return base_offset + last_offset_delta; }
+};
+
+struct Header {
+    Bytes name{};
+    std::optional<Bytes> value{};
+    bool operator==(const Header&) const = default;
+};
+
+struct Record {
+    int64_t offset = 0;
+    int64_t timestamp = 0;  // milliseconds since 1970, or -1 for none
+    std::optional<Bytes> key{}, value{};
+    std::vector<Header> headers{};
+    bool operator==(const Record&) const = default;
+};
+
+// The header of the first batch in `bytes`. It does not verify the checksum.
+// Errors: Corrupt if the batch is not whole; Unsupported for another format or an unknown codec.
+Result<Head> read_head(std::string_view bytes);
+// The whole batches at the beginning of `bytes`, such as those of a fetch, as slices.
+std::vector<Bytes> split(const Bytes& bytes);
+
+// A batch that validate() has accepted or build() has made.
+struct Valid {
+    Bytes bytes{};
+    bool has_keyless = false;   // a record has no key
+    size_t inflated_bytes = 0;  // of its records, which tells how much work the check was
+};
+// Checks all that a producer has sent for one partition. If the header understates or overstates
+// the latest time of the records, the result is a copy with the right one.
+// Errors, with Kafka's error for each:
+//   Corrupt          a checksum, a length or the compression is wrong (CORRUPT_MESSAGE)
+//   Limit            it is too large, before or after decompression (MESSAGE_TOO_LARGE)
+//   Unsupported      another format, or an unknown codec (UNSUPPORTED_FOR_MESSAGE_FORMAT)
+//   InvalidArgument  it is not one batch of a producer with consecutive records (INVALID_RECORD)
+Result<Valid> validate(const Bytes& bytes);
+
+// Calls `visit` with each record of one batch, until it returns false. Keys and values are slices
+// of the batch or of its decompressed records. Errors: as for validate().
+Result<> for_each_record(const Bytes& batch, const std::function<bool(const Record&)>& visit);
+// The same, for all records at once.
+Result<std::vector<Record>> read_records(const Bytes& batch);
+
+struct BuildOptions {
+    Codec codec = Codec::None;
+    Producer producer{};
+    int32_t base_sequence = -1;
+    bool is_transactional = false;
+};
+// Requires: there is a record. The offsets of the records are ignored, and count from 0.
+// The caller keeps the limits above; validate() tells whether it has.
+Valid build(std::span<const Record> records, const BuildOptions& options = {});
+
+// The control batch that ends a transaction.
+Bytes build_marker(Producer producer, bool commits, int64_t timestamp);
+// The batch with only the records that `keeps` accepts, or nothing if none is left. The offsets,
+// the times and the header's range stay. Errors: as for validate().
+Result<Bytes> filter(const Bytes& batch, const std::function<bool(const Record&)>& keeps);
+// A copy whose records all have the time of the append. Requires: read_head() accepts the batch.
+Bytes with_append_time(const Bytes& batch, int64_t timestamp);
+// Appends the batch with this base offset and without a leader's epoch. The same is required.
+void append_at(BytesBuilder& out, std::string_view batch, int64_t base_offset);
+
+}  // namespace asterias::records

@@ -1,0 +1,206 @@
+#include "proto/records/codec.h"
+
+#include <lz4frame.h>
+#include <snappy-c.h>
+#define ZLIB_CONST
+#include <algorithm>
+#include <memory>
+#include <zlib.h>
+#include <zstd.h>
+#include <zstd_errors.h>
+
+#include "base/check.h"
+
+namespace asterias::records {
+namespace {
+
+// Java's clients put blocks of Snappy behind this and two versions, each block with its length.
+constexpr std::string_view kSnappyStream("\x82SNAPPY\0", 8);
+constexpr size_t kSnappyStreamHeadBytes = 16;
+constexpr int kGzipWindow = 15 + 16;  // the largest window, inside gzip's header
+
+std::unexpected<Error> damaged(Codec codec) {
+    return fail(Errc::Corrupt, "the records of the batch are not valid " +
+                                   std::string(kCodecNames[std::to_underlying(codec)]));
+}
+
+std::unexpected<Error> inflates_beyond(size_t bytes_max) {
+    return fail(Errc::Limit, "the batch decompresses to more than " + std::to_string(bytes_max) +
+                                 " bytes (topic-inflated-bytes-max); send smaller batches");
+}
+
+// The size that the output grows to next. One byte above the limit shows that the limit is passed.
+size_t next_size(size_t size, const Bytes& packed, size_t bytes_max) {
+    return std::min(std::max(4 * size, 4 * packed.size() + 1024), bytes_max + 1);
+}
+
+struct Progress {
+    enum class State : uint8_t { GoesOn, Ended, Failed };
+    State state;
+    size_t read, written;
+};
+
+// `step` takes the rest of the input, and the room for the output.
+template <typename Step>
+Result<Bytes> pump(Codec codec, const Bytes& packed, size_t bytes_max, Step step) {
+    BytesBuilder out;
+    for (std::span<const uint8_t> rest = packed.span();;) {
+        const size_t size = out.size();
+        if (size == out.capacity()) out.reserve(next_size(size, packed, bytes_max));
+        const size_t room = std::min(out.capacity(), bytes_max + 1) - size;
+        const Progress made = step(rest, std::span(out.extend(room), room));
+        if (made.state == Progress::State::Failed) return damaged(codec);
+        out.truncate(size + made.written);
+        rest = rest.subspan(made.read);
+        if (out.size() > bytes_max) return inflates_beyond(bytes_max);
+        const bool has_ended = made.state == Progress::State::Ended;
+        if (has_ended && rest.empty()) return out.take();
+        if (has_ended || made.read + made.written == 0) return damaged(codec);
+    }
+}
+
+Result<Bytes> from_gzip(const Bytes& packed, size_t bytes_max) {
+    z_stream stream{};
+    const int opened = inflateInit2(&stream, kGzipWindow);
+    CHECK(opened == Z_OK, "zlib gets its memory");
+    const std::unique_ptr<z_stream, decltype(&inflateEnd)> closer(&stream, inflateEnd);
+    const auto step = [&stream](std::span<const uint8_t> in, std::span<uint8_t> out) {
+        using enum Progress::State;
+        stream.next_in = in.data();
+        stream.avail_in = static_cast<uInt>(in.size());
+        stream.next_out = out.data();
+        stream.avail_out = static_cast<uInt>(out.size());
+        const int status = inflate(&stream, Z_NO_FLUSH);
+        if (status != Z_OK && status != Z_STREAM_END) return Progress{Failed, 0, 0};
+        return Progress{status == Z_OK ? GoesOn : Ended, in.size() - stream.avail_in,
+                        out.size() - stream.avail_out};
+    };
+    return pump(Codec::Gzip, packed, bytes_max, step);
+}
+
+Result<Bytes> from_lz4(const Bytes& packed, size_t bytes_max) {
+    LZ4F_dctx* context = nullptr;
+    LZ4F_createDecompressionContext(&context, LZ4F_VERSION);
+    CHECK(context != nullptr, "LZ4 gets its memory");
+    const std::unique_ptr<LZ4F_dctx, decltype(&LZ4F_freeDecompressionContext)> closer(
+        context, LZ4F_freeDecompressionContext);
+    const auto step = [context](std::span<const uint8_t> in, std::span<uint8_t> out) {
+        using enum Progress::State;
+        size_t read = in.size(), written = out.size();
+        const size_t wanted =
+            LZ4F_decompress(context, out.data(), &written, in.data(), &read, nullptr);
+        if (LZ4F_isError(wanted)) return Progress{Failed, 0, 0};
+        return Progress{wanted ? GoesOn : Ended, read, written};
+    };
+    return pump(Codec::Lz4, packed, bytes_max, step);
+}
+
+// It decompresses in one go, since a stream would allocate whatever window the frame asks for.
+Result<Bytes> from_zstd(const Bytes& packed, size_t bytes_max) {
+    const uint64_t told = ZSTD_getFrameContentSize(packed.data(), packed.size());
+    size_t room = told <= bytes_max ? told + 1 : next_size(0, packed, bytes_max);
+    for (;; room = next_size(room, packed, bytes_max)) {
+        BytesBuilder out(room);
+        const size_t size = ZSTD_decompress(out.extend(room), room, packed.data(), packed.size());
+        if (!ZSTD_isError(size) && size <= bytes_max) {
+            out.truncate(size);
+            return out.take();
+        }
+        if (ZSTD_isError(size) && ZSTD_getErrorCode(size) != ZSTD_error_dstSize_tooSmall)
+            return damaged(Codec::Zstd);
+        if (room > bytes_max) return inflates_beyond(bytes_max);
+    }
+}
+
+Result<> add_snappy_block(BytesBuilder& out, std::string_view block, size_t bytes_max) {
+    size_t size = 0;
+    if (snappy_uncompressed_length(block.data(), block.size(), &size) != SNAPPY_OK)
+        return damaged(Codec::Snappy);
+    if (out.size() + size > bytes_max) return inflates_beyond(bytes_max);
+    char* const at = reinterpret_cast<char*>(out.extend(size));
+    if (snappy_uncompress(block.data(), block.size(), at, &size) != SNAPPY_OK)
+        return damaged(Codec::Snappy);
+    return {};
+}
+
+Result<Bytes> from_snappy(std::string_view packed, size_t bytes_max) {
+    BytesBuilder out(packed.size() + 1);
+    if (!packed.starts_with(kSnappyStream) || packed.size() < kSnappyStreamHeadBytes) {
+        TRY(add_snappy_block(out, packed, bytes_max));
+        return out.take();
+    }
+    for (packed.remove_prefix(kSnappyStreamHeadBytes); !packed.empty();) {
+        size_t size = 0;
+        for (const char byte : packed.substr(0, 4))
+            size = size << 8 | static_cast<uint8_t>(byte);
+        if (4 + size > packed.size()) return damaged(Codec::Snappy);
+        TRY(add_snappy_block(out, packed.substr(4, size), bytes_max));
+        packed.remove_prefix(4 + size);
+    }
+    return out.take();
+}
+
+// Each of these returns the size of what it has written.
+size_t to_gzip(const Bytes& plain, std::span<uint8_t> out) {
+    z_stream stream{};
+    const int opened = deflateInit2(&stream, Z_DEFAULT_COMPRESSION, Z_DEFLATED, kGzipWindow, 8,
+                                    Z_DEFAULT_STRATEGY);
+    CHECK(opened == Z_OK, "zlib gets its memory");
+    stream.next_in = plain.data();
+    stream.avail_in = static_cast<uInt>(plain.size());
+    stream.next_out = out.data();
+    stream.avail_out = static_cast<uInt>(out.size());
+    const int status = deflate(&stream, Z_FINISH);
+    deflateEnd(&stream);
+    return status == Z_STREAM_END ? out.size() - stream.avail_out : SIZE_MAX;
+}
+
+size_t to_snappy(const Bytes& plain, std::span<uint8_t> out) {
+    size_t size = out.size();
+    const snappy_status status =
+        snappy_compress(reinterpret_cast<const char*>(plain.data()), plain.size(),
+                        reinterpret_cast<char*>(out.data()), &size);
+    return status == SNAPPY_OK ? size : SIZE_MAX;
+}
+
+size_t to_lz4(const Bytes& plain, std::span<uint8_t> out) {
+    LZ4F_preferences_t preferences{};
+    preferences.frameInfo.blockMode = LZ4F_blockIndependent;  // Java's clients read no other
+    return LZ4F_compressFrame(out.data(), out.size(), plain.data(), plain.size(), &preferences);
+}
+
+size_t to_zstd(const Bytes& plain, std::span<uint8_t> out) {
+    return ZSTD_compress(out.data(), out.size(), plain.data(), plain.size(), ZSTD_CLEVEL_DEFAULT);
+}
+
+}  // namespace
+
+Bytes compress(Codec codec, const Bytes& plain) {
+    if (codec == Codec::None) return plain;
+    constexpr decltype(&to_gzip) kWriters[] = {nullptr, to_gzip, to_snappy, to_lz4, to_zstd};
+    const size_t room = plain.size() + plain.size() / 6 + 1024;  // Snappy needs the most
+    BytesBuilder out(room);
+    const size_t size = kWriters[std::to_underlying(codec)](plain, {out.extend(room), room});
+    CHECK(size <= room, "compression has the room that it needs");
+    out.truncate(size);
+    return out.take();
+}
+
+Result<Bytes> decompress(Codec codec, const Bytes& packed, size_t bytes_max) {
+    switch (codec) {
+        case Codec::Gzip:
+            return from_gzip(packed, bytes_max);
+        case Codec::Snappy:
+            return from_snappy(packed.view(), bytes_max);
+        case Codec::Lz4:
+            return from_lz4(packed, bytes_max);
+        case Codec::Zstd:
+            return from_zstd(packed, bytes_max);
+        case Codec::None:
+            break;
+    }
+    if (packed.size() > bytes_max) return inflates_beyond(bytes_max);
+    return packed;
+}
+
+}  // namespace asterias::records

@@ -1,0 +1,1 @@
+module(DEPS base HEAVY z snappy lz4 zstd)
