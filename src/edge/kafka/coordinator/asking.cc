@@ -1,0 +1,102 @@
+#include "edge/kafka/coordinator/asking.h"
+
+#include "edge/kafka/listing.h"
+
+namespace asterias::edge_kafka {
+
+Code coordinator_code(const kv::Reply& reply) {
+    using consumer::Refusal;
+    switch (consumer::refusal_in(reply)) {
+        case Refusal::InvalidGroup:
+            return Code::InvalidGroupId;
+        case Refusal::InvalidRequest:
+            return Code::InvalidRequest;
+        case Refusal::InvalidSession:
+            return Code::InvalidSessionTimeout;
+        case Refusal::InconsistentProtocol:
+            return Code::InconsistentGroupProtocol;
+        case Refusal::UnknownMember:
+        case Refusal::HasMembers:
+            return Code::UnknownMemberId;
+        case Refusal::FencedInstance:
+            return Code::FencedInstanceId;
+        case Refusal::IllegalGeneration:
+            return Code::IllegalGeneration;
+        case Refusal::Rebalancing:
+            return Code::RebalanceInProgress;
+        case Refusal::GroupFull:
+            return Code::GroupMaxSizeReached;
+        case Refusal::TooManyGroups:
+        case Refusal::TooManyIds:
+        case Refusal::TransactionTooLarge:
+            return Code::PolicyViolation;
+        case Refusal::NoGroup:
+            return Code::GroupIdNotFound;
+        case Refusal::CommitTooLarge:
+            return Code::InvalidCommitOffsetSize;
+        case Refusal::MetadataTooLarge:
+            return Code::OffsetMetadataTooLarge;
+        case Refusal::InvalidTimeout:
+            return Code::InvalidTransactionTimeout;
+        case Refusal::UnknownProducer:
+            return Code::InvalidProducerIdMapping;
+        case Refusal::FencedProducer:
+            return Code::InvalidProducerEpoch;
+        case Refusal::Superseded:
+            return Code::NotCoordinator;
+        case Refusal::Unfinished:
+            return Code::ConcurrentTransactions;
+        case Refusal::InvalidState:
+            return Code::InvalidTxnState;
+        case Refusal::OffsetChanged:
+        case Refusal::Other:
+            break;
+    }
+    return is_passing(reply) || is_unknown(reply) ? Code::CoordinatorNotAvailable
+                                                  : Code::UnknownServerError;
+}
+
+bool may_use_group(Exchange& exchange, std::string_view group) {
+    return exchange.permits(resp::CommandId::TopicCommit, users::kRead, group);
+}
+
+bool may_use_transactions(Exchange& exchange, std::string_view transactional_id) {
+    return exchange.permits(resp::CommandId::TopicAppend, users::kWrite, transactional_id);
+}
+
+// The call makes the keyspace, and lets the router find its leader.
+port::Task<Coded<Broker>> find_coordinator(Exchange& exchange) {
+    const auto located = co_await consult(exchange, consumer::Locate());
+    if (!located) co_return std::unexpected(located.error());
+    const std::vector<Broker> all = co_await exchange.parts.brokers.list();
+    co_return Brokers::serving(all, exchange.parts.gateway.topics->leader_of(kv::Facet::Consumers));
+}
+
+consumer::Sender read_sender(kafka::Reader& in, bool has_instance) {
+    consumer::Sender sender{in.text().str()};
+    sender.generation = in.i32();
+    sender.member = in.text().str();
+    if (has_instance) sender.instance = in.text().str();
+    return sender;
+}
+
+kafka::Writer& begin_response(Exchange& exchange, int16_t throttle_from) {
+    return exchange.version >= throttle_from ? exchange.out.i32(0) : exchange.out;
+}
+
+port::Task<Coded<KnownTopics>> learn_topics(Exchange& exchange, KnownTopics topics) {
+    if (topics.empty()) co_return topics;
+    std::vector<std::string> names;
+    for (const auto& [name, topic] : topics)
+        names.push_back(name);
+    const auto look_up = [&names](edge::Topics& list, auto done) {
+        list.look_up(std::move(names), std::move(done));
+    };
+    const auto found = co_await ask_topics<std::vector<edge::TopicPtr>>(exchange.parts, look_up);
+    if (!found) co_return std::unexpected(Code::CoordinatorLoadInProgress);
+    for (const edge::TopicPtr& topic : *found)
+        if (topic) topics[topic->name] = {topic->id, topic->partitions};
+    co_return topics;
+}
+
+}  // namespace asterias::edge_kafka

@@ -1,0 +1,162 @@
+// InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn and EndTxn.
+#include "base/hash.h"
+#include "edge/kafka/coordinator/asking.h"
+#include "edge/kafka/coordinator/finisher.h"
+#include "edge/kafka/coordinator/handlers.h"
+#include "edge/shared/gateway.h"
+
+namespace asterias::edge_kafka {
+namespace {
+
+// Differs between the connections of all nodes, and is not 0.
+uint64_t connection_of(const Exchange& exchange) {
+    const std::string name = std::to_string(exchange.parts.brokers.own_id()) + " " +
+                             std::to_string(exchange.line->id) + " " + exchange.line->peer.address;
+    return stable_hash(name) | 1;
+}
+
+consumer::Writer read_writer(Exchange& exchange) {
+    kafka::Reader& in = exchange.in;
+    return {in.text().str(), {in.i64(), in.i16()}, connection_of(exchange)};
+}
+
+port::Task<bool> finish_for(Exchange& exchange, const consumer::Writer& writer) {
+    return finish_transaction(exchange.parts.store, exchange.stream(), writer.transactional_id);
+}
+
+// A request on a superseded connection may be an old one that the network has delayed. If it is a
+// new one, the client sends it again on a new connection.
+template <typename Request>
+port::Task<Coded<typename Request::Result>> ask_as_writer(Exchange& exchange, Request request) {
+    if (!may_use_transactions(exchange, request.writer.transactional_id))
+        co_return std::unexpected(Code::TransactionalIdAuthorizationFailed);
+    auto result = co_await consult(exchange, request);
+    if (code_in(result) == Code::ConcurrentTransactions) {
+        const bool is_finished = co_await finish_for(exchange, request.writer);
+        if (is_finished) result = co_await consult(exchange, request);
+    }
+    if (code_in(result) == Code::NotCoordinator)
+        exchange.closes = "its producer has used a later connection for its transactions";
+    co_return result;
+}
+
+port::Task<Coded<consumer::Grant>> grant_producer(Exchange& exchange, consumer::InitProducer init) {
+    if (init.writer.transactional_id.empty()) {
+        if (!exchange.permits(resp::CommandId::TopicAppend, users::kWrite, std::nullopt))
+            co_return std::unexpected(Code::ClusterAuthorizationFailed);
+        co_return co_await consult(exchange, init);
+    }
+    auto grant = co_await ask_as_writer(exchange, init);
+    if (grant && grant->must_finish) {
+        const bool is_finished = co_await finish_for(exchange, init.writer);
+        if (is_finished) grant = co_await ask_as_writer(exchange, init);
+    }
+    if (grant && grant->must_finish) co_return std::unexpected(Code::ConcurrentTransactions);
+    if (code_in(grant) == Code::InvalidProducerEpoch && exchange.version >= 4)
+        co_return std::unexpected(Code::ProducerFenced);
+    co_return grant;
+}
+
+// A transaction that has ended under its producer has lost its epoch to a timeout or a successor.
+Code code_of_opening(topic::Refusal refusal) {
+    if (refusal == topic::Refusal::NoTransaction) return Code::InvalidProducerEpoch;
+    return static_cast<Code>(refusal);
+}
+
+// The coordinator learns of the partitions first, so none can have a transaction that never ends.
+port::Task<Code> open_partitions(Exchange& exchange, consumer::Extend extend) {
+    const auto numbered = co_await ask_as_writer(exchange, extend);
+    if (!numbered) co_return numbered.error();
+    const records::Producer producer{extend.writer.producer.id, extend.writer.producer.epoch};
+    std::vector<kv::Command> openings;
+    for (auto& [group, partitions] : by_log_group(extend.partitions))
+        openings.push_back(topic::command_of(
+            group, topic::Open{std::move(partitions), producer, numbered->number}));
+    const auto replies = co_await exchange.run_all(std::move(openings));
+    for (const kv::Reply& reply : replies) {
+        const auto positions = topic::read<topic::Positions>(reply);
+        if (!positions) co_return coordinator_code(reply);
+        for (const topic::Position& position : positions->partitions)
+            if (position.refusal != topic::Refusal::None)
+                co_return code_of_opening(position.refusal);
+    }
+    co_return Code::None;
+}
+
+struct Added {
+    int32_t index = 0;
+    Code code = Code::None;
+};
+
+// `request` outlives the task. Returns the code of the partitions that have none of their own.
+port::Task<Code> add_partitions(Exchange& exchange, consumer::Writer writer,
+                                ByTopic<Added>& request) {
+    if (!may_use_transactions(exchange, writer.transactional_id))
+        co_return Code::TransactionalIdAuthorizationFailed;
+    const auto known = co_await learn_topics(exchange, request.names());
+    if (!known) co_return known.error();
+    std::set<consumer::Partition> partitions;
+    bool is_whole = true;
+    for (auto& [name, items] : request.topics) {
+        const bool may_write = exchange.permits(resp::CommandId::TopicAppend, users::kWrite, name);
+        for (Added& item : items) {
+            if (!may_write)
+                item.code = Code::TopicAuthorizationFailed;
+            else if (!known->at(name).has(item.index))
+                item.code = Code::UnknownTopicOrPartition;
+            else
+                partitions.insert({name, item.index});
+            is_whole = is_whole && item.code == Code::None;
+        }
+    }
+    if (!is_whole) co_return Code::OperationNotAttempted;
+    if (partitions.size() > consumer::kTransactionPartitionsMax) co_return Code::PolicyViolation;
+    consumer::Extend extend{std::move(writer), {partitions.begin(), partitions.end()}};
+    co_return co_await open_partitions(exchange, std::move(extend));
+}
+
+}  // namespace
+
+port::Task<> serve_init_producer_id(Exchange& exchange) {
+    kafka::Reader& in = exchange.in;
+    const std::optional<Bytes> id = in.nullable_text();
+    consumer::InitProducer init{{id.value_or(Bytes()).str(), {}, connection_of(exchange)},
+                                in.i32()};
+    if (exchange.version >= 3) init.writer.producer = {in.i64(), in.i16()};
+    if (!in.ok()) co_return;
+    Coded<consumer::Grant> grant = std::unexpected(Code::InvalidRequest);
+    if (!id || !id->empty()) grant = co_await grant_producer(exchange, std::move(init));
+    const consumer::Producer producer = grant ? grant->producer : consumer::Producer();
+    begin_response(exchange).code(code_in(grant)).i64(producer.id).i16(producer.epoch).tags();
+}
+
+port::Task<> serve_add_partitions_to_txn(Exchange& exchange) {
+    consumer::Writer writer = read_writer(exchange);
+    ByTopic<Added> request(exchange.in, [&exchange] { return Added{exchange.in.i32()}; });
+    if (!exchange.in.ok()) co_return;
+    const Code code = co_await add_partitions(exchange, std::move(writer), request);
+    request.fail_rest(code);
+    request.write_codes(begin_response(exchange));
+}
+
+// The offsets lie beside the transaction, so the group needs no marker.
+port::Task<> serve_add_offsets_to_txn(Exchange& exchange) {
+    consumer::Extend extend{read_writer(exchange)};
+    const Bytes group = exchange.in.text();
+    if (!exchange.in.ok()) co_return;
+    Coded<consumer::Numbered> opened = std::unexpected(Code::GroupAuthorizationFailed);
+    if (may_use_group(exchange, group.view()))
+        opened = co_await ask_as_writer(exchange, std::move(extend));
+    begin_response(exchange).code(code_in(opened));
+}
+
+// The decision stands once it is stored. If a marker fails now, the finisher writes it later.
+port::Task<> serve_end_txn(Exchange& exchange) {
+    const consumer::Decide decide{read_writer(exchange), exchange.in.boolean()};
+    if (!exchange.in.ok()) co_return;
+    const auto decided = co_await ask_as_writer(exchange, decide);
+    if (decided && decided->is_changed) co_await finish_for(exchange, decide.writer);
+    begin_response(exchange).code(code_in(decided));
+}
+
+}  // namespace asterias::edge_kafka

@@ -1,0 +1,190 @@
+"""Kafka's transactions, with librdkafka and with single requests."""
+import contextlib
+import struct
+
+import confluent_kafka
+import pytest
+from _kafka import PATIENCE, Wire, batch, new_name, read_all, servers, serving_topics
+from _tap import poll
+from confluent_kafka import KafkaError, KafkaException, TopicPartition
+from kafka.protocol import offset
+
+
+@pytest.fixture(scope="module")
+def nodes():
+    with serving_topics(3, shards=2) as cluster:
+        yield cluster.nodes
+
+
+@pytest.fixture
+def wire(nodes):
+    with Wire(nodes[0]) as connection:
+        yield connection
+
+
+def settings_of(nodes):
+    return {"bootstrap.servers": servers(*nodes), "reconnect.backoff.max.ms": 200}
+
+
+def new_producer(nodes, name, timeout=600_000):
+    more = {"transactional.id": name, "transaction.timeout.ms": timeout, "linger.ms": 0}
+    producer = confluent_kafka.Producer(settings_of(nodes) | more)
+    producer.init_transactions(PATIENCE)
+    return producer
+
+
+def begin_with(producer, topic, value, partitions=1):
+    producer.list_topics(topic, PATIENCE)  # else librdkafka looks for the topic only after a second
+    producer.begin_transaction()
+    for index in range(partitions):
+        producer.produce(topic, value, partition=index)
+    assert producer.flush(PATIENCE) == 0
+
+
+def values_in(nodes, topic, partitions=1, isolation="read_committed"):
+    settings = settings_of(nodes) | {"isolation.level": isolation}
+    return sorted(message.value() for message in read_all(settings, topic, partitions))
+
+
+def stable_offset(wire, topic, partition=0):
+    request = offset.OffsetRequest[2](-1, 1, [(topic, [(partition, -1)])])
+    return wire.ask(request).topics[0][1][0][3]
+
+
+def text(value):
+    return struct.pack(">h", len(value)) + value.encode()
+
+
+class Writer:
+    """The single requests of a transactional ID, each of which returns its error code."""
+
+    def __init__(self, wire, name, timeout=600_000):
+        answer = wire.ask_bytes(22, 1, text(name) + struct.pack(">i", timeout))
+        self.code = struct.unpack(">ihqh", answer)[1]
+        self.head = text(name) + answer[6:]
+
+    def add(self, wire, topic, *partitions):
+        body = struct.pack(f">i{len(partitions)}i", len(partitions), *partitions)
+        answer = wire.ask_bytes(24, 1, self.head + struct.pack(">i", 1) + text(topic) + body)
+        return [code for _, code in struct.iter_unpack(">ih", answer[-6 * len(partitions) :])]
+
+    def end(self, wire, commits):
+        return struct.unpack(">ih", wire.ask_bytes(26, 1, self.head + bytes([commits])))[1]
+
+
+def test_a_reader_of_committed_records_sees_no_aborted_and_no_open_transaction(nodes, wire):
+    topic, producer = wire.create(8), new_producer(nodes, new_name("x"))
+    begin_with(producer, topic, b"aborted", 8)
+    producer.abort_transaction(PATIENCE)
+    begin_with(producer, topic, b"committed", 8)
+    producer.commit_transaction(PATIENCE)
+    begin_with(producer, topic, b"open")
+    wire.produce(topic, batch(b"plain"))
+    assert values_in(nodes, topic, 8) == 8 * [b"committed"]
+    assert len(values_in(nodes, topic, 8, "read_uncommitted")) == 18
+    producer.commit_transaction(PATIENCE)
+    poll(lambda: stable_offset(wire, topic) == 7, PATIENCE, "the marker")
+    assert values_in(nodes, topic) == [b"committed", b"open", b"plain"]
+
+
+def test_a_new_producer_aborts_the_transaction_of_the_old_one_and_fences_it(nodes, wire):
+    topic, name = wire.create(), new_name("x")
+    old = new_producer(nodes, name)
+    begin_with(old, topic, b"old")
+    new = new_producer(nodes, name)
+    begin_with(new, topic, b"new")
+    with pytest.raises(KafkaException) as refused:
+        old.produce(topic, b"zombie")
+        old.commit_transaction(PATIENCE)
+    assert refused.value.args[0].fatal()
+    new.commit_transaction(PATIENCE)
+    poll(lambda: stable_offset(wire, topic) == 4, PATIENCE, "the marker")
+    assert values_in(nodes, topic) == [b"new"]
+
+
+def test_an_offset_is_unstable_until_its_transaction_ends(nodes, wire):
+    topic, name = wire.create(), new_name("g")
+    producer = new_producer(nodes, new_name("x"))
+
+    def fetch_stable():
+        compact = [bytes([len(word) + 1]) + word.encode() for word in (name, topic)]
+        body = b"\0" + compact[0] + b"\2" + compact[1] + b"\2" + bytes(4) + b"\0\1\0"
+        return struct.unpack(">q5xh", wire.ask_bytes(9, 7, body)[-20:-5])
+
+    settings = settings_of(nodes) | {"group.id": name}
+    with contextlib.closing(confluent_kafka.Consumer(settings)) as consumer:
+        for value, end in ((3, producer.commit_transaction), (9, producer.abort_transaction)):
+            producer.begin_transaction()
+            offsets = [TopicPartition(topic, 0, value)]
+            producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), PATIENCE)
+            assert fetch_stable() == (-1, 88)
+            end(PATIENCE)
+            assert fetch_stable() == (3, 0)
+
+
+def test_wrong_requests_are_refused_and_a_repeated_end_is_not(wire):
+    topic = wire.create()
+    assert Writer(wire, new_name("x"), 900_001).code == 50
+    assert Writer(wire, "").code == 42
+    writer = Writer(wire, new_name("x"))
+    assert writer.add(wire, topic, 0, 1) == [55, 3]
+    assert writer.end(wire, True) == 48
+    assert writer.add(wire, topic, 0) == [0]
+    assert [writer.end(wire, commits) for commits in (True, True, False)] == [0, 0, 48]
+
+
+def test_a_late_end_on_an_earlier_connection_does_not_end_the_next_transaction(nodes, wire):
+    topic, writer = wire.create(), Writer(wire, new_name("x"))
+    assert writer.add(wire, topic, 0) == [0]
+    with Wire(nodes[1]) as later:
+        assert writer.end(later, True) == 0
+        assert writer.add(later, topic, 0) == [0]
+        assert writer.end(wire, True) == 16 and wire.is_closed()
+        assert writer.end(later, False) == 0
+
+
+def test_a_transaction_whose_producer_has_gone_is_aborted_by_its_timeout(nodes, wire):
+    topic = wire.create()
+    producer = new_producer(nodes, new_name("x"), timeout=3000)
+    producer.list_topics(topic, PATIENCE)
+    producer.begin_transaction()
+    producer.produce(topic, b"never")
+    producer.flush(PATIENCE)
+    del producer
+    after = wire.produce(topic, batch(b"plain"))[1]
+    poll(lambda: stable_offset(wire, topic) > after, PATIENCE, "the abort")
+    assert values_in(nodes, topic) == [b"plain"]
+
+
+def test_records_are_copied_exactly_once_while_the_coordinator_is_killed():
+    def patiently(call, *arguments):
+        while True:
+            try:
+                return call(*arguments, PATIENCE)
+            except KafkaException as error:
+                if not error.args[0].retriable() or error.args[0].code() == KafkaError._TIMED_OUT:
+                    raise
+
+    with serving_topics(3) as cluster:
+        wanted = [b"%03d" % number for number in range(48)]
+        with Wire(cluster.nodes[0]) as wire:
+            source = wire.create()
+            wire.produce(source, batch(*wanted))
+        more = {"group.id": "copiers", "auto.offset.reset": "earliest", "enable.auto.commit": False}
+        producer = new_producer(cluster.nodes, "copier")
+        with contextlib.closing(confluent_kafka.Consumer(settings_of(cluster.nodes) | more)) as reader:
+            reader.subscribe([source])
+            messages = reader.consume(len(wanted), PATIENCE)
+            for at in range(0, len(wanted), 8):
+                producer.begin_transaction()
+                for index, message in enumerate(messages[at : at + 8]):
+                    producer.produce("first", message.value(), partition=index)
+                offsets = [TopicPartition(source, 0, at + 8)]
+                patiently(producer.send_offsets_to_transaction, offsets, reader.consumer_group_metadata())
+                if at == 16:
+                    victim = cluster.leader("@consumers")
+                    victim.kill()
+                patiently(producer.commit_transaction)
+            assert reader.committed([TopicPartition(source, 0)], PATIENCE)[0].offset == len(wanted)
+        victim.start()
+        poll(lambda: values_in(cluster.nodes, "first", 8) == wanted, PATIENCE, "each record once")
