@@ -52,6 +52,7 @@ constexpr Planted kPlanted[] = {
     {"queue_orders_run_twice", "broker"},
     {"across_error_leaves_message", "broker"},
     {"flow_lost_call_not_compensated", "flows"},
+    {"kafka_complete_without_markers", "topics"},
     {"ap_write_in_doubt_repeated", "ap"},
     {"ap_tombstone_ends_without_all", "ap"},
     {"ap_epoch_survives_drop", "ap"},
@@ -195,7 +196,7 @@ std::string caught_by(std::string_view failure) {
     const std::string_view check = failure.substr(0, failure.find(':'));
     if (check == "linearizable" || check == "order" || check == "atomic" ||
         check == "serializable" || check == "bank" || check == "etcd" || check == "broker" ||
-        check == "trial")
+        check == "topics" || check == "trial")
         return "checker " + std::string(check);
     if (check == "replicas") return "look at replicas";
     if (check == "liveness") return "liveness";
@@ -229,6 +230,7 @@ bool control(size_t jobs) {
                              "spans",
                              "swarm",
                              "sync",
+                             "topics",
                              "transactions",
                              "votes",
                              "wire",

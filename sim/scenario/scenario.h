@@ -66,6 +66,7 @@ struct WorldSpec {
     Counts etcd{0, 0};      // writers, and as many watchers (sim/world/etcd); per seed
     Counts brokers{0, 0};   // clients of queues, of each kind (sim/world/broker); per seed
     Counts flows{0, 0};     // merchants, who run sagas (sim/world/flows); per seed
+    Counts topics{0, 0};    // clients of Kafka, of each kind (sim/world/topics); per seed
     // A further keyspace with its own clients (sim/world/modes): ap, bounded, sync or async.
     std::string trial = "none";
 

@@ -77,6 +77,7 @@ Cluster::Cluster(const Profile& profile, ProcessFactory factory, Story story)
     const auto* rot = profile.fault<RotFault>();
     sizes_.has_etcd_port = profile_.world.etcd.low > 0;
     sizes_.has_amqp_port = profile_.world.brokers.low > 0;
+    sizes_.has_kafka_port = profile_.world.topics.low > 0;
     sizes_.repairs = (rot && rot->mode == "record") ||
                      std::ranges::count(profile.script.steps, "record", &Step::what) > 0;
     // A snapshot from the spoiled copy would make it the majority (docs/internals/weak-spots.md).

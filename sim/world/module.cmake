@@ -1,5 +1,5 @@
 module(DEPS base wire wire/json port core/raft core/store core/catalogue core/recovery core/dial
-            facet/ap service/ap service/execute proto/amqp
+            facet/ap service/ap service/execute proto/amqp proto/kafka proto/records
             proto/dns proto/etcd proto/http proto/resp runtime/sim engine/mem service/rpc
             service/replica
             service/node/identity service/node/shard service/cluster service/node edge/shared

@@ -47,7 +47,7 @@ struct Sizes {
     uint32_t founders = 1;
     bool serves_names = false;  // the nodes have a DNS port
     bool repairs = false;       // and the scrub runs all the time
-    bool has_etcd_port = false, has_amqp_port = false;
+    bool has_etcd_port = false, has_amqp_port = false, has_kafka_port = false;
     Duration balance_after = seconds(30), replace_after = seconds(15 * 60);
 };
 
@@ -80,6 +80,9 @@ struct Machine {
 
     port::Address etcd_door() const { return {door.host, static_cast<uint16_t>(door.port + 1000)}; }
     port::Address amqp_door() const { return {door.host, static_cast<uint16_t>(door.port + 2000)}; }
+    port::Address kafka_door() const {
+        return {door.host, static_cast<uint16_t>(door.port + 3000)};
+    }
 };
 
 // A replica of a group as it is at this moment.

@@ -17,6 +17,7 @@
 #include "sim/world/talkers/consumer.h"
 #include "sim/world/talkers/holder.h"
 #include "sim/world/talkers/registrar.h"
+#include "sim/world/topics/clients.h"
 
 namespace asterias::sim {
 namespace {
@@ -101,6 +102,11 @@ private:
         trial_ = Trial::make(cluster_, profile_.world);
         if (trial_ && !within(kBirth, [&] { return trial_->is_founded(); }))
             return failed("birth: the keyspace of the trial was not created"), std::nullopt;
+        if (profile_.world.topics.low > 0) {
+            topics_.start(cluster_, profile_.world.topics.low);
+            if (!within(kBirth, [&] { return topics_.books().is_created; }))
+                return failed("birth: the topic was not created"), std::nullopt;
+        }
         if (trial_) trial_->start();
         start_clients();
         start_consumers();
@@ -158,7 +164,7 @@ private:
             if (!within(bound, [&] { return (missing = consumer.lock()->missing()).empty(); }))
                 return failed(missing);
         if (!finish_holders(bound) || !finish_etcd_clients(bound) || !finish_brokers(bound) ||
-            !finish_merchants(bound))
+            !finish_merchants(bound) || !finish_topics(bound))
             return false;
         for (const auto& registrar : registrars_) {
             if (!within(bound, [&] { return (missing = registrar.lock()->missing()).empty(); }))
@@ -208,6 +214,16 @@ private:
         for (const auto& [site, hits] : brokers_.books().sites)
             count(site.c_str(), hits);
         return is_empty || failed(brokers_.missing());
+    }
+
+    bool finish_topics(Duration bound) {
+        if (profile_.world.topics.low == 0) return true;
+        const bool is_done = within(bound, [&] { return topics_.missing().empty(); });
+        if (auto breach = topics_.has_log() ? sim::judge(topics_.books().history) : std::nullopt)
+            add_finding("topics", std::move(*breach));
+        for (const auto& [site, hits] : topics_.books().sites)
+            count(site.c_str(), hits);
+        return is_done || failed(topics_.missing());
     }
 
     bool finish_merchants(Duration bound) {
@@ -556,6 +572,7 @@ private:
     const ProcessFactory factory_;
     Observations seen_;
     BrokerClients brokers_{seen_};
+    TopicClients topics_{seen_};
     Duration begin_{0};  // of the safety phase
     RunResult result_;
     CheckReport report_;

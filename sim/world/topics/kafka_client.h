@@ -1,0 +1,82 @@
+// sim/world/topics/kafka_client.h: a client of the Kafka port. It creates the topic, and leaves the
+// rest to its subclass. The answers that a connection still owes are lost with it.
+#pragma once
+
+#include <deque>
+#include <set>
+
+#include "proto/kafka/frame.h"
+#include "proto/records/batch.h"
+#include "sim/world/client.h"
+#include "sim/world/talkers/talker.h"
+#include "sim/world/topics/history.h"
+
+namespace asterias::sim {
+
+inline constexpr std::string_view kSimTopic = "events";
+inline constexpr int32_t kSimPartitions = 4;
+
+// What all clients of the topic share.
+struct TopicBooks {
+    Observations& seen;
+    TopicHistory history{};
+    std::map<std::string, uint64_t> sites{};
+    bool is_created = false;
+    uint64_t producers = 0, producers_done = 0;
+    // The member that has a partition, by leader, generation and partition.
+    std::map<std::tuple<std::string, int32_t, int32_t>, std::string> owners{};
+    // Partitions with offsets that the group has tried to commit, and that it has committed.
+    std::set<std::pair<int32_t, int64_t>> offered{}, committed{};
+    std::vector<int64_t> ends{};  // of the partitions that are in the log of the history
+};
+
+class KafkaClient : protected Roamer {
+public:
+    // `books` outlives it.
+    KafkaClient(port::Shard& shard, std::vector<port::Address> doors, TopicBooks& books, Prng prng)
+        : Roamer(shard, std::move(doors), books.seen.strange, prng), books_(books) {}
+
+protected:
+    using Code = kafka::Code;
+    using Take = std::function<void(kafka::Reader&)>;
+    struct Batch {
+        int32_t partition = 0;
+        std::vector<size_t> records{};
+        Bytes bytes{};
+        bool is_acknowledged = false;
+    };
+    struct Fetched {
+        TopicHistory::Reading reading;
+        int64_t end = 0;
+    };
+
+    // One step while no answer is owed.
+    virtual void work() = 0;
+    void ask(kafka::ApiKey key, int16_t version, kafka::Writer& body, Take take);
+    // True for no error. An error that is neither passing nor among `expected` is a breach.
+    bool succeeds(Code code, std::string_view what, std::initializer_list<Code> expected = {});
+
+    // Draws one to three records. `sequence` moves behind them.
+    Batch draw_batch(TopicHistory::Sent sent, records::Producer producer, int32_t& sequence);
+    // `batch` outlives the answer.
+    void produce(Batch& batch, std::string_view transactional_id, std::function<void(Code)> take);
+    // It reads committed records. `take` is called only if there is no error.
+    void fetch(int32_t partition, int64_t offset, std::function<void(Fetched)> take);
+    // The same holds here. It waits for the offsets of open transactions.
+    void fetch_offset(std::string_view group, int32_t partition, std::function<void(int64_t)> take);
+    // The code of the only partition in a response.
+    static Code read_only_code(kafka::Reader& in);
+
+    TopicBooks& books_;
+
+private:
+    void begin() final { owed_.clear(); }
+    void step() final;
+    size_t read(const Bytes& available) final;
+    void create_topic();
+    void take_batches(kafka::Reader& in, TopicHistory::Reading& reading);
+
+    std::deque<Take> owed_;
+};
+
+}  // namespace asterias::sim
