@@ -90,6 +90,7 @@ class Node:
         self.etcd = ()  # the address of its etcd port, if it has one
         self.dns = ()  # likewise
         self.amqp = ()  # likewise
+        self.kafka = ()  # likewise
         self.proxy = ()  # likewise
         self.join = None  # the node that introduces it
         self.options = options
@@ -126,6 +127,7 @@ class Node:
             *(["--etcd-port", str(self.etcd[1])] if self.etcd else []),
             *(["--dns-port", str(self.dns[1])] if self.dns else []),
             *(["--amqp-port", str(self.amqp[1])] if self.amqp else []),
+            *(["--kafka-port", str(self.kafka[1])] if self.kafka else []),
             *(["--proxy-port", str(self.proxy[1])] if self.proxy else []),
             *join,
             *shards,
@@ -221,14 +223,16 @@ class Cluster:
         etcd=False,
         dns=False,
         amqp=False,
+        kafka=False,
         proxy=False,
     ):
         """`slots`: the nodes have a port for cluster clients, at Node.slots_address().
-        `etcd`: they have an etcd port, at Node.etcd. `dns`, `amqp` and `proxy`: likewise."""
+        `etcd`: they have an etcd port, at Node.etcd. `dns`, `amqp`, `kafka` and `proxy`: likewise."""
         self.directory = tempfile.mkdtemp(prefix="asterias-test-")
         self.keyspaces = list(keyspaces)
         self.when_ended = []  # called between the nodes' end and that of the directory
-        ports = free_ports(3 * nodes * (2 if slots else 1) + nodes * (etcd + dns + amqp + proxy))
+        optional = etcd + dns + amqp + proxy + kafka
+        ports = free_ports(3 * nodes * (2 if slots else 1) + nodes * optional)
         extra = ["--shards", str(shards), *options]
         extra += ["--cluster-port-offset", str(3 * nodes)] if slots else []
         self.shards = shards
@@ -246,6 +250,8 @@ class Cluster:
             node.amqp = (node.host, ports[node.index - nodes * (1 + etcd + dns)])
         for node in self.nodes if proxy else []:
             node.proxy = (node.host, ports[node.index - nodes * (1 + etcd + dns + amqp)])
+        for node in self.nodes if kafka else []:
+            node.kafka = (node.host, ports[node.index - nodes * optional])
 
     def found(self):
         """Makes the first node's directory."""

@@ -1,4 +1,4 @@
-// asterias-load: load on RESP, etcd and AMQP servers. Prints one JSON object.
+// asterias-load: load on RESP, etcd, AMQP, Kafka and NATS servers. Prints one JSON object.
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
@@ -10,6 +10,7 @@
 #include "load/amqp_session.h"
 #include "load/etcd_session.h"
 #include "load/lock_session.h"
+#include "load/log_sessions.h"
 #include "load/pattern_session.h"
 #include "tool/load/generator.h"
 #include "wire/json/writer.h"
@@ -20,7 +21,7 @@ using namespace asterias::load;
 
 constexpr const char* kHelp =
     "usage: asterias-load --endpoints A.B.C.D:PORT[,...] [options]\n"
-    "  --protocol resp|etcd|amqp (resp)\n"
+    "  --protocol resp|etcd|amqp|kafka|nats (resp)\n"
     "  --mode MODE (set)      what one operation is:\n"
     "      set, get, incr         of keys drawn from a range; get wants filled keys\n"
     "      fill, fill-counters    SET or INCR of each key of the range once, again if it failed\n"
@@ -35,6 +36,9 @@ constexpr const char* kHelp =
     "      consume                a delivery and its ack, with the prefetch --pipeline; it ends\n"
     "                             early after --keys messages, if that option is given\n"
     "      deliver                from a publish until its delivery, with one connection\n"
+    "    with kafka and nats, set appends a record. Endpoint i takes those of partition i of the\n"
+    "    topic that --prefix names, or those of the subject PREFIX-i\n"
+    "  --batch N (1)          records of one request of kafka; it must divide --pipeline\n"
     "  --commands PATTERN     sent instead of SET by set and fill, such as 'SADD s {n}; SPOP s'.\n"
     "                         {n} is the key's number, {r} is drawn for each operation, {value}\n"
     "                         is the value; {n+9}, {n/100} and {r%100} calculate\n"
@@ -80,7 +84,8 @@ double number(const std::string& text) {
 }
 
 struct Asked : Options {
-    bool etcd = false, amqp = false;
+    bool etcd = false, amqp = false, kafka = false, nats = false;
+    uint32_t batch = 1;
     bool has_keys = false;
     bool secure = false;
     std::string mode_name;
@@ -121,7 +126,12 @@ void set_option(Asked& o, const std::string& name, const std::string& value) {
     if (name == "--protocol") {
         o.etcd = value == "etcd";
         o.amqp = value == "amqp";
-        if (value != "resp" && !o.etcd && !o.amqp) usage("unknown protocol " + value);
+        o.kafka = value == "kafka";
+        o.nats = value == "nats";
+        if (value != "resp" && !o.etcd && !o.amqp && !o.kafka && !o.nats)
+            usage("unknown protocol " + value);
+    } else if (name == "--batch") {
+        o.batch = static_cast<uint32_t>(number(value));
     } else if (name == "--endpoints") {
         for (size_t at = 0; at <= value.size();) {
             const size_t comma = std::min(value.find(',', at), value.size());
@@ -174,7 +184,19 @@ MakeSession amqp_sessions_of(const Asked& o) {
     };
 }
 
+MakeSession log_sessions_of(const Asked& o) {
+    if (o.mode != Mode::Set || o.commands) usage("kafka and nats have the mode set only");
+    if (o.batch == 0 || o.pipeline % o.batch != 0) usage("--batch must divide --pipeline");
+    return [is_kafka = o.kafka, name = o.prefix, batch = o.batch, partitions = o.endpoints.size(),
+            seed = o.seed << 32, made = uint64_t{0}](const std::string&) mutable {
+        const auto partition = static_cast<int32_t>(made++ % partitions);
+        return is_kafka ? make_kafka_session(name, partition, batch, seed + made)
+                        : make_nats_session(name + "-" + std::to_string(partition), seed + made);
+    };
+}
+
 MakeSession sessions_of(const Asked& o) {
+    if (o.kafka || o.nats) return log_sessions_of(o);
     if (o.amqp) return amqp_sessions_of(o);
     if (o.mode != Mode::Fill && amqp_role_of(o.mode_name)) usage("this mode needs --protocol amqp");
     const bool locks = o.mode_name == "lock", watches = o.mode_name == "watch";

@@ -32,6 +32,11 @@ Result<std::string> checked_networks(std::string_view text) {
     return std::string(text.empty() ? "none" : text);
 }
 
+Result<std::string> checked_broker_address(std::string_view text) {
+    if (!text.empty()) TRY(edge_kafka::parse_advertised(text));
+    return std::string(text);
+}
+
 // The time-out must hold three heartbeats. A text that is no time is refused later.
 Result<std::string> checked_election_timeout(std::string_view text) {
     constexpr uint64_t kLeastMillis = 300;
@@ -52,6 +57,7 @@ const Row kRows[] = {
     {"Node", "etcd-port", Kind::Number, 0, 65535, "", kStart, "Port for the API of etcd, usually 2379, or 0 for none", AT(etcd_port)},
     {"Node", "dns-port", Kind::Number, 0, 65535, "", kStart, "Port for DNS over UDP and TCP, usually 8600, or 0 for none; it tells the names of services to every client, without a login", AT(dns_port)},
     {"Node", "amqp-port", Kind::Number, 0, 65535, "", kStart, "Port for AMQP 0-9-1, which the clients of RabbitMQ speak, usually 5672, or 0 for none", AT(amqp_port)},
+    {"Node", "kafka-port", Kind::Number, 0, 65535, "", kStart, "Port for the clients of Kafka, usually 9092, or 0 for none", AT(kafka_port)},
     {"Node", "proxy-port", Kind::Number, 0, 65535, "", kStart, "Port of the reverse proxy, usually 8000, or 0 for none; without it the node opens no TCP routes either", AT(proxy_port)},
     {"Node", "advertise", Kind::Text, 0, 0, "", kStart, "Host name or address at which other nodes reach this one, if not host; they resolve a name for each new connection", AT(advertise)},
     {"Node", "join", Kind::Text, 0, 0, "", kStart, "Nodes of the cluster to join, or to find again after addresses have changed, separated by commas: HOST, or HOST:PEER_PORT if the port is not 7400", AT(join)},
@@ -121,6 +127,10 @@ const Row kRows[] = {
     {"Services", "proxy-tcp-offset", Kind::Number, 0, 65535, "", kStart, "Number that this node adds to the ports of TCP routes, so that several nodes can share a machine", AT(proxy.tcp_offset)},
     {"Services", "proxy-cache-bytes-max", Kind::Bytes, 0, 64 * kGiB, "", kStart, "Memory for the responses that routes with a cache keep", AT(proxy.cache_bytes_max)},
     {"Services", "proxy-drain-timeout", Kind::Time, 0, kHour, "", kStart, "Time for which a node that stops lets requests through its proxy finish", AT(proxy.drain_timeout)},
+
+    {"Kafka port", "kafka-advertise", Kind::Text, 0, 0, "", kStart, "HOST or HOST:PORT at which Kafka's clients reach this node, if not advertise or host with kafka-port", AT(kafka.advertise), checked_broker_address},
+    {"Kafka port", "kafka-create-topics", Kind::Choice, 0, 0, "yes|no", kStart, "Whether a topic is created when a client of Kafka first asks for it", AT(kafka.create_topics)},
+    {"Kafka port", "kafka-partitions", Kind::Number, 1, 1000, "", kStart, "Partitions of a topic that a client of Kafka creates without choosing their number", AT(kafka.default_partitions)},
 
     {"Balancer", "balance", Kind::Choice, 0, 0, "on|repair|off", kLive, "Moves that the balancer makes: all, only those that drains and missing copies need (repair), or none", AT(node.balance.mode)},
     {"Balancer", "balance-after", Kind::Time, 0, 24 * kHour, "", kLive, "Time for which all nodes have to be up before copies and leaders are spread more evenly", AT(node.balance.after)},

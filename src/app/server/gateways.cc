@@ -4,6 +4,7 @@
 #include "app/server/layout.h"
 #include "app/server/process.h"
 #include "client/console/version.h"
+#include "edge/capture/door.h"
 #include "edge/delivery/door.h"
 #include "edge/proxy/node/board.h"
 #include "service/cluster/services.h"
@@ -20,6 +21,21 @@ edge::DebugFor parse_debug(const std::string& text) {
     return text == "local" ? edge::DebugFor::Loopback : edge::DebugFor::Nobody;
 }
 
+port::Address broker_address(const config::Settings& settings) {
+    port::Address address =
+        edge_kafka::parse_advertised(settings.kafka.advertise)
+            .value_or(
+                port::Address{settings.advertise.empty() ? settings.host : settings.advertise});
+    if (address.port == 0) address.port = settings.kafka_port;
+    return address;
+}
+
+template <typename Door>
+std::vector<admin::Finding> findings_of(const std::unique_ptr<edge::Doors>& doors) {
+    const Door* door = doors ? doors->find<Door>() : nullptr;
+    return door ? door->findings() : std::vector<admin::Finding>();
+}
+
 }  // namespace
 
 Gateways::Gateways(Parts parts)
@@ -33,6 +49,11 @@ Gateways::Gateways(Parts parts)
         if (!first) return {};
         return board_->findings(NodeId(first->about.node), *first->about.names, first->now());
     });
+    if (parts_.settings.kafka_port != 0)
+        parts_.node.calls().add(node::kKafka,
+                                [own = broker_address(parts_.settings)](const Bytes&) {
+                                    return node::answer_at_once(Bytes::copy(own.describe()));
+                                });
     parts_.node.on_cursor([this](uint64_t cursor, CursorFound found) {
         place_of(cursor, [to = std::move(found)](Result<Cursors::Place> place) mutable {
             if (!place) return to(std::unexpected(place.error()));
@@ -55,12 +76,10 @@ edge::Doors& Gateways::open(ShardId shard) {
                                               parts_.node.strategy(shard), about(shard), options,
                                               parts_.registry, parts_.log);
     doors = std::make_unique<edge::Doors>(*gateway, host(shard));
-    if (shard == ShardId(0))
-        parts_.node.cluster().diagnoser().add_source([this] {
-            const auto& first = opened_[0].doors;
-            const auto* door = first ? first->find<edge_delivery::Door>() : nullptr;
-            return door ? door->findings() : std::vector<admin::Finding>();
-        });
+    if (shard != ShardId(0)) return *doors;
+    auto& diagnoser = parts_.node.cluster().diagnoser();
+    diagnoser.add_source([this] { return findings_of<edge_delivery::Door>(opened_[0].doors); });
+    diagnoser.add_source([this] { return findings_of<edge_capture::Door>(opened_[0].doors); });
     return *doors;
 }
 
@@ -177,6 +196,8 @@ edge::DoorHost Gateways::host(ShardId shard) {
                (who == edge_http::Plain::Loopback && is_on_loopback);
     };
     host.settings.dns.advertised_host = parts_.settings.advertise;
+    host.settings.kafka.advertised = broker_address(parts_.settings);
+    host.settings.kafka.find_brokers = std::bind_front(&Gateways::find_brokers, this, shard);
     host.settings.etcd.needs_tls = [plain = host.settings.http.plain] {
         return plain() != edge_http::Plain::All;
     };
@@ -253,7 +274,7 @@ void Gateways::find_cursor(ShardId asker, uint64_t cursor, edge::About::Found fo
         if ((parts_.node.identity().node.value & 0xFFF) == Cursors::node_of(cursor))
             return place_of(cursor, std::move(to));
         if (closing_) return to(fail(Errc::Unavailable, "the node is stopping"));
-        if (fetches_.active() == kCursorsSoughtMax)
+        if (fetches_.active() >= kCursorsSoughtMax)
             return to(fail(Errc::Limit, "too many cursors of other nodes (cursors-sought-max)"));
         fetches_.spawn("serve.cursor", fetch_place(cursor, std::move(to)));
     });
@@ -280,6 +301,28 @@ port::Task<> Gateways::fetch_place(uint64_t cursor, PlaceFound found) {
         co_await parts_.node.fetch_cursor(Cursors::node_of(cursor), 12, cursor);
     if (!bytes) co_return found(std::unexpected(bytes.error()));
     found(Cursors::decode(*bytes));
+}
+
+// On `asker`, where `found` is called unless the node stops.
+void Gateways::find_brokers(ShardId asker, edge_kafka::Options::Found found) {
+    parts_.runtime.shard(asker).submit(ShardId(0), [this, asker, to = std::move(found)]() mutable {
+        if (!closing_) fetches_.spawn("serve.brokers", fetch_brokers(asker, std::move(to)));
+    });
+}
+
+// On shard 0. A node without a Kafka port does not know the call.
+port::Task<> Gateways::fetch_brokers(ShardId asker, edge_kafka::Options::Found found) {
+    node::ClusterAccess& access = parts_.node.cluster().access();
+    const auto members = co_await access.reachable();
+    const auto answers = co_await access.call_all(members, node::kKafka, {}, seconds(1));
+    std::map<NodeId, port::Address> all;
+    for (size_t i = 0; i < members.size(); ++i)
+        if (const auto address = port::Address::parse(answers[i] ? answers[i]->view() : ""))
+            all[members[i].node] = *address;
+        else if (!answers[i] && answers[i].error().code == Errc::Unsupported)
+            all[members[i].node] = {};
+    home().submit(asker,
+                  [all = std::move(all), to = std::move(found)]() mutable { to(std::move(all)); });
 }
 
 }  // namespace asterias::app

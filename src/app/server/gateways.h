@@ -66,6 +66,8 @@ private:
     void find_cursor(ShardId asker, uint64_t cursor, edge::About::Found found);
     void place_of(uint64_t cursor, PlaceFound found);
     port::Task<> fetch_place(uint64_t cursor, PlaceFound found);
+    void find_brokers(ShardId asker, edge_kafka::Options::Found found);
+    port::Task<> fetch_brokers(ShardId asker, edge_kafka::Options::Found found);
 
     const Parts parts_;
     SharedRecords records_;

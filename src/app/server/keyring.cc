@@ -18,6 +18,8 @@ std::vector<std::string> hosts_of(const config::Settings& settings) {
     std::vector<std::string> hosts{settings.host == "localhost" ? "127.0.0.1" : settings.host};
     if (config::is_loopback(settings.host)) hosts.emplace_back("localhost");
     if (!settings.advertise.empty()) hosts.push_back(settings.advertise);
+    if (const auto broker = edge_kafka::parse_advertised(settings.kafka.advertise))
+        hosts.push_back(broker->host);
     for (const std::string_view name : http::items_of(settings.http.names))
         if (!name.empty()) hosts.emplace_back(name);
     return hosts;

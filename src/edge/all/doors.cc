@@ -1,11 +1,14 @@
 #include "edge/all/doors.h"
 
 #include "edge/amqp/door.h"
+#include "edge/capture/door.h"
 #include "edge/delivery/door.h"
 #include "edge/dns/door.h"
 #include "edge/etcd/door.h"
 #include "edge/flow/door.h"
 #include "edge/http/api.h"
+#include "edge/kafka/coordinator/finisher.h"
+#include "edge/kafka/door.h"
 #include "edge/proxy/door.h"
 #include "edge/resp/door.h"
 #include "edge/shared/gateway.h"
@@ -47,8 +50,11 @@ constexpr Row kDoors[] = {
     {"etcd", with<edge_etcd::make_door, &DoorSettings::etcd>, Port::Optional},
     {"dns", with<edge_dns::make_door, &DoorSettings::dns>, Port::Optional},
     {"amqp", plain<edge_amqp::make_door>, Port::Optional},
+    {"kafka", with<edge_kafka::make_door, &DoorSettings::kafka>, Port::Optional},
     {"delivery", plain<edge_delivery::make_door>, Port::None},
+    {"capture", plain<edge_capture::make_door>, Port::None},
     {"flow", plain<edge_flow::make_door>, Port::None},
+    {"finisher", plain<edge_kafka::make_finisher>, Port::None},
 };
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include "edge/dns/options.h"
 #include "edge/etcd/options.h"
 #include "edge/http/options.h"
+#include "edge/kafka/options.h"
 #include "edge/proxy/options.h"
 
 namespace asterias::edge {
@@ -12,6 +13,7 @@ struct DoorSettings {
     edge_http::Options http;
     edge_etcd::Options etcd;
     edge_dns::Options dns;
+    edge_kafka::Options kafka;
     edge_proxy::Options proxy;
 };
 

@@ -50,6 +50,9 @@ void print_card(const LocalCluster& cluster, const DevOptions& options,
     if (const auto amqp = cluster.amqp(first))
         std::printf("  AMQP       amqp-declare-queue --url amqp://%s -d -q hello\n",
                     amqp->describe().c_str());
+    if (const auto kafka = cluster.kafka(first))
+        std::printf("  Kafka      echo hello | kcat -b %s -P -t greetings\n",
+                    kafka->describe().c_str());
     if (const auto proxy = cluster.proxy(first))
         std::printf("  Proxy      curl http://%s/    # after %s route add\n",
                     proxy->describe().c_str(), options.program.c_str());
@@ -85,6 +88,7 @@ void print_summary_json(const LocalCluster& cluster, const DevOptions& options,
                           .add("etcd", cluster.etcd(i).transform(&port::Address::describe))
                           .add("dns", cluster.dns(i).transform(&port::Address::describe))
                           .add("amqp", cluster.amqp(i).transform(&port::Address::describe))
+                          .add("kafka", cluster.kafka(i).transform(&port::Address::describe))
                           .add("proxy", cluster.proxy(i).transform(&port::Address::describe))
                           .add("pid", cluster.pid(i)));
     print_json(json::Object()
@@ -105,7 +109,7 @@ Result<uint16_t> dashboard_port(uint16_t wanted) {
 }
 
 constexpr uint16_t kUsualEtcdPort = 2379, kUsualDnsPort = 8600, kUsualAmqpPort = 5672;
-constexpr uint16_t kUsualProxyPort = 8000;
+constexpr uint16_t kUsualKafkaPort = 9092, kUsualProxyPort = 8000;
 
 uint16_t optional_port(const DevOptions& options, uint16_t given, uint16_t usual) {
     if (given || !options.all_ports) return given;
@@ -168,6 +172,7 @@ int run_dev(const DevOptions& options) {
                           optional_port(options, options.etcd_port, kUsualEtcdPort),
                           optional_port(options, options.dns_port, kUsualDnsPort),
                           optional_port(options, options.amqp_port, kUsualAmqpPort),
+                          optional_port(options, options.kafka_port, kUsualKafkaPort),
                           optional_port(options, options.proxy_port, kUsualProxyPort)});
     const Caller caller{"dev", "", options.json};
     if (const auto free = dashboard_port(options.dashboard_port); !free)

@@ -18,6 +18,7 @@ struct DevOptions {
     uint16_t etcd_port = 0;       // 0: none, unless all_ports opens it
     uint16_t dns_port = 0;        // likewise
     uint16_t amqp_port = 0;       // likewise
+    uint16_t kafka_port = 0;      // likewise
     uint16_t proxy_port = 0;      // likewise
     bool all_ports = false;       // opens the optional ports whose usual numbers are free
     uint16_t dashboard_port = 0;  // 0: the usual one, or any if that is taken

@@ -172,6 +172,7 @@ Result<void> LocalCluster::check_ports() const {
     if (options_.etcd_port) doors.push_back({"--etcd-port", options_.etcd_port});
     if (options_.dns_port) doors.push_back({"--dns-port", options_.dns_port});
     if (options_.amqp_port) doors.push_back({"--amqp-port", options_.amqp_port});
+    if (options_.kafka_port) doors.push_back({"--kafka-port", options_.kafka_port});
     if (options_.proxy_port) doors.push_back({"--proxy-port", options_.proxy_port});
     for (const auto& door : doors)
         if (door.first == 0)
@@ -324,6 +325,8 @@ std::vector<std::string> LocalCluster::arguments(size_t node) const {
         all.insert(all.end(), {"--dns-port", std::to_string(door->port)});
     if (const auto door = amqp(node))
         all.insert(all.end(), {"--amqp-port", std::to_string(door->port)});
+    if (const auto door = kafka(node))
+        all.insert(all.end(), {"--kafka-port", std::to_string(door->port)});
     if (const auto door = proxy(node))
         all.insert(all.end(), {"--proxy-port", std::to_string(door->port), "--proxy-tcp-offset",
                                std::to_string(node)});

@@ -35,6 +35,7 @@ struct LocalClusterOptions {
     uint16_t etcd_port = 0;   // of the first node; 0: the nodes have none
     uint16_t dns_port = 0;    // likewise
     uint16_t amqp_port = 0;   // likewise
+    uint16_t kafka_port = 0;  // likewise
     uint16_t proxy_port = 0;  // likewise
 };
 
@@ -73,6 +74,9 @@ public:
     std::optional<port::Address> etcd(size_t node) const { return door(options_.etcd_port, node); }
     std::optional<port::Address> dns(size_t node) const { return door(options_.dns_port, node); }
     std::optional<port::Address> amqp(size_t node) const { return door(options_.amqp_port, node); }
+    std::optional<port::Address> kafka(size_t node) const {
+        return door(options_.kafka_port, node);
+    }
     std::optional<port::Address> proxy(size_t node) const {
         return door(options_.proxy_port, node);
     }

@@ -1,0 +1,42 @@
+// edge/kafka/brokers.h: the nodes that have a Kafka port and are up. The ID of a broker is the
+// number of its node. Threading: one shard.
+#pragma once
+
+#include "edge/kafka/bells.h"
+#include "edge/kafka/options.h"
+
+namespace asterias::edge_kafka {
+
+struct Broker {
+    int32_t id = -1;
+    port::Address address{};
+};
+
+class Brokers {
+public:
+    // The references outlive it.
+    Brokers(edge::Gateway& gateway, const Options& options, Bells& bells)
+        : gateway_(gateway), options_(options), bells_(bells) {}
+
+    // Ascending, and never without this node. Only the first calls wait for the other nodes.
+    port::Task<std::vector<Broker>> list();
+    int32_t own_id() const;
+    // The broker of `node` if `all` has it. Otherwise the first one, since any node serves any
+    // partition and any group.
+    static const Broker& serving(const std::vector<Broker>& all, NodeId node);
+
+    port::Address own_address;
+
+private:
+    void ask();
+
+    edge::Gateway& gateway_;
+    const Options& options_;
+    Bells& bells_;
+    std::map<NodeId, port::Address> known_;
+    std::optional<Instant> answered_;
+    bool is_asking_ = false;
+    edge::Anchor<Brokers> anchor_{*this};
+};
+
+}  // namespace asterias::edge_kafka

@@ -1,0 +1,62 @@
+#include "edge/kafka/exchange.h"
+
+#include "edge/shared/gateway.h"
+
+namespace asterias::edge_kafka {
+
+Exchange::Exchange(Parts& shared, std::shared_ptr<Line> connection, const Api& row,
+                   kafka::Header head, kafka::Reader request, size_t request_bytes)
+    : parts(shared),
+      line(std::move(connection)),
+      api(row),
+      header(std::move(head)),
+      version(header.version),
+      bytes(request_bytes),
+      in(std::move(request)),
+      out(version >= api.flexible_from) {
+    parts.request_bytes += bytes;
+    in.set_flexible(version >= api.flexible_from);
+    in.tags();
+}
+
+Wait Exchange::new_wait() const { return Wait(parts.bells, line->id, line->is_gone); }
+
+Instant Exchange::now() const { return parts.gateway.now(); }
+
+bool Exchange::allows(resp::CommandId command, users::Access access,
+                      std::optional<std::string_view> name) const {
+    const edge::User& user = *line->user;
+    if (user.reads_only && edge::needs_all_rights(resp::command_spec(command))) return false;
+    if (!user.restrictions()) return true;
+    return std::ranges::any_of(user.restrictions()->grants(), [&](const users::Grant& grant) {
+        return grant.runs(static_cast<size_t>(command)) &&
+               (!name || grant.allows(users::Space::Key, access, *name));
+    });
+}
+
+// One request is recorded once, however many names it has.
+bool Exchange::permits(resp::CommandId command, users::Access access,
+                       std::optional<std::string_view> name) {
+    if (allows(command, access, name)) return true;
+    if (std::exchange(has_recorded_, true)) return false;
+    const bool is_key = allows(command, access, std::nullopt);
+    parts.logins.record_refusal(line->peer,
+                                {is_key ? "key" : "command", "toplevel",
+                                 std::string(is_key ? *name : resp::command_spec(command).name),
+                                 line->user->name, "addr=" + line->peer.address});
+    return false;
+}
+
+bool Exchange::sees(std::string_view name) const {
+    using enum resp::CommandId;
+    return std::ranges::any_of(
+        std::array{TopicInfo, TopicList, TopicRead, TopicAppend},
+        [&](resp::CommandId command) { return allows(command, users::kAny, name); });
+}
+
+void Exchange::let_next_begin() {
+    lets_next_begin = true;
+    if (line->on_progress) line->on_progress();
+}
+
+}  // namespace asterias::edge_kafka

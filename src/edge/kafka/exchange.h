@@ -1,0 +1,75 @@
+// edge/kafka/exchange.h: one request and its response, as the handler of an API sees them.
+// 1. A handler runs to its end, even if its client goes away. Its waits end then.
+// 2. The next request of the connection begins when the handler has ended. Only Produce overlaps.
+// Threading: one shard.
+#pragma once
+
+#include "edge/kafka/api.h"
+#include "edge/kafka/parts.h"
+
+namespace asterias::edge_kafka {
+
+// The state of a connection that handlers need. It lasts until the last of them has ended.
+struct Line {
+    enum class Login : uint8_t { Due, Chosen, ChosenBare, Done, Failed };
+
+    // Rises with each new connection of this door. It is also the stream of its commands.
+    uint64_t id = 0;
+    port::PeerIdentity peer{};
+    std::optional<edge::User> user{};  // set for all APIs but those of the login
+    edge::Seat seat{};
+    Login login = Login::Due;  // by SASL
+    edge::Guard::GiveUp give_up_login{};
+    bool is_gone = false;                 // the client sends nothing more
+    std::function<void()> on_progress{};  // of the connection, while that exists
+};
+
+class Exchange {
+public:
+    // `request` is at the body.
+    Exchange(Parts& shared, std::shared_ptr<Line> connection, const Api& row, kafka::Header head,
+             kafka::Reader request, size_t request_bytes);
+    Exchange(const Exchange&) = delete;
+    ~Exchange() { parts.request_bytes -= bytes; }
+
+    port::Task<kv::Reply> run(kv::Command command) {
+        return parts.store.run(std::move(command), stream());
+    }
+    port::Task<std::vector<kv::Reply>> run_all(std::vector<kv::Command> commands) {
+        return parts.store.run_all(std::move(commands), stream());
+    }
+    execute::StreamId stream() const { return execute::StreamId(line->id); }
+    // A wait that ends when the client goes away.
+    Wait new_wait() const;
+    Instant now() const;
+
+    // Whether the user may run `command` and has `access` to the key `name`. Without a name, only
+    // the command counts. permits() also records a refusal in the audit log.
+    bool allows(resp::CommandId command, users::Access access,
+                std::optional<std::string_view> name) const;
+    bool permits(resp::CommandId command, users::Access access,
+                 std::optional<std::string_view> name);
+    // Whether the user may learn that the topic exists, and how it is set up.
+    bool sees(std::string_view name) const;
+    // Produce has sent its commands, so the next Produce may begin.
+    void let_next_begin();
+
+    Parts& parts;
+    const std::shared_ptr<Line> line;
+    const Api& api;
+    const kafka::Header header;
+    const int16_t version;
+    const size_t bytes;  // of the request
+    kafka::Reader in;
+    kafka::Writer out;
+
+    bool has_response = true;
+    bool is_bare = false;  // a token of SASL, without headers
+    std::string closes{};  // if not empty: why the connection closes behind the response
+    bool lets_next_begin = false, has_ended = false;
+
+private:
+    bool has_recorded_ = false;
+};
+
+}  // namespace asterias::edge_kafka

@@ -1,0 +1,163 @@
+// Fetch. It reads all groups at once, and reads a group again when the bell of a topic rings there.
+// The door keeps no fetch sessions, so clients name all their partitions in each request.
+#include "edge/kafka/handlers.h"
+#include "edge/kafka/slots.h"
+#include "edge/shared/gateway.h"
+
+namespace asterias::edge_kafka {
+namespace {
+
+constexpr Duration kFetchWaitMax = seconds(30);         // kafka-fetch-wait-max
+constexpr size_t kResponseBytesMax = 16 * 1024 * 1024;  // kafka-fetch-bytes-max
+// A fetch that has some records, but not enough, reads them again no more often than this.
+constexpr Duration kGatherTime = milliseconds(20);
+constexpr Duration kBudgetLook = milliseconds(2);
+
+size_t size_in(kafka::Reader& in) { return static_cast<size_t>(std::max(in.i32(), 0)); }
+
+struct FetchTerms {
+    Instant deadline;
+    size_t bytes_min = 0, bytes_max = 0;
+    bool reads_committed = false;
+};
+
+kv::Command fetch_command(const Share& share, size_t bytes_max, bool reads_committed) {
+    topic::Fetch fetch{.bytes_max = bytes_max, .reads_committed = reads_committed};
+    fetch.items.reserve(share.slots.size());
+    for (const Slot* slot : share.slots)
+        fetch.items.push_back({slot->partition(), slot->at, slot->bytes});
+    return command_of(share.group, fetch);
+}
+
+void take_fetched(const Share& share, const kv::Reply& reply) {
+    auto answer = topic::read<topic::Fetched>(reply);
+    if (!answer || answer->partitions.size() != share.slots.size())
+        return share.refuse(fault_of(reply));
+    for (size_t i = 0; i < share.slots.size(); ++i) {
+        topic::Fetched::Item& item = answer->partitions[i];
+        share.slots[i]->take(item.position);
+        share.slots[i]->aborted = std::move(item.aborted);
+        share.slots[i]->batches.bytes = std::move(item.batches);
+    }
+}
+
+// The references outlive the task.
+port::Task<> read_shares(Exchange& exchange, const FetchTerms& terms,
+                         std::vector<const Share*> shares) {
+    Parts& parts = exchange.parts;
+    while (parts.store.is_busy())
+        co_await port::sleep(parts.gateway.shard, kBudgetLook);
+    const size_t bytes_max =
+        std::min(terms.bytes_max, parts.response_bytes > kBuffersBytesMax
+                                      ? kSmallBytes
+                                      : kResponseBytesMax / std::max<size_t>(shares.size(), 1));
+    std::vector<kv::Command> commands;
+    commands.reserve(shares.size());
+    for (const Share* share : shares)
+        commands.push_back(fetch_command(*share, bytes_max, terms.reads_committed));
+    const std::vector<kv::Reply> replies = co_await exchange.run_all(std::move(commands));
+    for (size_t i = 0; i < shares.size(); ++i)
+        take_fetched(*shares[i], replies[i]);
+}
+
+// The references outlive the task.
+port::Task<> gather(Exchange& exchange, const FetchTerms& terms, Slots& slots) {
+    const std::vector<Share> shares = slots.shares(topic::kCallPartitionsMax);
+    Wait wait = exchange.new_wait();
+    std::vector<const Share*> due;
+    for (const Share& share : shares) {
+        due.push_back(&share);
+        const Bytes* last = nullptr;
+        for (const Slot* slot : share.slots)
+            if (const Bytes* before = std::exchange(last, &slot->topic);
+                !before || *before != *last)
+                wait.listen(share.group, Bytes::copy(topic::bell_of(last->view())));
+    }
+    while (!due.empty()) {
+        co_await read_shares(exchange, terms, std::exchange(due, {}));
+        size_t bytes = 0;
+        for (const Slot& slot : slots.all) {
+            if (slot.fault) co_return;
+            bytes += slot.batches.bytes.size();
+        }
+        if (bytes >= terms.bytes_min) co_return;
+        exchange.parts.metrics.waiting.add(1);
+        if (bytes > 0) {
+            Wait pause = exchange.new_wait();
+            co_await pause.until(std::min(terms.deadline, exchange.now() + kGatherTime));
+        }
+        const bool has_rung = co_await wait.until(terms.deadline);
+        exchange.parts.metrics.waiting.add(-1);
+        for (const Share& share : shares)
+            if (has_rung && wait.was_rung_in(share.group)) due.push_back(&share);
+    }
+}
+
+// Each group has kept the limit by itself. The first batch of the response stays in any case, so
+// that a consumer always makes progress.
+size_t cut_to_limit(Slots& slots, size_t bytes_max) {
+    size_t total = 0;
+    for (Slot& slot : slots.all) {
+        Bytes& batches = slot.batches.bytes;
+        const size_t room = bytes_max - std::min(total, bytes_max);
+        if (batches.size() > room) {
+            size_t kept = 0;
+            for (const Bytes& batch : records::split(batches)) {
+                if (total + kept > 0 && kept + batch.size() > room) break;
+                kept += batch.size();
+            }
+            batches = batches.slice(0, kept);
+        }
+        total += batches.size();
+    }
+    return total;
+}
+
+void write_fetched(Exchange& exchange, const Slots& slots, bool reads_committed) {
+    kafka::Writer& out = exchange.out;
+    slots.write(out, [&](const Slot& slot) {
+        out.code(slot.fault.code).i64(slot.position.end).i64(slot.position.stable);
+        if (exchange.version >= 5) out.i64(slot.position.start);
+        reads_committed ? out.count(slot.aborted.size()) : out.null_array();
+        for (size_t i = 0; reads_committed && i < slot.aborted.size(); ++i)
+            out.i64(slot.aborted[i].producer).i64(slot.aborted[i].first_offset);
+        if (exchange.version >= 11) out.i32(-1);  // no other broker is preferred
+        out.bytes(slot.batches.bytes);
+    });
+}
+
+}  // namespace
+
+port::Task<> serve_fetch(Exchange& exchange) {
+    kafka::Reader& in = exchange.in;
+    in.i32();  // the ID of a replica
+    const FetchTerms terms{
+        .deadline = exchange.now() + std::min<Duration>(milliseconds(size_in(in)), kFetchWaitMax),
+        .bytes_min = std::min(size_in(in), topic::kFetchBytesMax / 4),
+        .bytes_max = std::min(size_in(in), kResponseBytesMax),
+        .reads_committed = in.i8() != 0};
+    const int32_t session = exchange.version >= 7 ? in.i32() : 0;
+    const int32_t session_epoch = exchange.version >= 7 ? in.i32() : 0;
+    Slots slots(in, [&](Slot& slot) {
+        if (exchange.version >= 9) in.i32();  // the epoch of the leader
+        slot.at = in.i64();
+        if (exchange.version >= 5) in.i64();  // the first offset of a replica
+        slot.bytes = size_in(in);
+    });
+    if (!in.ok()) co_return;
+    exchange.out.i32(0);
+    if (session != 0 && session_epoch > 0) {
+        exchange.out.code(Code::FetchSessionIdNotFound).i32(0).count(0);
+        co_return;
+    }
+    slots.check(exchange, resp::CommandId::TopicRead, users::kRead);
+    co_await gather(exchange, terms, slots);
+    // The user may have lost a right during the wait.
+    if (exchange.line->user->restrictions())
+        slots.check(exchange, resp::CommandId::TopicRead, users::kRead);
+    exchange.parts.metrics.fetched_bytes.add(cut_to_limit(slots, terms.bytes_max));
+    if (exchange.version >= 7) exchange.out.code(Code::None).i32(0);
+    write_fetched(exchange, slots, terms.reads_committed);
+}
+
+}  // namespace asterias::edge_kafka

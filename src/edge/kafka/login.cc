@@ -1,0 +1,106 @@
+// SASL with the mechanism PLAIN (RFC 4616). A token serves as a password.
+#include "edge/kafka/handlers.h"
+#include "edge/shared/gateway.h"
+
+namespace asterias::edge_kafka {
+namespace {
+
+using Verdict = edge::Guard::Verdict;
+
+constexpr std::string_view kWrongPassword = "Authentication failed: wrong user or password";
+
+std::optional<std::string> seat(Parts& parts, Line& line, edge::User user) {
+    if (!line.seat.take(user)) {
+        parts.logins.record_limit(user, line.peer, "connections-max");
+        return "this user has no connection left (connections-max)";
+    }
+    line.user = std::move(user);
+    return std::nullopt;
+}
+
+// A cluster without users accepts any name and password.
+bool checks_passwords(const Parts& parts) {
+    const edge::DirectoryPtr known = parts.logins.directory();
+    const edge::Guard* guard = parts.gateway.options.guard;
+    return guard && (guard->required() || (known && !known->table().users.empty()));
+}
+
+// Returns why the login is refused, or nothing. The exchange outlives the task.
+port::Task<std::optional<std::string>> log_in(Exchange& exchange, std::string token) {
+    Parts& parts = exchange.parts;
+    Line& line = *exchange.line;
+    const size_t first = token.find('\0'), second = token.find('\0', first + 1);
+    if (second == std::string::npos)
+        co_return "Authentication failed: the token is not one of the mechanism PLAIN";
+    const std::string name = token.substr(first + 1, second - first - 1);
+    const std::string password = token.substr(second + 1);
+    if (first > 0 && token.substr(0, first) != name)
+        co_return "Authentication failed: a user cannot act as another one";
+    if (!checks_passwords(parts)) co_return admit_without_password(parts, line);
+
+    port::OneShot<Verdict> checked(parts.gateway.shard);
+    line.give_up_login = parts.logins.check(line.peer, name, password,
+                                            [&checked](Verdict verdict) { checked.set(verdict); });
+    const Verdict verdict = co_await checked;
+    line.give_up_login = nullptr;
+    if (verdict == Verdict::Busy) {
+        // Clients take a refused login as final, and try again after a closed connection.
+        exchange.has_response = false;
+        co_return std::string(edge::kBusyPasswords);
+    }
+    if (verdict == Verdict::Right)
+        if (auto user = parts.logins.admit(line.peer, name, password))
+            co_return seat(parts, line, std::move(*user));
+    parts.wrong_passwords.add(line.peer.address, exchange.now());
+    parts.logins.record_wrong_password(line.peer, name);
+    // The end of the client's output must not shorten this wait.
+    Wait wait(parts.bells);
+    co_await wait.until(exchange.now() + edge::wait_after_wrong_password(1));
+    co_return std::string(kWrongPassword);
+}
+
+}  // namespace
+
+std::optional<std::string> admit_without_password(Parts& parts, Line& line) {
+    if (auto user = parts.logins.without_password(line.peer))
+        return seat(parts, line, std::move(*user));
+    return "it has not logged in; use SASL with the mechanism PLAIN";
+}
+
+port::Task<> serve_sasl_handshake(Exchange& exchange) {
+    const Bytes mechanism = exchange.in.text();
+    if (!exchange.in.ok()) co_return;
+    Line& line = *exchange.line;
+    Code code = Code::None;
+    if (line.user || line.login != Line::Login::Due) {
+        code = Code::IllegalSaslState;
+        exchange.closes = "SASL must come once, and before all requests but ApiVersions";
+    } else if (mechanism.view() != "PLAIN") {
+        code = Code::UnsupportedSaslMechanism;
+        exchange.closes = "it has chosen a mechanism of SASL other than PLAIN";
+    } else {
+        line.login = exchange.version == 0 ? Line::Login::ChosenBare : Line::Login::Chosen;
+    }
+    exchange.out.code(code).count(1).text("PLAIN");
+}
+
+port::Task<> serve_sasl_authenticate(Exchange& exchange) {
+    const Bytes token = exchange.is_bare ? exchange.in.rest() : exchange.in.bytes();
+    if (!exchange.in.ok()) co_return;
+    Line& line = *exchange.line;
+    Fault fault;
+    if (!exchange.is_bare && line.login != Line::Login::Chosen)
+        fault = {Code::IllegalSaslState, "SaslAuthenticate must follow SaslHandshake"};
+    else if (auto refusal = co_await log_in(exchange, token.str()))
+        fault = {Code::SaslAuthenticationFailed, std::move(*refusal)};
+    line.login = fault ? Line::Login::Failed : Line::Login::Done;
+    exchange.closes = fault.message;
+    if (exchange.is_bare) {
+        exchange.has_response = !fault;
+        co_return;
+    }
+    exchange.out.fault(fault).bytes({});
+    if (exchange.version >= 1) exchange.out.i64(0);  // the session needs no new login
+}
+
+}  // namespace asterias::edge_kafka

@@ -1,0 +1,148 @@
+// Metadata. A partition names the leader of its group as its only replica, because clients use
+// nothing else, and the copies are not Kafka's to place. It has no leader epoch: no uncommitted
+// record is ever shown, so a consumer never has to look for a truncation.
+#include "edge/kafka/handlers.h"
+#include "edge/kafka/listing.h"
+
+namespace asterias::edge_kafka {
+namespace {
+
+// Further unknown topics of one request are created when the client asks again.
+constexpr size_t kCreatedMax = 16;
+constexpr size_t kMetadataBytesMax = 32 * 1024 * 1024;  // kafka-metadata-bytes-max
+constexpr int32_t kOperationsOmitted = INT32_MIN;
+
+struct Described {
+    std::string name;
+    Code code = Code::None;
+    edge::TopicPtr topic{};
+};
+
+// The references outlive the task.
+port::Task<> create_on_first_use(Exchange& exchange, Described& one) {
+    const topic::Topic wanted{
+        .name = one.name,
+        .partitions = static_cast<int32_t>(exchange.parts.options.default_partitions)};
+    auto made = co_await ask_topics<edge::TopicPtr>(exchange.parts, [&](auto& topics, auto done) {
+        topics.create(wanted, edge::Topics::Mode::Change, std::move(done));
+    });
+    if (!made && made.error().code == Errc::AlreadyExists)
+        made = co_await ask_topics<edge::TopicPtr>(exchange.parts, [&](auto& topics, auto done) {
+            topics.find(one.name, std::move(done));
+        });
+    one.topic = made.value_or(nullptr);
+    one.code = made                               ? Code::None
+               : made.error().code == Errc::Limit ? Code::PolicyViolation
+                                                  : Code::LeaderNotAvailable;
+}
+
+// The exchange outlives the task.
+port::Task<std::vector<Described>> describe_named(Exchange& exchange, std::vector<Bytes> names,
+                                                  bool may_create) {
+    std::vector<Described> all;
+    std::vector<std::string> asked;
+    std::set<Bytes> seen;
+    for (const Bytes& name : names) {
+        if (!seen.insert(name).second) continue;
+        Described& one = all.emplace_back(name.str());
+        if (!topic::check_name(one.name))
+            one.code = Code::InvalidTopic;
+        else if (exchange.sees(one.name) ||
+                 exchange.permits(resp::CommandId::TopicInfo, users::kAny, one.name))
+            asked.push_back(one.name);
+        else
+            one.code = Code::TopicAuthorizationFailed;
+    }
+    const auto found = co_await ask_topics<std::vector<edge::TopicPtr>>(
+        exchange.parts, [&](auto& topics, auto done) { topics.look_up(asked, std::move(done)); });
+    size_t next = 0, created = 0;
+    for (Described& one : all) {
+        if (one.code != Code::None) continue;
+        one.topic = found ? (*found)[next++] : exchange.parts.gateway.topics->cached(one.name);
+        if (one.topic) continue;
+        if (found && !may_create)
+            one.code = Code::UnknownTopicOrPartition;
+        else if (found && !exchange.permits(resp::CommandId::TopicCreate, users::kWrite, one.name))
+            one.code = Code::TopicAuthorizationFailed;
+        else if (found && ++created <= kCreatedMax)
+            co_await create_on_first_use(exchange, one);
+        else
+            one.code = Code::LeaderNotAvailable;
+    }
+    co_return all;
+}
+
+// The exchange outlives the task.
+port::Task<std::vector<Described>> describe_all(Exchange& exchange) {
+    const auto found = co_await ask_topics<std::vector<edge::TopicPtr>>(
+        exchange.parts, [](auto& topics, auto done) { topics.list(std::move(done)); });
+    std::vector<Described> all;
+    if (!found) {
+        // The response has no place for this error, and an empty list would be wrong.
+        exchange.has_response = false;
+        exchange.closes = "the list of topics cannot be read: " + found.error().context;
+        co_return all;
+    }
+    for (const edge::TopicPtr& topic : *found)
+        if (exchange.sees(topic->name)) all.push_back({topic->name, Code::None, topic});
+    co_return all;
+}
+
+void write_brokers(Exchange& exchange, const std::vector<Broker>& brokers) {
+    kafka::Writer& out = exchange.out;
+    out.count(brokers.size());
+    for (const Broker& broker : brokers) {
+        out.i32(broker.id).text(broker.address.host).i32(broker.address.port);
+        if (exchange.version >= 1) out.null_text();
+    }
+    if (exchange.version >= 2) out.text(exchange.parts.gateway.about.cluster);
+    // Any node serves the calls that clients send to the controller.
+    if (exchange.version >= 1) out.i32(exchange.parts.brokers.own_id());
+}
+
+void write_topics(Exchange& exchange, const std::vector<Broker>& brokers,
+                  const std::vector<Described>& all) {
+    std::array<int32_t, topic::kLogGroups> leaders{};
+    for (size_t i = 0; i < leaders.size(); ++i)
+        leaders[i] =
+            Brokers::serving(brokers, exchange.parts.gateway.topics->leader_of(topic::log_group(i)))
+                .id;
+    kafka::Writer& out = exchange.out.count(all.size());
+    for (const Described& one : all) {
+        const bool fits = out.size() < kMetadataBytesMax;
+        const int32_t partitions = one.topic && fits ? one.topic->partitions : 0;
+        out.code(fits ? one.code : Code::PolicyViolation).text(one.name);
+        if (exchange.version >= 1) out.boolean(false);
+        out.count(partitions);
+        for (int32_t index = 0; index < partitions; ++index) {
+            const int32_t leader = leaders[topic::number_of(topic::group_of(one.name, index))];
+            out.code(Code::None).i32(index).i32(leader);
+            if (exchange.version >= 7) out.i32(-1);
+            out.count(1).i32(leader).count(1).i32(leader);
+            if (exchange.version >= 5) out.count(0);
+        }
+        if (exchange.version >= 8) out.i32(kOperationsOmitted);
+    }
+}
+
+}  // namespace
+
+port::Task<> serve_metadata(Exchange& exchange) {
+    kafka::Reader& in = exchange.in;
+    auto names = in.nullable_array([&in] { return in.text(); });
+    const bool may_create = exchange.version < 4 || in.boolean();
+    if (!in.ok()) co_return;
+    std::vector<Described> all;
+    if (!names || (names->empty() && exchange.version == 0))
+        all = co_await describe_all(exchange);
+    else
+        all = co_await describe_named(exchange, std::move(*names),
+                                      may_create && exchange.parts.options.create_topics == "yes");
+    const std::vector<Broker> brokers = co_await exchange.parts.brokers.list();
+    if (exchange.version >= 3) exchange.out.i32(0);
+    write_brokers(exchange, brokers);
+    write_topics(exchange, brokers, all);
+    if (exchange.version >= 8) exchange.out.i32(kOperationsOmitted);
+}
+
+}  // namespace asterias::edge_kafka

@@ -1,0 +1,125 @@
+// Produce. Whatever `acks` asks for, a batch is acknowledged when it is on the disks of a quorum.
+#include "edge/kafka/handlers.h"
+#include "edge/kafka/slots.h"
+#include "edge/shared/gateway.h"
+
+namespace asterias::edge_kafka {
+namespace {
+
+// The reply to so many partitions is small enough to be stored for a second delivery.
+constexpr size_t kAppendedMax = 64, kAppendBytes = 1024 * 1024;
+// All connections together check about so many bytes in one turn of the event loop.
+constexpr size_t kCheckedBytesOfTurn = 4 * 1024 * 1024;
+constexpr size_t kCheckedBytesMax = 256 * 1024 * 1024;  // kafka-inflated-bytes-max
+
+Fault fault_of_batch(const Error& error) {
+    return {error.code == Errc::Corrupt       ? Code::CorruptMessage
+            : error.code == Errc::Limit       ? Code::MessageTooLarge
+            : error.code == Errc::Unsupported ? Code::UnsupportedForMessageFormat
+                                              : Code::InvalidRecord,
+            error.context};
+}
+
+// Returns the bytes that it has looked at, or may have.
+size_t check_batch(Exchange& exchange, const std::optional<Bytes>& transaction, Slot& slot) {
+    const auto head = records::read_head(slot.batches.bytes.view());
+    if (head && head->is_transactional &&
+        !(transaction &&
+          exchange.permits(resp::CommandId::TopicAppend, users::kWrite, transaction->view()))) {
+        slot.fault = {Code::TransactionalIdAuthorizationFailed};
+        return 0;
+    }
+    auto valid = records::validate(slot.batches.bytes);
+    if (valid) {
+        slot.batches = std::move(*valid);
+        return slot.batches.inflated_bytes;
+    }
+    slot.fault = fault_of_batch(valid.error());
+    return head && head->codec != records::Codec::None ? records::kInflatedBytesMax : slot.bytes;
+}
+
+// The references outlive the task.
+port::Task<> check_batches(Exchange& exchange, std::optional<Bytes> transaction, Slots& slots) {
+    Parts& parts = exchange.parts;
+    size_t checked = 0;
+    for (Slot& slot : slots.all) {
+        if (!slot.fault && checked > kCheckedBytesMax)
+            slot.fault = {Code::MessageTooLarge,
+                          "the batches of the request decompress to more than 268435456 bytes "
+                          "(kafka-inflated-bytes-max)"};
+        if (slot.fault) continue;
+        while (parts.checked_at == exchange.now() && parts.checked_bytes >= kCheckedBytesOfTurn)
+            co_await port::sleep(parts.gateway.shard, microseconds(100));
+        if (std::exchange(parts.checked_at, exchange.now()) != exchange.now())
+            parts.checked_bytes = 0;
+        const size_t bytes = check_batch(exchange, transaction, slot);
+        parts.checked_bytes += bytes;
+        checked += bytes;
+    }
+}
+
+void count_batches(Metrics& metrics, const Slots& slots) {
+    for (const Slot& slot : slots.all) {
+        if (slot.fault) {
+            metrics.refused_batches.add();
+            continue;
+        }
+        metrics.produced.add(records::read_head(slot.batches.bytes.view())->count);
+        metrics.produced_bytes.add(slot.bytes);
+    }
+}
+
+void write_produced(Exchange& exchange, const Slots& slots) {
+    kafka::Writer& out = exchange.out;
+    slots.write(out, [&](const Slot& slot) {
+        out.code(slot.fault.code).i64(slot.position.offset);
+        if (exchange.version >= 2) out.i64(slot.position.timestamp);
+        if (exchange.version >= 5) out.i64(slot.position.start);
+        if (exchange.version < 8) return;
+        out.count(0);
+        slot.fault.message.empty() ? out.null_text() : out.text(slot.fault.message);
+    });
+    if (exchange.version >= 1) out.i32(0);
+}
+
+}  // namespace
+
+port::Task<> serve_produce(Exchange& exchange) {
+    kafka::Reader& in = exchange.in;
+    const auto transaction = exchange.version >= 3 ? in.nullable_text() : std::nullopt;
+    const int16_t acks = in.i16();
+    in.i32();  // the time-out, in whose place command-timeout holds
+    Slots slots(in, [&](Slot& slot) {
+        slot.batches.bytes = in.bytes();
+        slot.bytes = slot.batches.bytes.size();
+        if (acks < -1 || acks > 1) slot.fault = {Code::InvalidRequiredAcks};
+    });
+    if (!in.ok()) co_return;
+    slots.check(exchange, resp::CommandId::TopicAppend, users::kWrite);
+    co_await check_batches(exchange, transaction, slots);
+
+    const std::vector<Share> shares = slots.shares(kAppendedMax, kAppendBytes);
+    std::vector<kv::Command> commands;
+    for (const Share& share : shares) {
+        topic::Append append;
+        for (const Slot* slot : share.slots)
+            append.items.push_back({slot->partition(), slot->batches});
+        commands.push_back(command_of(share.group, append));
+    }
+    Store::Sent sent(exchange.parts.store, std::move(commands), exchange.stream());
+    exchange.let_next_begin();
+    const std::vector<kv::Reply> replies = co_await sent.replies();
+    for (size_t i = 0; i < shares.size(); ++i)
+        shares[i].take(replies[i]);
+
+    count_batches(exchange.parts.metrics, slots);
+    if (acks != 0) co_return write_produced(exchange, slots);
+    exchange.has_response = false;
+    // As in Kafka, only the end of the connection can tell such a producer of an error.
+    for (const Slot& slot : slots.all)
+        if (slot.fault)
+            exchange.closes = "a batch with acks=0 has failed with Kafka's error " +
+                              std::to_string(std::to_underlying(slot.fault.code));
+}
+
+}  // namespace asterias::edge_kafka

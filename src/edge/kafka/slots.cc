@@ -1,0 +1,76 @@
+#include "edge/kafka/slots.h"
+
+namespace asterias::edge_kafka {
+
+void Slot::take(const topic::Position& answer) {
+    position = answer;
+    fault = {};
+    if (answer.refusal != topic::Refusal::None)
+        fault = {static_cast<Code>(answer.refusal), std::string(describe(answer.refusal))};
+}
+
+void Share::take(const kv::Reply& reply) const {
+    const auto answer = topic::read<topic::Positions>(reply);
+    if (!answer || answer->partitions.size() != slots.size()) return refuse(fault_of(reply));
+    for (size_t i = 0; i < slots.size(); ++i)
+        slots[i]->take(answer->partitions[i]);
+}
+
+void Share::refuse(const Fault& fault) const {
+    for (Slot* slot : slots)
+        *slot = {.topic = slot->topic, .index = slot->index, .fault = fault};
+}
+
+Slots::Slots(kafka::Reader& in, const std::function<void(Slot&)>& rest) {
+    topics_ = in.array([&] {
+        const Bytes name = in.text();
+        const size_t count = in.count();
+        for (size_t i = 0; i < count && in.ok(); ++i)
+            rest(all.emplace_back(Slot{.topic = name, .index = in.i32()}));
+        return std::pair(name, count);
+    });
+}
+
+void Slots::check(Exchange& exchange, resp::CommandId command, users::Access access) {
+    size_t next = 0;
+    for (const auto& [name, count] : topics_) {
+        const Code code = !topic::check_name(name.view()) ? Code::UnknownTopicOrPartition
+                          : exchange.permits(command, access, name.view())
+                              ? Code::None
+                              : Code::TopicAuthorizationFailed;
+        for (Slot& slot : std::span(all).subspan(std::exchange(next, next + count), count))
+            if (code != Code::None || slot.index < 0)
+                Share{.slots = {&slot}}.refuse(
+                    {code == Code::None ? Code::UnknownTopicOrPartition : code});
+    }
+}
+
+std::vector<Share> Slots::shares(size_t slots_max, size_t bytes_max) {
+    std::vector<Share> divided;
+    std::map<kv::Facet, size_t> open;
+    for (Slot& slot : all) {
+        if (slot.fault) continue;
+        const kv::Facet group = topic::group_of(slot.topic.view(), slot.index);
+        const auto [place, is_new] = open.try_emplace(group, divided.size());
+        if (is_new) divided.push_back({group});
+        Share& share = divided[place->second];
+        share.slots.push_back(&slot);
+        share.bytes += slot.bytes;
+        if (share.slots.size() >= slots_max || share.bytes >= bytes_max) open.erase(place);
+    }
+    return divided;
+}
+
+void Slots::write(kafka::Writer& out, const std::function<void(const Slot&)>& rest) const {
+    out.count(topics_.size());
+    size_t next = 0;
+    for (const auto& [name, count] : topics_) {
+        out.text(name).count(count);
+        for (const Slot& slot : std::span(all).subspan(std::exchange(next, next + count), count)) {
+            out.i32(slot.index);
+            rest(slot);
+        }
+    }
+}
+
+}  // namespace asterias::edge_kafka

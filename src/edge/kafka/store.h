@@ -1,0 +1,60 @@
+// edge/kafka/store.h: runs commands for the coroutines of the door, within the gateway's budgets.
+// Threading: one shard.
+#pragma once
+
+#include <set>
+
+#include "edge/shared/context.h"
+#include "port/sync.h"
+#include "proto/kafka/errors.h"
+
+namespace asterias::edge_kafka {
+
+// Nothing was done, and another try may succeed.
+bool is_passing(const kv::Reply& reply);
+// The write may have taken effect.
+bool is_unknown(const kv::Reply& reply);
+
+// The error of a reply that is not the expected answer, for a partition or a topic.
+kafka::Fault fault_of(const kv::Reply& reply);
+
+class Store {
+public:
+    // Commands that have been sent. Await replies() once; it outlives that task.
+    class Sent {
+    public:
+        Sent(Store& store, std::vector<kv::Command> commands, execute::StreamId stream);
+        ~Sent() { store_.sent_.erase({number_, this}); }
+        port::Task<std::vector<kv::Reply>> replies();
+
+    private:
+        friend class Store;
+        Store& store_;
+        const uint64_t number_;
+        std::vector<kv::Reply> replies_;
+        size_t owed_ = 0;
+        port::Signal done_;
+        edge::Anchor<Sent> anchor_{*this};
+    };
+
+    explicit Store(edge::Gateway& gateway) : gateway_(gateway) {}
+
+    // Commands with the same stream and group take effect in order.
+    execute::StreamId new_stream();
+    port::Task<kv::Reply> run(kv::Command command, execute::StreamId stream);
+    // All are under way at once. The replies have the order of the commands.
+    port::Task<std::vector<kv::Reply>> run_all(std::vector<kv::Command> commands,
+                                               execute::StreamId stream);
+    // The budgets of the gateway are spent, and a new request should wait.
+    bool is_busy() const;
+    // The door closes. Unanswered commands end as unknown, and later ones are refused.
+    void stop();
+
+private:
+    edge::Gateway& gateway_;
+    std::set<std::pair<uint64_t, Sent*>> sent_;
+    uint64_t last_number_ = 0;
+    bool has_stopped_ = false;
+};
+
+}  // namespace asterias::edge_kafka

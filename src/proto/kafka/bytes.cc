@@ -1,0 +1,88 @@
+#include "proto/kafka/bytes.h"
+
+namespace asterias::kafka {
+
+uint32_t Reader::varint() {
+    uint32_t value = 0;
+    for (int shift = 0; shift < 35; shift += 7) {
+        const auto byte = static_cast<uint32_t>(number(1));
+        value |= (byte & 0x7F) << shift;
+        if (byte < 0x80) return value;
+    }
+    return set_failed(), 0;
+}
+
+int64_t Reader::length(size_t bytes) {
+    const int64_t size = is_flexible_ ? int64_t{varint()} - 1 : bytes == 2 ? i16() : i32();
+    const bool is_too_long = bytes == 2 && size > INT16_MAX;
+    if (size >= -1 && !is_too_long && std::cmp_less_equal(size, data_.size() - at_)) return size;
+    return set_failed(), 0;
+}
+
+std::optional<Bytes> Reader::sized(int64_t size) {
+    if (size < 0) return std::nullopt;
+    const auto bytes = static_cast<size_t>(size);
+    return bytes == 0 ? Bytes() : data_.slice(std::exchange(at_, at_ + bytes), bytes);
+}
+
+std::optional<size_t> Reader::nullable_count() {
+    const int64_t size = length(4);
+    if (size < 0) return std::nullopt;
+    if ((elements_ += static_cast<size_t>(size)) > kElementsMax) return set_failed(), 0;
+    return size;
+}
+
+void Reader::tags() {
+    if (!is_flexible_) return;
+    for (uint32_t left = varint(); left > 0 && ok(); --left) {
+        varint();
+        const size_t bytes = varint();
+        if (bytes > data_.size() - at_ || ++elements_ > kElementsMax) return set_failed();
+        at_ += bytes;
+    }
+}
+
+Writer& Writer::length(int64_t size, size_t bytes) {
+    if (!is_flexible_) return number(size, bytes);
+    auto left = static_cast<uint64_t>(size + 1);
+    for (; left >= 0x80; left >>= 7)
+        tail_.push_back(static_cast<uint8_t>(left | 0x80));
+    tail_.push_back(static_cast<uint8_t>(left));
+    return *this;
+}
+
+Writer& Writer::text(std::string_view value) {
+    value = value.substr(0, INT16_MAX);
+    length(static_cast<int64_t>(value.size()), 2);
+    tail_.append(value);
+    return *this;
+}
+
+Writer& Writer::fault(const Fault& value, bool has_message) {
+    code(value.code);
+    if (!has_message) return *this;
+    return value.message.empty() ? null_text() : text(value.message);
+}
+
+Writer& Writer::raw(const Bytes& value) {
+    if (value.size() < Chain::kLinkBytes) return tail_.append(value.view()), *this;
+    sealed_bytes_ += tail_.size() + value.size();
+    if (!tail_.empty()) sealed_.push_back(tail_.take());
+    sealed_.push_back(value);
+    return *this;
+}
+
+void Writer::move_to(Chain& out) {
+    for (const Bytes& piece : std::exchange(sealed_, {}))
+        out.append(piece);
+    out.append(tail_.take());
+    sealed_bytes_ = 0;
+}
+
+Bytes Writer::take() {
+    Chain all;
+    move_to(all);
+    return all.flatten();
+}
+
+}  // namespace asterias::kafka

@@ -1,0 +1,124 @@
+// proto/kafka/bytes.h: the integers, strings and arrays of Kafka's protocol.
+// 1. A Reader never reads past its end. On bad bytes it turns failed and returns zeros, so the
+//    caller asks ok() once.
+// 2. Both know whether the version of their message is flexible. Then lengths are compact, and
+//    tags() reads or writes the tagged fields. Otherwise tags() does nothing.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "base/chain.h"
+#include "proto/kafka/errors.h"
+
+namespace asterias::kafka {
+
+// Of all arrays of one request together.
+inline constexpr size_t kElementsMax = 100'000;  // kafka-elements-max
+
+class Reader {
+public:
+    explicit Reader(Bytes data, bool is_flexible = false)
+        : data_(std::move(data)), is_flexible_(is_flexible) {}
+
+    bool boolean() { return number(1) != 0; }
+    int8_t i8() { return static_cast<int8_t>(number(1)); }
+    int16_t i16() { return static_cast<int16_t>(number(2)); }
+    int32_t i32() { return static_cast<int32_t>(number(4)); }
+    int64_t i64() { return static_cast<int64_t>(number(8)); }
+    // These return slices of the input. text() and bytes() read a null as empty.
+    std::optional<Bytes> nullable_text() { return sized(length(2)); }
+    std::optional<Bytes> nullable_bytes() { return sized(length(4)); }
+    Bytes text() { return nullable_text().value_or(Bytes()); }
+    Bytes bytes() { return nullable_bytes().value_or(Bytes()); }
+    Bytes rest() { return *sized(static_cast<int64_t>(data_.size() - at_)); }
+
+    // The length of an array. It is at most the number of bytes that are left.
+    std::optional<size_t> nullable_count();
+    size_t count() { return nullable_count().value_or(0); }
+    // `element` reads and returns one element, with its tags() if it is a struct.
+    template <typename Element>
+    auto nullable_array(Element element) {
+        std::optional<std::vector<decltype(element())>> all;
+        if (const auto size = nullable_count())
+            for (all.emplace(); all->size() < *size && ok();)
+                all->push_back(element());
+        return all;
+    }
+    template <typename Element>
+    auto array(Element element) {
+        return nullable_array(element).value_or(std::vector<decltype(element())>());
+    }
+    void tags();
+
+    void set_flexible(bool is_flexible) { is_flexible_ = is_flexible; }
+    bool ok() const { return !has_failed_; }
+    void set_failed() {
+        has_failed_ = true;
+        at_ = data_.size();
+    }
+
+private:
+    uint64_t number(size_t bytes) {
+        uint64_t value = 0;
+        if (data_.size() - at_ < bytes) return set_failed(), value;
+        for (const size_t end = at_ + bytes; at_ < end; ++at_)
+            value = value << 8 | data_[at_];
+        return value;
+    }
+    uint32_t varint();
+    int64_t length(size_t bytes);  // -1 for a null
+    std::optional<Bytes> sized(int64_t size);
+
+    Bytes data_;
+    size_t at_ = 0, elements_ = 0;
+    bool is_flexible_, has_failed_ = false;
+};
+
+class Writer {
+public:
+    explicit Writer(bool is_flexible = false) : is_flexible_(is_flexible) {}
+
+    Writer& boolean(bool value) { return number(value, 1); }
+    Writer& i8(int8_t value) { return number(value, 1); }
+    Writer& i16(int16_t value) { return number(value, 2); }
+    Writer& i32(int32_t value) { return number(value, 4); }
+    Writer& i64(int64_t value) { return number(value, 8); }
+    Writer& code(Code value) { return i16(std::to_underlying(value)); }
+    // A text of more than 32,767 bytes is cut.
+    Writer& text(std::string_view value);
+    Writer& text(const Bytes& value) { return text(value.view()); }
+    Writer& null_text() { return length(-1, 2); }
+    Writer& nullable_text(const std::optional<Bytes>& value) {
+        return value ? text(*value) : null_text();
+    }
+    // The code, and its message or a null if `has_message`.
+    Writer& fault(const Fault& value, bool has_message = true);
+    Writer& bytes(const Bytes& value) { return count(value.size()).raw(value); }
+    // Large pieces are not copied.
+    Writer& raw(const Bytes& value);
+    // The length of an array, or of bytes that follow by raw().
+    Writer& count(size_t size) { return length(static_cast<int64_t>(size), 4); }
+    Writer& null_array() { return length(-1, 4); }
+    Writer& tags() { return is_flexible_ ? number(0, 1) : *this; }
+
+    size_t size() const { return sealed_bytes_ + tail_.size(); }
+    // These two leave the writer empty.
+    void move_to(Chain& out);
+    Bytes take();
+
+private:
+    Writer& number(int64_t value, size_t bytes) {
+        for (uint8_t* at = tail_.extend(bytes); bytes > 0; value >>= 8)
+            at[--bytes] = static_cast<uint8_t>(value);
+        return *this;
+    }
+    Writer& length(int64_t size, size_t bytes);
+
+    std::vector<Bytes> sealed_;
+    size_t sealed_bytes_ = 0;
+    BytesBuilder tail_{128};
+    bool is_flexible_;
+};
+
+}  // namespace asterias::kafka
