@@ -37,6 +37,10 @@ ARGUMENTS = {
     "proxy.set": ["service", "k", "{}"],
     "proxy.delete": ["service", "other"],
     "proxy.list": ["service"],
+    "topic.alter": ["k", "PARTITIONS", "2"],
+    "topic.commit": ["k", "1", "0:0"],
+    "topic.reset": ["k", "1", "latest"],
+    "topic.trim": ["k", "latest"],
 }
 FILLED = {
     "flow": ["flow.start", *RUN],
@@ -49,6 +53,7 @@ FILLED = {
     "queue": ["queue.create", "k"],
     "service": ["service.unlink", "k"],
     "stream": ["xgroup", "create", "k", "1", "0", "mkstream"],
+    "topic": ["topic.create", "k"],
 }
 TEXTS = [b"<script>alert(1)</script>", b"\"'\\\r\n\t\0%+?#/ ", "Ключ 鍵 🔑\u2028".encode()]
 TEXTS += [bytes(range(256)), b"\xed\xa0\x80", b'{"base64":"AA=="}', b"base64", b"007"]
@@ -116,8 +121,8 @@ def every_row(cluster):
                 expect(name not in described, f"OpenAPI has {name}")
                 continue
             clear = ["flushall"] if name == "move" else ["del", "k", "1"]
-            if row["group"] == "queue":
-                clear = ["queue.delete", "k"]
+            if row["group"] in ("queue", "topic"):
+                clear = [f"{row['group']}.delete", "k"]
             fill = [clear, FILLED.get(row["group"], ["set", "k", "5"])]
             redis.post([*fill, words, *fill])
             reply = redis.replies(5)[2]

@@ -23,6 +23,7 @@ const PAGES = {
   Keyspaces: "on the disks of 2 of 3",
   Data: "Choose a key",
   Queues: "No queue is found",
+  Topics: "No topic is found",
   Flows: "No run is found",
   Locks: "No lock is in use",
   Services: "No service is registered",

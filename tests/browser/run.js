@@ -13,6 +13,7 @@ for (const name of [
   "locks",
   "services",
   "queues",
+  "topics",
   "flows",
   "etcd",
   "modes",

@@ -13,8 +13,6 @@ namespace asterias::app {
 namespace {
 
 using QueueWords = RespClient::Command;
-// An error is the exit code, and its reason is printed already.
-using Replied = std::expected<resp::Value, int>;
 using TextRows = std::vector<std::vector<std::string>>;
 
 constexpr Duration kBeyondWait = seconds(10);
@@ -101,11 +99,11 @@ Result<std::string> read_message() {
                 "a message has at most 16777216 bytes (queue-message-bytes-max)");
 }
 
-Result<QueueWords> words_for(const QueueOptions& options) {
-    using enum QueueArgument::Kind;
+Result<QueueWords> words_for(const PortOptions& options) {
+    using enum PortArgument::Kind;
     const std::string command = options.operation->command;
     QueueWords words{command == "queue.describe" ? "queue.info" : command};
-    for (const QueueArgument& argument : queue_arguments()) {
+    for (const PortArgument& argument : queue_arguments()) {
         if (!argument.belongs_to(*options.operation)) continue;
         const auto given = options.given.find(argument.name);
         if (given == options.given.end()) {
@@ -125,7 +123,7 @@ Result<QueueWords> words_for(const QueueOptions& options) {
 
 class QueueCommand {
 public:
-    QueueCommand(const QueueOptions& options, const Caller& caller, RespClient client)
+    QueueCommand(const PortOptions& options, const Caller& caller, RespClient client)
         : options_(options), caller_(caller), client_(std::move(client)) {}
 
     int run(const QueueWords& words) {
@@ -139,8 +137,6 @@ public:
     }
 
 private:
-    enum class Effect : uint8_t { Reads, Changes };
-
     bool has(const char* argument) const { return options_.given.contains(argument); }
     const std::string& name() const { return options_.given.at("name")[0]; }
     uint64_t number(const char* argument, uint64_t otherwise) const {
@@ -148,23 +144,11 @@ private:
     }
 
     Replied ask(const QueueWords& words, Effect effect) {
-        auto reply = client_.call(words);
-        if (!reply && effect == Effect::Reads)
-            return std::unexpected(caller_.fail(kUnreachable, reply.error().context));
-        if (!reply)
-            return std::unexpected(caller_.fail(
-                kFailed, reply.error().context + "; the change may or may not have been made"));
-        if (!reply->is_error()) return std::move(*reply);
-        const std::string text = reply->text.str();
-        if (text.starts_with("ERR ") && !text.contains("upgrade finalize"))
-            return std::unexpected(caller_.fail(kUsage, text.substr(4)));
-        const bool is_missing = text.starts_with("NOTFOUND ") || text.starts_with("NOLEASE ");
-        return std::unexpected(
-            caller_.fail(is_missing ? kCheckFailed : exit_code_of(*reply), text));
+        return checked(client_.call(words), effect, caller_);
     }
 
     int report(int64_t count) const {
-        const QueueOperation& operation = *options_.operation;
+        const PortOperation& operation = *options_.operation;
         const std::string_view field = operation.field;
         const bool is_done = count != 0 || !*operation.not_done;
         std::string sentence;
@@ -288,14 +272,14 @@ private:
         return report(static_cast<int64_t>(sent));
     }
 
-    const QueueOptions& options_;
+    const PortOptions& options_;
     const Caller& caller_;
     RespClient client_;
 };
 
 }  // namespace
 
-int run_queue(const QueueOptions& options) {
+int run_queue(const PortOptions& options) {
     std::string command = options.operation->command;
     std::ranges::replace(command, '.', ' ');
     if (!command.starts_with("queue ")) command = "queue " + command;

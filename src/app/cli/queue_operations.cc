@@ -4,7 +4,7 @@ namespace asterias::app {
 namespace {
 
 // clang-format off
-constexpr QueueOperation kQueueOperations[] = {
+constexpr PortOperation kQueueOperations[] = {
     {"queue.put", "Add a message, and create the queue if it is missing",
      "Example: asterias queue put jobs 'resize 7' --delay 10min\n"
      "Example: asterias queue put jobs < picture.png",
@@ -62,11 +62,11 @@ constexpr QueueOperation kQueueOperations[] = {
      "queues"},
 };
 
-using Takes = QueueArgument::Kind;
+using Takes = PortArgument::Kind;
 constexpr std::string_view kSenders = " queue.put exchange.publish ", kCreate = " queue.create ";
 constexpr std::string_view kBinders = " exchange.bind exchange.unbind ";
 
-constexpr QueueArgument kQueueArguments[] = {
+constexpr PortArgument kQueueArguments[] = {
     {" queue.put queue.take queue.ack queue.nack queue.extend queue.create queue.describe"
      " queue.peek queue.purge queue.delete queue.retry ",
      "name", Takes::Text, "", "Name of the queue, or @VHOST/NAME"},
@@ -124,7 +124,7 @@ constexpr QueueArgument kQueueArguments[] = {
 
 }  // namespace
 
-std::span<const QueueOperation> queue_operations() { return kQueueOperations; }
-std::span<const QueueArgument> queue_arguments() { return kQueueArguments; }
+std::span<const PortOperation> queue_operations() { return kQueueOperations; }
+std::span<const PortArgument> queue_arguments() { return kQueueArguments; }
 
 }  // namespace asterias::app

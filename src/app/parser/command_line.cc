@@ -112,6 +112,7 @@ void UserCommands::declare(CLI::App& app) {
     declare_locks(app);
     declare_services(app);
     declare_queues(app);
+    declare_topics(app);
     declare_transfers(app);
     declare_bench(app);
     declare_top(app);
@@ -265,8 +266,8 @@ void UserCommands::declare_services(CLI::App& app) {
 namespace {
 
 // It leaves a whole number: a count, bytes, or the milliseconds of a time.
-CLI::Validator queue_number(QueueArgument::Kind kind) {
-    using enum QueueArgument::Kind;
+CLI::Validator port_number(PortArgument::Kind kind) {
+    using enum PortArgument::Kind;
     return {[kind](std::string& text) -> std::string {
                 std::optional<uint64_t> number;
                 if (std::string time = text; kind == Time && seconds_from(0, 1e9)(time).empty())
@@ -285,8 +286,8 @@ CLI::Validator queue_number(QueueArgument::Kind kind) {
             ""};
 }
 
-void declare_queue_argument(CLI::App& op, const QueueArgument& argument, QueueOptions& options) {
-    using enum QueueArgument::Kind;
+void declare_port_argument(CLI::App& op, const PortArgument& argument, PortOptions& options) {
+    using enum PortArgument::Kind;
     const char* const name = argument.name;
     if (argument.kind == Switch) {
         op.add_flag_callback(name, [&options, name] { options.given[name] = {}; }, argument.help);
@@ -301,8 +302,9 @@ void declare_queue_argument(CLI::App& op, const QueueArgument& argument, QueueOp
                   name, [&options, name](const auto& one) { options.given[name] = {one}; },
                   argument.help);
     option->required(argument.is_positional() && argument.kind != Body);
+    if (argument.kind == Texts && !argument.is_positional()) option->allow_extra_args(false);
     if (argument.kind >= Number)
-        option->transform(queue_number(argument.kind))
+        option->transform(port_number(argument.kind))
             ->type_name(argument.kind == Time   ? "TIME"
                         : argument.kind == Size ? "SIZE"
                                                 : "N");
@@ -313,7 +315,7 @@ void declare_queue_argument(CLI::App& op, const QueueArgument& argument, QueueOp
 void UserCommands::declare_queues(CLI::App& app) {
     auto* queue = app.add_subcommand("queue", "Put and take messages, and manage queues");
     std::map<std::string, CLI::App*> families{{"queue", queue->require_subcommand(1)}};
-    for (const QueueOperation& operation : queue_operations()) {
+    for (const PortOperation& operation : queue_operations()) {
         const std::string command = operation.command,
                           family = command.substr(0, command.find('.'));
         if (!families.contains(family))
@@ -325,16 +327,32 @@ void UserCommands::declare_queues(CLI::App& app) {
                     ->require_subcommand(1);
         auto* op =
             families[family]->add_subcommand(command.substr(family.size() + 1), operation.help);
-        for (const QueueArgument& argument : queue_arguments())
-            if (argument.belongs_to(operation)) declare_queue_argument(*op, argument, queue_);
-        op->add_flag("--json", queue_.json, "Print JSON");
-        op->footer(operation.footer);
-        declare_door(*op, queue_.access);
-        op->callback([this, &operation] {
-            asked_ = "queue";
-            queue_.operation = &operation;
-        });
+        declare_operation(*op, "queue", operation, queue_arguments());
     }
+}
+
+void UserCommands::declare_topics(CLI::App& app) {
+    auto* topic = app.add_subcommand("topic", "Append and read records, and manage topics");
+    topic->require_subcommand(1);
+    for (const PortOperation& operation : topic_operations()) {
+        const std::string command = operation.command;
+        auto* op = topic->add_subcommand(command.substr(command.find('.') + 1), operation.help);
+        declare_operation(*op, "topic", operation, topic_arguments());
+    }
+}
+
+void UserCommands::declare_operation(CLI::App& op, const char* family,
+                                     const PortOperation& operation,
+                                     std::span<const PortArgument> arguments) {
+    for (const PortArgument& argument : arguments)
+        if (argument.belongs_to(operation)) declare_port_argument(op, argument, port_);
+    op.add_flag("--json", port_.json, "Print JSON");
+    op.footer(operation.footer);
+    declare_door(op, port_.access);
+    op.callback([this, family, &operation] {
+        asked_ = family;
+        port_.operation = &operation;
+    });
 }
 
 void UserCommands::declare_kv(CLI::App& app) {
@@ -668,7 +686,8 @@ int UserCommands::run_help(const CLI::App& app) const {
 std::optional<int> UserCommands::run(const CLI::App& app) const {
     if (asked_ == "kv") return run_kv(kv_);
     if (asked_ == "service") return run_service(service_);
-    if (asked_ == "queue") return run_queue(queue_);
+    if (asked_ == "queue") return run_queue(port_);
+    if (asked_ == "topic") return run_topic(port_);
     if (asked_ == "lock") return run_under_lock(lock_);
     if (asked_ == "import" && !source_.follows && is_json_file(transfer_.file))
         return run_import_from_rabbitmq(transfer_, vhost_);

@@ -1,5 +1,5 @@
 // app/parser/command_line.h: the commands of those who use a cluster, declared for the command
-// line: kv, lock run, elect, service, queue, import, export, bench, top, profile, lab, map,
+// line: kv, lock run, elect, service, queue, topic, import, export, bench, top, profile, lab, map,
 // completion, help. Those of its operators are rows of app/admin.
 #pragma once
 
@@ -10,6 +10,7 @@
 #include "app/cli/commands.h"
 #include "app/cli/lab.h"
 #include "app/cli/queue_operations.h"
+#include "app/cli/topic/operations.h"
 #include "tool/bench/bench.h"
 #include "tool/follow/follow.h"
 #include "tool/transfer/transfer.h"
@@ -33,6 +34,9 @@ private:
     void declare_locks(CLI::App& app);
     void declare_services(CLI::App& app);
     void declare_queues(CLI::App& app);
+    void declare_topics(CLI::App& app);
+    void declare_operation(CLI::App& op, const char* family, const PortOperation& operation,
+                           std::span<const PortArgument> arguments);
     void declare_transfers(CLI::App& app);
     void declare_bench(CLI::App& app);
     void declare_top(CLI::App& app);
@@ -45,7 +49,7 @@ private:
     KvOptions kv_;
     LockRunOptions lock_;
     ServiceOptions service_;
-    QueueOptions queue_;
+    PortOptions port_;
     TransferOptions transfer_;
     std::string vhost_;
     SourceOptions source_;

@@ -7,6 +7,7 @@
 #include "edge/http/pages.h"
 #include "service/cluster/health/probes.h"
 #include "service/cluster/health/queues.h"
+#include "service/cluster/health/topics/survey.h"
 #include "service/cluster/services.h"
 #include "service/node/node.h"
 
@@ -109,6 +110,24 @@ port::Task<edge_http::Response> queue_metrics(node::ClusterAccess& access, const
                                   Bytes::copy(node::metrics_of_queues(*queues))};
 }
 
+// The same for topics and consumer groups.
+port::Task<edge_http::Response> topic_metrics(node::ClusterAccess& access, const Request& request) {
+    if (auto refusal = edge_http::check_query(request, {"prefix"})) co_return std::move(*refusal);
+    std::string prefix = request.query.empty() ? "" : request.query.begin()->second;
+    auto survey = co_await node::survey_topics(access, std::move(prefix));
+    if (!survey)
+        co_return edge_http::problem(survey.error().code == Errc::Limit ? 400 : 503,
+                                     survey.error().context);
+    const auto is_hidden = [rules = request.user.restrictions()](const std::string& name) {
+        return rules && !rules->allows(users::Space::Key, users::kRead, name);
+    };
+    std::erase_if(survey->topics, [&](const auto& one) { return is_hidden(one.name); });
+    std::erase_if(survey->lags,
+                  [&](const auto& one) { return is_hidden(one.topic) || is_hidden(one.group); });
+    co_return edge_http::Response{200, "text/plain; version=0.0.4; charset=utf-8",
+                                  Bytes::copy(node::metrics_of_topics(*survey))};
+}
+
 }  // namespace
 
 void add_operator_routes(edge_http::Door& door, node::Node& node, const config::Loaded& running,
@@ -121,6 +140,8 @@ void add_operator_routes(edge_http::Door& door, node::Node& node, const config::
                      .ready = [&access] { return checks(node::check_ready(access)); }});
     door.add({"/metrics/queues", "GET", Rule::Operator,
               [&access](Request& request) { return queue_metrics(access, request); }});
+    door.add({"/metrics/topics", "GET", Rule::Operator,
+              [&access](Request& request) { return topic_metrics(access, request); }});
     for (const AdminCommand& command : admin_commands()) {
         if (!command.page.empty()) continue;
         const auto add = [&](std::string path, Rule rule) {

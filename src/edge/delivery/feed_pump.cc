@@ -1,28 +1,11 @@
 #include "edge/delivery/feed_pump.h"
 
-#include "wire/json/writer.h"
-
 namespace asterias::edge_delivery {
 namespace {
 
 constexpr Duration kCursorWait = seconds(10);
 constexpr Duration kGapRemembered = seconds(3600);
 constexpr Duration kLongestWindow = seconds(int64_t{3650} * 86400);
-
-std::string json_of_event(const kv::Reply& event) {
-    json::Object object;
-    for (size_t i = 0; i + 1 < event.items.size(); i += 2) {
-        const std::string_view name = event.items[i].text.view();
-        const kv::Reply& value = event.items[i + 1];
-        if (value.kind == kv::Reply::Kind::Integer)
-            object.add(name, value.integer);
-        else if (value.kind == kv::Reply::Kind::Array)
-            object.add(name, json::Array::of(value.items, &kv::Reply::integer));
-        else if (name != "cursor")
-            object.add(name, json::Data{value.text.view()});
-    }
-    return std::move(object).text();
-}
 
 }  // namespace
 
@@ -87,7 +70,7 @@ void FeedPump::take_page(const kv::Reply& page) {
     has_history_ = member_of(page, "history").integer != 0;
     std::vector<Words> puts;
     for (const kv::Reply& event : member_of(page, "events").items)
-        puts.push_back(put_words(json_of_event(event)));
+        puts.push_back(put_words(edge::json_of_event(event)));
     // A cursor also moves without events, and must be stored before the history has passed it.
     if (const Bytes& next = member_of(page, "cursor").text; next != cursor_ || !puts.empty()) {
         const size_t count = puts.size();
@@ -101,13 +84,11 @@ void FeedPump::take_page(const kv::Reply& page) {
 }
 
 void FeedPump::report_gap(const std::string& error) {
-    // The rest of the error is advice for a client.
-    const size_t begin = error.find(' ') + 1;
-    const std::string reason = error.substr(begin, error.find(". ") - begin);
+    const std::string reason = edge::reason_of_gap(error);
     ask({feed_words()}, [this, reason](const kv::Reply& fresh) {
         if (is_error(fresh)) return let_go(fresh);
-        store({put_words(json::Object().add("event", "gap").add("reason", reason).text())},
-              member_of(fresh, "cursor").text, [this, reason] {
+        store({put_words(edge::json_of_gap(reason))}, member_of(fresh, "cursor").text,
+              [this, reason] {
                   gap_at_ = parts_.gateway.now();
                   gap_reason_ = reason;
                   parts_.figures.gaps.add();

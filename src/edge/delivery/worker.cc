@@ -27,13 +27,6 @@ Figures::Figures(Registry& registry)
           "asterias_delivery_gaps_total",
           "Times that the feed of a delivery could not continue from its cursor.")) {}
 
-const kv::Reply& member_of(const kv::Reply& map, std::string_view name) {
-    static const kv::Reply kNil;
-    for (size_t i = 0; i + 1 < map.items.size(); i += 2)
-        if (map.items[i].text.view() == name) return map.items[i + 1];
-    return kNil;
-}
-
 Worker::Worker(Parts parts) : parts_(std::move(parts)), pause_timer_(parts_.gateway.shard) {}
 
 Worker::~Worker() {

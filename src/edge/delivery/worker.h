@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/metrics.h"
+#include "edge/shared/feed/pages.h"
 #include "edge/shared/gateway.h"
 #include "facet/route/delivery.h"
 #include "wire/admin/findings.h"
@@ -31,8 +32,7 @@ struct Word {
 };
 using Words = std::vector<Word>;
 
-// The member of a reply that is a map, or nil.
-const kv::Reply& member_of(const kv::Reply& map, std::string_view name);
+using edge::member_of;
 inline bool is_error(const kv::Reply& reply, std::string_view word = "") {
     return reply.kind == kv::Reply::Kind::Error && reply.text.view().starts_with(word);
 }

@@ -121,6 +121,13 @@ std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, Options options) {
           "/v1/exchange/create", "/v1/exchange/delete", "/v1/exchange/bind", "/v1/exchange/unbind",
           "/v1/exchange/publish", "/v1/vhost/create", "/v1/vhost/delete"})
         add(path, "POST", serve_queues);
+    for (const char* path :
+         {"/v1/topic/list", "/v1/topic/info", "/v1/topic/read", "/v1/topic/groups"})
+        add(path, "GET", serve_topics);
+    for (const char* path :
+         {"/v1/topic/append", "/v1/topic/commit", "/v1/topic/create", "/v1/topic/alter",
+          "/v1/topic/delete", "/v1/topic/trim", "/v1/topic/reset", "/v1/topic/forget"})
+        add(path, "POST", serve_topics);
     add("/v1/flows", "GET, POST", serve_flows);
     for (const char* path : {"/v1/flows/show", "/v1/flows/wait", "/v1/flows/result"})
         add(path, "GET", serve_flows);

@@ -31,9 +31,10 @@ int status_of(std::string_view error) {
         {"NOTFOUND ", 404},     {"LOCKED ", 423},      {"FULL ", 429},
         {"COORDINATION ", 422}, {"CONFLICT ", 409},    {"NORESULT ", 502},
     };
-    for (const char* limit :
-         {"(queue-message-bytes-max)", "(ap-value-bytes-max)", "(ap-command-bytes-max)"})
+    for (const char* limit : {"(queue-message-bytes-max)", "(topic-batch-bytes-max)",
+                              "(ap-value-bytes-max)", "(ap-command-bytes-max)"})
         if (error.ends_with(limit)) return 413;
+    if (error.starts_with("ERR the batch is larger than ")) return 413;
     for (const auto& [start, status] : kStatus)
         if (error.starts_with(start)) return status;
     return 400;

@@ -38,12 +38,13 @@ std::string json_of(const kv::Reply& reply);
 // The result with leader, term and revision, or the problem.
 Response response_of(const edge::Answer& answer, bool transaction = false);
 
-// The handlers of keys.cc, feed.cc, services.cc and queues.cc. Both arguments outlive the task.
+// The handlers of keys.cc, feed.cc, services.cc and messages/. Both arguments outlive the task.
 port::Task<Response> serve_key(Calls& calls, Request& request);
 port::Task<Response> list_keys(Calls& calls, Request& request);
 port::Task<Response> serve_feed(Calls& calls, Request& request);
 port::Task<Response> serve_services(Calls& calls, Request& request);
 port::Task<Response> serve_queues(Calls& calls, Request& request);
+port::Task<Response> serve_topics(Calls& calls, Request& request);
 port::Task<Response> serve_call(Calls& calls, Request& request);
 port::Task<Response> serve_flows(Calls& calls, Request& request);
 // 202, with the place of the run on the page /v1/flows/PAGE.

@@ -8,6 +8,8 @@
 #include "edge/shared/feed/feed_command.h"
 #include "edge/shared/feed/lock_wait.h"
 #include "edge/shared/gateway.h"
+#include "edge/shared/topics/routes.h"
+#include "edge/shared/topics/steps.h"
 #include "edge/shared/users/acl.h"
 #include "edge/shared/users/permits.h"
 #include "facet/stream/blocking.h"
@@ -136,6 +138,8 @@ void Client::start_on_keys(const resp::CommandSpec& spec, const resp::Request& r
     command.fence = std::move(fence);
     if (command.facet == kv::Facet::Names) [[unlikely]]
         return start_on_names(*this, std::move(command), show);
+    if (topic_commands::takes_steps(spec)) [[unlikely]]
+        return start_on_topics(*this, command);
     if (!identity && spec.flags & resp::kBlocking && may_wait) {
         if (command.facet == kv::Facet::Locks) return wait_for_lock(*this, std::move(command));
         if (!spec.lists_streams() || kv::stream_timeout(command))
@@ -216,19 +220,21 @@ void Client::execute(uint32_t tag, kv::Command&& command, size_t held, bool may_
     execute::Demand demand{may_be_stale && !consistency.is_writing(),
                            request_wish_ ? *request_wish_ : consistency.wish()};
     consistency.on_sent(tag, sent.is_write);
-    gateway.script_sources.execute(
-        {std::move(command), std::move(demand), info ? std::min(most, kInfoPatience) : most,
-         execute::StreamId(id)},
-        [owner = gateway.anchor.weak(), client = anchor.weak(), sent](execute::Outcome&& outcome) {
-            if (!owner.get()) return;
-            owner.get()->command_budget.release(sent.bytes);
-            owner.get()->reply_budget.answered(outcome.reply.content_bytes());
-            if (!client.get()) return;
-            if (client.get()->user.restrictions())
-                record_script_denials(*client.get(), outcome.reply);
-            client.get()->consistency.on_outcome(sent.tag, sent.is_write, outcome);
-            client.get()->on_outcome(sent.tag, std::move(outcome));
-        });
+    execute::Request request{std::move(command), std::move(demand),
+                             info ? std::min(most, kInfoPatience) : most, execute::StreamId(id)};
+    auto done = [owner = gateway.anchor.weak(), client = anchor.weak(),
+                 sent](execute::Outcome&& outcome) {
+        if (!owner.get()) return;
+        owner.get()->command_budget.release(sent.bytes);
+        owner.get()->reply_budget.answered(outcome.reply.content_bytes());
+        if (!client.get()) return;
+        if (client.get()->user.restrictions()) record_script_denials(*client.get(), outcome.reply);
+        client.get()->consistency.on_outcome(sent.tag, sent.is_write, outcome);
+        client.get()->on_outcome(sent.tag, std::move(outcome));
+    };
+    if (gateway.topic_routes->takes(request)) [[unlikely]]
+        return gateway.topic_routes->execute(std::move(request), std::move(done));
+    gateway.script_sources.execute(std::move(request), std::move(done));
 }
 
 }  // namespace asterias::edge

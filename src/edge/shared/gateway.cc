@@ -1,6 +1,7 @@
 #include "edge/shared/gateway.h"
 
 #include "edge/shared/caller.h"
+#include "edge/shared/topics/routes.h"
 #include "edge/shared/users/permits.h"
 #include "proto/resp/errors.h"
 
@@ -51,7 +52,9 @@ Metrics::Metrics(Registry& registry)
 
 Gateway::Gateway(port::Shard& home, execute::Strategy& store, About node, Options settings,
                  Registry& figures, const Log& parent)
-    : Context{*this, home, store, std::move(node), settings, figures, parent} {
+    : Context{*this, home, store, std::move(node), settings, figures, parent},
+      topics(std::make_unique<Topics>(*this)),
+      topic_routes(std::make_unique<TopicRoutes>(*this)) {
     shard.add_turn_hook(port::TurnPhase::Work, *this);
     recorder.tune();
     notifications.tune();

@@ -23,6 +23,8 @@
 namespace asterias::edge {
 
 class Caller;
+class Topics;
+class TopicRoutes;
 
 class Gateway final : public Context, private port::TurnHook {
 public:
@@ -59,6 +61,8 @@ public:
     Monitors monitors{*this};
     Stamps stamps{shard};
     Cursors cursors{about.node, shard.id(), options.cursors_max, options.cursors_bytes_max};
+    const std::unique_ptr<Topics> topics;  // never null; see topics/topics.h
+    const std::unique_ptr<TopicRoutes> topic_routes;
     std::map<uint64_t, Client*> clients;  // by id
 
 private:

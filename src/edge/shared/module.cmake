@@ -2,4 +2,5 @@ module(DEPS base port core/dial core/store facet/all facet/stream facet/lua face
             proto/resp
             service/execute service/pubsub core/feed service/feed wire/json core/users facet/rights
             facet/lock facet/queue facet/flow facet/names facet/route service/names
+            facet/topic facet/topic_commands facet/consumer proto/records
        TEST_DEPS runtime/sim)

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "facet/topic_commands/requests.h"
 #include "proto/resp/command_info.h"
 
 namespace asterias::edge {
@@ -55,7 +56,7 @@ bool needs_connection(const resp::CommandSpec& spec) {
 
 bool takes_fence(const resp::CommandSpec& spec) {
     return spec.by == resp::CommandClass::Keyed && spec.group != resp::CommandGroup::Lock &&
-           spec.group != resp::CommandGroup::Service &&
+           spec.group != resp::CommandGroup::Service && !topic_commands::takes_steps(spec) &&
            (spec.group != resp::CommandGroup::Scripting || spec.runs_script());
 }
 

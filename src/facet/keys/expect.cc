@@ -9,7 +9,8 @@ bool makes_errors_fatal(const Command& command) {
     const CallRow* row = command.op == Op::Call ? find_call(command.number) : nullptr;
     return row && (row->name == "asterias.expect" || row->name.starts_with("queue.") ||
                    row->name.starts_with("exchange.") || row->name.starts_with("vhost.") ||
-                   row->name.starts_with("flow."));
+                   row->name.starts_with("flow.") || row->name.starts_with("topic.") ||
+                   row->name.starts_with("consumer."));
 }
 
 Reply expect_text(Run& run) {

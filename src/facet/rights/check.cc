@@ -7,6 +7,7 @@
 #include "facet/names/requests.h"
 #include "facet/queue/requests.h"
 #include "facet/rights/needs.h"
+#include "facet/topic_commands/requests.h"
 #include "proto/resp/arguments.h"
 #include "proto/resp/errors.h"
 
@@ -181,8 +182,25 @@ Verdict check_queue(const Grant& grant, const CommandSpec& spec, const Request& 
     return Denial{Reason::Key, request[1].view(), 1};
 }
 
+// The name of a consumer group needs the right to read it. Words that cannot be read are refused
+// later. TOPIC.GROUPS leaves out the other groups, and the feed of a KEYSPACE has its own check.
+Verdict check_topic(const Grant& grant, const CommandSpec& spec, const Request& request) {
+    if (spec.first_key > 0)
+        if (auto denial = check_keys(grant, spec, request)) return denial;
+    if (spec.id == CommandId::TopicAppend) return {};
+    const auto words = request.arguments().subspan(1);
+    const auto read = topic_commands::read_request(spec.id, words);
+    if (!read) return {};
+    if (spec.id == CommandId::TopicList && !grant.covers(Space::Key, users::kRead, read->prefix))
+        return Denial{Reason::AllKeys, spec.name};
+    if (read->group.empty() || grant.allows(Space::Key, users::kRead, read->group)) return {};
+    const size_t at = 1 + (std::ranges::find(words, read->group, &Bytes::view) - words.begin());
+    return Denial{Reason::Key, request[at].view(), at};
+}
+
 Verdict check_arguments(const Grant& grant, const CommandSpec& spec, const Request& request) {
     if (spec.group == resp::CommandGroup::Queue) return check_queue(grant, spec, request);
+    if (spec.group == resp::CommandGroup::Topic) return check_topic(grant, spec, request);
     if (spec.group == resp::CommandGroup::Service) return check_service(grant, spec, request);
     if (spec.id == CommandId::LockList) return check_lock_list(grant, request);
     if (spec.id == CommandId::FlowList) return check_flow_list(grant, request);

@@ -1,1 +1,1 @@
-module(DEPS base core/users proto/resp facet/names facet/queue)
+module(DEPS base core/users proto/resp facet/names facet/queue facet/topic_commands)

@@ -38,7 +38,8 @@ constexpr Exception kExceptions[] = {
     {{kReadWrite, kRead}, "pfmerge"},
     {{kWrite, kWrite},
      "queue.put queue.create queue.delete queue.purge exchange.create exchange.delete"},
-    {{kRead, kRead}, "exchange.bind exchange.unbind"},
+    {{kWrite, kWrite}, "topic.append topic.create topic.alter topic.delete topic.trim"},
+    {{kRead, kRead}, "exchange.bind exchange.unbind topic.commit topic.reset topic.forget"},
 };
 
 std::array<Needs, resp::kCommandCount> all_needs() {

@@ -28,8 +28,10 @@ std::set<KeyspaceId> owners_of(const std::vector<Part>& parts) {
     return owners;
 }
 
-// Every node listens to the flows all the time, which says nothing about its clients.
-bool is_counted(const Selection& selection) { return selection.facet != kv::Facet::Flows; }
+// Every node listens to these two all the time, which says nothing about its clients.
+bool is_counted(const Selection& selection) {
+    return selection.facet != kv::Facet::Flows && selection.facet != kv::Facet::Consumers;
+}
 
 }  // namespace
 
@@ -242,6 +244,12 @@ bool Channel::send_replays(Stream& stream) {
         if (!outlet_.send_feed(link.target, {stream.group, link.id, replay})) return false;
     }
     return true;
+}
+
+std::optional<NodeId> Channel::leader_of(kv::Facet facet) const {
+    const std::vector<Part> parts = layout_.parts_of({.facet = facet});
+    if (parts.empty()) return std::nullopt;
+    return outlet_.leader_of(layout_.group_of(parts.front().id));
 }
 
 void Channel::tick() {

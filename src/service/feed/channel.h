@@ -94,6 +94,8 @@ public:
     void set_layout(Layout layout, std::vector<NodeId> nodes, bool released);
     bool is_released() const { return released_; }
     const Layout& layout() const { return layout_; }
+    // Nothing if the keyspace of the facet does not exist, and 0 if its leader is unknown.
+    std::optional<NodeId> leader_of(kv::Facet facet) const;
 
     // Requires: the message is for a gateway.
     void receive(Message message);

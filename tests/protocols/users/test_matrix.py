@@ -51,7 +51,7 @@ COMMANDS = [
         zrevrangebyscore zrevrank zscan zscore zunion election.leader group.members group.read
         lock.describe lock.list lock.token queue.peek queue.info queue.list exchange.list
         exchange.bindings asterias.siblings asterias.with
-        flow.show flow.wait flow.result flow.list"""),
+        topic.read topic.list topic.info topic.groups flow.show flow.wait flow.result flow.list"""),
     # They change the keys that they name, or publish.
     (ADMIN, WRITES := """
         append asterias.request asterias.xmerge bitfield bitop blmove blmpop blpop brpop
@@ -69,7 +69,8 @@ COMMANDS = [
         group.ack group.join group.leave group.send lock.acquire lock.release service.register
         service.deregister service.renew service.link service.unlink queue.put queue.take
         queue.ack queue.nack queue.extend queue.create queue.delete queue.purge queue.retry
-        flow.start flow.call flow.signal flow.cancel flow.delete service.call
+        topic.append topic.commit topic.create topic.alter topic.delete topic.trim topic.reset
+        topic.forget flow.start flow.call flow.signal flow.cancel flow.delete service.call
         exchange.create exchange.delete exchange.bind exchange.unbind exchange.publish"""),
     (ADMIN, """
         acl|deluser acl|dryrun acl|getuser acl|list acl|load acl|log acl|save acl|setuser
@@ -87,7 +88,7 @@ WHO_MAY = {name: who for who, names in COMMANDS for name in names.split()}
 ARGUMENTS = {
     "asterias.feed": "KEY K",
     "asterias.fence": "K 1 SET K v",
-    **dict.fromkeys(["lock.list", "queue.list", "exchange.list"], "PREFIX K"),
+    **dict.fromkeys(["lock.list", "queue.list", "exchange.list", "topic.list"], "PREFIX K"),
     "flow.list": "NAME K",
     "asterias.request": "client 1 SET K v",
     "asterias.with": "age=1s GET K",
@@ -111,6 +112,7 @@ SERVICE_BODIES = {
 }
 RECEIPT = {"receipt": 24 * "0"}
 BINDING = {"destination": "own:k", "pattern": ""}
+GROUP_BODIES = {"commit": {"cursor": "0:0"}, "reset": {"position": "latest"}, "forget": {}}
 QUEUE_BODIES = {
     **dict.fromkeys("queue/take queue/create queue/purge queue/delete queue/retry".split(), {}),
     **dict.fromkeys("exchange/delete vhost/create vhost/delete".split(), {}),
@@ -120,6 +122,10 @@ QUEUE_BODIES = {
     "exchange/create": {"type": "topic"},
     "exchange/bind": BINDING,
     "exchange/unbind": BINDING,
+    **{f"topic/{verb}": {"partitions": 1} for verb in ("create", "alter")},
+    **{f"topic/{verb}": {"group": "own:g", **more} for verb, more in GROUP_BODIES.items()},
+    "topic/trim": {"position": "latest"},
+    "topic/delete": {},
     "flows": {"definition": {"step": {"name": "a", "sleep": "0s"}}},
     "flows/signal": {"id": "a", "signal": "a"},
     **{f"flows/{verb}": {"id": "a"} for verb in ("cancel", "retry", "skip", "delete")},
@@ -128,6 +134,8 @@ QUERIES = {
     **dict.fromkeys("/v1/queue/list /v1/exchange/list".split(), "?prefix=own:"),
     **dict.fromkeys("/v1/queue/info /v1/queue/peek /v1/exchange/bindings".split(), "?name=own:k"),
     "/v1/queue/put": "?name=own:k",
+    "/v1/topic/list": "?prefix=own",
+    **{f"/v1/topic/{verb}": "?name=own" for verb in ("append", "read", "info", "groups")},
     "/v1/exchange/publish": "?name=own:k&routing_key=a",
     **{f"/v1/flows/{page}": "?name=own:k&id=a" for page in ("show", "wait", "result")},
 }
@@ -157,6 +165,7 @@ ROUTES = {
     ("GET", "/v1/flows"): READERS,
     ("GET", "/v1/vhost/list"): USERS,
     ("GET", "/metrics/queues"): USERS,
+    ("GET", "/metrics/topics"): USERS,
     ("GET", "/v1/transactions"): USERS,
     ("GET", "/v1/transaction"): USERS,  # only under /v1/admin
 }

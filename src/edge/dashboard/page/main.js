@@ -15,6 +15,7 @@ import { actions, attempt, badge, button, field, heading, icon, input, notice } 
 import { queuesPage } from "./queues.js";
 import { servicesPage } from "./services.js";
 import { follow, live } from "./stream.js";
+import { topicsPage } from "./topics.js";
 import { usersPage } from "./users.js";
 
 const PAGES = {
@@ -24,6 +25,7 @@ const PAGES = {
   modes: modesPage,
   data: dataPage,
   queues: queuesPage,
+  topics: topicsPage,
   flows: flowsPage,
   locks: locksPage,
   services: servicesPage,

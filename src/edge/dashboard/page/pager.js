@@ -1,4 +1,4 @@
-// The pages of QUEUE.LIST or EXCHANGE.LIST. Only the page in view is read.
+// The pages of QUEUE.LIST and its like. Only the page in view is read.
 import { runIn } from "./api.js";
 import { actions, button } from "./parts.js";
 
@@ -6,13 +6,15 @@ export class Pager {
   #afters = [""]; // of each page up to the one in view
   #next = null;
 
+  // `command` is a word, or the first words. Not every command takes a prefix.
   constructor(command, length, prefix) {
     Object.assign(this, { command, length, prefix });
   }
 
   async read() {
     const after = this.#afters.at(-1);
-    const words = [this.command, "PREFIX", this.prefix, "AFTER", after, "COUNT", this.length + 1];
+    const prefix = this.prefix === undefined ? [] : ["PREFIX", this.prefix];
+    const words = [...[this.command].flat(), ...prefix, "AFTER", after, "COUNT", this.length + 1];
     const found = await runIn(0)(...words);
     if (after === this.#afters.at(-1))
       this.#next = found.length > this.length ? found[this.length - 1].name : null;

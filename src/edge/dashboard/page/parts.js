@@ -9,6 +9,7 @@ const ICONS = {
   modes: "M4 17a9 9 0 1116 0M12 14l4-6",
   data: "M4 6c0-4 16-4 16 0v12c0 4-16 4-16 0zM4 6c0 4 16 4 16 0M4 12c0 4 16 4 16 0",
   queues: "M3 7h13M3 12h13M3 17h13M18 9l3 3-3 3",
+  topics: "M3 5h18v5H3zM3 14h12v5H3zM9 5v5M15 5v5M9 14v5",
   flows: "M3 9h5v6H3zM16 3h5v6h-5zM16 15h5v6h-5zM8 12h4M16 6h-4v12h4",
   locks: "M5 11h14v10H5zM8 11V7a4 4 0 018 0v4",
   etcd: "M12 3l8 4.5v9L12 21l-8-4.5v-9zM9.5 12h.01M14.5 12h.01",

@@ -6,6 +6,7 @@
 #include "edge/shared/commands/messages.h"
 #include "edge/shared/gateway.h"
 #include "edge/shared/users/permits.h"
+#include "facet/topic_commands/requests.h"
 
 namespace asterias::edge {
 
@@ -58,7 +59,8 @@ bool changes_rule(const resp::CommandSpec& spec) {
 
 bool is_of_facet(const Queued& part) {
     return part.spec->group == resp::CommandGroup::Queue ||
-           part.spec->group == resp::CommandGroup::Flow;
+           part.spec->group == resp::CommandGroup::Flow ||
+           part.spec->group == resp::CommandGroup::Topic;
 }
 
 kv::Translation translate_part(const Queued& part, uint16_t database,
@@ -90,7 +92,8 @@ std::optional<std::string> Queue::refusal(const resp::CommandSpec& spec,
         return fence ? std::nullopt : std::optional(fence.error().context);
     }
     const bool reads_all = spec.by == CommandClass::Span && !(spec.flags & resp::kWrite);
-    if (reads_all || awaits_users(spec) || spec.group == resp::CommandGroup::Lock ||
+    if (reads_all || awaits_users(spec) || topic_commands::takes_steps(spec) ||
+        spec.group == resp::CommandGroup::Lock ||
         (spec.group == resp::CommandGroup::Service && !changes_rule(spec)) ||
         spec.wraps_command() || spec.id == CommandId::AsteriasConsistency ||
         spec.id == CommandId::AsteriasEvidence || spec.id == CommandId::AsteriasRestore ||

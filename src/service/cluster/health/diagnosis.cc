@@ -158,6 +158,7 @@ port::Task<Result<admin::Diagnosis>> Diagnoser::diagnose(std::string keyspace) {
     if (is_asked(kv::Facet::Locks)) add(co_await find_stuck_locks(access_));
     if (is_asked(kv::Facet::Etcd)) add(co_await find_etcd_troubles(access_));
     if (is_asked(kv::Facet::Queues)) add(co_await queue_troubles_.find(access_));
+    if (is_asked(kv::Facet::Consumers)) add(co_await topic_troubles_.find(access_));
     if (is_asked(kv::Facet::Flows)) add(co_await find_stuck_flows(access_));
     for (Finding& finding : out.findings)
         finding.absence.reset();

@@ -4,6 +4,7 @@
 
 #include "service/cluster/balancer/balancer.h"
 #include "service/cluster/health/queues.h"
+#include "service/cluster/health/topics/survey.h"
 
 namespace asterias::node {
 
@@ -47,6 +48,7 @@ private:
     Certificate certificate_;
     std::vector<Source> sources_;
     QueueTroubles queue_troubles_;
+    TopicTroubles topic_troubles_;
 };
 
 }  // namespace asterias::node

@@ -74,14 +74,14 @@ std::string escaped_with_backslash(std::string_view text, std::string_view chara
     return out;
 }
 
+}  // namespace
+
 // A label is UTF-8. The first escape keeps a name with a control character apart from the name that
 // spells it out, and the second is that of the format.
-std::string label_of_queue(std::string_view name) {
+std::string label_of(std::string_view name) {
     const std::string shown = without_controls(escaped_with_backslash(name, "\\"));
-    return "{queue=\"" + escaped_with_backslash(shown, "\\\"") + "\"} ";
+    return "\"" + escaped_with_backslash(shown, "\\\"") + "\"";
 }
-
-}  // namespace
 
 port::Task<Result<std::vector<QueueFigures>>> survey_queues(ClusterAccess& access,
                                                             std::string prefix) {
@@ -134,7 +134,7 @@ std::string metrics_of_queues(const std::vector<QueueFigures>& queues) {
     std::vector<std::string> labels;
     labels.reserve(queues.size());
     for (const QueueFigures& one : queues)
-        labels.push_back(label_of_queue(one.name));
+        labels.push_back("{queue=" + label_of(one.name) + "} ");
     std::string text;
     for (const QueueColumn& column : kQueueColumns) {
         if (column.metric.empty()) continue;

@@ -26,6 +26,8 @@ port::Task<Result<std::vector<QueueFigures>>> survey_queues(ClusterAccess& acces
 std::vector<admin::Finding> judge_queues(const std::vector<QueueFigures>& queues);
 // Pure. The text format of Prometheus.
 std::string metrics_of_queues(const std::vector<QueueFigures>& queues);
+// Pure. Any name as the value of a label, with its quotes.
+std::string label_of(std::string_view name);
 
 // The dashboard asks for the findings every second. They are kept for a time that grows with the
 // number of queues, so the surveys take a small and constant share of the leader.

@@ -1,0 +1,190 @@
+#include "edge/capture/pump.h"
+
+#include "base/text.h"
+#include "edge/shared/feed/pages.h"
+#include "facet/topic_commands/cursor.h"
+
+namespace asterias::edge_capture {
+namespace {
+
+using edge::member_of;
+
+constexpr Duration kFirstPause = milliseconds(50), kLongestPause = seconds(2);
+constexpr Duration kTroubleReported = seconds(3);  // an election is over sooner
+constexpr Duration kGapRemembered = seconds(3600);
+constexpr size_t kPageBytesGoal = 1024 * 1024, kRecordOverhead = 32;
+
+size_t bytes_of(const records::Record& record) {
+    return kRecordOverhead + record.key.value_or(Bytes()).size() +
+           record.value.value_or(Bytes()).size();
+}
+
+// A record that is too large by itself gets a batch of its own, which the partition refuses.
+void add_batches(topic::Append& append, const topic::Partition& to,
+                 std::span<const records::Record> rest, size_t batch_bytes_max) {
+    while (!rest.empty()) {
+        size_t count = 1, bytes = records::kHeadBytes + bytes_of(rest[0]);
+        while (count < rest.size() && (bytes += bytes_of(rest[count])) <= batch_bytes_max)
+            ++count;
+        append.items.push_back({to, records::build(rest.first(count))});
+        rest = rest.subspan(count);
+    }
+}
+
+}  // namespace
+
+Pump::Pump(edge::Gateway& gateway, topic::Topic topic)
+    : gateway_(gateway), topic_(std::move(topic)), timer_(gateway.shard) {
+    start();
+}
+
+Pump::~Pump() {
+    if (give_up_) give_up_();
+}
+
+void Pump::start() {
+    gateway_.topics->run(
+        {topic_commands::read_sources()}, [this, self = anchor_.weak()](const auto& replies) {
+            if (!self.get()) return;
+            if (!replies) return pause(replies.error().context);
+            const auto sources = topic::read<topic_commands::Sources>(replies->front())
+                                     .value_or(topic_commands::Sources());
+            for (const auto& [topic, cursor] : sources.all) {
+                if (topic.id != topic_.id) continue;
+                cursor_ = cursor;
+                return read();
+            }
+            pause(topic_commands::kSourceMoved);
+        });
+}
+
+// After a failure it does not wait, so that it learns at once whether the cause is gone.
+void Pump::read() {
+    std::vector<std::string> options{"CURSOR", cursor_};
+    if (!trouble_) options.insert(options.end(), {"BLOCK", "10000"});
+    ask_feed(options, [this](const kv::Reply& page) { take_page(page); });
+}
+
+void Pump::ask_feed(const std::vector<std::string>& options,
+                    std::function<void(const kv::Reply&)> then) {
+    const edge::Guard* guard = gateway_.options.guard;
+    const edge::DirectoryPtr users = guard ? guard->directory() : nullptr;
+    const auto owner = users ? users->by_name(topic_.owner) : edge::User{topic_.owner};
+    if (!owner)
+        return pause("NOPERM the user '" + topic_.owner +
+                     "', who has created the topic, was removed or turned off");
+    edge::Call call{.door = "capture", .user = *owner};
+    resp::Request& words = call.commands.emplace_back();
+    words.push_back(Bytes::literal("ASTERIAS.FEED"));
+    words.push_back(Bytes::literal("KEYSPACE"));
+    words.push_back(Bytes::copy(topic_.source));
+    for (const std::string& option : options)
+        words.push_back(Bytes::copy(option));
+    give_up_ = gateway_.run(std::move(call), [&shard = gateway_.shard, self = anchor_.weak(),
+                                              then](edge::Answer answer) {
+        shard.post([self, then, reply = std::move(answer.reply)] {
+            if (self.get()) then(reply);
+        });
+    });
+}
+
+// A cursor also moves without events, and must be stored before the history has passed it.
+void Pump::take_page(const kv::Reply& page) {
+    if (page.kind == kv::Reply::Kind::Error)
+        return page.text.view().starts_with("COMPACTED")
+                   ? report_gap(edge::reason_of_gap(page.text.view()))
+                   : pause(page.text.view());
+    Records all;
+    std::string next = member_of(page, "cursor").text.str();
+    for (size_t bytes = 0; const kv::Reply& event : member_of(page, "events").items) {
+        const kv::Reply& key = member_of(event, "key");
+        bytes += add(all, key.kind == kv::Reply::Kind::Nil ? std::nullopt : std::optional(key.text),
+                     edge::json_of_event(event));
+        if (bytes < kPageBytesGoal) continue;
+        next = member_of(event, "cursor").text.str();
+        break;
+    }
+    if (!all.empty() || next != cursor_) return append(all, next);
+    trouble_.reset();
+    read();
+}
+
+void Pump::report_gap(const std::string& reason) {
+    ask_feed({}, [this, reason](const kv::Reply& fresh) {
+        if (fresh.kind == kv::Reply::Kind::Error) return pause(fresh.text.view());
+        Records all;
+        add(all, std::nullopt, edge::json_of_gap(reason));
+        append(all, member_of(fresh, "cursor").text.str(), [this, reason] {
+            gap_ = {reason, gateway_.now()};
+            gateway_.log.warn("the topic " + topic_.name + " has missed changes: " + reason);
+        });
+    });
+}
+
+size_t Pump::add(Records& to, const std::optional<Bytes>& key, const std::string& event) const {
+    const records::Record record{.timestamp = gateway_.shard.clock().wall().millis(),
+                                 .key = key.value_or(Bytes()),
+                                 .value = Bytes::copy(event)};
+    if (key) {
+        to[topic_commands::partition_of_key(key->view(), topic_.partitions)].push_back(record);
+        return bytes_of(record);
+    }
+    for (int32_t partition = 0; partition < topic_.partitions; ++partition)
+        to[partition].push_back(record);
+    return bytes_of(record) * static_cast<size_t>(topic_.partitions);
+}
+
+void Pump::append(const Records& all, const std::string& next, std::function<void()> on_stored) {
+    const auto batch_bytes_max =
+        static_cast<size_t>(topic::policy_of(topic_.settings).batch_bytes_max);
+    std::map<kv::Facet, topic::Append> appends;
+    for (const auto& [partition, records] : all)
+        add_batches(appends[topic::group_of(topic_.name, partition)], {topic_.name, partition},
+                    records, batch_bytes_max);
+    kv::Command whole{.op = kv::Op::Batch};
+    whole.batch.push_back(topic_commands::command_of({topic_.name, topic_.id, cursor_, next}));
+    for (auto& [group, append] : appends) {
+        append.is_all_or_nothing = true;
+        whole.batch.push_back(topic::command_of(group, append));
+    }
+    gateway_.topics->run({std::move(whole)},
+                         [this, self = anchor_.weak(), next, on_stored](const auto& replies) {
+                             if (!self.get()) return;
+                             if (!replies) return pause(replies.error().context);
+                             if (const auto error = topic::error_in(replies->front()))
+                                 return pause(*error);
+                             cursor_ = next;
+                             trouble_.reset();
+                             if (on_stored) on_stored();
+                             read();
+                         });
+}
+
+void Pump::pause(std::string_view error) {
+    pause_ = trouble_ ? std::min(2 * pause_, kLongestPause) : kFirstPause;
+    trouble_ = {without_controls(error), trouble_ ? trouble_->since : gateway_.now()};
+    timer_.start(pause_, [this] { start(); });
+}
+
+void Pump::add_findings(std::vector<admin::Finding>& all) const {
+    const auto say = [&](const std::string& what, std::string next) {
+        all.push_back({NodeId(gateway_.about.node),
+                       {},
+                       {},
+                       "the topic " + topic_.name + " " + what,
+                       std::move(next),
+                       admin::Severity::Warning});
+    };
+    if (trouble_ && gateway_.now() - trouble_->since >= kTroubleReported)
+        say("gets no changes of the keyspace " + topic_.source + ": " + trouble_->what,
+            "It goes on by itself when this cause is gone. If it is no longer needed, run "
+            "asterias topic delete " +
+                topic_.name + ".");
+    if (gap_ && gateway_.now() - gap_->since < kGapRemembered)
+        say("has missed changes within the last hour: " + gap_->what,
+            "An event `gap` tells its consumers to read the keys again. To keep more changes, "
+            "run asterias keyspace set " +
+                topic_.source + " --history TIME.");
+}
+
+}  // namespace asterias::edge_capture

@@ -1,0 +1,52 @@
+// edge/capture/pump.h: appends the events of one feed to one topic.
+// 1. The event of a key has that key, and goes to its partition, so its changes stay in order.
+// 2. A flush or a gap has an empty key, and goes to every partition.
+// 3. After any failure the pump reads the stored cursor again.
+// Threading: one shard. It may be destroyed at any time before its gateway.
+#pragma once
+
+#include "edge/shared/gateway.h"
+#include "edge/shared/topics/topics.h"
+#include "facet/topic_commands/sources.h"
+#include "wire/admin/findings.h"
+
+namespace asterias::edge_capture {
+
+class Pump {
+public:
+    Pump(edge::Gateway& gateway, topic::Topic topic);
+    ~Pump();
+
+    const topic::Topic& topic() const { return topic_; }
+    void add_findings(std::vector<admin::Finding>& all) const;
+
+private:
+    using Records = std::map<int32_t, std::vector<records::Record>>;  // by partition
+    struct Trouble {
+        std::string what;
+        Instant since;
+    };
+
+    void start();
+    void read();
+    // `then` is never called inside this call.
+    void ask_feed(const std::vector<std::string>& options,
+                  std::function<void(const kv::Reply&)> then);
+    void take_page(const kv::Reply& page);
+    void report_gap(const std::string& reason);
+    // Returns the bytes that it has added. Without a key, every partition gets the record.
+    size_t add(Records& to, const std::optional<Bytes>& key, const std::string& event) const;
+    void append(const Records& all, const std::string& next, std::function<void()> on_stored = {});
+    void pause(std::string_view error);
+
+    edge::Gateway& gateway_;
+    const topic::Topic topic_;
+    std::string cursor_;
+    std::optional<Trouble> trouble_, gap_;
+    Duration pause_{};
+    edge::GiveUp give_up_;
+    edge::Timer timer_;
+    edge::Anchor<Pump> anchor_{*this};
+};
+
+}  // namespace asterias::edge_capture

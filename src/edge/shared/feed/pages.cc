@@ -1,0 +1,39 @@
+#include "edge/shared/feed/pages.h"
+
+#include "wire/json/writer.h"
+
+namespace asterias::edge {
+
+const kv::Reply& member_of(const kv::Reply& map, std::string_view name) {
+    static const kv::Reply kNil;
+    for (size_t i = 0; i + 1 < map.items.size(); i += 2)
+        if (map.items[i].text.view() == name) return map.items[i + 1];
+    return kNil;
+}
+
+std::string json_of_event(const kv::Reply& event) {
+    json::Object object;
+    for (size_t i = 0; i + 1 < event.items.size(); i += 2) {
+        const std::string_view name = event.items[i].text.view();
+        const kv::Reply& value = event.items[i + 1];
+        if (value.kind == kv::Reply::Kind::Integer)
+            object.add(name, value.integer);
+        else if (value.kind == kv::Reply::Kind::Array)
+            object.add(name, json::Array::of(value.items, &kv::Reply::integer));
+        else if (name != "cursor")
+            object.add(name, json::Data{value.text.view()});
+    }
+    return std::move(object).text();
+}
+
+// The rest of the error is advice for a client.
+std::string reason_of_gap(std::string_view error) {
+    const size_t begin = error.find(' ') + 1;
+    return std::string(error.substr(begin, error.find(". ") - begin));
+}
+
+std::string json_of_gap(std::string_view reason) {
+    return json::Object().add("event", "gap").add("reason", reason).text();
+}
+
+}  // namespace asterias::edge

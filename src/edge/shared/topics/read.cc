@@ -1,0 +1,239 @@
+// TOPIC.READ. A try looks where the partitions end, and fetches from some that have records. A read
+// that waits listens to the topic's bell in all groups of logs, since the topic may grow.
+#include "base/hash.h"
+#include "edge/shared/gateway.h"
+#include "edge/shared/topics/steps.h"
+
+namespace asterias::edge {
+namespace {
+
+constexpr size_t kPartitionsFetchedMost = 16;
+constexpr size_t kReadBytesGoal = 1024 * 1024, kRecordBytesGuess = 16 * 1024;
+constexpr int kEmptyTriesMost = 16;  // that only pass over aborted or compacted records
+
+kv::Reply bulk_or_nil(const std::optional<Bytes>& bytes) {
+    return bytes ? kv::Reply::bulk(bytes->compact()) : kv::Reply::nil();
+}
+
+kv::Reply reply_of_record(int32_t partition, const records::Record& record) {
+    kv::Reply headers = kv::Reply::list(kv::Reply::Kind::Pairs);
+    for (const records::Header& header : record.headers) {
+        headers.items.push_back(bulk_or_nil(header.name));
+        headers.items.push_back(bulk_or_nil(header.value));
+    }
+    return Fields()
+        .add("partition", partition)
+        .add("offset", record.offset)
+        .add("time_ms", record.timestamp)
+        .add("key", bulk_or_nil(record.key))
+        .add("value", bulk_or_nil(record.value))
+        .add("headers", std::move(headers))
+        .take();
+}
+
+class TopicRead final : public TopicSteps, private Blocked, private Waiter {
+public:
+    TopicRead(Client& client, topic_commands::Request request, size_t bytes);
+    ~TopicRead() override { drop(); }
+
+    void begin() override;
+    bool take(kv::Reply&, const execute::Listing*) override {
+        if (waits_) restarted = node_.now();
+        drop();
+        return true;
+    }
+    bool blocks() const override { return request_.wait_ms.has_value(); }
+
+private:
+    struct Share {
+        int32_t partition;
+        size_t count;  // of records
+    };
+
+    void drop() override;
+    bool unblock(std::optional<kv::Reply> reply) override;
+    bool wants_change() const override { return ticket_ && !client_.ending && !has_ended_; }
+    bool is_resting() const override { return is_resting_; }
+    bool takes_one() const override { return false; }
+    void call() override { is_resting_ ? try_to_read() : void(is_called_ = true); }
+
+    void try_to_read();
+    void look_at_ends();
+    std::vector<Share> share_out(const Positions& positions) const;
+    void fetch(const Positions& positions);
+    Result<> collect(const Share& share, const topic::Fetched::Item& fetched);
+    void rest(bool has_advanced);
+    void answer();
+
+    Gateway& node_;
+    std::vector<Awaited> bells_;
+    uint64_t ticket_ = 0;  // of Waiters, while it may wait
+    bool waits_ = false, is_resting_ = false, is_called_ = false, has_ended_ = false;
+    int empty_tries_ = 0;
+    std::optional<kv::Reply> error_;  // of CLIENT UNBLOCK
+    Cursor committed_, cursor_;       // the second is empty before the first try
+    kv::Reply records_ = kv::Reply::list();
+    size_t reply_bytes_ = 0;
+    Timer timer_;
+};
+
+TopicRead::TopicRead(Client& client, topic_commands::Request request, size_t bytes)
+    : TopicSteps(client, std::move(request), bytes), node_(client.gateway), timer_(node_.shard) {
+    if (!request_.wait_ms) return;
+    client.wait = this;
+    for (size_t group = 0; group < topic::kLogGroups; ++group)
+        bells_.push_back({.database = kv::kBellDatabase,
+                          .type = kv::Type::Stream,  // each ring is for all readers
+                          .key = Bytes::copy(topic::bell_of(request_.name)),
+                          .facet = topic::log_group(group)});
+}
+
+void TopicRead::begin() {
+    if (request_.wait_ms && client_.wait) ticket_ = node_.waiters.add(bells_, *this);
+    if (request_.wait_ms > 0)
+        timer_.start(milliseconds(*request_.wait_ms), [this] {
+            has_ended_ = true;
+            if (is_resting_) answer();
+        });
+    if (request_.group.empty()) return try_to_read();
+    find_topic([this] {
+        read_offsets({request_.group}, [this](std::vector<Cursor> offsets) {
+            committed_ = std::move(offsets[0]);
+            look_at_ends();
+        });
+    });
+}
+
+void TopicRead::drop() {
+    client_.end_wait(this);
+    timer_.cancel();
+    if (ticket_) node_.waiters.remove(bells_, std::exchange(ticket_, 0));
+    if (std::exchange(waits_, false)) node_.metrics.blocked.add(-1);
+}
+
+// A try that is on its way may still find records. Then they are the reply.
+bool TopicRead::unblock(std::optional<kv::Reply> reply) {
+    if (!waits_ || std::exchange(has_ended_, true)) return false;
+    error_ = std::move(reply);
+    if (is_resting_) answer();
+    return true;
+}
+
+void TopicRead::try_to_read() {
+    is_resting_ = is_called_ = false;
+    find_topic([this] { look_at_ends(); });
+}
+
+// A partition that is added during the wait is read from its beginning.
+void TopicRead::look_at_ends() {
+    const topic_commands::Place place = cursor_.empty() ? request_.place : topic_commands::Place();
+    look(place, [this, place](const Positions& positions) {
+        for (const auto& [partition, at] : positions) {
+            const auto own = committed_.find(partition);
+            const int64_t end = request_.reads_committed ? at.stable : at.end;
+            const int64_t first =
+                own != committed_.end() ? own->second : place.offset_in(partition, at, end);
+            const int64_t offset = cursor_.try_emplace(partition, first).first->second;
+            if (const auto valid = check_offset(partition, offset, at); !valid)
+                return refuse(valid.error().context);
+        }
+        fetch(positions);
+    });
+}
+
+// The first partition changes with the cursor, so a busy partition cannot keep another one waiting.
+std::vector<TopicRead::Share> TopicRead::share_out(const Positions& positions) const {
+    std::vector<Share> shares;
+    for (const auto& [partition, at] : positions) {
+        const int64_t end = request_.reads_committed ? at.stable : at.end;
+        if (const int64_t unread = end - cursor_.at(partition); unread > 0)
+            shares.push_back({partition, static_cast<size_t>(unread)});
+    }
+    if (shares.empty()) return shares;
+    const size_t first = stable_hash(topic_commands::text_of(cursor_)) % shares.size();
+    std::ranges::rotate(shares, shares.begin() + static_cast<ptrdiff_t>(first));
+    shares.resize(std::min({shares.size(), request_.count, kPartitionsFetchedMost}));
+    // The short partitions leave their share to the long ones.
+    std::vector<Share*> by_length;
+    for (Share& share : shares)
+        by_length.push_back(&share);
+    std::ranges::sort(by_length, {},
+                      [](Share* one) { return std::pair(one->count, one->partition); });
+    for (size_t left = request_.count, others = shares.size(); Share * share : by_length)
+        left -= share->count = std::min(share->count, left / others--);
+    return shares;
+}
+
+void TopicRead::fetch(const Positions& positions) {
+    const std::vector<Share> shares = share_out(positions);
+    if (shares.empty()) return rest(false);
+    topic::Fetch question{.bytes_max = kReadBytesGoal, .reads_committed = request_.reads_committed};
+    for (const auto& [partition, count] : shares)
+        question.items.push_back(
+            {{topic_->name, partition},
+             cursor_.at(partition),
+             std::min(count * kRecordBytesGuess, kReadBytesGoal / shares.size())});
+    topics_.fetch(question, then([this, shares](const std::vector<topic::Fetched::Item>& all) {
+                      const Cursor before = cursor_;
+                      for (size_t i = 0; i < shares.size() && reply_bytes_ < kReadBytesGoal; ++i)
+                          if (const auto taken = collect(shares[i], all[i]); !taken)
+                              return refuse(taken.error().context);
+                      records_.items.empty() ? rest(cursor_ != before) : answer();
+                  }));
+}
+
+Result<> TopicRead::collect(const Share& share, const topic::Fetched::Item& fetched) {
+    int64_t& offset = cursor_.at(share.partition);
+    if (fetched.position.refusal == topic::Refusal::UnknownPartition)
+        return std::unexpected(no_topic(topic_->name));
+    TRY(check_offset(share.partition, offset, fetched.position));
+    const auto consumed = topic::consume(fetched, offset, share.count);
+    if (!consumed)
+        return fail(Errc::Corrupt,
+                    "ERR a stored batch cannot be read: " + consumed.error().context);
+    for (const records::Record& record : consumed->records) {
+        if (reply_bytes_ >= kReadBytesGoal) return {};
+        reply_bytes_ +=
+            records_.items.emplace_back(reply_of_record(share.partition, record)).content_bytes();
+        offset = record.offset + 1;
+    }
+    offset = consumed->next;
+    return {};
+}
+
+void TopicRead::rest(bool has_advanced) {
+    if (has_advanced && (wants_change() || ++empty_tries_ < kEmptyTriesMost)) return try_to_read();
+    if (!wants_change()) return answer();
+    if (!std::exchange(waits_, true)) {
+        node_.metrics.blocked.add(1);
+        node_.waiters.watch(bells_);
+    }
+    is_called_ ? try_to_read() : void(is_resting_ = true);
+}
+
+void TopicRead::answer() {
+    is_resting_ = false;
+    if (error_ && records_.items.empty()) return finish(std::move(*error_));
+    std::ranges::sort(records_.items, {}, [](const kv::Reply& record) {
+        return std::pair(record.items[1].integer, record.items[3].integer);
+    });
+    Cursor committed;
+    for (const auto& [partition, offset] : cursor_)
+        committed[partition] =
+            committed_.try_emplace(partition, topic_commands::kNoOffset).first->second;
+    finish(Fields()
+               .add("cursor", bulk_of(topic_commands::text_of(cursor_)))
+               .add("committed", request_.group.empty()
+                                     ? kv::Reply::nil()
+                                     : bulk_of(topic_commands::text_of(committed)))
+               .add("records", std::move(records_))
+               .take());
+}
+
+}  // namespace
+
+std::unique_ptr<Steps> read_topic(Client& client, topic_commands::Request request, size_t bytes) {
+    return std::make_unique<TopicRead>(client, std::move(request), bytes);
+}
+
+}  // namespace asterias::edge

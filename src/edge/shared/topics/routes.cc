@@ -1,0 +1,192 @@
+#include "edge/shared/topics/routes.h"
+
+#include "base/hash.h"
+#include "edge/shared/gateway.h"
+#include "facet/consumer/calls.h"
+
+namespace asterias::edge {
+namespace {
+
+constexpr size_t kRecordOverheadBytes = 64, kHeaderOverheadBytes = 10;
+constexpr std::string_view kNoTopicsInTime =
+    "TRYAGAIN nothing was done: the keyspace @topics did not answer in time (command-timeout). "
+    "Run asterias why to see the reason";
+
+// Where the reply of an append or a commit stands. A commit has no partition.
+struct Shaping {
+    size_t reply_at;
+    std::optional<int32_t> partition;
+};
+
+// A request that reuses an identity may receive the stored reply of another command.
+void shape(kv::Reply& reply, std::optional<int32_t> partition) {
+    if (reply.kind != kv::Reply::Kind::Bulk) return;
+    if (!partition) {
+        reply = kv::Reply::ok();
+    } else if (const auto got = topic::read<topic::Positions>(reply);
+               got && got->partitions.size() == 1) {
+        reply = list_of({bulk_of("partition"), kv::Reply::number(*partition), bulk_of("offset"),
+                         kv::Reply::number(got->partitions[0].offset)},
+                        kv::Reply::Kind::Map);
+    }
+}
+
+size_t most_bytes_of(const records::Record& record) {
+    size_t bytes = records::kHeadBytes + kRecordOverheadBytes +
+                   record.key.value_or(Bytes()).size() + record.value.value_or(Bytes()).size();
+    for (const records::Header& header : record.headers)
+        bytes += kHeaderOverheadBytes + header.name.size() + header.value.value_or(Bytes()).size();
+    return bytes;
+}
+
+}  // namespace
+
+Result<> check_partition(const topic::Topic& topic, int32_t partition) {
+    if (partition < topic.partitions) return {};
+    return fail(Errc::NotFound, "NOTFOUND the topic '" + topic.name + "' has no partition " +
+                                    std::to_string(partition) + "; its last one is " +
+                                    std::to_string(topic.partitions - 1));
+}
+
+kv::Command commit_of(const topic::Topic& topic, const std::string& group,
+                      const topic_commands::Cursor& offsets,
+                      const topic_commands::Cursor& expected) {
+    consumer::Commit commit{{group}};
+    for (const auto& [partition, offset] : offsets) {
+        consumer::Offset& one = commit.offsets.emplace_back();
+        one.partition = {topic.name, partition, topic.id};
+        one.offset = offset;
+        if (const auto before = expected.find(partition); before != expected.end())
+            one.expected = before->second;
+    }
+    return consumer::command_of(commit);
+}
+
+void TopicRoutes::execute(execute::Request request, execute::Completion done) {
+    const execute::StreamId stream = request.stream;
+    Held held{std::move(request), std::move(done), gateway_.now()};
+    const kv::Command& whole = held.request.command;
+    const auto commands = whole.op == kv::Op::Batch ? std::span(whole.batch) : std::span(&whole, 1);
+    for (size_t at = 0, replies = 0; at < commands.size(); ++at) {
+        if (topic_commands::has_words(commands[at]))
+            held.parts.push_back({at, replies, topic_commands::request_in(commands[at])});
+        replies += commands[at].op != kv::Op::IfVersion;
+    }
+    const bool is_behind = held_.contains(stream);
+    if (!is_behind && is_cached(held)) return send(std::move(held));
+    held_[stream].push_back(std::move(held));
+    if (!is_behind) ask(stream);
+}
+
+bool TopicRoutes::is_cached(Held& held) const {
+    return std::ranges::all_of(held.parts, [this](Part& part) {
+        part.topic = gateway_.topics->cached(part.asked.name);
+        return part.topic && part.asked.command == resp::CommandId::TopicAppend &&
+               part.asked.partition.value_or(0) < part.topic->partitions;
+    });
+}
+
+// One question serves all commands that the connection has sent so far.
+void TopicRoutes::ask(execute::StreamId stream) {
+    const std::deque<Held>& queue = held_.at(stream);
+    std::set<std::string> unique;
+    for (const Held& held : queue)
+        for (const Part& part : held.parts)
+            unique.insert(part.asked.name);
+    const std::vector<std::string> names(unique.begin(), unique.end());
+    gateway_.topics->look_up(names,
+                             [this, stream, names, served = queue.size()](const auto& found) {
+                                 on_found(stream, served, names, found);
+                             });
+}
+
+void TopicRoutes::on_found(execute::StreamId stream, size_t served,
+                           const std::vector<std::string>& names,
+                           const Result<std::vector<TopicPtr>>& found) {
+    std::deque<Held>& queue = held_.at(stream);
+    for (; served > 0; --served, queue.pop_front()) {
+        Held& held = queue.front();
+        if (!found && !held.parts.empty()) {
+            refuse(std::move(held.done), found.error().context);
+            continue;
+        }
+        for (Part& part : held.parts)
+            part.topic = (*found)[std::ranges::lower_bound(names, part.asked.name) - names.begin()];
+        send(std::move(held));
+    }
+    for (; !queue.empty() && is_cached(queue.front()); queue.pop_front())
+        send(std::move(queue.front()));
+    queue.empty() ? void(held_.erase(stream)) : ask(stream);
+}
+
+Result<kv::Command> TopicRoutes::append_of(Part& part, const kv::ClientRequest& identity) {
+    auto& partition = part.asked.partition;
+    records::Record& record = part.asked.record;
+    const int32_t count = part.topic->partitions;
+    if (!partition && record.key)
+        partition = topic_commands::partition_of_key(record.key->view(), count);
+    if (!partition) {
+        const uint64_t turn = identity.client.empty()
+                                  ? turn_++
+                                  : stable_hash(identity.client.view()) + identity.sequence;
+        partition = static_cast<int32_t>(turn % static_cast<uint64_t>(count));
+    }
+    TRY(check_partition(*part.topic, *partition));
+    if (most_bytes_of(record) > records::kBatchBytesMax)
+        return fail(Errc::Limit, "ERR a record has less than 8 MiB (topic-batch-bytes-max)");
+    if (record.timestamp < 0) record.timestamp = gateway_.shard.clock().wall().millis();
+    const topic::Partition to{part.topic->name, *partition};
+    const topic::Append append{{{to, records::build({&record, 1})}}, true};
+    return topic::command_of(topic::group_of(to), append);
+}
+
+Result<> TopicRoutes::route(Held& held) {
+    kv::Command& whole = held.request.command;
+    const Duration waited = gateway_.now() - held.arrived;
+    if (waited >= held.request.remaining) return fail(Errc::Timeout, std::string(kNoTopicsInTime));
+    held.request.remaining -= waited;
+    for (Part& part : held.parts) {
+        const topic_commands::Request& asked = part.asked;
+        if (!part.topic) return std::unexpected(no_topic(asked.name));
+        kv::Command call;
+        if (asked.command == resp::CommandId::TopicAppend) {
+            call = TRY(append_of(part, whole.request));
+        } else {
+            TRY(check_partition(*part.topic, asked.offsets.rbegin()->first));
+            call = commit_of(*part.topic, asked.group, asked.offsets, asked.expected);
+        }
+        // The words keep their identity, their fence and their trace.
+        kv::Command& words = whole.op == kv::Op::Batch ? whole.batch[part.at] : whole;
+        words.facet = call.facet;
+        words.number = call.number;
+        words.number2 = call.number2;
+        words.values = std::move(call.values);
+    }
+    return {};
+}
+
+void TopicRoutes::send(Held held) {
+    if (const auto routed = route(held); !routed)
+        return refuse(std::move(held.done), routed.error().context);
+    std::vector<Shaping> shapings;
+    for (const Part& part : held.parts)
+        shapings.push_back({part.reply_at, part.asked.partition});
+    const bool is_batch = held.request.command.op == kv::Op::Batch;
+    gateway_.script_sources.execute(
+        std::move(held.request), [is_batch, all = std::move(shapings),
+                                  done = std::move(held.done)](execute::Outcome outcome) mutable {
+            const auto replies =
+                is_batch ? std::span(outcome.reply.items) : std::span(&outcome.reply, 1);
+            for (const auto& [at, partition] : all)
+                if (at < replies.size()) shape(replies[at], partition);
+            done(std::move(outcome));
+        });
+}
+
+void TopicRoutes::refuse(execute::Completion done, std::string_view error) {
+    gateway_.shard.post([then = std::move(done), reply = error_of(error)]() mutable {
+        then({std::move(reply), {}});
+    });
+}
+
+}  // namespace asterias::edge

@@ -1,0 +1,67 @@
+// edge/shared/topics/routes.h: turns the words of TOPIC.APPEND and TOPIC.COMMIT, alone or in a
+// transaction, into calls to the groups that hold the partition or the offsets.
+// 1. The commands of a connection go to the store in their order, also behind one that waits for
+//    the list of topics.
+// 2. An append may go by the cache, since its partition refuses a topic that it does not have. A
+//    commit always asks the list, since it stores the topic's ID.
+// 3. A request with an identity goes to the same partition each time, unless the topic has grown.
+// Threading: one shard.
+#pragma once
+
+#include <deque>
+
+#include "edge/shared/topics/topics.h"
+#include "facet/topic_commands/requests.h"
+
+namespace asterias::edge {
+
+class TopicRoutes {
+public:
+    explicit TopicRoutes(Gateway& gateway) : gateway_(gateway) {}
+
+    // False if the request may go to the store as it is, and at once.
+    bool takes(const execute::Request& request) const {
+        const kv::Command& command = request.command;
+        return topic_commands::has_words(command) ||
+               std::ranges::any_of(command.batch, topic_commands::has_words) ||
+               (!held_.empty() && held_.contains(request.stream));
+    }
+    // As execute::Strategy::execute().
+    void execute(execute::Request request, execute::Completion done);
+
+private:
+    struct Part {
+        size_t at;        // in the batch
+        size_t reply_at;  // among its replies
+        topic_commands::Request asked;
+        TopicPtr topic{};
+    };
+    struct Held {
+        execute::Request request;  // with the time that remained when it arrived
+        execute::Completion done;
+        Instant arrived;
+        std::vector<Part> parts{};
+    };
+
+    bool is_cached(Held& held) const;
+    void ask(execute::StreamId stream);
+    void on_found(execute::StreamId stream, size_t served, const std::vector<std::string>& names,
+                  const Result<std::vector<TopicPtr>>& found);
+    Result<kv::Command> append_of(Part& part, const kv::ClientRequest& identity);
+    Result<> route(Held& held);
+    void send(Held held);
+    void refuse(execute::Completion done, std::string_view error);
+
+    Gateway& gateway_;
+    std::map<execute::StreamId, std::deque<Held>> held_;  // each has a question under way
+    uint64_t turn_ = 0;  // records without a key go to the partitions in turn
+};
+
+// The error if the topic lacks this partition.
+Result<> check_partition(const topic::Topic& topic, int32_t partition);
+// The call that stores these offsets. `expected` are those that have to be stored now.
+kv::Command commit_of(const topic::Topic& topic, const std::string& group,
+                      const topic_commands::Cursor& offsets,
+                      const topic_commands::Cursor& expected = {});
+
+}  // namespace asterias::edge

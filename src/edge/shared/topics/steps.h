@@ -1,0 +1,78 @@
+// edge/shared/topics/steps.h: the commands TOPIC.* that need several answers of the store, and what
+// they share. Each reads the topic from the leader of the list first. Threading: one shard.
+#pragma once
+
+#include "edge/shared/client.h"
+#include "edge/shared/topics/topics.h"
+#include "facet/topic_commands/requests.h"
+
+namespace asterias::edge {
+
+// Requires: topic_commands::takes_steps().
+void start_on_topics(Client& client, const kv::Command& command);
+
+// A reply that is a map.
+class Fields {
+public:
+    Fields& add(std::string_view literal, kv::Reply value);
+    Fields& add(std::string_view literal, int64_t number) {
+        return add(literal, kv::Reply::number(number));
+    }
+    kv::Reply take() { return std::move(map_); }
+
+private:
+    kv::Reply map_ = kv::Reply::list(kv::Reply::Kind::Map);
+};
+
+class TopicSteps : public Steps {
+public:
+    TopicSteps(Client& client, topic_commands::Request request, size_t bytes);
+    ~TopicSteps() override;
+
+    bool take(kv::Reply&, const execute::Listing*) override { return true; }
+
+protected:
+    using Cursor = topic_commands::Cursor;
+    using Positions = std::map<int32_t, topic::Position>;  // by partition
+
+    // A callback that gives a value to `next`, or ends the command with an error. It does nothing
+    // if the client has gone.
+    template <typename Next>
+    auto then(Next next) {
+        return [self = anchor_.weak(), go_on = std::move(next)](auto result) mutable {
+            TopicSteps* steps = self.get();
+            if (!steps || steps->client_.ended) return;
+            result ? go_on(std::move(*result)) : steps->refuse(result.error().context);
+        };
+    }
+    // These two may destroy this object.
+    void finish(kv::Reply reply) { client_.on_outcome(tag, {std::move(reply)}); }
+    void refuse(std::string_view error) { finish(error_of(error)); }
+
+    // Sets topic_. A topic that was deleted and created again since the last call is missing.
+    void find_topic(std::function<void()> next);
+    // The positions of the partition of the request, or else of all. They tell where `place` is.
+    void look(const topic_commands::Place& place, std::function<void(Positions)> next);
+    // The offsets that each of the groups has committed for topic_.
+    void read_offsets(const std::vector<std::string>& groups,
+                      std::function<void(std::vector<Cursor>)> next);
+    // The error if the offset lies outside the partition.
+    Result<> check_offset(int32_t partition, int64_t offset, const topic::Position& at) const;
+
+    Client& client_;
+    Topics& topics_;
+    const topic_commands::Request request_;
+    TopicPtr topic_;
+
+private:
+    Gateway& gateway_;
+    const size_t bytes_;  // charged to CommandBudget
+    Anchor<TopicSteps> anchor_{*this};
+};
+
+// These are defined in read.cc, survey.cc and change.cc.
+std::unique_ptr<Steps> read_topic(Client& client, topic_commands::Request request, size_t bytes);
+std::unique_ptr<Steps> survey_topics(Client& client, topic_commands::Request request, size_t bytes);
+std::unique_ptr<Steps> change_topic(Client& client, topic_commands::Request request, size_t bytes);
+
+}  // namespace asterias::edge

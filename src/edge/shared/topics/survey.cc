@@ -1,0 +1,188 @@
+// TOPIC.LIST, TOPIC.INFO and TOPIC.GROUPS.
+#include "edge/shared/gateway.h"
+#include "edge/shared/topics/steps.h"
+#include "facet/consumer/calls.h"
+
+namespace asterias::edge {
+namespace {
+
+constexpr size_t kSurveyedTogetherMost = 8192;  // partitions in one step
+constexpr size_t kGroupRowsMax = 65'536;        // topic-group-rows-max
+
+Fields figures_of(const topic::Topic& topic, std::span<const topic::Position> partitions) {
+    int64_t records = 0, bytes = 0, appended = 0;
+    for (const topic::Position& at : partitions) {
+        if (at.refusal != topic::Refusal::None) continue;
+        records += at.end - at.start;
+        bytes += static_cast<int64_t>(at.bytes);
+        appended += at.end;
+    }
+    return Fields()
+        .add("name", bulk_of(topic.name))
+        .add("partitions", topic.partitions)
+        .add("records", records)
+        .add("bytes", bytes)
+        .add("appended", appended)
+        .add("keyspace", topic.source.empty() ? kv::Reply::nil() : bulk_of(topic.source));
+}
+
+class TopicSurvey final : public TopicSteps {
+public:
+    using TopicSteps::TopicSteps;
+
+    void begin() override {
+        if (request_.command == resp::CommandId::TopicList) return list();
+        find_topic([this] {
+            look({}, [this](Positions positions) {
+                positions_ = std::move(positions);
+                if (request_.command == resp::CommandId::TopicInfo) return describe();
+                list_groups(request_.after);
+            });
+        });
+    }
+
+private:
+    void list();
+    void add_topics();
+    void describe();
+    void list_groups(const std::string& after);
+    void add_groups();
+    kv::Reply row_of(const consumer::GroupView& group, const Cursor& offsets) const;
+
+    kv::Reply rows_ = kv::Reply::list();
+    std::vector<TopicPtr> listed_;
+    Positions positions_;
+    std::deque<consumer::GroupView> groups_;  // whose offsets are not read yet
+    std::optional<std::string> more_after_;
+    size_t group_rows_ = 0;
+};
+
+// The names that begin with the prefix stand together.
+void TopicSurvey::list() {
+    const topic::List question{std::max(request_.prefix, request_.after + '\0'), request_.count};
+    topics_.run({topic::command_of(question)}, then([this](const std::vector<kv::Reply>& replies) {
+                    auto page = topic::read<topic::Listing>(replies[0]).value_or(topic::Listing());
+                    for (topic::Topic& one : page.topics)
+                        if (one.name.starts_with(request_.prefix))
+                            listed_.push_back(std::make_shared<topic::Topic>(std::move(one)));
+                    add_topics();
+                }));
+}
+
+void TopicSurvey::add_topics() {
+    if (rows_.items.size() == listed_.size()) return finish(std::move(rows_));
+    topic::Look question;
+    for (const TopicPtr& one : std::span(listed_).subspan(rows_.items.size())) {
+        if (question.items.size() >= kSurveyedTogetherMost) break;
+        for (int32_t i = 0; i < one->partitions; ++i)
+            question.items.push_back({{one->name, i}});
+    }
+    topics_.look(question, then([this](const std::vector<topic::Position>& found) {
+                     for (std::span rest = found; !rest.empty();) {
+                         const topic::Topic& one = *listed_[rows_.items.size()];
+                         const auto count = static_cast<size_t>(one.partitions);
+                         rows_.items.push_back(figures_of(one, rest.first(count)).take());
+                         rest = rest.subspan(count);
+                     }
+                     add_topics();
+                 }));
+}
+
+void TopicSurvey::describe() {
+    kv::Reply settings = kv::Reply::list(kv::Reply::Kind::Map);
+    for (const topic::SettingRow& row : topic::setting_rows()) {
+        if (!row.has_effect) continue;
+        settings.items.push_back(bulk_of(row.name));
+        settings.items.push_back(bulk_of(topic::value_of(topic_->settings, row.name)));
+    }
+    std::vector<topic::Position> all;
+    for (const auto& [partition, at] : positions_) {
+        all.push_back(at);
+        const NodeId leader = topics_.leader_of(topic::group_of(topic_->name, partition));
+        rows_.items.push_back(Fields()
+                                  .add("partition", partition)
+                                  .add("leader", leader ? count_of(leader.value) : kv::Reply::nil())
+                                  .add("first", at.start)
+                                  .add("stable", at.stable)
+                                  .add("end", at.end)
+                                  .add("bytes", count_of(at.bytes))
+                                  .take());
+    }
+    finish(figures_of(*topic_, all)
+               .add("settings", std::move(settings))
+               .add("logs", std::move(rows_))
+               .take());
+}
+
+void TopicSurvey::list_groups(const std::string& after) {
+    const consumer::List question{.after = after, .topic = topic_->name, .name = request_.group};
+    const auto take = [this](const std::vector<kv::Reply>& replies) {
+        auto page = consumer::result_of<consumer::List>(replies[0]);
+        if (!page) return refuse("ERR this node cannot read a leader's answer");
+        more_after_.reset();
+        if (page->has_more) more_after_ = page->last;
+        const users::Rights* rights = client_.user.restrictions();
+        for (consumer::GroupView& group : page->groups)
+            if (!rights || rights->allows(users::Space::Key, users::kRead, group.name))
+                groups_.push_back(std::move(group));
+        add_groups();
+    };
+    topics_.run({consumer::command_of(question)}, then(take));
+}
+
+void TopicSurvey::add_groups() {
+    if (group_rows_ > kGroupRowsMax)
+        return refuse(
+            "ERR these groups have offsets in more than 65536 partitions (topic-group-rows-max); "
+            "ask for fewer with COUNT");
+    const size_t room = request_.count - rows_.items.size();
+    if (room == 0 || (groups_.empty() && !more_after_)) return finish(std::move(rows_));
+    if (groups_.empty()) return list_groups(*more_after_);
+    std::vector<std::string> names;
+    while (names.size() < std::min(room, groups_.size()) &&
+           names.size() * positions_.size() < kSurveyedTogetherMost)
+        names.push_back(groups_[names.size()].name);
+    read_offsets(names, [this](const std::vector<Cursor>& all) {
+        for (const Cursor& offsets : all) {
+            if (!offsets.empty()) rows_.items.push_back(row_of(groups_.front(), offsets));
+            group_rows_ += offsets.size();
+            groups_.pop_front();
+        }
+        add_groups();
+    });
+}
+
+// A partition without an offset does not count, since the group may begin at either of its ends.
+kv::Reply TopicSurvey::row_of(const consumer::GroupView& group, const Cursor& offsets) const {
+    kv::Reply rows = kv::Reply::list();
+    int64_t lag = 0, missed = 0;
+    for (const auto& [partition, offset] : offsets) {
+        const topic::Position& at = positions_.at(partition);
+        const int64_t behind = std::max<int64_t>(at.end - std::max(offset, at.start), 0);
+        lag += behind;
+        missed += std::max<int64_t>(at.start - offset, 0);
+        rows.items.push_back(Fields()
+                                 .add("partition", partition)
+                                 .add("offset", offset)
+                                 .add("end", at.end)
+                                 .add("lag", behind)
+                                 .take());
+    }
+    return Fields()
+        .add("name", bulk_of(group.name))
+        .add("state", bulk_of(consumer::kPhaseNames[std::to_underlying(group.phase)]))
+        .add("members", count_of(group.member_count))
+        .add("lag", lag)
+        .add("missed", missed)
+        .add("offsets", std::move(rows))
+        .take();
+}
+
+}  // namespace
+
+std::unique_ptr<Steps> survey_topics(Client& client, topic_commands::Request request,
+                                     size_t bytes) {
+    return std::make_unique<TopicSurvey>(client, std::move(request), bytes);
+}
+
+}  // namespace asterias::edge

@@ -1,0 +1,316 @@
+#include "edge/shared/topics/topics.h"
+
+#include <array>
+
+#include "base/text.h"
+#include "edge/shared/gateway.h"
+#include "facet/topic_commands/sources.h"
+
+namespace asterias::edge {
+namespace {
+
+constexpr size_t kAskedByNameMost = 32;  // for more names, the whole list is read
+constexpr int kChangeTries = 8;
+constexpr uint64_t kFirstTopicStream = uint64_t{1} << 62;  // those of clients count from 1
+
+Error error_in_reply(std::string_view text) {
+    if (text.starts_with("UNKNOWN ")) return {Errc::Timeout, std::string(text)};
+    return {text.contains("(topics-max)") ? Errc::Limit : Errc::Unavailable, std::string(text)};
+}
+
+template <typename Answer>
+Result<Answer> answer_in(const kv::Reply& reply) {
+    auto answer = topic::read<Answer>(reply);
+    if (!answer) return fail(Errc::Unavailable, "ERR this node cannot read a leader's answer");
+    return std::move(*answer);
+}
+
+Result<> check_partitions(int32_t wanted, int32_t present) {
+    if (wanted < 1 || wanted > topic::kTopicPartitionsMax)
+        return fail(Errc::InvalidArgument,
+                    "ERR a topic has 1 to 4096 partitions (topic-partitions-max)");
+    if (wanted >= present) return {};
+    return fail(Errc::InvalidArgument, "ERR the topic has " + std::to_string(present) +
+                                           " partitions, and none can be taken away");
+}
+
+TopicPtr named_in(const std::vector<TopicPtr>& sorted, const std::string& name) {
+    const auto found = std::ranges::lower_bound(
+        sorted, name, {}, [](const TopicPtr& one) -> const std::string& { return one->name; });
+    return found != sorted.end() && (*found)->name == name ? *found : nullptr;
+}
+
+}  // namespace
+
+Error no_topic(std::string_view name) {
+    return {Errc::NotFound, "NOTFOUND there is no topic '" + without_controls(name) + "'"};
+}
+
+void Topics::run(std::vector<kv::Command> commands, Done<std::vector<kv::Reply>> done) {
+    struct Running {
+        std::vector<kv::Reply> replies;
+        size_t owed;
+        Done<std::vector<kv::Reply>> done;
+    };
+    const size_t count = commands.size();
+    const auto running =
+        std::make_shared<Running>(std::vector<kv::Reply>(count), count, std::move(done));
+    const auto finish = [self = anchor_.weak(), running] {
+        if (!self.get()) return;
+        for (const kv::Reply& reply : running->replies)
+            if (reply.kind == kv::Reply::Kind::Error)
+                return running->done(std::unexpected(error_in_reply(reply.text.view())));
+        running->done(std::move(running->replies));
+    };
+    if (count == 0) return gateway_.shard.post(finish);
+    const execute::StreamId stream(kFirstTopicStream + ++streams_);
+    Gateway& gateway = gateway_.self;
+    for (size_t i = 0; i < count; ++i) {
+        const size_t bytes = execute::bytes_of(commands[i]);
+        gateway.command_budget.charge(bytes);
+        gateway.reply_budget.asked();
+        gateway.strategy.execute(
+            {std::move(commands[i]), {}, gateway.options.command_timeout, stream},
+            [owner = gateway.anchor.weak(), running, finish, i, bytes](execute::Outcome outcome) {
+                if (!owner.get()) return;
+                owner.get()->command_budget.release(bytes);
+                owner.get()->reply_budget.answered(outcome.reply.content_bytes());
+                running->replies[i] = std::move(outcome.reply);
+                if (--running->owed == 0) finish();
+            });
+    }
+}
+
+template <typename Answer, typename Call, typename Item>
+void Topics::ask_groups(const Call& call, Done<std::vector<Item>> done) {
+    std::array<std::vector<size_t>, topic::kLogGroups> of_group;
+    for (size_t i = 0; i < call.items.size(); ++i)
+        of_group[topic::number_of(topic::group_of(call.items[i].partition))].push_back(i);
+    std::vector<kv::Command> commands;
+    std::vector<size_t> order;
+    Call part = call;
+    for (size_t group = 0; group < topic::kLogGroups; ++group) {
+        for (std::span<const size_t> rest = of_group[group]; !rest.empty();) {
+            part.items.clear();
+            for (const size_t i : rest.first(std::min(rest.size(), topic::kCallPartitionsMax))) {
+                part.items.push_back(call.items[i]);
+                order.push_back(i);
+            }
+            commands.push_back(topic::command_of(topic::log_group(group), part));
+            rest = rest.subspan(part.items.size());
+        }
+    }
+    const auto merge = [order](Result<std::vector<kv::Reply>> got) -> Result<std::vector<Item>> {
+        const std::vector<kv::Reply> replies = TRY(std::move(got));
+        std::vector<Item> items(order.size());
+        size_t next = 0;
+        for (const kv::Reply& reply : replies) {
+            Answer answer = TRY(answer_in<Answer>(reply));
+            for (Item& item : answer.partitions)
+                if (next < order.size()) items[order[next++]] = std::move(item);
+        }
+        return items;
+    };
+    run(std::move(commands),
+        [merge, then = std::move(done)](auto replies) mutable { then(merge(std::move(replies))); });
+}
+
+void Topics::look(const topic::Look& look, Done<std::vector<topic::Position>> done) {
+    ask_groups<topic::Positions, topic::Look, topic::Position>(look, std::move(done));
+}
+
+void Topics::trim(const topic::Trim& trim, Done<std::vector<topic::Position>> done) {
+    ask_groups<topic::Positions, topic::Trim, topic::Position>(trim, std::move(done));
+}
+
+void Topics::fetch(const topic::Fetch& fetch, Done<std::vector<topic::Fetched::Item>> done) {
+    ask_groups<topic::Fetched, topic::Fetch, topic::Fetched::Item>(fetch, std::move(done));
+}
+
+NodeId Topics::leader_of(kv::Facet group) const {
+    return gateway_.about.feed ? gateway_.about.feed->leader_of(group).value_or(NodeId())
+                               : NodeId();
+}
+
+// ------------------------------------------------------------------------------- reading the list
+
+TopicPtr Topics::cached(std::string_view name) const {
+    const auto found = cache_.find(name);
+    return found == cache_.end() ? nullptr : found->second;
+}
+
+void Topics::forget() {
+    cache_.clear();
+    ++epoch_;
+}
+
+// An answer is kept only if the bell has not rung since its question was asked.
+void Topics::remember(const TopicPtr& topic, uint64_t epoch) {
+    if (!gateway_.about.feed) return;
+    if (!bell_)
+        bell_.emplace(
+            *gateway_.about.feed,
+            feed::Selection{.filter = {feed::Filter::Kind::Key, Bytes::literal(topic::kListBell)},
+                            .facet = kv::Facet::Topics},
+            static_cast<feed::Listener&>(*this));
+    else if (epoch == epoch_)
+        cache_.insert_or_assign(topic->name, topic);
+}
+
+void Topics::look_up(std::vector<std::string> names, Done<std::vector<TopicPtr>> done) {
+    using Found = Result<std::vector<TopicPtr>>;
+    const auto pick = [this, names, epoch = epoch_](const Found& sorted) -> Found {
+        if (!sorted) return sorted;
+        std::vector<TopicPtr> found;
+        for (const std::string& name : names) {
+            const TopicPtr& one = found.emplace_back(named_in(*sorted, name));
+            one ? remember(one, epoch) : void(cache_.erase(name));
+        }
+        return found;
+    };
+    if (names.size() > kAskedByNameMost)
+        return list([pick, then = std::move(done)](const auto& all) mutable { then(pick(all)); });
+    std::ranges::sort(names);
+    std::vector<kv::Command> commands;
+    for (const std::string& name : names)
+        commands.push_back(topic::command_of(topic::List{name, 1}));
+    const auto read = [names](const Result<std::vector<kv::Reply>>& all) -> Found {
+        if (!all) return std::unexpected(all.error());
+        std::vector<TopicPtr> sorted;
+        for (size_t i = 0; i < names.size(); ++i) {
+            topic::Listing page = TRY(answer_in<topic::Listing>((*all)[i]));
+            if (!page.topics.empty() && page.topics[0].name == names[i])
+                sorted.push_back(std::make_shared<topic::Topic>(std::move(page.topics[0])));
+        }
+        return sorted;
+    };
+    run(std::move(commands), [read, pick, then = std::move(done)](const auto& replies) mutable {
+        then(pick(read(replies)));
+    });
+}
+
+void Topics::find(std::string name, Done<TopicPtr> done) {
+    look_up({name}, [name, then = std::move(done)](Result<std::vector<TopicPtr>> found) mutable {
+        if (!found) return then(std::unexpected(found.error()));
+        if (!found->front()) return then(std::unexpected(no_topic(name)));
+        then(found->front());
+    });
+}
+
+struct Topics::Listing {
+    Done<std::vector<TopicPtr>> done;
+    topic::List next{};
+    std::vector<TopicPtr> topics{};
+    std::optional<uint64_t> version{};  // of its first page
+};
+
+void Topics::list(Done<std::vector<TopicPtr>> done) {
+    auto listing = std::make_unique<Listing>(std::move(done));
+    if (listed_version_) listing->next.count = 0;
+    read_list(std::move(listing));
+}
+
+// If the list changes between two pages, it is kept under the earlier version, and so read again.
+void Topics::read_list(std::unique_ptr<Listing> listing) {
+    kv::Command command = topic::command_of(listing->next);
+    run({std::move(command)}, [this, own = std::move(listing)](const auto& replies) mutable {
+        if (!replies) return own->done(std::unexpected(replies.error()));
+        auto page = answer_in<topic::Listing>(replies->front());
+        if (!page) return own->done(std::unexpected(page.error()));
+        if (own->next.count == 0) {
+            if (page->version == listed_version_) return own->done(listed_);
+            own->next = {};
+            return read_list(std::move(own));
+        }
+        if (!own->version) own->version = page->version;
+        for (topic::Topic& one : page->topics)
+            own->topics.push_back(std::make_shared<topic::Topic>(std::move(one)));
+        if (page->has_more && !own->topics.empty()) {
+            own->next.from = own->topics.back()->name + '\0';
+            return read_list(std::move(own));
+        }
+        listed_ = own->topics;
+        listed_version_ = own->version;
+        own->done(std::move(own->topics));
+    });
+}
+
+// ------------------------------------------------------------------------------- changing it
+
+struct Topics::Changing {
+    std::string name;
+    // It receives the present topic or null, and returns the next one, or nothing to delete it.
+    std::function<Result<std::optional<topic::Topic>>(const TopicPtr&)> decide;
+    Mode mode;
+    Done<TopicPtr> done;
+    std::string feed_cursor{};
+    int tries = 0;
+};
+
+void Topics::create(topic::Topic wanted, Mode mode, Done<TopicPtr> done, std::string feed_cursor) {
+    wanted.id = gateway_.shard.entropy().next() | 1;
+    wanted.created_ms = gateway_.shard.clock().wall().millis();
+    const auto decide = [wanted](const TopicPtr& before) -> Result<std::optional<topic::Topic>> {
+        if (const auto valid = topic::check_name(wanted.name); !valid)
+            return fail(Errc::InvalidArgument, "ERR " + valid.error().context);
+        if (before)
+            return fail(Errc::AlreadyExists,
+                        "EXISTS the topic '" + wanted.name + "' exists already");
+        TRY(check_partitions(wanted.partitions, 0));
+        return wanted;
+    };
+    change(std::make_unique<Changing>(wanted.name, decide, mode, std::move(done),
+                                      std::move(feed_cursor)));
+}
+
+void Topics::alter(std::string name, Edit edit, Mode mode, Done<TopicPtr> done) {
+    const auto decide = [name,
+                         edit](const TopicPtr& before) -> Result<std::optional<topic::Topic>> {
+        if (!before) return std::unexpected(no_topic(name));
+        topic::Topic after = *before;
+        TRY(edit(after));
+        TRY(check_partitions(after.partitions, before->partitions));
+        return after;
+    };
+    change(std::make_unique<Changing>(std::move(name), decide, mode, std::move(done)));
+}
+
+void Topics::remove(std::string name, Done<TopicPtr> done) {
+    const auto decide = [name](const TopicPtr& before) -> Result<std::optional<topic::Topic>> {
+        if (!before) return std::unexpected(no_topic(name));
+        return std::nullopt;
+    };
+    change(std::make_unique<Changing>(std::move(name), decide, Mode::Change, std::move(done)));
+}
+
+void Topics::change(std::unique_ptr<Changing> changing) {
+    std::vector<std::string> names{changing->name};
+    look_up(std::move(names), [this, own = std::move(changing)](const auto& found) mutable {
+        if (!found) return own->done(std::unexpected(found.error()));
+        commit(std::move(own), found->front());
+    });
+}
+
+void Topics::commit(std::unique_ptr<Changing> changing, const TopicPtr& before) {
+    auto after = changing->decide(before);
+    if (!after) return changing->done(std::unexpected(after.error()));
+    const topic::Change wanted{before ? std::optional(*before) : std::nullopt, std::move(*after)};
+    const TopicPtr result = wanted.after ? std::make_shared<topic::Topic>(*wanted.after) : before;
+    if (changing->mode == Mode::Trial || wanted.before == wanted.after)
+        return changing->done(result);
+    kv::Command command = topic::command_of(wanted);
+    if (!result->source.empty() && !before)
+        command.batch.push_back(
+            topic_commands::command_of({result->name, result->id, "", changing->feed_cursor}));
+    run({std::move(command)}, [this, result, own = std::move(changing)](auto replies) mutable {
+        forget();
+        if (const auto error = replies ? topic::error_in(replies->front()) : std::nullopt)
+            replies = std::unexpected(error_in_reply(*error));
+        if (replies) return own->done(result);
+        if (replies.error().context == topic::kChangedMeanwhile && ++own->tries < kChangeTries)
+            return change(std::move(own));
+        own->done(std::unexpected(replies.error()));
+    });
+}
+
+}  // namespace asterias::edge

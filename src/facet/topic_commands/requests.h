@@ -1,0 +1,50 @@
+// facet/topic_commands/requests.h: the commands TOPIC.* as data. They translate to a call that
+// only carries their words. No leader runs that call, because only a gateway can tell which groups
+// a topic lies in (edge/shared/topics).
+// Threading: pure functions.
+#pragma once
+
+#include <span>
+
+#include "facet/topic_commands/cursor.h"
+#include "proto/resp/command_table.h"
+
+namespace asterias::topic_commands {
+
+inline constexpr int64_t kCountMax = 1000;  // topic-count-max
+inline constexpr int64_t kCountUsual = 100;
+
+enum class Call : int16_t { Words = 640, ReadSources, MoveSource };
+
+struct Request {
+    resp::CommandId command{};
+    std::string name{};
+    std::string group{}, prefix{}, after{}, keyspace{};
+    std::optional<int32_t> partition{}, partitions{};
+    Place place{};
+    Cursor offsets{}, expected{};  // of TOPIC.COMMIT
+    size_t count = kCountUsual;
+    std::optional<int64_t> wait_ms{};  // 0 waits for ever
+    bool reads_committed = true;
+    records::Record record{.timestamp = -1};
+    topic::Settings settings{};
+    std::vector<std::string> unset{};
+};
+// `words` follow the name of the command. Errors: InvalidArgument, with a whole error reply.
+Result<Request> read_request(resp::CommandId command, std::span<const Bytes> words);
+
+inline bool has_words(const kv::Command& command) {
+    return command.facet == kv::Facet::Topics && command.number == std::to_underlying(Call::Words);
+}
+// Requires: has_words().
+Request request_in(const kv::Command& command);
+
+// These two become one call each, and so can stand in a transaction. The others take several steps.
+inline bool is_one_call(resp::CommandId command) {
+    return command == resp::CommandId::TopicAppend || command == resp::CommandId::TopicCommit;
+}
+inline bool takes_steps(const resp::CommandSpec& spec) {
+    return spec.group == resp::CommandGroup::Topic && !is_one_call(spec.id);
+}
+
+}  // namespace asterias::topic_commands

@@ -1,0 +1,36 @@
+// facet/topic_commands/sources.h: for each topic that keeps the changes of a keyspace, the cursor
+// of that feed. It lies beside the list of topics, and comes and goes in one transaction with its
+// topic. It moves in the transaction that appends the changes, so each change is appended once.
+// Threading: pure functions.
+#pragma once
+
+#include "facet/topic/calls.h"
+
+namespace asterias::topic_commands {
+
+inline constexpr size_t kSourcesMax = 64;  // topic-sources-max
+
+struct Source {
+    topic::Topic topic{};
+    std::string cursor{};
+    auto fields(this auto& self) { return std::tie(self.topic, self.cursor); }
+};
+struct Sources {
+    std::vector<Source> all{};
+    auto fields(this auto& self) { return std::tie(self.all); }
+};
+// topic::read<Sources>() reads the reply.
+kv::Command read_sources();
+
+// The reply is kSourceMoved unless the list has this topic, and its cursor is `from`.
+struct MoveSource {
+    std::string topic{};
+    uint64_t topic_id = 0;
+    std::string from{}, to{};  // `from` is empty for a new topic
+    auto fields(this auto& self) { return std::tie(self.topic, self.topic_id, self.from, self.to); }
+};
+inline constexpr std::string_view kSourceMoved =
+    "CONFLICT another node has appended these changes, or the topic is deleted";
+kv::Command command_of(const MoveSource& move);
+
+}  // namespace asterias::topic_commands

@@ -1,0 +1,228 @@
+#include "service/cluster/health/topics/survey.h"
+
+#include "base/text.h"
+#include "facet/consumer/calls.h"
+#include "facet/topic/calls.h"
+#include "service/cluster/health/queues.h"
+
+namespace asterias::node {
+namespace {
+
+constexpr int kKeptPerSurveyTime = 20;
+constexpr Duration kKeptLongest = seconds(30);
+constexpr size_t kGroupsNamed = 3;  // in one finding
+
+const catalogue::Keyspace* keyspace_of_facet(const catalogue::Catalogue& known, kv::Facet facet) {
+    return known.find(kv::row_of(facet).keyspace);
+}
+
+class TopicSurveyor {
+public:
+    explicit TopicSurveyor(ClusterAccess& access) : access_(access) {}
+
+    port::Task<Result<>> read_topics(std::string prefix);
+    port::Task<Result<>> read_partitions(kv::Facet group);
+    port::Task<Result<>> read_groups();
+    TopicSurvey take();
+
+private:
+    struct Surveyed {
+        uint64_t id;
+        std::vector<topic::Position> partitions;
+    };
+
+    // A keyspace that does not exist gives an empty answer.
+    template <typename Answer>
+    port::Task<Result<Answer>> ask(kv::Command command);
+    Result<> count(size_t items);
+    port::Task<Result<>> read_lags(consumer::GroupView group);
+
+    ClusterAccess& access_;
+    std::map<std::string, Surveyed> topics_;
+    std::vector<GroupLag> lags_;
+    size_t items_ = 0;
+};
+
+template <typename Answer>
+port::Task<Result<Answer>> TopicSurveyor::ask(kv::Command command) {
+    const CataloguePtr known = access_.catalogue();
+    const catalogue::Keyspace* own = keyspace_of_facet(*known, command.facet);
+    if (!own) co_return Answer();
+    if (!access_.first().router().known_leader_of(own->group()))
+        co_return fail(Errc::Unavailable,
+                       "CLUSTERDOWN the keyspace " + own->name + " has no leader");
+    const auto outcome = co_await access_.ask(own->group(), std::move(command));
+    if (!outcome) co_return fail(Errc::Closed, "this node is stopping");
+    auto answer = topic::read<Answer>(outcome->reply);
+    if (!answer) co_return fail(Errc::Unavailable, outcome->reply.text.str());
+    co_return std::move(*answer);
+}
+
+Result<> TopicSurveyor::count(size_t items) {
+    if ((items_ += items) <= kTopicSurveyMax) return {};
+    return fail(Errc::Limit,
+                "ERR this page has at most 100000 partitions, groups and offsets "
+                "(topic-survey-max); ask for a part of the topics with ?prefix=");
+}
+
+port::Task<Result<>> TopicSurveyor::read_topics(std::string prefix) {
+    for (topic::List next{prefix};;) {
+        const auto page = co_await ask<topic::Listing>(topic::command_of(next));
+        if (!page) co_return std::unexpected(page.error());
+        for (const topic::Topic& one : page->topics) {
+            if (!one.name.starts_with(prefix)) co_return Result<>();
+            const auto partitions = static_cast<size_t>(one.partitions);
+            if (const auto fits = count(partitions); !fits) co_return fits;
+            topics_[one.name] = {one.id, std::vector<topic::Position>(partitions)};
+            next.from = one.name + '\0';
+        }
+        if (!page->has_more) co_return Result<>();
+    }
+}
+
+port::Task<Result<>> TopicSurveyor::read_partitions(kv::Facet group) {
+    std::vector<topic::Look> looks;
+    for (const auto& [name, one] : topics_) {
+        for (int32_t index = 0; index < std::ssize(one.partitions); ++index) {
+            if (topic::group_of(name, index) != group) continue;
+            if (looks.empty() || looks.back().items.size() == topic::kCallPartitionsMax)
+                looks.emplace_back();
+            looks.back().items.push_back({{name, index}});
+        }
+    }
+    for (const topic::Look& look : looks) {
+        const auto found = co_await ask<topic::Positions>(topic::command_of(group, look));
+        if (!found) co_return std::unexpected(found.error());
+        for (size_t i = 0; i < found->partitions.size(); ++i) {
+            const auto& [name, index] = look.items.at(i).partition;
+            topics_.at(name).partitions[static_cast<size_t>(index)] = found->partitions[i];
+        }
+    }
+    co_return Result<>();
+}
+
+port::Task<Result<>> TopicSurveyor::read_groups() {
+    for (consumer::List next; !topics_.empty();) {
+        const auto page = co_await ask<consumer::Groups>(consumer::command_of(next));
+        if (!page) co_return std::unexpected(page.error());
+        for (const consumer::GroupView& group : page->groups)
+            if (const auto read = co_await read_lags(group); !read) co_return read;
+        if (!page->has_more) break;
+        next.after = page->last;
+    }
+    co_return Result<>();
+}
+
+// The offsets of a group come in the order of their topics.
+port::Task<Result<>> TopicSurveyor::read_lags(consumer::GroupView group) {
+    if (const auto fits = count(1); !fits) co_return fits;
+    for (consumer::ReadOffsets next{group.name};;) {
+        const auto page = co_await ask<consumer::Offsets>(consumer::command_of(next));
+        if (!page) co_return std::unexpected(page.error());
+        for (const consumer::Offset& one : page->offsets) {
+            const auto& [name, index, id] = one.partition;
+            const auto known = topics_.find(name);
+            if (one.offset < 0 || known == topics_.end() || known->second.id != id ||
+                index >= std::ssize(known->second.partitions))
+                continue;
+            if (const auto fits = count(1); !fits) co_return fits;
+            if (lags_.empty() || lags_.back().group != group.name || lags_.back().topic != name)
+                lags_.push_back({group.name, name, group.member_count});
+            const topic::Position& at = known->second.partitions[static_cast<size_t>(index)];
+            const int64_t first = std::max(one.offset, at.start);
+            lags_.back().lag += static_cast<uint64_t>(std::max(at.end, first) - first);
+            lags_.back().missed += static_cast<uint64_t>(first - one.offset);
+        }
+        if (page->next.empty()) co_return Result<>();
+        next.from = page->next;
+    }
+}
+
+TopicSurvey TopicSurveyor::take() {
+    TopicSurvey survey{{}, std::move(lags_)};
+    for (const auto& [name, one] : topics_) {
+        TopicFigures& figures = survey.topics.emplace_back(name, one.partitions.size());
+        for (const topic::Position& at : one.partitions) {
+            if (at.end < 0) continue;
+            figures.records += static_cast<uint64_t>(at.end - at.start);
+            figures.bytes += at.bytes;
+            figures.appended += static_cast<uint64_t>(at.end);
+        }
+    }
+    return survey;
+}
+
+// "group 'a' in orders (7 records), ...", with the largest loss first.
+std::string groups_that_missed(std::vector<GroupLag> lags) {
+    std::erase_if(lags, [](const GroupLag& one) { return one.missed == 0; });
+    std::ranges::sort(lags, [](const GroupLag& one, const GroupLag& other) {
+        return std::tie(other.missed, one.group, one.topic) <
+               std::tie(one.missed, other.group, other.topic);
+    });
+    std::string text;
+    for (size_t i = 0; i < std::min(lags.size(), kGroupsNamed); ++i)
+        text += (i ? ", group '" : "group '") + without_controls(lags[i].group) + "' in " +
+                lags[i].topic + " (" + std::to_string(lags[i].missed) +
+                (lags[i].missed == 1 ? " record)" : " records)");
+    if (lags.size() <= kGroupsNamed) return text;
+    return text + " and " + std::to_string(lags.size() - kGroupsNamed) + " more";
+}
+
+}  // namespace
+
+port::Task<Result<TopicSurvey>> survey_topics(ClusterAccess& access, std::string prefix) {
+    TopicSurveyor surveyor(access);
+    Result<> read = co_await surveyor.read_topics(std::move(prefix));
+    for (size_t group = 0; read && group < topic::kLogGroups; ++group)
+        read = co_await surveyor.read_partitions(topic::log_group(group));
+    if (read) read = co_await surveyor.read_groups();
+    if (!read) co_return std::unexpected(read.error());
+    co_return surveyor.take();
+}
+
+std::string metrics_of_topics(const TopicSurvey& survey) {
+    std::string text;
+    const auto add = [&text](const auto& rows, auto value, const std::string& metric,
+                             const char* help) {
+        const std::string name = "asterias_topic_" + metric;
+        text += "# HELP " + name + " " + help + "\n# TYPE " + name +
+                (name.ends_with("_total") ? " counter\n" : " gauge\n");
+        for (const auto& row : rows) {
+            if constexpr (requires { row.group; })
+                text += name + "{topic=" + label_of(row.topic) + ",group=" + label_of(row.group);
+            else
+                text += name + "{topic=" + label_of(row.name);
+            text += "} " + std::to_string(row.*value) + "\n";
+        }
+    };
+    const auto& [topics, lags] = survey;
+    add(topics, &TopicFigures::partitions, "partitions", "Partitions of the topic.");
+    add(topics, &TopicFigures::records, "records", "Offsets from the first record to the end.");
+    add(topics, &TopicFigures::bytes, "bytes", "Size of the stored batches.");
+    add(topics, &TopicFigures::appended, "appended_total", "Offsets that were given out.");
+    add(lags, &GroupLag::members, "group_members", "Members of the group on the Kafka port.");
+    add(lags, &GroupLag::lag, "group_lag", "Offsets behind those that the group has committed.");
+    add(lags, &GroupLag::missed, "group_missed", "Offsets that were deleted before it read them.");
+    return text;
+}
+
+port::Task<std::vector<admin::Finding>> TopicTroubles::find(ClusterAccess& access) {
+    const CataloguePtr known = access.catalogue();
+    const catalogue::Keyspace* own = keyspace_of_facet(*known, kv::Facet::Consumers);
+    if (!own) co_return std::vector<admin::Finding>();
+    if (access.now() < due_) co_return found_;
+    const Instant began = access.now();
+    const auto survey = co_await survey_topics(access, "");
+    due_ = access.now() + std::min((access.now() - began) * kKeptPerSurveyTime, kKeptLongest);
+    found_.clear();
+    if (const std::string named = survey ? groups_that_missed(survey->lags) : ""; !named.empty())
+        found_.push_back({access.self(), own->group(), own->name,
+                          "records were deleted before they were read by " + named,
+                          "Run asterias topic reset TOPIC GROUP --to earliest, and keep records "
+                          "for longer with asterias topic alter TOPIC --retention TIME. If the "
+                          "group is no longer needed, run asterias topic forget TOPIC GROUP.",
+                          admin::Severity::Advice});
+    co_return found_;
+}
+
+}  // namespace asterias::node
