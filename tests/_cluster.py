@@ -57,11 +57,11 @@ def claim_ports(first, count):
 
 
 def free_ports(count):
-    """A run of free ports below those that the kernel gives to outgoing connections, so that nobody
+    """A run of free ports below those that the kernel and `asterias demo` choose, so that nobody
     takes the port of a node that is down for a moment."""
     draw = random.SystemRandom()
     for _ in range(1000):
-        first = draw.randrange(10000, 32000 - count)
+        first = draw.randrange(10000, 26000 - count)
         if all(port_is_free(first + i) for i in range(count)) and claim_ports(first, count):
             return list(range(first, first + count))
     raise RuntimeError("no free ports")

@@ -47,13 +47,35 @@ std::string lives_in(const std::string& directory) {
     return pid;
 }
 
-// A run of `count` free ports, looked for from a place that differs per process.
-uint16_t free_run(uint32_t count, uint16_t from) {
-    for (uint32_t base = from; base < 60000; base += count) {
-        bool all = true;
-        for (uint32_t i = 0; i < count && all; ++i)
-            all = port_trouble(static_cast<uint16_t>(base + i)) == 0;
-        if (all) return static_cast<uint16_t>(base);
+sockaddr_in on_loopback(uint16_t port) {
+    sockaddr_in at{};
+    at.sin_family = AF_INET;
+    at.sin_port = htons(port);
+    at.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    return at;
+}
+
+// The bind fails if any socket has the port. SO_REUSEADDR comes after it, and lets a node listen
+// there. So no other cluster chooses the port while its node starts or is down.
+std::optional<runtime::Fd> reserve(uint16_t port) {
+    runtime::Fd fd(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    const sockaddr_in at = on_loopback(port);
+    if (::bind(fd.get(), reinterpret_cast<const sockaddr*>(&at), sizeof at) != 0)
+        return std::nullopt;
+    const int on = 1;
+    ::setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    return fd;
+}
+
+// Returns the first of `count` consecutive ports, or 0.
+uint16_t reserve_run(uint32_t count, uint16_t from, std::vector<runtime::Fd>& reserved) {
+    const size_t before = reserved.size();
+    for (uint32_t port = from; port < 60000; ++port) {
+        if (auto fd = reserve(static_cast<uint16_t>(port)))
+            reserved.push_back(std::move(*fd));
+        else
+            reserved.resize(before);
+        if (reserved.size() == before + count) return static_cast<uint16_t>(port + 1 - count);
     }
     return 0;
 }
@@ -129,10 +151,7 @@ int port_trouble(uint16_t port, bool of_udp) {
     const int fd = ::socket(AF_INET, (of_udp ? SOCK_DGRAM : SOCK_STREAM) | SOCK_CLOEXEC, 0);
     const int on = !of_udp;
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-    sockaddr_in at{};
-    at.sin_family = AF_INET;
-    at.sin_port = htons(port);
-    at.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    sockaddr_in at = on_loopback(port);
     const int trouble = ::bind(fd, reinterpret_cast<sockaddr*>(&at), sizeof at) == 0 ? 0 : errno;
     ::close(fd);
     return trouble;
@@ -149,10 +168,9 @@ LocalCluster::LocalCluster(LocalClusterOptions options)
       log_begins_(options_.nodes, 0) {
     // Below the ports that the system gives to connections (32768 and on): one of those could take
     // a node's port while it is down.
-    const auto start = static_cast<uint16_t>(20000 + ::getpid() % 12000);
-    if (!resp_port_) resp_port_ = free_run(options_.nodes, start);
-    if (!http_port_) http_port_ = free_run(options_.nodes, static_cast<uint16_t>(resp_port_ + 16));
-    if (!peer_port_) peer_port_ = free_run(options_.nodes, static_cast<uint16_t>(http_port_ + 16));
+    const auto start = static_cast<uint16_t>(26000 + ::getpid() % 6000);
+    for (uint16_t* first : {&resp_port_, &http_port_, &peer_port_})
+        if (!*first) *first = reserve_run(options_.nodes, start, reserved_ports_);
 }
 
 LocalCluster::~LocalCluster() { stop(); }

@@ -12,6 +12,7 @@
 #include "base/result.h"
 #include "base/time.h"
 #include "port/net.h"
+#include "runtime/epoll/system.h"
 #include "wire/json/json.h"
 
 namespace asterias::app {
@@ -108,6 +109,7 @@ private:
 
     LocalClusterOptions options_;
     uint16_t resp_port_, http_port_, peer_port_;
+    std::vector<runtime::Fd> reserved_ports_;  // those that were chosen here
     std::vector<pid_t> pids_;
     int last_exit_ = 0;                  // code of the child that ended last
     std::vector<uintmax_t> log_begins_;  // of each node's latest start, in its log
