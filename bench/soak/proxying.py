@@ -206,6 +206,7 @@ def proxy_flood(claims: Claims, chosen: argparse.Namespace) -> None:
                 allowed = LIMIT * (lasted + 2) if path == "/large" else figures["requests"]
                 least = min(allowed, figures["requests"]) / 2
                 expect(least <= passed <= allowed, f"{least:.0f} to {allowed:.0f} should pass")
+                expect(path == "/" or figures["refused"] > 0, "they wait instead of being refused")
         with claims.claim("there is no election"):
             equal(terms(cluster) - before, 0, "new terms")
 

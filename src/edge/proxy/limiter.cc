@@ -100,8 +100,7 @@ void Limiter::take_answer(const std::string& key, size_t count, const kv::Reply&
     const route::Limit limit = line.limit;
     const bool is_refused = !is_alone_ && reply.items[0].integer != 0;
     const auto remaining = is_alone_ ? 0 : static_cast<size_t>(reply.items[2].integer);
-    if (is_refused && remaining > 0)
-        return ask(key, limit, std::min(remaining, line.waiting.size()));
+    if (is_refused && remaining > 0) return refuse_surplus(key, std::min(remaining, count), count);
     // The seconds are rounded up, and are those until all that were asked for would pass.
     if (is_refused) {
         const Duration interval = limit.per / limit.calls;
@@ -126,6 +125,19 @@ void Limiter::take_answer(const std::string& key, size_t count, const kv::Reply&
         lines_.erase(key);
     for (auto& [done, wait] : verdicts)
         done(wait);
+}
+
+// If the surplus waited for the next places, a busy line would grow and never be refused.
+void Limiter::refuse_surplus(const std::string& key, size_t places, size_t asked) {
+    Line& line = lines_.at(key);
+    const auto from = line.waiting.begin() + static_cast<ptrdiff_t>(places),
+               to = line.waiting.begin() + static_cast<ptrdiff_t>(asked);
+    std::vector<Done> surplus(std::make_move_iterator(from), std::make_move_iterator(to));
+    line.waiting.erase(from, to);
+    const Duration interval = line.limit.per / line.limit.calls;
+    ask(key, line.limit, places);
+    for (Done& done : surplus)
+        done(interval);
 }
 
 bool Limiter::sweep() {

@@ -50,6 +50,7 @@ private:
     };
     void take_one(const Claim& claim, Done done);
     void ask(const std::string& key, const route::Limit& limit, size_t count);
+    void refuse_surplus(const std::string& key, size_t places, size_t asked);
     void take_answer(const std::string& key, size_t count, const kv::Reply& reply);
 
     edge::Gateway& gateway_;
