@@ -1,8 +1,11 @@
 """A value of every type that is registered keeps its content on each way that it can take."""
+import json
 import re
 
 import pytest
 from _cluster import ROOT, run
+from _flows import definition, ended, start
+from _locks import fields, surely
 from _tap import poll
 from import_export import send
 
@@ -44,10 +47,25 @@ def asterias(cluster, *words):
     assert done.returncode == 0, done.stderr + done.stdout
 
 
-def change_replica(cluster, node, *order):
+def change_replica(cluster, node, *order, keyspace="default"):
     door = "{}:{}".format(*cluster.nodes[0].http)
-    words = ["--keyspace", "default", "--node", node.status()["node"], "--node-address", door]
+    words = ["--keyspace", keyspace, "--node", node.status()["node"], "--node-address", door]
     poll(lambda: run("replica", *order, *words).returncode == 0, 60, f"replica {order[0]}")
+
+
+def lead_from_snapshot(cluster, heir, keyspace, filler):
+    """The filler is sent until the log is cut."""
+    leader, installed = cluster.leader(keyspace), "asterias_group_snapshots_installed_total"
+    before = heir.metric(installed)
+
+    def gets_a_snapshot():
+        change_replica(cluster, heir, "remove", "--force", keyspace=keyspace)
+        send(leader.resp, filler)
+        change_replica(cluster, heir, "add", keyspace=keyspace)
+        return heir.metric(installed) > before
+
+    poll(gets_a_snapshot, 120, "a snapshot")
+    change_replica(cluster, heir, "transfer", keyspace=keyspace)
 
 
 def test_every_registered_type_has_a_sample():
@@ -72,14 +90,7 @@ def test_copies_moves_snapshots_backups_and_files_keep_every_type(cluster, start
             client.call("RESTORE", f"made:{name}", 0, payload, "REPLACE")
         assert content(leader) == content(leader, "made:") == wanted
 
-    def gets_a_snapshot():
-        change_replica(cluster, heir, "remove", "--force")
-        send(leader.resp, 4 * [("SET", "filler", 2**20 * "x")])  # until the log is cut
-        change_replica(cluster, heir, "add")
-        return heir.metric("asterias_group_snapshots_installed_total")
-
-    poll(gets_a_snapshot, 120, "a snapshot")
-    change_replica(cluster, heir, "transfer")
+    lead_from_snapshot(cluster, heir, "default", 4 * [("SET", "filler", 2**20 * "x")])
     assert cluster.leader() is heir and content(heir) == wanted
 
     asterias(cluster, "keyspace", "create", "app", "--move")
@@ -89,3 +100,23 @@ def test_copies_moves_snapshots_backups_and_files_keep_every_type(cluster, start
         asterias(cluster, out, tmp_path / name)
         asterias(target, back, tmp_path / name)
         assert content(target.nodes[0]) == wanted, back
+
+
+@pytest.mark.cluster(options=["--balance", "off", "--log-retained-bytes-max", "1MiB"])
+def test_a_copy_from_a_snapshot_goes_on_with_runs_and_messages(cluster):
+    node = cluster.nodes[0]
+    steps = [{"signal": "go"}, {"sleep": "1ms"}, {"queue": "q", "body": "second"}]
+    start(node, "f", *steps)
+    surely(node, "QUEUE.PUT", "q", "first")
+    large = json.dumps(10**6 * "x")
+    for keyspace, filler in {
+        "@flows": ("FLOW.START", "filler", definition({"sleep": "1h"}), "INPUT", large),
+        "@queues": ("QUEUE.PUT", "filler", large),
+    }.items():
+        heir = cluster.followers(keyspace)[0]
+        lead_from_snapshot(cluster, heir, keyspace, 4 * [filler])
+        assert cluster.leader(keyspace) is heir
+    surely(node, "FLOW.SIGNAL", "f", "r", "go")
+    assert ended(node, "f")["state"] == "completed"
+    taken = surely(node, "QUEUE.PEEK", "q", "COUNT", 9)
+    assert [fields(one)["body"] for one in taken] == [b"first", b"second"]

@@ -88,10 +88,14 @@ DoorOptions Doors::options_of(std::string_view name, const port::Address& addres
     return options;
 }
 
+// Some descriptors stay free for HTTP, so that an operator can see what fills the other doors.
 size_t Doors::spare_for(std::string_view name) const {
+    const size_t kept = std::min<size_t>(32, host_.descriptors / 16);
     size_t spare = host_.descriptors;
     for (const Entry& entry : doors_)
-        if (entry.name != name) spare -= std::min(spare, entry.door->connections());
+        if (entry.name != name)
+            spare -= std::min(spare,
+                              std::max(entry.door->connections(), entry.name == "http" ? kept : 0));
     return spare;
 }
 

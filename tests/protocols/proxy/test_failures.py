@@ -2,7 +2,7 @@
 import collections
 import concurrent.futures
 import contextlib
-import json
+import itertools
 import socket
 import threading
 
@@ -165,8 +165,8 @@ def test_at_the_quota_a_rule_is_refused_and_can_be_deleted(cluster, sites):
     site = sites(cluster.nodes[0])
     site.policy(timeout="1s")
     asterias(site.node, "keyspace", "set", "@names", "--bytes-max", "1")
-    again = ("PROXY.SET", "route", site.name, json.dumps({"service": "other", "host": "other"}))
-    poll(lambda: code_of(surely(site.node, *again)) == "OOM", 30, "the refusal")
+    rules = (("PROXY.SET", "service", f"other{n}", "{}") for n in itertools.count())
+    poll(lambda: code_of(surely(site.node, *next(rules))) == "OOM", 30, "the refusal")
     assert surely(site.node, "PROXY.DELETE", "service", site.name) == 1
 
 
