@@ -55,7 +55,7 @@ if(NOT ASTERIAS_FUZZ)
           engine strangers replies rot directory_twin directory_copied directory_lost directory_old
           pauses
           slow_disk members keyspaces keyspaces_all_keys keyspaces_drops spans
-          hashes sets sorted_sets queues lanes feed scripts
+          hashes sets sorted_sets queues lanes feed deliveries scripts
           snapshots rollbacks slow_links figure8 aba stranded oneway bridge
           unsynced nodes scrub disaster disaster_partitions
           wrong_clocks rot_votes witness removed_leader snapshot_compaction joint

@@ -55,6 +55,7 @@ void visit_params(WorldSpec& w, Visitor& v) {
     v.choice("roster", w.roster, kRosters);
     v.count("consumers", w.consumers, 0, 64);
     v.count("partitions", w.partitions, 1, 64);
+    v.count("deliveries", w.deliveries, 0, 64);
     v.count("holders", w.holders, 0, 64);
     v.count("services", w.services, 0, 64);
     v.count("etcd", w.etcd, 0, 64);

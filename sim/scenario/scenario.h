@@ -61,6 +61,8 @@ struct WorldSpec {
     // Of `default`, before clients and faults begin; per seed. With more than one, the other
     // keyspaces are there from birth.
     Counts partitions{1, 1};
+    // Subscribers, whom deliveries call (sim/world/flows); per seed.
+    Counts deliveries{0, 0};
     Counts holders{0, 0};   // of locks (sim/world/talkers/holder.h); per seed
     Counts services{0, 0};  // sim/world/talkers/registrar.h; per seed
     Counts etcd{0, 0};      // writers, and as many watchers (sim/world/etcd); per seed

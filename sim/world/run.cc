@@ -11,6 +11,7 @@
 #include "sim/world/client.h"
 #include "sim/world/etcd/clients.h"
 #include "sim/world/flows/merchant.h"
+#include "sim/world/flows/subscriber.h"
 #include "sim/world/modes/trial.h"
 #include "sim/world/node_operator.h"
 #include "sim/world/raft_process.h"
@@ -112,7 +113,7 @@ private:
         start_consumers();
         start_holders();
         start_registrars();
-        start_merchants();
+        start_services();
         start_etcd_clients();
         if (profile_.world.brokers.low > 0) brokers_.start(cluster_, profile_.world.brokers.low);
         cluster_.say("faults begin");
@@ -164,7 +165,8 @@ private:
             if (!within(bound, [&] { return (missing = consumer.lock()->missing()).empty(); }))
                 return failed(missing);
         if (!finish_holders(bound) || !finish_etcd_clients(bound) || !finish_brokers(bound) ||
-            !finish_merchants(bound) || !finish_topics(bound))
+            !finish_services(merchants_, bound) || !finish_services(subscribers_, bound) ||
+            !finish_topics(bound))
             return false;
         for (const auto& registrar : registrars_) {
             if (!within(bound, [&] { return (missing = registrar.lock()->missing()).empty(); }))
@@ -226,11 +228,11 @@ private:
         return is_done || failed(topics_.missing());
     }
 
-    bool finish_merchants(Duration bound) {
-        for (const auto& merchant : merchants_) {
-            if (!within(bound, [&] { return merchant.lock()->missing().empty(); }))
-                return failed(merchant.lock()->missing());
-            for (const auto& [site, hits] : merchant.lock()->sites())
+    bool finish_services(const auto& services, Duration bound) {
+        for (const auto& service : services) {
+            if (!within(bound, [&] { return service.lock()->missing().empty(); }))
+                return failed(service.lock()->missing());
+            for (const auto& [site, hits] : service.lock()->sites())
                 count(site.c_str(), hits);
         }
         return true;
@@ -482,19 +484,26 @@ private:
         }
     }
 
-    void start_merchants() {
+    void start_services() {
+        const std::string keyspace = cluster_.keyspaces().empty() ? "" : cluster_.keyspaces()[0];
+        start_services(merchants_, "10.9.2.", profile_.world.flows.low, keyspace);
+        start_services(subscribers_, "10.9.3.", profile_.world.deliveries.low);
+    }
+
+    template <typename Service>
+    void start_services(std::vector<std::weak_ptr<Service>>& started, const std::string& network,
+                        uint64_t count, const auto&... more) {
         std::vector<port::Address> all;
         for (const auto& machine : cluster_.machines())
             all.push_back(machine->door);
-        const std::string keyspace = cluster_.keyspaces().empty() ? "" : cluster_.keyspaces()[0];
         World& world = cluster_.world();
-        for (uint64_t i = 1; i <= profile_.world.flows.low; ++i) {
-            const std::string address = "10.9.2." + std::to_string(i);
+        for (uint64_t i = 1; i <= count; ++i) {
+            const std::string address = network + std::to_string(i);
             const NodeIndex node = world.add_node(address, {.authenticated = false});
             world.boot(node, [&, prng = cluster_.prng().split()](const auto& shards) {
                 auto one =
-                    std::make_shared<Merchant>(*shards[0], address, all, keyspace, seen_, prng);
-                merchants_.push_back(one);
+                    std::make_shared<Service>(*shards[0], address, all, more..., seen_, prng);
+                started.push_back(one);
                 return one;
             });
         }
@@ -585,6 +594,7 @@ private:
     Holdings holdings_;
     std::vector<std::weak_ptr<Registrar>> registrars_;
     std::vector<std::weak_ptr<Merchant>> merchants_;
+    std::vector<std::weak_ptr<Subscriber>> subscribers_;
     std::shared_ptr<const catalogue::Catalogue> catalogue_ =
         std::make_shared<catalogue::Catalogue>();
     std::vector<std::weak_ptr<EtcdWriter>> etcd_writers_;

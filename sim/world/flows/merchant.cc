@@ -48,7 +48,7 @@ std::vector<std::string> list_prefixes(const std::string& name, const std::strin
 
 Merchant::Merchant(port::Shard& shard, const std::string& address, std::vector<port::Address> doors,
                    const std::string& keyspace, Observations& seen, Prng prng)
-    : Talker(shard, std::move(doors), seen.strange, prng),
+    : Asker(shard, std::move(doors), seen.strange, prng),
       seen_(seen),
       name_("shop" + address.substr(address.rfind('.') + 1)),
       prefixes_(list_prefixes(name_, keyspace)),
@@ -60,28 +60,15 @@ Merchant::Merchant(port::Shard& shard, const std::string& address, std::vector<p
 
 void Merchant::step() {
     service_.is_calm = seen_.stopping;
-    if (is_asking_) return;
-    if (questions_.empty() && !is_done_) seen_.stopping ? audit_next() : act();
-    if (questions_.empty()) return;
-    is_asking_ = true;
-    std::string request = "*" + std::to_string(questions_.front().words.size()) + "\r\n";
-    for (const std::string& word : questions_.front().words)
-        request += "$" + std::to_string(word.size()) + "\r\n" + word + "\r\n";
-    say(request);
+    Asker::step();
 }
 
-void Merchant::take(const resp::Value& reply) {
-    is_asking_ = false;
-    const std::string_view error = reply.is_error() ? reply.text.view() : "";
-    if (error.starts_with("TRYAGAIN") || error.starts_with("CLUSTERDOWN") ||
-        error.starts_with("UNKNOWN"))
-        return;
-    const Question question = std::move(questions_.front());
-    questions_.pop_front();
-    if (!error.empty() && !error.starts_with("CONFLICT"))
-        breaches_.push_back(question.words[0] + " of " + name_ + " receives " + std::string(error));
-    else if (question.take)
-        question.take(reply);
+void Merchant::think() {
+    if (!is_done_) seen_.stopping ? audit_next() : act();
+}
+
+void Merchant::change(std::vector<std::string> words) {
+    questions_.push_back({std::move(words), {}, "CONFLICT"});
 }
 
 void Merchant::act() {
@@ -90,16 +77,16 @@ void Merchant::act() {
         const std::string input = json::Object().add("lack", prng_.chance(0.1) ? "x" : "").text();
         questions_.push_back(
             {{"FLOW.START", name_, definition_for(name_, prefixes_), "INPUT", input, "ID", id}});
-        if (prng_.chance(0.7)) questions_.push_back({{"FLOW.SIGNAL", name_, id, "approved"}});
+        if (prng_.chance(0.7)) change({"FLOW.SIGNAL", name_, id, "approved"});
     }
     if (started_ == 0) return;
     const std::string recent =
         std::to_string(started_ - prng_.below(std::min(started_, kRecentRuns)));
-    if (prng_.chance(0.03)) questions_.push_back({{"FLOW.SIGNAL", name_, recent, "approved"}});
-    if (prng_.chance(0.02)) questions_.push_back({{"FLOW.CANCEL", name_, recent}});
+    if (prng_.chance(0.03)) change({"FLOW.SIGNAL", name_, recent, "approved"});
+    if (prng_.chance(0.02)) change({"FLOW.CANCEL", name_, recent});
     // Runs with an even ID stay stuck, so no late FLOW.RETRY changes them while they are judged.
     if (const uint64_t any = 1 + prng_.below(started_); any % 2 == 1 && prng_.chance(0.2))
-        questions_.push_back({{"FLOW.RETRY", name_, std::to_string(any)}});
+        change({"FLOW.RETRY", name_, std::to_string(any)});
 }
 
 void Merchant::audit_next() {
@@ -114,7 +101,7 @@ void Merchant::audit_next() {
         if (reply.is_null()) return;
         const json::Value run = json::parse_or_null(reply.text.view());
         const bool is_stuck = run.string("state") == "stuck";
-        if (is_stuck && judged_ % 2 == 0) return questions_.push_back({{"FLOW.RETRY", name_, id}});
+        if (is_stuck && judged_ % 2 == 0) return change({"FLOW.RETRY", name_, id});
         // Beside a stuck compensation, other steps may still be under way.
         for (const json::Value& step : run.array("steps"))
             for (const json::Value* action : {&step, &step["compensation"]})

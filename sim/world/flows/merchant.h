@@ -7,16 +7,14 @@
 // 5. A call has the same Idempotency-Key each time, and shares it with no other one.
 #pragma once
 
-#include <deque>
-
 #include "sim/world/client.h"
+#include "sim/world/flows/asker.h"
 #include "sim/world/flows/service.h"
-#include "sim/world/talkers/talker.h"
 #include "wire/json/json.h"
 
 namespace asterias::sim {
 
-class Merchant final : private Talker {
+class Merchant final : private Asker {
 public:
     // `address` is the name of its machine. The transactions also write into `keyspace`, unless
     // that is empty. `seen` outlives it.
@@ -29,16 +27,10 @@ public:
     std::map<std::string, uint64_t> sites() const;
 
 private:
-    using Words = std::vector<std::string>;
-    // It is sent until it has a reply that is no passing error.
-    struct Question {
-        Words words;
-        std::function<void(const resp::Value&)> take{};
-    };
-
-    void begin() override { is_asking_ = false; }
     void step() override;
-    void take(const resp::Value& reply) override;
+    void think() override;
+    // The state of the run may no longer allow it.
+    void change(std::vector<std::string> words);
     void act();
     void audit_next();
     void judge_calls(const json::Value& run);
@@ -50,8 +42,7 @@ private:
     const std::string name_;
     const std::vector<std::string> prefixes_;  // of the lists that the transactions write
     SagaService service_;
-    std::deque<Question> questions_;
-    bool is_asking_ = false, is_done_ = false;
+    bool is_done_ = false;
     uint64_t started_ = 0, judged_ = 0;  // the ID of a run is its number, from 1
     std::multiset<std::string> mailed_;
     std::string waits_for_ = "the clients have not stopped";

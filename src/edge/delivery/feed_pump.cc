@@ -1,5 +1,7 @@
 #include "edge/delivery/feed_pump.h"
 
+#include "base/mutant.h"
+
 namespace asterias::edge_delivery {
 namespace {
 
@@ -100,6 +102,7 @@ void FeedPump::report_gap(const std::string& error) {
 
 void FeedPump::store(std::vector<Words> puts, const Bytes& cursor,
                      std::function<void()> on_stored) {
+    if (MUTANT(delivery_cursor_stored_apart) && !puts.empty()) ask(std::exchange(puts, {}));
     puts.insert(puts.begin(), Words{"QUEUE.ACK", cursors_, receipt_});
     puts.push_back({"QUEUE.PUT", cursors_, cursor});
     puts.push_back(take_words());
