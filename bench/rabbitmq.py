@@ -12,28 +12,13 @@ import secrets
 import shutil
 import socket
 import subprocess
-import sys
 
+from conda import BUILD, installed_prefix
 from processes import free_port_base, wait_until
 from systems import System
 
-BUILD = pathlib.Path(__file__).resolve().parent.parent / "build"
 PACKAGE = "rabbitmq-server=4.2"
 START_SECONDS_MAX = 300
-
-
-def installed_prefix() -> pathlib.Path:
-    given = os.environ.get("RABBITMQ_PREFIX")
-    prefix = pathlib.Path(given or BUILD / "rabbitmq").absolute()
-    if (prefix / "bin/rabbitmq-server").exists():
-        return prefix
-    if given:
-        raise RuntimeError(f"RABBITMQ_PREFIX is {given}, which has no bin/rabbitmq-server")
-    if not shutil.which("micromamba"):
-        raise RuntimeError("RabbitMQ needs micromamba, or an installation in RABBITMQ_PREFIX")
-    command = ["micromamba", "create", "-y", "-p", str(prefix), "--override-channels"]
-    subprocess.run([*command, "-c", "conda-forge", PACKAGE], check=True, stdout=sys.stderr)
-    return prefix
 
 
 def greets(port: int) -> bool:
@@ -49,7 +34,7 @@ class Rabbit(System):
     protocol = "amqp"
 
     def __init__(self, nodes: int = 1, directory: str | None = None) -> None:
-        self.prefix = installed_prefix()
+        self.prefix = installed_prefix("rabbitmq", PACKAGE, "rabbitmq-server")
         super().__init__(os.path.abspath(directory or BUILD / f"rabbit-{secrets.token_hex(4)}"))
         self.name = f"rabbitmq {nodes}"
         self.names = [f"rabbit{i}@localhost" for i in range(nodes)]

@@ -39,8 +39,9 @@ import modes  # noqa: E402
 import pages  # noqa: E402
 import proxy  # noqa: E402
 import queues  # noqa: E402
-import topics  # noqa: E402
+import sagas  # noqa: E402
 import sizes  # noqa: E402
+import topics  # noqa: E402
 from measuring import Bench  # noqa: E402
 from processes import cpu_seconds, end_orderly, pss_mib  # noqa: E402
 from systems import Etcd, Floor, Redis  # noqa: E402
@@ -304,6 +305,9 @@ class Groups(Bench):
     def group_topics(self):
         topics.topics(self)
 
+    def group_flows(self):
+        sagas.flows(self)
+
     def group_proxy(self):
         proxy.proxy(self)
 
@@ -335,7 +339,7 @@ class Groups(Bench):
 GROUPS = (
     "etcd replicated pipeline hotkey single leader failover idle floor sim build test"
     " tls connections http sizes cold habits types large changes coordination dns queues topics"
-    " proxy modes redis-benchmark"
+    " proxy flows modes redis-benchmark"
 ).split()
 ON_REQUEST = ["run-tests"]
 
