@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "client/access.h"
+#include "client/console/version.h"
 
 namespace asterias::app {
 

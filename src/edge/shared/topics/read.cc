@@ -155,6 +155,7 @@ std::vector<TopicRead::Share> TopicRead::share_out(const Positions& positions) c
     shares.resize(std::min({shares.size(), request_.count, kPartitionsFetchedMost}));
     // The short partitions leave their share to the long ones.
     std::vector<Share*> by_length;
+    by_length.reserve(shares.size());
     for (Share& share : shares)
         by_length.push_back(&share);
     std::ranges::sort(by_length, {},

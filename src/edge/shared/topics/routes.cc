@@ -169,6 +169,7 @@ void TopicRoutes::send(Held held) {
     if (const auto routed = route(held); !routed)
         return refuse(std::move(held.done), routed.error().context);
     std::vector<Shaping> shapings;
+    shapings.reserve(held.parts.size());
     for (const Part& part : held.parts)
         shapings.push_back({part.reply_at, part.asked.partition});
     const bool is_batch = held.request.command.op == kv::Op::Batch;

@@ -172,6 +172,7 @@ void Topics::look_up(std::vector<std::string> names, Done<std::vector<TopicPtr>>
         return list([pick, then = std::move(done)](const auto& all) mutable { then(pick(all)); });
     std::ranges::sort(names);
     std::vector<kv::Command> commands;
+    commands.reserve(names.size());
     for (const std::string& name : names)
         commands.push_back(topic::command_of(topic::List{name, 1}));
     const auto read = [names](const Result<std::vector<kv::Reply>>& all) -> Found {
