@@ -19,7 +19,7 @@ constexpr std::string_view kRefusalTexts[] = {
     "CONFLICT another member has taken this instance ID",
     "CONFLICT the group has begun another generation; join it again",
     "CONFLICT the group is dividing its partitions anew; join it again",
-    "ERR a group has at most 2048 members (group-members-max), and 8388608 bytes each of "
+    "ERR a group has at most 2048 members (consumer-members-max), and 8388608 bytes each of "
     "subscriptions and of assignments (group-bytes-max)",
     "ERR there are already 100000 consumer groups (consumer-groups-max); delete some",
     "NOTFOUND there is no consumer group with this name",

@@ -14,8 +14,8 @@
 namespace asterias::consumer {
 
 inline constexpr size_t kNameBytesMax = 255;                    // consumer-name-bytes-max
-inline constexpr size_t kGroupsMax = 100'000;                   // consumer-groups-max
-inline constexpr size_t kMembersMax = 2048;                     // group-members-max
+inline constexpr size_t kConsumerGroupsMax = 100'000;           // consumer-groups-max
+inline constexpr size_t kConsumerMembersMax = 2048;             // consumer-members-max
 inline constexpr size_t kProtocolsMax = 64;                     // group-protocols-max
 inline constexpr size_t kGroupBytesMax = 8 * 1024 * 1024;       // group-bytes-max
 inline constexpr int32_t kSessionMsMin = 1000;                  // group-session-ms-min

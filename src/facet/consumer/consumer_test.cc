@@ -85,7 +85,7 @@ TEST_F(Consumers, WhatIsOutOfBoundsIsRefused) {
               Refusal::MetadataTooLarge);
     EXPECT_EQ(refusal(InitProducer{{"x"}, kTransactionMsMax + 1}), Refusal::InvalidTimeout);
     EXPECT_EQ(tables(), "");
-    for (size_t i = 0; i < kMembersMax; ++i)
+    for (size_t i = 0; i < kConsumerMembersMax; ++i)
         enter(join_of({"g"}));
     EXPECT_EQ(refusal(join_of({"g"})), Refusal::GroupFull);
 }

@@ -175,7 +175,8 @@ Answer<Done> Group::check_fit(const Member& member, std::string_view protocol_ty
     if (!has_common || protocols > kProtocolsMax ||
         (record.members > 0 && protocol_type != record.protocol_type))
         return refuse(Refusal::InconsistentProtocol);
-    if (record.members >= kMembersMax || record.member_bytes + bytes_of(member) > kGroupBytesMax)
+    if (record.members >= kConsumerMembersMax ||
+        record.member_bytes + bytes_of(member) > kGroupBytesMax)
         return refuse(Refusal::GroupFull);
     if (!has_room()) return refuse(Refusal::TooManyGroups);
     return Done{};

@@ -19,7 +19,7 @@ public:
     void save();
 
     bool exists() const { return exists_; }
-    bool has_room() const { return exists_ || store_.head.groups < kGroupsMax; }
+    bool has_room() const { return exists_ || store_.head.groups < kConsumerGroupsMax; }
 
     Answer<Admission> join(const Join& request);
     Answer<Generation> generation_for(const Sender& sender);

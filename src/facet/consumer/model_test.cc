@@ -45,8 +45,8 @@ public:
         for (const auto& [id, writer] : writers_)
             while (expire(key_of(Table::Transaction, id)))
                 for (const Decision& one : decided())
-                    call(Complete{one.transactional_id, one.producer.id, one.number});
-        call(Delete{"g"});
+                    EXPECT_TRUE(call(Complete{one.transactional_id, one.producer.id, one.number}));
+        EXPECT_NE(refusal(Delete{"g"}), Refusal::HasMembers);
         EXPECT_EQ(tables(), "");
     }
 

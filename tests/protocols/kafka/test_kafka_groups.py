@@ -105,7 +105,8 @@ def test_members_share_the_partitions_and_go_on_at_the_offsets(nodes, wire, stra
         poll(has_all, PATIENCE, "the records")
         assert sorted(got) == wanted
         for one in members:
-            one.consumer.commit(offsets=one.consumer.position(one.consumer.assignment()), asynchronous=False)
+            reached = one.consumer.position(one.consumer.assignment())
+            one.consumer.commit(offsets=reached, asynchronous=False)
 
     with contextlib.closing(Member(nodes[:1], name, topic, settings)) as first:
         send_and_await(b"alone", [first])
@@ -156,7 +157,8 @@ def test_kafka_python_consumes_in_a_group_and_administers_it(nodes, wire):
         ) as consumer:
             assert next(consumer).value == b"a"
             consumer.commit({place: mark})
-            poll(lambda: (name, "consumer") in operator.list_consumer_groups(), PATIENCE, "the list")
+            listed = operator.list_consumer_groups
+            poll(lambda: (name, "consumer") in listed(), PATIENCE, "the list")
             [shown] = operator.describe_consumer_groups([name])
             assert (shown.state, shown.protocol) == ("Stable", "range")
             assert shown.members[0].member_assignment.assignment == [(topic, [0])]
@@ -240,7 +242,7 @@ def test_a_group_keeps_its_generation_and_offsets_when_its_coordinator_is_killed
         cluster.leader("@consumers").kill()
         with Wire(cluster.running()[0]) as wire:
             poll(lambda: beat(wire, "g", member) == 0, PATIENCE, "a heartbeat")
-            assert poll(lambda: stored(wire, "g") == [("first", [(0, 4, "", 0)])], PATIENCE, "offsets")
+            poll(lambda: stored(wire, "g") == [("first", [(0, 4, "", 0)])], PATIENCE, "offsets")
         for node in cluster.nodes:
             if not node.alive():
                 node.start()

@@ -4,10 +4,11 @@ import struct
 
 import confluent_kafka
 import pytest
+from _cluster import run
 from _kafka import PATIENCE, Wire, batch, new_name, read_all, servers, serving_topics
 from _tap import poll
 from confluent_kafka import KafkaError, KafkaException, TopicPartition
-from kafka.protocol import offset
+from kafka.protocol import commit, group, offset
 
 
 @pytest.fixture(scope="module")
@@ -116,7 +117,8 @@ def test_an_offset_is_unstable_until_its_transaction_ends(nodes, wire):
         for value, end in ((3, producer.commit_transaction), (9, producer.abort_transaction)):
             producer.begin_transaction()
             offsets = [TopicPartition(topic, 0, value)]
-            producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), PATIENCE)
+            member = consumer.consumer_group_metadata()
+            producer.send_offsets_to_transaction(offsets, member, PATIENCE)
             assert fetch_stable() == (-1, 88)
             end(PATIENCE)
             assert fetch_stable() == (3, 0)
@@ -172,7 +174,8 @@ def test_records_are_copied_exactly_once_while_the_coordinator_is_killed():
             wire.produce(source, batch(*wanted))
         more = {"group.id": "copiers", "auto.offset.reset": "earliest", "enable.auto.commit": False}
         producer = new_producer(cluster.nodes, "copier")
-        with contextlib.closing(confluent_kafka.Consumer(settings_of(cluster.nodes) | more)) as reader:
+        reader = confluent_kafka.Consumer(settings_of(cluster.nodes) | more)
+        with contextlib.closing(reader):
             reader.subscribe([source])
             messages = reader.consume(len(wanted), PATIENCE)
             for at in range(0, len(wanted), 8):
@@ -180,7 +183,8 @@ def test_records_are_copied_exactly_once_while_the_coordinator_is_killed():
                 for index, message in enumerate(messages[at : at + 8]):
                     producer.produce("first", message.value(), partition=index)
                 offsets = [TopicPartition(source, 0, at + 8)]
-                patiently(producer.send_offsets_to_transaction, offsets, reader.consumer_group_metadata())
+                member = reader.consumer_group_metadata()
+                patiently(producer.send_offsets_to_transaction, offsets, member)
                 if at == 16:
                     victim = cluster.leader("@consumers")
                     victim.kill()
@@ -188,3 +192,27 @@ def test_records_are_copied_exactly_once_while_the_coordinator_is_killed():
             assert reader.committed([TopicPartition(source, 0)], PATIENCE)[0].offset == len(wanted)
         victim.start()
         poll(lambda: values_in(cluster.nodes, "first", 8) == wanted, PATIENCE, "each record once")
+
+
+def test_a_backup_keeps_offsets_members_and_open_transactions(start_cluster, tmp_path):
+    def heartbeat(wire):
+        return wire.ask(group.HeartbeatRequest[0]("g", 1, member)).error_code
+
+    old, new = (start_cluster(nodes=1, kafka=True).nodes[0] for _ in range(2))
+    with Wire(old) as wire:
+        topic = wire.create()
+        producer = new_producer([old], "x")
+        begin_with(producer, topic, b"open")
+        wire.produce(topic, batch(b"plain"))
+        wire.ask(commit.OffsetCommitRequest[2]("g", -1, "", -1, [(topic, [(0, 1, "")])]))
+        member = wire.ask(group.JoinGroupRequest[0]("g", 600_000, "", "t", [("p", b"")])).member_id
+    for node, word in ((old, "backup"), (new, "restore")):
+        done = run(word, tmp_path / "backups", "--node", "%s:%d" % node.http)
+        assert done.returncode == 0, done.stderr
+    with Wire(new) as wire:
+        poll(lambda: heartbeat(wire) == 0, PATIENCE, "the session")
+        found = wire.ask(commit.OffsetFetchRequest[2]("g", None))
+        assert found.topics == [(topic, [(0, 1, "", 0)])]
+        assert values_in([new], topic) == []
+    new_producer([new], "x")
+    assert values_in([new], topic) == [b"plain"]

@@ -12,7 +12,7 @@ template <typename T>
 using Coded = std::expected<T, Code>;
 
 // Requires: the reply is an error. An error of the cluster becomes CoordinatorNotAvailable, which
-// leaves the outcome open in Kafka too. Clients then repeat the request, and every call allows that.
+// leaves the outcome open in Kafka too. Clients then repeat the request, which is harmless.
 Code coordinator_code(const kv::Reply& reply);
 
 template <typename Request>

@@ -1,11 +1,19 @@
 // DescribeGroups, ListGroups and DeleteGroups.
 #include "edge/kafka/coordinator/asking.h"
 #include "edge/kafka/coordinator/handlers.h"
+#include "proto/kafka/operations.h"
 
 namespace asterias::edge_kafka {
 namespace {
 
-constexpr int32_t kOperationsOmitted = INT32_MIN;
+// Kafka's operations on a group that the user may run, as bits.
+int32_t operations_on_group(const Exchange& exchange, std::string_view name) {
+    using enum resp::CommandId;
+    using kafka::AclOperation;
+    return bit_if(exchange.allows(TopicCommit, users::kRead, name), AclOperation::Read) |
+           bit_if(exchange.allows(TopicForget, users::kWrite, name), AclOperation::Delete) |
+           bit_if(exchange.allows(TopicGroups, users::kRead, name), AclOperation::Describe);
+}
 
 void write_group(Exchange& exchange, const Bytes& name, const Coded<consumer::GroupView>& found) {
     kafka::Writer& out = exchange.out;
@@ -26,7 +34,6 @@ void write_group(Exchange& exchange, const Bytes& name, const Coded<consumer::Gr
         out.text(member.client).text(member.host);
         out.bytes(is_stable ? member.metadata : Bytes()).bytes(member.assignment);
     }
-    if (exchange.version >= 3) out.i32(kOperationsOmitted);
 }
 
 // Clients ask every broker and join the answers, so only the coordinator lists the groups.
@@ -58,6 +65,7 @@ bool is_of_cluster(Code code) {
 port::Task<> serve_describe_groups(Exchange& exchange) {
     kafka::Reader& in = exchange.in;
     const std::vector<Bytes> names = in.array([&in] { return in.text(); });
+    const bool shows_operations = exchange.version >= 3 && in.boolean();
     if (!in.ok()) co_return;
     begin_response(exchange, 1).count(names.size());
     Coded<consumer::GroupView> found;
@@ -73,6 +81,9 @@ port::Task<> serve_describe_groups(Exchange& exchange) {
             found = co_await consult(exchange, std::move(describe));
         }
         write_group(exchange, name, found);
+        if (exchange.version < 3) continue;
+        exchange.out.i32(shows_operations ? operations_on_group(exchange, name.view())
+                                          : kafka::kOperationsOmitted);
     }
 }
 

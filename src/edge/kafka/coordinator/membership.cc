@@ -8,7 +8,7 @@ namespace {
 constexpr int8_t kKeyOfGroup = 0, kKeyOfTransaction = 1;
 constexpr Duration kAskAgain = milliseconds(100);
 
-// Waits for the bell of a group. A member sends no heartbeats meanwhile, so this renews its session.
+// Waits for the bell of a group, and renews the session of a member that cannot send heartbeats.
 class MemberWait {
 public:
     MemberWait(Exchange& exchange, std::string_view group)
@@ -187,9 +187,9 @@ port::Task<> serve_leave_group(Exchange& exchange) {
         is_list ? in.array([&in] { return Named{in.text(), in.nullable_text()}; })
                 : std::vector{Named{in.text(), std::nullopt}};
     if (!in.ok()) co_return;
-    Code whole = !may_use_group(exchange, group)        ? Code::GroupAuthorizationFailed
-                 : named.size() > consumer::kMembersMax ? Code::InvalidRequest
-                                                        : Code::None;
+    Code whole = !may_use_group(exchange, group)                ? Code::GroupAuthorizationFailed
+                 : named.size() > consumer::kConsumerMembersMax ? Code::InvalidRequest
+                                                                : Code::None;
     std::vector<Code> codes;
     while (whole == Code::None && codes.size() < named.size()) {
         const auto& [member, instance] = named[codes.size()];
