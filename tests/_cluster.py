@@ -227,7 +227,7 @@ class Cluster:
         proxy=False,
     ):
         """`slots`: the nodes have a port for cluster clients, at Node.slots_address().
-        `etcd`: they have an etcd port, at Node.etcd. `dns`, `amqp`, `kafka` and `proxy`: likewise."""
+        `etcd`: they have an etcd port, at Node.etcd. So do `dns`, `amqp`, `kafka`, `proxy`."""
         self.directory = tempfile.mkdtemp(prefix="asterias-test-")
         self.keyspaces = list(keyspaces)
         self.when_ended = []  # called between the nodes' end and that of the directory

@@ -116,7 +116,8 @@ class Wire:
     def try_create(self, name, partitions=1, settings=None, copies=-1, validates=False):
         """Returns the error code and the message."""
         wanted = (name, partitions, copies, [], list((settings or {}).items()))
-        return self.ask(admin.CreateTopicsRequest[3]([wanted], 30_000, validates)).topic_errors[0][1:]
+        answer = self.ask(admin.CreateTopicsRequest[3]([wanted], 30_000, validates))
+        return answer.topic_errors[0][1:]
 
     def create(self, partitions=1, settings=None, name=None):
         name = name or new_name()
@@ -144,6 +145,7 @@ class Wire:
 @contextlib.contextmanager
 def serving_topics(nodes, **arguments):
     """A cluster for many tests, in which all groups of logs exist."""
+    arguments.setdefault("options", ["--command-timeout", "30s"])
     with Cluster(nodes=nodes, kafka=True, **arguments) as cluster:
         with Wire(cluster.nodes[0]) as wire:
             wire.create(8, name="first")

@@ -14,8 +14,8 @@ PERCENT_MAX = 5
 
 
 def topics_idle(claims: Claims, chosen: argparse.Namespace) -> None:
-    seconds = chosen.seconds or 30
-    with Cluster(kafka=True, options=chosen.serve.split()) as cluster, contextlib.ExitStack() as stack:
+    seconds, options = chosen.seconds or 30, chosen.serve.split()
+    with Cluster(kafka=True, options=options) as cluster, contextlib.ExitStack() as stack:
         pids = [node.process.pid for node in cluster.nodes]
         alone = percent_of_core(pids, seconds)
         wire = stack.enter_context(Wire(cluster.nodes[0]))

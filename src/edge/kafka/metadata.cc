@@ -3,6 +3,7 @@
 // record is ever shown, so a consumer never has to look for a truncation.
 #include "edge/kafka/handlers.h"
 #include "edge/kafka/listing.h"
+#include "proto/kafka/operations.h"
 
 namespace asterias::edge_kafka {
 namespace {
@@ -10,7 +11,6 @@ namespace {
 // Further unknown topics of one request are created when the client asks again.
 constexpr size_t kCreatedMax = 16;
 constexpr size_t kMetadataBytesMax = 32 * 1024 * 1024;  // kafka-metadata-bytes-max
-constexpr int32_t kOperationsOmitted = INT32_MIN;
 
 struct Described {
     std::string name;
@@ -88,6 +88,30 @@ port::Task<std::vector<Described>> describe_all(Exchange& exchange) {
     co_return all;
 }
 
+// Kafka's operations on a topic that the user may run, as bits.
+int32_t operations_on(const Exchange& exchange, std::string_view name) {
+    using enum resp::CommandId;
+    using kafka::AclOperation;
+    const auto writes = [&](resp::CommandId command) {
+        return exchange.allows(command, users::kWrite, name);
+    };
+    return bit_if(exchange.allows(TopicRead, users::kRead, name), AclOperation::Read) |
+           bit_if(writes(TopicAppend), AclOperation::Write) |
+           bit_if(writes(TopicCreate), AclOperation::Create) |
+           bit_if(writes(TopicDelete), AclOperation::Delete) |
+           bit_if(writes(TopicAlter), AclOperation::Alter) |
+           bit_if(writes(TopicAlter), AclOperation::AlterConfigs) |
+           bit_if(exchange.sees(name), AclOperation::Describe) |
+           bit_if(exchange.sees(name), AclOperation::DescribeConfigs);
+}
+
+int32_t operations_on_cluster(const Exchange& exchange) {
+    using kafka::AclOperation;
+    return bit_if(true, AclOperation::Describe) | bit_if(true, AclOperation::DescribeConfigs) |
+           bit_if(exchange.allows(resp::CommandId::TopicAppend, users::kWrite, std::nullopt),
+                  AclOperation::IdempotentWrite);
+}
+
 void write_brokers(Exchange& exchange, const std::vector<Broker>& brokers) {
     kafka::Writer& out = exchange.out;
     out.count(brokers.size());
@@ -101,7 +125,7 @@ void write_brokers(Exchange& exchange, const std::vector<Broker>& brokers) {
 }
 
 void write_topics(Exchange& exchange, const std::vector<Broker>& brokers,
-                  const std::vector<Described>& all) {
+                  const std::vector<Described>& all, bool shows_operations) {
     std::array<int32_t, topic::kLogGroups> leaders{};
     for (size_t i = 0; i < leaders.size(); ++i)
         leaders[i] =
@@ -121,7 +145,9 @@ void write_topics(Exchange& exchange, const std::vector<Broker>& brokers,
             out.count(1).i32(leader).count(1).i32(leader);
             if (exchange.version >= 5) out.count(0);
         }
-        if (exchange.version >= 8) out.i32(kOperationsOmitted);
+        if (exchange.version >= 8)
+            out.i32(shows_operations ? operations_on(exchange, one.name)
+                                     : kafka::kOperationsOmitted);
     }
 }
 
@@ -131,6 +157,9 @@ port::Task<> serve_metadata(Exchange& exchange) {
     kafka::Reader& in = exchange.in;
     auto names = in.nullable_array([&in] { return in.text(); });
     const bool may_create = exchange.version < 4 || in.boolean();
+    // The client may ask which operations its user may run.
+    const bool of_cluster = exchange.version >= 8 && in.boolean();
+    const bool of_topics = exchange.version >= 8 && in.boolean();
     if (!in.ok()) co_return;
     std::vector<Described> all;
     if (!names || (names->empty() && exchange.version == 0))
@@ -141,8 +170,9 @@ port::Task<> serve_metadata(Exchange& exchange) {
     const std::vector<Broker> brokers = co_await exchange.parts.brokers.list();
     if (exchange.version >= 3) exchange.out.i32(0);
     write_brokers(exchange, brokers);
-    write_topics(exchange, brokers, all);
-    if (exchange.version >= 8) exchange.out.i32(kOperationsOmitted);
+    write_topics(exchange, brokers, all, of_topics);
+    if (exchange.version >= 8)
+        exchange.out.i32(of_cluster ? operations_on_cluster(exchange) : kafka::kOperationsOmitted);
 }
 
 }  // namespace asterias::edge_kafka

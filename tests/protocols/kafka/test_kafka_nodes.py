@@ -1,5 +1,6 @@
 """The Kafka port and its node: brokers and their addresses, a lost majority, users and TLS."""
 import contextlib
+import os
 import ssl
 import struct
 
@@ -56,6 +57,7 @@ def test_a_write_without_a_majority_has_an_unknown_outcome():
             topic = wire.create()
             poll(lambda: wire.produce(topic, batch(b"first"))[0] == 0, PATIENCE, "a record")
             cluster.nodes[1].stop()
+            os.waitid(os.P_PID, cluster.nodes[1].process.pid, os.WSTOPPED)
             code, at = wire.produce(topic, batch(b"second"))
             cluster.nodes[1].carry_on()
             records = poll(lambda: wire.fetch(topic)[2], PATIENCE, "the records")
@@ -117,7 +119,8 @@ def test_no_request_passes_without_the_right_password(guarded):
         assert wire.is_closed()
     for token in (b"\0root\0wrong", b"root", b"root\0shop\0shop-secret"):
         with Wire(guarded) as wire:
-            steps = [admin.SaslHandShakeRequest[1]("PLAIN"), admin.SaslAuthenticateRequest[0](token)]
+            steps = [admin.SaslHandShakeRequest[1]("PLAIN")]
+            steps.append(admin.SaslAuthenticateRequest[0](token))
             wire.send(*steps, asking)
             assert [wire.receive(step).error_code for step in steps] == [0, 58]
             assert wire.is_closed()
@@ -148,6 +151,23 @@ def test_a_topic_has_the_rights_of_a_key_of_its_name(guarded):
                 wire.ask_bytes(21, 1, trim)[-1],
             ]
         assert refused == len(refused) * [29]
+
+
+def test_a_user_that_asks_is_told_what_it_may_do(guarded):
+    def operations(name, asks):
+        with wire_of(guarded, name) as wire:
+            answer = wire.ask_bytes(3, 8, b"\0\0\0\1\0\5first\0" + bytes([asks, asks]))
+        return [
+            [bit for bit in range(32) if bits >> bit & 1]
+            for bits in struct.unpack(">II", answer[-8:])
+        ]
+
+    assert operations("root", True) == [[3, 4, 5, 6, 7, 8, 10, 11], [8, 10, 12]]
+    assert operations("clerk", True) == [[3, 8, 10], [8, 10]]
+    assert operations("clerk", False) == [[31], [31]]
+    with wire_of(guarded, "root") as wire:
+        group = b"\0\0\0\1\0\1g\1"
+        assert wire.ask_bytes(15, 3, group)[-4:] == struct.pack(">I", 1 << 3 | 1 << 6 | 1 << 8)
 
 
 def test_a_change_of_a_user_reaches_its_waiting_fetch_and_its_connection(guarded):

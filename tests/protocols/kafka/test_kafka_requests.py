@@ -1,4 +1,4 @@
-"""Single requests on the Kafka port: every version, the mistakes of other brokers, and bad input."""
+"""Single requests on the Kafka port: versions, the mistakes of other brokers, and bad input."""
 import gzip
 import random
 import socket
@@ -201,7 +201,8 @@ def test_a_repeated_batch_keeps_its_offset_and_a_gap_is_refused(wire):
     topic = wire.create()
 
     def send(sequence, epoch=1):
-        return wire.produce(topic, batch(b"a", b"b", producer=1 << 40, epoch=epoch, sequence=sequence))
+        data = batch(b"a", b"b", producer=1 << 40, epoch=epoch, sequence=sequence)
+        return wire.produce(topic, data)
 
     assert [send(at) for at in (0, 2, 0, 6)] == [(0, 0), (0, 2), (0, 0), (45, -1)]
     assert send(4, epoch=0) == (47, -1)
