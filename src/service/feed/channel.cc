@@ -28,9 +28,10 @@ std::set<KeyspaceId> owners_of(const std::vector<Part>& parts) {
     return owners;
 }
 
-// Every node listens to these two all the time, which says nothing about its clients.
+// Every node listens to these all the time, which says nothing about its clients.
 bool is_counted(const Selection& selection) {
-    return selection.facet != kv::Facet::Flows && selection.facet != kv::Facet::Consumers;
+    return selection.facet != kv::Facet::Flows && selection.facet != kv::Facet::Consumers &&
+           selection.facet != kv::Facet::Topics;
 }
 
 }  // namespace
