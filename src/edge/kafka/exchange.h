@@ -9,6 +9,8 @@
 
 namespace asterias::edge_kafka {
 
+struct Resting;
+
 // The state of a connection that handlers need. It lasts until the last of them has ended.
 struct Line {
     enum class Login : uint8_t { Due, Chosen, ChosenBare, Done, Failed };
@@ -20,6 +22,9 @@ struct Line {
     edge::Seat seat{};
     Login login = Login::Due;  // by SASL
     edge::Guard::GiveUp give_up_login{};
+    std::shared_ptr<Resting> resting{};  // if its last fetch has found nothing
+    // Requests count from 1. The last is the latest Produce that a client may repeat, or 0.
+    uint64_t begun = 0, answered = 0, failed_produce = 0;
     bool is_gone = false;                 // the client sends nothing more
     std::function<void()> on_progress{};  // of the connection, while that exists
 };
@@ -30,7 +35,7 @@ public:
     Exchange(Parts& shared, std::shared_ptr<Line> connection, const Api& row, kafka::Header head,
              kafka::Reader request, size_t request_bytes);
     Exchange(const Exchange&) = delete;
-    ~Exchange() { parts.request_bytes -= bytes; }
+    ~Exchange();
 
     port::Task<kv::Reply> run(kv::Command command) {
         return parts.store.run(std::move(command), stream());
@@ -51,6 +56,9 @@ public:
                  std::optional<std::string_view> name);
     // Whether the user may learn that the topic exists, and how it is set up.
     bool sees(std::string_view name) const;
+    // Counts the memory that the response takes so far. If the door has no room for it, this
+    // returns false from then on, and the connection closes without the response.
+    bool may_hold(size_t response_bytes);
     // Produce has sent its commands, so the next Produce may begin.
     void let_next_begin();
 
@@ -59,6 +67,7 @@ public:
     const Api& api;
     const kafka::Header header;
     const int16_t version;
+    const uint64_t number = ++line->begun;
     const size_t bytes;  // of the request
     kafka::Reader in;
     kafka::Writer out;
@@ -69,7 +78,8 @@ public:
     bool lets_next_begin = false, has_ended = false;
 
 private:
-    bool has_recorded_ = false;
+    size_t held_bytes_ = 0;
+    bool has_recorded_ = false, lacks_room_ = false;
 };
 
 }  // namespace asterias::edge_kafka

@@ -5,7 +5,26 @@
 #include "edge/shared/gateway.h"
 
 namespace asterias::edge_kafka {
+
+// A consumer at the end of all its partitions. It goes on listening between two fetches, so the
+// next one reads only the groups whose bells have rung, and idle groups stay quiet.
+struct Resting {
+    explicit Resting(Exchange& exchange)
+        : wait(exchange.parts.bells, exchange.line->id, exchange.line->is_gone),
+          read_at(exchange.now()) {}
+
+    Wait wait;
+    const Instant read_at;
+    std::map<std::pair<Bytes, int32_t>, topic::Position> positions;
+};
+
 namespace {
+
+// No bell rings when the first offset of a partition moves, so positions are read again in time.
+constexpr Duration kRestTime = seconds(30);
+// A fetch that waits less than this could end before a bell that is under way.
+constexpr Duration kRestingWaitMin = milliseconds(100);
+constexpr size_t kRestingSlotsMax = 4096;
 
 constexpr Duration kFetchWaitMax = seconds(30);         // kafka-fetch-wait-max
 constexpr size_t kResponseBytesMax = 16 * 1024 * 1024;  // kafka-fetch-bytes-max
@@ -60,12 +79,44 @@ port::Task<> read_shares(Exchange& exchange, const FetchTerms& terms,
         take_fetched(*shares[i], replies[i]);
 }
 
+bool is_at_end(const Slot& slot, const topic::Position& position, const FetchTerms& terms) {
+    return !slot.fault && slot.at == (terms.reads_committed ? position.stable : position.end);
+}
+
+// True if the slots are those that rest. They then have their last positions.
+bool resume(const Resting& resting, const FetchTerms& terms, Instant now, Slots& slots) {
+    if (terms.bytes_min == 0 || terms.deadline - now < kRestingWaitMin ||
+        now - resting.read_at > kRestTime || slots.all.size() != resting.positions.size())
+        return false;
+    std::set<const topic::Position*> named;
+    for (Slot& slot : slots.all) {
+        const auto known = resting.positions.find({slot.topic, slot.index});
+        if (known == resting.positions.end() || !named.insert(&known->second).second ||
+            !is_at_end(slot, known->second, terms))
+            return false;
+        slot.position = known->second;
+    }
+    return true;
+}
+
+// False if a slot is not at its end.
+bool rest(Resting& resting, const FetchTerms& terms, const Slots& slots) {
+    if (slots.all.size() > kRestingSlotsMax) return false;
+    Bytes name;
+    for (const Slot& slot : slots.all) {
+        if (!is_at_end(slot, slot.position, terms)) return false;
+        if (name != slot.topic) name = Bytes::copy(slot.topic.view());
+        resting.positions.insert_or_assign({name, slot.index}, slot.position);
+    }
+    return true;
+}
+
 // The references outlive the task.
-port::Task<> gather(Exchange& exchange, const FetchTerms& terms, Slots& slots) {
+port::Task<> gather(Exchange& exchange, const FetchTerms& terms, Slots& slots, Wait& wait,
+                    bool is_resumed) {
     const std::vector<Share> shares = slots.shares(topic::kCallPartitionsMax);
-    Wait wait = exchange.new_wait();
     std::vector<const Share*> due;
-    for (const Share& share : shares) {
+    for (const Share& share : is_resumed ? std::span<const Share>() : shares) {
         due.push_back(&share);
         const Bytes* last = nullptr;
         for (const Slot* slot : share.slots)
@@ -73,8 +124,8 @@ port::Task<> gather(Exchange& exchange, const FetchTerms& terms, Slots& slots) {
                 !before || *before != *last)
                 wait.listen(share.group, Bytes::copy(topic::bell_of(last->view())));
     }
-    while (!due.empty()) {
-        co_await read_shares(exchange, terms, std::exchange(due, {}));
+    while (std::exchange(is_resumed, false) || !due.empty()) {
+        if (!due.empty()) co_await read_shares(exchange, terms, std::exchange(due, {}));
         size_t bytes = 0;
         for (const Slot& slot : slots.all) {
             if (slot.fault) co_return;
@@ -151,7 +202,11 @@ port::Task<> serve_fetch(Exchange& exchange) {
         co_return;
     }
     slots.check(exchange, resp::CommandId::TopicRead, users::kRead);
-    co_await gather(exchange, terms, slots);
+    std::shared_ptr<Resting> resting = std::move(exchange.line->resting);
+    const bool is_resumed = resting && resume(*resting, terms, exchange.now(), slots);
+    if (!is_resumed) resting = std::make_shared<Resting>(exchange);
+    co_await gather(exchange, terms, slots, resting->wait, is_resumed);
+    if (rest(*resting, terms, slots)) exchange.line->resting = std::move(resting);
     // The user may have lost a right during the wait.
     if (exchange.line->user->restrictions())
         slots.check(exchange, resp::CommandId::TopicRead, users::kRead);

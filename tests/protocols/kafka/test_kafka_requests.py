@@ -142,6 +142,22 @@ def test_a_waiting_fetch_ends_with_its_topic_and_with_its_client(node, wire):
         assert consumer.receive(request).topics[0][1][0][1] == 3
 
 
+def test_a_consumer_that_has_found_nothing_misses_no_later_change(node, wire):
+    topic = wire.create(2)
+    with Wire(node) as consumer:
+        for _ in range(2):
+            assert consumer.fetch(topic, wait=100) == (0, 0, [])
+        wire.produce(topic, batch(b"other"), 1)
+        assert values(consumer.fetch(topic, 0, 1, wait=1 << 30)[2]) == [b"other"]
+        for at, wait in enumerate((1 << 30, 0)):
+            assert consumer.fetch(topic, at, wait=100) == (0, at, [])
+            wire.produce(topic, batch(b"next"))
+            assert values(consumer.fetch(topic, at, wait=wait)[2]) == [b"next"]
+        assert consumer.fetch(topic, 2, wait=100) == (0, 2, [])
+        wire.ask(admin.DeleteTopicsRequest[3]([topic], 0))
+        assert consumer.fetch(topic, 2, wait=1 << 30)[0] == 3
+
+
 def test_a_time_finds_the_first_record_that_is_not_earlier(wire):
     topic = wire.create(settings={"retention.ms": "-1"})
     wire.produce(topic, batch(*3 * [500 * b"x"], times=[100, 300, 200], codec=1))
