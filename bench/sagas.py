@@ -79,7 +79,7 @@ def load(bench: Bench, system: System, run: Run, clients: int) -> Figures:
     pids = system.pids()
     before = cpu_seconds(pids)
     ended, seconds = run(system, clients, bench.options.seconds)
-    figures: Figures = {"per_second": ended / seconds, "each_ms": seconds * clients * 1e3 / ended}
+    figures: Figures = {"per_second": ended / seconds}
     figures["cpu_us"] = (cpu_seconds(pids) - before) * 1e6 / ended
     bench.raw.append(dict(figures, system=system.name, mode="flows", clients=clients))
     return figures
@@ -92,17 +92,14 @@ def compare(bench: Bench, backend: int) -> None:
             client.call("SERVICE.REGISTER", "web", "web-1", "127.0.0.1", backend)
         for system, run in ((ours, run_flows), (peer, run_workflows)):
             run(system, CLIENTS, 3)  # Node.js compiles its code while it runs
-        both = {
-            clients: bench.alternate(
+        for clients in (CLIENTS, 1):
+            own, other = bench.alternate(
                 partial(load, bench, ours, run_flows, clients),
                 partial(load, bench, peer, run_workflows, clients),
             )
-            for clients in (CLIENTS, 1)
-        }
-    what = f"flows/s of three calls, {CLIENTS} clients, against Temporal on SQLite"
-    bench.table.compare(what, *both[CLIENTS], "per_second")
-    bench.table.compare("  CPU us each, with the worker", *both[CLIENTS], "cpu_us")
-    bench.table.compare("  ms each with one client", *both[1], "each_ms", "{:.1f}")
+            what = f"flows/s of three calls, {clients} at a time, against Temporal on SQLite"
+            bench.table.compare(what, own, other, "per_second", "{:,.1f}")
+            bench.table.compare("  CPU us each, with the worker", own, other, "cpu_us")
 
 
 def flows(bench: Bench) -> None:
