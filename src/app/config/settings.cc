@@ -171,7 +171,9 @@ struct Unit {
     uint64_t factor;
 };
 constexpr Unit kByteUnits[] = {{"GiB", kGiB}, {"MiB", kMiB}, {"KiB", kKiB}, {"B", 1}};
-constexpr Unit kTimeUnits[] = {{"h", kHour}, {"min", kMinute}, {"s", 1000}, {"ms", 1}};
+// Days stand last, so they are read and never printed.
+constexpr Unit kTimeUnits[] = {
+    {"h", kHour}, {"min", kMinute}, {"s", 1000}, {"ms", 1}, {"d", 24 * kHour}};
 
 std::span<const Unit> units_of(Kind kind) {
     if (kind == Kind::Bytes) return kByteUnits;
@@ -205,6 +207,7 @@ bool is_unit(Kind kind, const Unit& unit, std::string_view text) {
     const auto any = [&](std::initializer_list<std::string_view> words) {
         return std::ranges::find(words, small) != words.end();
     };
+    if (name == "d") return any({"day", "days"});
     if (name == "h") return any({"hr", "hrs", "hour", "hours"});
     if (name == "min") return any({"m", "mins", "minute", "minutes"});
     if (name == "s") return any({"sec", "secs", "second", "seconds"});

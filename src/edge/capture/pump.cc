@@ -90,10 +90,8 @@ void Pump::ask_feed(const std::vector<std::string>& options,
 
 // A cursor also moves without events, and must be stored before the history has passed it.
 void Pump::take_page(const kv::Reply& page) {
-    if (page.kind == kv::Reply::Kind::Error)
-        return page.text.view().starts_with("COMPACTED")
-                   ? report_gap(edge::reason_of_gap(page.text.view()))
-                   : pause(page.text.view());
+    if (const auto reason = edge::reason_of_gap(page)) return report_gap(*reason);
+    if (page.kind == kv::Reply::Kind::Error) return pause(page.text.view());
     Records all;
     std::string next = member_of(page, "cursor").text.str();
     for (size_t bytes = 0; const kv::Reply& event : member_of(page, "events").items) {

@@ -67,7 +67,7 @@ void FeedPump::read() {
 }
 
 void FeedPump::take_page(const kv::Reply& page) {
-    if (is_error(page, "COMPACTED")) return report_gap(page.text.str());
+    if (const auto reason = edge::reason_of_gap(page)) return report_gap(*reason);
     if (is_error(page) || is_stopped()) return let_go(page);
     has_history_ = member_of(page, "history").integer != 0;
     std::vector<Words> puts;
@@ -85,8 +85,7 @@ void FeedPump::take_page(const kv::Reply& page) {
     });
 }
 
-void FeedPump::report_gap(const std::string& error) {
-    const std::string reason = edge::reason_of_gap(error);
+void FeedPump::report_gap(const std::string& reason) {
     ask({feed_words()}, [this, reason](const kv::Reply& fresh) {
         if (is_error(fresh)) return let_go(fresh);
         store({put_words(edge::json_of_gap(reason))}, member_of(fresh, "cursor").text,

@@ -27,7 +27,7 @@ private:
     void take_cursor(const kv::Reply& messages);
     void read();
     void take_page(const kv::Reply& page);
-    void report_gap(const std::string& error);
+    void report_gap(const std::string& reason);
     // `on_stored` runs if the transaction is known to have committed.
     void store(std::vector<Words> puts, const Bytes& cursor, std::function<void()> on_stored);
     void let_go(const kv::Reply& error);

@@ -121,6 +121,15 @@ def test_a_gap_in_a_feed_reaches_the_service_and_why(node):
     asterias(node, "service", "deliver", "index", "--remove")
 
 
+def test_a_feed_goes_on_with_a_gap_after_a_restore_into_a_new_cluster(start_cluster, tmp_path):
+    old, new = (start_cluster(nodes=1).nodes[0] for _ in "ab")
+    deliver(old, "index", feed={"prefix": ""}, lease="2s")
+    await_figure(old, "delivery:index:cursor", "unacked", 1)
+    asterias(old, "backup", tmp_path / "saved")
+    asterias(new, "restore", tmp_path / "saved")
+    await_finding(new, "the cursor is from another cluster")
+
+
 @pytest.mark.parametrize(
     "words, named",
     [

@@ -45,7 +45,8 @@ def test_lines_go_in_and_come_out_in_order(node):
     assert added == b"Added 2500 records to lines.\n"
     assert topic(node, "read", "lines", "--values").splitlines() == lines
     assert topic(node, "read", "lines", "--last", 1) == b"0\t2499\t\tline 2499\n"
-    assert topic(node, "read", "lines", "--since", "1h", "--count", 1, "--values") == b"line 0\n"
+    for ago in ("1h", "7d", "2 Days"):
+        assert topic(node, "read", "lines", "--since", ago, "--count", 1, "--values") == b"line 0\n"
     assert b"no record" in topic(node, "read", "lines", "--from", "latest", code=CHECK_FAILED)
     too_long = b"fits\n" + bytes(9 * 2**20)
     assert b"first 1 line" in topic(node, "append", "lines", "--lines", stdin=too_long, code=USAGE)

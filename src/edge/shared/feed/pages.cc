@@ -27,7 +27,10 @@ std::string json_of_event(const kv::Reply& event) {
 }
 
 // The rest of the error is advice for a client.
-std::string reason_of_gap(std::string_view error) {
+std::optional<std::string> reason_of_gap(const kv::Reply& reply) {
+    const std::string_view error = reply.kind == kv::Reply::Kind::Error ? reply.text.view() : "";
+    if (error == kForeignCursor) return "the cursor is from another cluster, as after a restore";
+    if (!error.starts_with("COMPACTED")) return std::nullopt;
     const size_t begin = error.find(' ') + 1;
     return std::string(error.substr(begin, error.find(". ") - begin));
 }

@@ -2,19 +2,23 @@
 // a queue or a topic. Threading: pure functions.
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "core/store/command.h"
 
 namespace asterias::edge {
 
+inline constexpr std::string_view kForeignCursor =
+    "ERR this is no cursor of the feed of this cluster; copy it whole, or leave it out to begin now";
+
 // The member of a reply that is a map, or nil.
 const kv::Reply& member_of(const kv::Reply& map, std::string_view name);
 
 // It leaves out the cursor.
 std::string json_of_event(const kv::Reply& event);
-// `error` begins with COMPACTED.
-std::string reason_of_gap(std::string_view error);
+// Why a stored cursor cannot go on, or nothing if the reply is a page or another error.
+std::optional<std::string> reason_of_gap(const kv::Reply& reply);
 std::string json_of_gap(std::string_view reason);
 
 }  // namespace asterias::edge

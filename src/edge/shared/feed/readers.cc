@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "core/store/evaluation.h"
+#include "edge/shared/feed/pages.h"
 #include "edge/shared/gateway.h"
 
 namespace asterias::edge {
@@ -38,10 +39,7 @@ std::expected<std::unique_ptr<feed::Reader>, std::string> Readers::open(
     if (!tails_ || !gateway_.about.feed->is_released())
         return std::unexpected(std::string(kv::kNotReleased));
     const auto cursor = feed::cursor_of(request.cursor, cluster());
-    if (!cursor && !request.cursor.empty())
-        return std::unexpected(
-            "ERR this is no cursor of the feed of this cluster; copy it whole, or leave it out to "
-            "begin now");
+    if (!cursor && !request.cursor.empty()) return std::unexpected(std::string(kForeignCursor));
     auto reader =
         std::make_unique<feed::Reader>(*tails_, request.selection, request.database, cursor);
     if (!expiry_.running()) expire_later();

@@ -18,6 +18,8 @@ namespace asterias::replica {
 namespace {
 constexpr size_t kEntryBytesMax = 512 * 1024;  // soft: one command may exceed it
 constexpr size_t kEntryHeadBytes = 64;         // of an entry without commands
+// A group of topics that gives way in the engine proposes so much more than it has applied.
+constexpr size_t kYieldingProposedMax = 2 * 1024 * 1024;
 // Removals in one round: some 0.3 ms.
 constexpr size_t kRemovalsMax = 256, kRemovalBytesMax = 64 * 1024;
 constexpr size_t kIntentBytesMax = 4 * 1024 * 1024;  // beside the effects in it
@@ -82,8 +84,11 @@ kv::Reply refusal_of(Quota::Verdict verdict, const Group& group) {
     const auto* own = known ? known->find(group.keyspace) : nullptr;
     if (known && !own) own = known->ring_with(group.keyspace);
     const std::string name = own ? known->find(own->owner_or_self())->name : "NAME";
+    // The keyspace of a facet has no keys that a user could delete.
+    const std::string way =
+        own && own->facet() != kv::Facet::None ? "make room as asterias why says" : "delete keys";
     const std::string text = "OOM this write does not fit into keyspace " + name +
-                             " (bytes-max); delete keys, or run asterias keyspace set " + name +
+                             " (bytes-max); " + way + ", or run asterias keyspace set " + name +
                              " --bytes-max SIZE";
     return {kv::Reply::Kind::Error, 0, Bytes::copy(text), {}};
 }
@@ -223,6 +228,7 @@ bool Evaluator::is_drained(const Incoming& request) const {
 // its deadline there is dropped.
 bool Evaluator::may_evaluate() {
     if (answers_.proposed_bytes() > group_.config.uncommitted_bytes_max / 2) return false;
+    if (answers_.proposed_bytes() > kYieldingProposedMax && applier_.is_yielding()) return false;
     if (answers_.reply_bytes() > group_.parts.held_replies_max) return false;
     if (full_at_ && answers_.proposed_bytes() >= full_at_) return false;
     if ((applier_.is_stalled() || applier_.is_uncovered()) && !applier_.catch_up()) {

@@ -143,6 +143,7 @@ TopicSurvey TopicSurveyor::take() {
     for (const auto& [name, one] : topics_) {
         TopicFigures& figures = survey.topics.emplace_back(name, one.partitions.size());
         for (const topic::Position& at : one.partitions) {
+            figures.lacks_partitions |= at.end < 0;
             if (at.end < 0) continue;
             figures.records += static_cast<uint64_t>(at.end - at.start);
             figures.bytes += at.bytes;
@@ -166,6 +167,14 @@ std::string groups_that_missed(std::vector<GroupLag> lags) {
                 (lags[i].missed == 1 ? " record)" : " records)");
     if (lags.size() <= kGroupsNamed) return text;
     return text + " and " + std::to_string(lags.size() - kGroupsNamed) + " more";
+}
+
+std::vector<std::string> topics_that_lack(const Result<TopicSurvey>& survey) {
+    std::vector<std::string> names;
+    if (survey)
+        for (const TopicFigures& one : survey->topics)
+            if (one.lacks_partitions) names.push_back(one.name);
+    return names;
 }
 
 }  // namespace
@@ -208,14 +217,32 @@ std::string metrics_of_topics(const TopicSurvey& survey) {
 
 port::Task<std::vector<admin::Finding>> TopicTroubles::find(ClusterAccess& access) {
     const CataloguePtr known = access.catalogue();
+    const catalogue::Keyspace* list = keyspace_of_facet(*known, kv::Facet::Topics);
     const catalogue::Keyspace* own = keyspace_of_facet(*known, kv::Facet::Consumers);
-    if (!own) co_return std::vector<admin::Finding>();
+    if (!list) co_return std::vector<admin::Finding>();
     if (access.now() < due_) co_return found_;
     const Instant began = access.now();
     const auto survey = co_await survey_topics(access, "");
+    // A topic that is deleted during a survey seems to lack partitions, but not in the next one.
+    std::vector<std::string> lacking;
+    if (const auto first = topics_that_lack(survey); !first.empty()) {
+        const auto second = topics_that_lack(co_await survey_topics(access, ""));
+        std::ranges::set_intersection(first, second, std::back_inserter(lacking));
+    }
     due_ = access.now() + std::min((access.now() - began) * kKeptPerSurveyTime, kKeptLongest);
     found_.clear();
-    if (const std::string named = survey ? groups_that_missed(survey->lags) : ""; !named.empty())
+    if (!lacking.empty())
+        found_.push_back(
+            {access.self(), list->group(), list->name,
+             "the topic " + lacking[0] + " has lost partitions with a keyspace that was dropped" +
+                 (lacking.size() > 1
+                      ? ", and so have " + std::to_string(lacking.size() - 1) + " more"
+                      : ""),
+             "Run asterias topic describe " + lacking[0] +
+                 ", which names the keyspace. Restore it, or delete the topic and create it again.",
+             admin::Severity::Warning});
+    if (const std::string named = survey && own ? groups_that_missed(survey->lags) : "";
+        !named.empty())
         found_.push_back({access.self(), own->group(), own->name,
                           "records were deleted before they were read by " + named,
                           "Run asterias topic reset TOPIC GROUP --to earliest, and keep records "

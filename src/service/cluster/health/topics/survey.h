@@ -13,6 +13,7 @@ inline constexpr size_t kTopicSurveyMax = 100'000;  // topic-survey-max
 struct TopicFigures {
     std::string name;
     uint64_t partitions = 0, records = 0, bytes = 0, appended = 0;
+    bool lacks_partitions = false;  // a group of logs does not know the topic
 };
 struct GroupLag {
     std::string group, topic;
