@@ -182,6 +182,8 @@ public:
     virtual EngineSeq written() const = 0;
     // Makes everything written so far durable in the background; durable() shows when.
     virtual void request_flush() = 0;
+    // True if it gets more than it can store, and will soon stall. Bulk writers then hold back.
+    virtual bool is_behind() const { return false; }
 
     using TryGet = std::variant<Bytes, Absent, WouldBlock, Error>;
     // From memory only; never blocks.

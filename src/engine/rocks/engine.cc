@@ -11,6 +11,7 @@
 #include <rocksdb/write_batch.h>
 
 #include "base/check.h"
+#include "engine/rocks/backlog_internal.h"
 #include "engine/rocks/disk_internal.h"
 #include "engine/rocks/rocks_internal.h"
 #include "engine/rocks/space_internal.h"
@@ -36,6 +37,7 @@ struct Health final : rocksdb::EventListener {
     const std::function<void(const Error&)> on_damage;
     const std::shared_ptr<CompactionGate> compactions = std::make_shared<CompactionGate>();
     std::atomic<SequenceNumber> flushed{0};
+    Backlog backlog;
 
     void raise_flushed(SequenceNumber to) {
         auto seen = flushed.load(std::memory_order_relaxed);
@@ -46,7 +48,8 @@ struct Health final : rocksdb::EventListener {
 
     // Called once the file and the manifest edit that names it are synced. README.md has the
     // argument why everything up to largest_seqno is then durable.
-    void OnFlushCompleted(rocksdb::DB*, const rocksdb::FlushJobInfo& info) override {
+    void OnFlushCompleted(rocksdb::DB* db, const rocksdb::FlushJobInfo& info) override {
+        backlog.look(*db);
         raise_flushed(info.largest_seqno);
         disk->bell.ring();
     }
@@ -54,7 +57,8 @@ struct Health final : rocksdb::EventListener {
         if (info.reason == rocksdb::TableFileCreationReason::kCompaction)
             disk->expect_compaction(info.file_path);
     }
-    void OnCompactionCompleted(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
+    void OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo&) override {
+        backlog.look(*db);
         disk->tell();
     }
     void OnStallConditionsChanged(const rocksdb::WriteStallInfo&) override { disk->tell(); }
@@ -167,6 +171,7 @@ public:
                       [this] { return health_->flushed.load(); }, [this] { request_flush(); },
                       staging_limits_.reserve_bytes, reclaim_pause}) {
         health_->raise_flushed(base_);
+        health_->backlog.set_limits(options_);
         volatile_write_.disableWAL = true;
         volatile_write_.no_slowdown = true;
         from_memory_.read_tier = rocksdb::kBlockCacheTier;
@@ -183,6 +188,7 @@ public:
     }
     EngineSeq written() const override { return EngineSeq(db_->GetLatestSequenceNumber() - base_); }
     void request_flush() override;
+    bool is_behind() const override { return health_->backlog.is_long(); }
     TryGet try_get(std::string_view key) override;
     TryGet try_get_part(std::string_view key, const Take& take) override;
     TryScan try_scan(std::string_view from, std::string_view to, port::ScanLimit limit,
@@ -326,6 +332,7 @@ Result<EngineSeq> RocksEngine::write(const EngineBatch& batch) {
     if (rows.HasDelete() || rows.HasDeleteRange())
         reclaimer_.deleted(last, std::ranges::count(batch.ops(), EngineBatch::Kind::Delete,
                                                     &EngineBatch::Op::kind));
+    health_->backlog.note_written(*db_, rows.GetDataSize());
     constexpr size_t kKeepBytes = 256 * 1024;
     if (rows.GetDataSize() > kKeepBytes) rows = rocksdb::WriteBatch();
     return EngineSeq(last - base_);

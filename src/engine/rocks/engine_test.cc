@@ -298,6 +298,19 @@ TEST(Rocks, a_full_disk_holds_back_writes_and_installs_and_the_engine_goes_on_wh
     }
 }
 
+TEST(Rocks, it_is_behind_while_its_memtables_cannot_be_flushed) {
+    FaultyDisk disk{Prng(1)};
+    auto engine = disk.open();
+    ASSERT_TRUE(engine);
+    EXPECT_FALSE((*engine)->is_behind());
+    disk.fs->turn(FaultFs::Mode::Full, 1);
+    ASSERT_TRUE((*engine)->write(put("large", std::string(300'000, 'v'))));
+    EXPECT_TRUE((*engine)->is_behind());
+    disk.fs->set_mode(FaultFs::Mode::Healthy);
+    flush(disk, **engine);
+    disk.news.until([&] { return !(*engine)->is_behind(); });
+}
+
 TEST(Rocks, closing_on_a_full_disk_waits_for_nobody_and_loses_no_durable_write) {
     FaultyDisk disk{Prng(1)};
     auto engine = disk.open();

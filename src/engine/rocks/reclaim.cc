@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <numeric>
 #include <ranges>
 
 #include <rocksdb/convenience.h>
@@ -18,6 +19,9 @@ constexpr uint64_t kMuchBytes = 32 * kMiB;
 // A run of deletions is long from the first, and has ended below the second between two looks.
 constexpr uint64_t kLongRun = 20'000, kFewDeletions = 200;
 constexpr size_t kSuggestedMost = 8;  // tables at a time: each suggestion looks at all levels
+// Spans are gathered for so many looks before their remains are judged. A round moves the
+// deletions down one level.
+constexpr uint32_t kRemainsLooks = 25, kRemainsRoundsMax = 8;
 // For a running compaction to end, before tables are deleted. After that the next look tries again.
 constexpr Duration kCompactionPatience = seconds(1);
 
@@ -158,8 +162,9 @@ bool Reclaimer::delete_emptied_tables() {
         property(parts_.db, rocksdb::DB::Properties::kOldestSnapshotSequence);
     const SequenceNumber seen = oldest_view ? std::min(oldest_view, durable) : durable;
     const TablePlan plan = plan_up_to(seen);
-    for (const EmptiedSpans::Span& span : plan.finished)
-        emptied_.forget(span);
+    if (!plan.finished.empty() && !has_large_remains(plan.finished))
+        for (const EmptiedSpans::Span& span : plan.finished)
+            emptied_.forget(span);
     if (!plan.deletable.empty()) {
         if (parts_.compactions.close(kCompactionPatience)) delete_tables(seen);
         parts_.compactions.open();
@@ -173,6 +178,43 @@ bool Reclaimer::delete_emptied_tables() {
         }
     }
     return !emptied_.up_to(durable).empty();
+}
+
+// Deleted rows also lie in level 0, and in tables that reach beyond their span. With many spans, as
+// the partitions of topics have, that can be most of them. If they are a third of all bytes, their
+// tables are compacted down a level at a time. True: the spans are to be looked at again.
+bool Reclaimer::has_large_remains(const std::vector<EmptiedSpans::Span>& spans) {
+    const uint64_t all = property(parts_.db, rocksdb::DB::Properties::kLiveSstFilesSize);
+    const uint64_t few = 2 * parts_.db.GetOptions().write_buffer_size;
+    if (all > few && remains_rounds_ < kRemainsRoundsMax) {
+        if (++remains_looks_ < kRemainsLooks) return true;
+        std::vector<rocksdb::Range> ranges;
+        ranges.reserve(spans.size());
+        for (const EmptiedSpans::Span& span : spans)
+            ranges.emplace_back(slice(span.from), slice(span.to));
+        std::vector<uint64_t> sizes(ranges.size());
+        parts_.db.GetApproximateSizes(ranges.data(), static_cast<int>(ranges.size()), sizes.data())
+            .PermitUncheckedError();
+        if (std::reduce(sizes.begin(), sizes.end()) >
+            std::max(few, remains_rounds_ ? 0 : all / 3)) {
+            if (rests_ > 0 || property(parts_.db, rocksdb::DB::Properties::kNumRunningCompactions))
+                return true;
+            ++remains_rounds_;
+            compact_down(ranges.front().start, ranges.back().limit);
+            return true;
+        }
+    }
+    remains_looks_ = remains_rounds_ = 0;
+    return false;
+}
+
+void Reclaimer::compact_down(const rocksdb::Slice& from, const rocksdb::Slice& to) {
+    rocksdb::ColumnFamilyMetaData all;
+    parts_.db.GetColumnFamilyMetaData(&all);
+    if (all.levels.front().files.size() == all.file_count)  // RocksDB takes no suggestion then
+        parts_.db.CompactRange({}, &from, &to).PermitUncheckedError();
+    else
+        rocksdb::experimental::SuggestCompactRange(&parts_.db, &from, &to).PermitUncheckedError();
 }
 
 TablePlan Reclaimer::plan_up_to(SequenceNumber last) {

@@ -149,6 +149,8 @@ private:
     // True: look again after the pause.
     bool look();
     bool delete_emptied_tables();
+    bool has_large_remains(const std::vector<EmptiedSpans::Span>& spans);
+    void compact_down(const rocksdb::Slice& from, const rocksdb::Slice& to);
     TablePlan plan_up_to(rocksdb::SequenceNumber last);
     void delete_tables(rocksdb::SequenceNumber last);
     bool tidy();
@@ -162,6 +164,7 @@ private:
     rocksdb::SequenceNumber run_ends_ = 0;  // of one that is being compacted
     bool short_ = false, getting_back_ = false;
     uint32_t failures_ = 0, rests_ = 0;  // of compactions, in a row; looks until the next try
+    uint32_t remains_looks_ = 0, remains_rounds_ = 0;
     std::thread thread_;
 };
 

@@ -259,6 +259,21 @@ TEST(Space, a_deleted_range_is_freed_also_if_its_tombstone_went_down_under_a_vie
     EXPECT_EQ(store.engine->snapshot()->scan("k", "l", {})->size(), 200u);
 }
 
+TEST(Space, many_deleted_ranges_are_freed_although_none_holds_a_whole_table) {
+    Store store;
+    store.fill(3000);
+    const uint64_t full = store.table_bytes();
+    EngineBatch batch;
+    for (int i = 0; i < 3000; i += 20)
+        batch.del_range(Bytes::copy(Store::key(i)), Bytes::copy(Store::key(i + 19)));
+    store.write(batch);
+    store.flush();
+    store.fs->on_call([&] { store.tell(); });
+    store.until([&] { return store.table_bytes() < full / 4; });
+    store.fs->on_call({});
+    EXPECT_EQ(store.engine->snapshot()->scan("", "", {})->size(), 150u);
+}
+
 TEST(Space, a_compaction_that_does_not_fit_gives_up_and_is_made_when_there_is_space) {
     Store store;
     store.fs->set_free(1000);  // less than the memtables need: flushes go on, compactions do not

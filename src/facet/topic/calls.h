@@ -17,7 +17,7 @@
 
 namespace asterias::topic {
 
-inline constexpr int32_t kPartitionsMax = 4096;            // topic-partitions-max
+inline constexpr int32_t kTopicPartitionsMax = 4096;       // topic-partitions-max
 inline constexpr uint64_t kTopicsMax = 10'000;             // topics-max
 inline constexpr size_t kFetchBytesMax = 4 * 1024 * 1024;  // topic-fetch-bytes-max
 inline constexpr size_t kCallPartitionsMax = 8192;         // topic-call-partitions-max

@@ -26,7 +26,7 @@ bool is_possible(const Change& change) {
     const auto& [before, after] = change;
     if (!after) return before.has_value();
     if (!check_name(after->name) || after->id == 0 || after->partitions < 1 ||
-        after->partitions > kPartitionsMax)
+        after->partitions > kTopicPartitionsMax)
         return false;
     return !before || (before->name == after->name && before->id == after->id &&
                        before->partitions <= after->partitions);
@@ -97,7 +97,7 @@ void delete_topic(Store& store, const Definition& topic) {
 
 // The list decides whether the change is made, so a group takes any definition.
 Reply define(Logs& logs, Definition wanted) {
-    if (!check_name(wanted.name) || wanted.partitions > kPartitionsMax) return bad_call();
+    if (!check_name(wanted.name) || wanted.partitions > kTopicPartitionsMax) return bad_call();
     Store& store = logs.store;
     auto old = store.get_as<Definition>(key_of(Table::Name, wanted.name));
     if (old && (old->id != wanted.id || wanted.partitions <= 0))

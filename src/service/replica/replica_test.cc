@@ -565,6 +565,27 @@ TEST(Replica, AnEngineThatStallsHoldsBackCommandsAndLosesNothing) {
     EXPECT_EQ(b.await(2).reply, kv::Reply::number(2));
 }
 
+TEST(Replica, OnlyAGroupOfTopicsSlowsDownForAnEngineThatIsBehind) {
+    for (const std::string name : {"orders", "@topics.3"}) {
+        Bench b(1);
+        b.name_keyspace(name);
+        b.elect();
+        b.engine->behind = true;
+        kv::Command large = on_key(kv::Op::Set, "k");
+        large.values = {Bytes::copy(std::string(1'100'000, 'v'))};
+        for (const uint64_t number : {1u, 2u, 3u, 4u}) {
+            b.submit(number, number, large);
+            b.run_for(milliseconds(100));
+        }
+        EXPECT_EQ(b.answered(4), name == "orders" ? 1u : 0u);
+        EXPECT_EQ(b.await(4).reply, kv::Reply::ok()) << "it never stops";
+        b.engine->behind = false;
+        b.submit(5, 5, large);
+        b.run_for(milliseconds(100));
+        EXPECT_EQ(b.answered(5), 1u);
+    }
+}
+
 void stall(Bench& b) {
     engine::MemFaults faults;
     faults.stall_begins = 1;

@@ -70,6 +70,8 @@ public:
     port::EngineSeq durable() const override { return engine_->durable(); }
     port::EngineSeq written() const override { return engine_->written(); }
     void request_flush() override { engine_->request_flush(); }
+    bool behind = false;
+    bool is_behind() const override { return behind; }
     TryGet try_get(std::string_view key) override {
         ++looks;
         return engine_->try_get(key);
@@ -163,6 +165,12 @@ public:
     SnapshotSlots* sending = nullptr;                    // likewise
     size_t cache_bytes = 0;                              // likewise
     catalogue::Settings chosen;                          // for the keyspace
+    std::shared_ptr<catalogue::Catalogue> known;
+    void name_keyspace(const std::string& name) {
+        known = std::make_shared<catalogue::Catalogue>();
+        known->keyspaces.emplace_back().id = kKeyspace;
+        known->keyspaces.back().name = name;
+    }
     kv::Level allowed = kv::kNewestLevel;
 
     sim::DiskImage image;
@@ -339,6 +347,7 @@ private:
     void wake(GroupId) override { awake_ = true; }
     kv::Level level() const override { return allowed; }
     catalogue::Settings settings(GroupId) const override { return chosen; }
+    std::shared_ptr<const catalogue::Catalogue> known_catalogue() const override { return known; }
     bool has_room(const Origin& origin) const override { return !full_links.contains(origin.link); }
     NodeId self() const override { return NodeId(config_.self.value); }
     void on_persisted(journal::BatchId through) override {

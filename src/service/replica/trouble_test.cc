@@ -209,6 +209,22 @@ TEST(Trouble, AFollowerTakesNoMoreThanItMayHoldWhileItsEngineIsFull) {
     EXPECT_EQ(last(), taken + 1);
 }
 
+TEST(Trouble, AFollowerOfTopicsHoldsLittleWhileItsEngineIsBehind) {
+    Bench b(3);
+    b.name_keyspace("@topics.1");
+    b.engine->behind = true;
+    const auto is_taken = [&](uint64_t index) {
+        append(b, index - 1, {entry(index, effect("k", std::string(900'000, 'x')))}, index - 1);
+        return b.replica->status().raft.last.value == index;
+    };
+    uint64_t next = 1;
+    while (next < 20 && is_taken(next))
+        ++next;
+    EXPECT_LT(next, 10u);
+    b.engine->behind = false;
+    EXPECT_TRUE(is_taken(next));
+}
+
 TEST(Trouble, AFollowerTakesNoMoreThanFitsAndGoesOnByItself) {  // replica_full_follower_takes
     Bench b(3);
     b.peers_vote = false;

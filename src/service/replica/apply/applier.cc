@@ -5,6 +5,7 @@
 
 #include "base/mutant.h"
 #include "core/catalogue/changes.h"
+#include "core/store/facet.h"
 #include "port/sync.h"
 
 namespace asterias::replica {
@@ -20,6 +21,9 @@ constexpr int64_t kWindowBytesPerMicrosecond = 32;
 constexpr size_t kBusyWrites = 64;
 constexpr Duration kBusyTime = milliseconds(150);
 constexpr Duration kFirstPoll = microseconds(100), kLastPoll = milliseconds(2);
+// A group that yields applies one byte a microsecond, and less while the engine stays behind.
+constexpr Duration kYieldHalvesAfter = seconds(2);
+constexpr int64_t kYieldHalvingsMax = 3;
 constexpr size_t kAheadFactor = 4;  // times engine_bytes are applied while a batch is written
 }  // namespace
 
@@ -170,6 +174,7 @@ void Applier::apply_committed() {
         (is_blocked() && !write_to_engine()))
         return;
     const LogIndex before = applied_.index;
+    const size_t bytes_before = slice_.bytes;
     try {
         // A poisonous entry stops this group, not the node.
         CheckTrap trap;
@@ -186,8 +191,30 @@ void Applier::apply_committed() {
         return quarantine_.add_failure(to_apply_.front().index, failed.what());
     }
     if (applied_.index == before) return;
+    yield_to_others(slice_.bytes - bytes_before);
     applied_count_.add(applied_.index.value - before.value);
     group_.core->step({group_.now(), raft::Applied{applied_.index}});
+}
+
+// A stalled engine stops every keyspace of the node. So the groups of topics slow down before that,
+// and their leaders pass the delay on to the producers. They never stop, because the engine may
+// need their deletions to recover.
+void Applier::yield_to_others(size_t applied_bytes) {
+    if (!group_.parts.engine.is_behind()) return yields_since_.reset();
+    const auto known = group_.parts.host.known_catalogue();
+    const catalogue::Keyspace* own = known ? known->find(group_.keyspace) : nullptr;
+    if (!own || !kv::is_log(own->facet())) return;
+    const Instant now = group_.now();
+    if (!yields_since_) yields_since_ = now;
+    const int64_t halvings =
+        std::min<int64_t>((now - *yields_since_) / kYieldHalvesAfter, kYieldHalvingsMax);
+    yields_until_ = now + microseconds(applied_bytes << halvings);
+}
+
+// A new leader first applies all that it has, because its group serves nothing until then.
+bool Applier::is_yielding() const {
+    return yields_until_ > group_.now() && group_.parts.engine.is_behind() &&
+           (!group_.leading || group_.core->ready_to_lead());
 }
 
 Result<void> Applier::adopt(const wire::Entry& entry) {
@@ -300,6 +327,7 @@ size_t Applier::window_bytes() const {
 }
 
 bool Applier::is_ahead_of_engine() const {
+    if (is_yielding()) return true;
     return pauses_ || (writing_ && unwritten_.bytes >= kAheadFactor * group_.parts.engine_bytes);
 }
 

@@ -100,6 +100,9 @@ public:
         return engine_stalled_ && unwritten_.bytes >= group_.parts.unwritten_bytes_max;
     }
 
+    // It holds topics, and waits because the engine is behind.
+    bool is_yielding() const;
+
     // In between nothing is applied or written.
     void begin_install();
     void installed(Applied applied);
@@ -108,6 +111,7 @@ public:
 private:
     struct Unwritten;
 
+    void yield_to_others(size_t applied_bytes);
     void apply_entry(const wire::Entry& entry);
     void apply_effects(const wire::Entry& entry);
     bool still_to_come() const;
@@ -152,7 +156,9 @@ private:
         bool foreign = false;     // some of it is in no overlay
     } unwritten_, handed_;
     std::unique_ptr<port::PendingWrite> writing_;  // of handed_, which comes before unwritten_
-    bool engine_stalled_ = false;                  // it refused the last write for want of space
+    std::optional<Instant> yields_since_;
+    Instant yields_until_;  // a group of logs applies nothing before, while the engine is behind
+    bool engine_stalled_ = false;  // it refused the last write for want of space
     Instant stalled_since_, next_engine_try_;
     Instant next_engine_write_;            // by a tick
     bool pauses_ = false, polls_ = false;  // for catch_up()

@@ -11,6 +11,7 @@ namespace {
 
 // More than the head of an entry and of its records.
 constexpr uint64_t kEntryMargin = 4096;
+constexpr uint64_t kYieldingBytesMax = 4 * 1024 * 1024;  // that a follower takes and does not apply
 constexpr Duration kQuorumPatience = seconds(1);
 
 }  // namespace
@@ -77,6 +78,9 @@ bool DiskSpace::follower_has_space(const raft::Message& message, const LogSizes&
     const bool waits = applier_.is_blocked() && log.bytes_behind(applier_.applied().index) >
                                                     group_.parts.unwritten_bytes_max;
     if (waits) return false;
+    // Else only the leader's own engine would slow the producers down.
+    if (applier_.is_yielding() && log.bytes_behind(applier_.applied().index) > kYieldingBytesMax)
+        return false;
     return !journal_full_ || group_.parts.journal.fits(append->entries);
 }
 

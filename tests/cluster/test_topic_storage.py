@@ -1,0 +1,98 @@
+"""A partition keeps its records, producers and timer on each way that it can take, and the records
+that it deletes leave the disk."""
+import contextlib
+import os
+from pathlib import Path
+
+import pytest
+from _cluster import run
+from _kafka import PATIENCE, Wire, batch, read_all, servers
+from _tap import poll
+
+
+def asterias(node, *words):
+    return run(*words, "--node", "{}:{}".format(*node.resp))
+
+
+def produce(wire, topic, data, partition=0):
+    """Returns the offset. A batch without a producer ID may be stored more than once."""
+
+    def stored():
+        error, offset = wire.produce(topic, data, partition)
+        return [offset] if error == 0 else None
+
+    return poll(stored, PATIENCE, "an acknowledged batch")[0]
+
+
+def content(node, topic):
+    messages = read_all({"bootstrap.servers": servers(node)}, topic)
+    return [(one.offset(), one.key(), one.value(), one.timestamp()) for one in messages]
+
+
+@pytest.mark.cluster(kafka=True, options=["--balance", "off", "--log-retained-bytes-max", "1MiB"])
+def test_snapshots_and_backups_keep_records_producers_and_timers(cluster, start_cluster, tmp_path):
+    common = {"key": b"k", "producer": 7, "epoch": 0}
+    batches = [batch(b"x" * 300, b"y", codec=n, sequence=2 * n, **common) for n in range(5)]
+    with Wire(cluster.nodes[0]) as wire:
+        wire.create(name="kept")
+        assert [produce(wire, "kept", one) for one in batches] == [0, 2, 4, 6, 8]
+    wanted = content(cluster.nodes[0], "kept")
+    assert len(wanted) == 10
+    (keyspace,) = [name for name in cluster.groups() if name.startswith("@topics.")]
+    heir = cluster.followers(keyspace)[0]
+    filler = batch(900_000 * b"x")
+
+    def change_replica(*order):
+        door = "{}:{}".format(*cluster.nodes[0].http)
+        words = ["--keyspace", keyspace, "--node", heir.status()["node"], "--node-address", door]
+        poll(lambda: run("replica", *order, *words).returncode == 0, 60, f"replica {order[0]}")
+
+    def gets_a_snapshot():
+        change_replica("remove", "--force")
+        with Wire(cluster.leader(keyspace)) as wire:
+            for number in range(24):  # until the log of each group is cut
+                produce(wire, "filler", filler, number % 8)
+        change_replica("add")
+        return heir.metric("asterias_group_snapshots_installed_total")
+
+    with Wire(cluster.nodes[0]) as wire:
+        wire.create(8, name="filler")
+    poll(gets_a_snapshot, 120, "a snapshot")
+    change_replica("transfer")
+    assert cluster.leader(keyspace) is heir
+    assert asterias(heir, "backup", tmp_path / "backup").returncode == 0
+    restored = start_cluster(nodes=1, kafka=True).nodes[0]
+    assert asterias(restored, "restore", tmp_path / "backup").returncode == 0
+
+    for node in (heir, restored):
+        assert content(node, "kept") == wanted
+        with Wire(node) as wire:
+            assert produce(wire, "kept", batches[2]) == 4
+        with node.resp_client() as client:
+            client.call(*"TOPIC.ALTER kept SET cleanup.policy compact SET segment.ms 1".split())
+        poll(lambda: content(node, "kept") == wanted[-1:], PATIENCE, "compaction")
+
+
+@pytest.mark.cluster(nodes=1, kafka=True)
+def test_retention_gives_the_space_back(cluster):
+    node = cluster.nodes[0]
+
+    def table_bytes():
+        sizes = []
+        for table in Path(node.data).rglob("*.sst"):
+            with contextlib.suppress(FileNotFoundError):
+                sizes.append(table.stat().st_size)
+        return sum(sizes)
+
+    data = batch(os.urandom(1_000_000))
+    with Wire(node) as wire:
+        wire.create(4, name="large")
+        for number in range(120):
+            produce(wire, "large", data, number % 4)
+    poll(lambda: table_bytes() > 80_000_000, PATIENCE, "tables")
+    with node.resp_client() as client:
+        client.call("TOPIC.ALTER", "large", "SET", "retention.bytes", "2MB")
+    poll(lambda: table_bytes() < 30_000_000, 2 * PATIENCE, "free space")
+    with Wire(node) as wire:
+        error, end, records = wire.fetch("large", wire.offset_at("large", -2)[2], each=1 << 22)
+    assert error == 0 and [record.offset for record in records] == [end - 2, end - 1]
