@@ -46,6 +46,18 @@ port::Task<std::vector<Broker>> Brokers::list() {
     co_return all;
 }
 
+std::vector<Broker> Brokers::beyond_reach() const {
+    std::vector<Broker> all;
+    if (!gateway_.about.layout) return all;
+    const auto nodes = gateway_.about.layout().nodes;
+    const auto reached = std::ranges::count(nodes, true, &edge::Layout::Node::is_connected);
+    for (const edge::Layout::Node& node : nodes)
+        if (2 * reached < std::ssize(nodes) && !node.is_connected && known_.contains(node.id))
+            all.push_back({static_cast<int32_t>(node.id.value), known_.at(node.id)});
+    std::ranges::sort(all, {}, &Broker::id);
+    return all;
+}
+
 const Broker& Brokers::serving(const std::vector<Broker>& all, NodeId node) {
     const auto found = std::ranges::find(all, static_cast<int32_t>(node.value), &Broker::id);
     return found == all.end() ? all.front() : *found;

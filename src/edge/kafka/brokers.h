@@ -20,6 +20,8 @@ public:
 
     // Ascending, and never without this node. Only the first calls wait for the other nodes.
     port::Task<std::vector<Broker>> list();
+    // If this node is in a minority, the brokers that it cannot reach, as far as it knows them.
+    std::vector<Broker> beyond_reach() const;
     int32_t own_id() const;
     // The broker of `node` if `all` has it. Otherwise the first one, since any node serves any
     // partition and any group.

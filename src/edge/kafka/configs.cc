@@ -132,6 +132,7 @@ port::Task<> serve_describe_configs(Exchange& exchange) {
     if (!in.ok()) co_return;
     kafka::Writer& out = exchange.out.i32(0).count(all.size());
     for (const Resource& resource : all) {
+        if (!exchange.may_hold(out.size())) co_return;
         std::vector<Shown> shown;
         const Fault fault = co_await look_at(exchange, resource, shown);
         std::erase_if(shown, [&asked = resource.asked](const Shown& one) {

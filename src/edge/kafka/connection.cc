@@ -18,6 +18,7 @@ bool needs_user(ApiKey key) {
 
 port::Task<> run_exchange(std::shared_ptr<Exchange> exchange) {
     co_await exchange->api.serve(*exchange);
+    exchange->may_hold(exchange->out.size());
     if (!exchange->in.ok()) {
         exchange->has_response = false;
         exchange->closes = "its request " + std::string(exchange->api.name) +
@@ -62,12 +63,13 @@ port::Consumed Connection::on_data(const Bytes& available) {
     is_parsing_ = true;
     has_backlog_ = false;
     size_t at = 0, wanted = 0;
+    bool waits_for_room = false;
     for (size_t count = 0; !is_winding_up_ && available.size() - at >= kafka::kLengthBytes;) {
         const size_t length = kafka::length_at(available, at), left = available.size() - at;
         // The login that is under way decides how the next request is read.
         has_backlog_ = !was_admitted() && !exchanges_.empty();
         if (has_backlog_ || !accepts_length(length)) break;
-        if ((has_backlog_ = !has_room_for(length))) break;
+        if ((has_backlog_ = waits_for_room = !has_room_for(length))) break;
         if (left < kafka::kLengthBytes + length) {
             // The buffer grows with what the client has sent, not with what it has announced.
             wanted = std::min(kafka::kLengthBytes + length, std::max(4 * left, kSmallBytes));
@@ -80,7 +82,8 @@ port::Consumed Connection::on_data(const Bytes& available) {
         has_room_ = false;
         begin(request);
     }
-    count_buffered(std::max(available.size() - at, wanted));
+    // If their first bytes counted, the requests that wait for room could keep each other out.
+    count_buffered(waits_for_room ? 0 : std::max(available.size() - at, wanted));
     if (wanted > kSmallBytes && parts_.request_bytes > 2 * kBuffersBytesMax)
         refuse("this node holds too many half-sent requests (kafka-buffers-bytes-max)");
     is_parsing_ = false;
@@ -166,6 +169,7 @@ void Connection::send_ready() {
     while (!exchanges_.empty() && exchanges_.front()->has_ended) {
         const std::shared_ptr<Exchange> exchange = std::move(exchanges_.front());
         exchanges_.pop_front();
+        ++line_->answered;
         running_bytes_ -= exchange->bytes;
         if (exchange->has_response && exchange->is_bare)
             kafka::Writer().bytes({}).move_to(socket_->out());

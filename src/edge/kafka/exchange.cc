@@ -19,6 +19,11 @@ Exchange::Exchange(Parts& shared, std::shared_ptr<Line> connection, const Api& r
     in.tags();
 }
 
+Exchange::~Exchange() {
+    parts.request_bytes -= bytes;
+    parts.response_bytes -= held_bytes_;
+}
+
 Wait Exchange::new_wait() const { return Wait(parts.bells, line->id, line->is_gone); }
 
 Instant Exchange::now() const { return parts.gateway.now(); }
@@ -52,6 +57,15 @@ bool Exchange::sees(std::string_view name) const {
     return std::ranges::any_of(
         std::array{TopicInfo, TopicList, TopicRead, TopicAppend},
         [&](resp::CommandId command) { return allows(command, users::kAny, name); });
+}
+
+bool Exchange::may_hold(size_t response_bytes) {
+    parts.response_bytes += response_bytes - std::exchange(held_bytes_, response_bytes);
+    lacks_room_ |= held_bytes_ > kSmallBytes && parts.response_bytes > 2 * kBuffersBytesMax;
+    if (!lacks_room_) return true;
+    has_response = false;
+    closes = "this node holds too many unread responses (kafka-buffers-bytes-max)";
+    return false;
 }
 
 void Exchange::let_next_begin() {

@@ -16,6 +16,7 @@ struct Described {
     std::string name;
     Code code = Code::None;
     edge::TopicPtr topic{};
+    bool is_doubtful = false;  // the list of topics could not be read
 };
 
 // The references outlive the task.
@@ -58,6 +59,7 @@ port::Task<std::vector<Described>> describe_named(Exchange& exchange, std::vecto
     size_t next = 0, created = 0;
     for (Described& one : all) {
         if (one.code != Code::None) continue;
+        one.is_doubtful = !found;
         one.topic = found ? (*found)[next++] : exchange.parts.gateway.topics->cached(one.name);
         if (one.topic) continue;
         if (found && !may_create)
@@ -121,7 +123,8 @@ void write_brokers(Exchange& exchange, const std::vector<Broker>& brokers) {
     }
     if (exchange.version >= 2) out.text(exchange.parts.gateway.about.cluster);
     // Any node serves the calls that clients send to the controller.
-    if (exchange.version >= 1) out.i32(exchange.parts.brokers.own_id());
+    if (exchange.version >= 1)
+        out.i32(Brokers::serving(brokers, NodeId(exchange.parts.gateway.about.node)).id);
 }
 
 void write_topics(Exchange& exchange, const std::vector<Broker>& brokers,
@@ -167,7 +170,11 @@ port::Task<> serve_metadata(Exchange& exchange) {
     else
         all = co_await describe_named(exchange, std::move(*names),
                                       may_create && exchange.parts.options.create_topics == "yes");
-    const std::vector<Broker> brokers = co_await exchange.parts.brokers.list();
+    // Clients forget the brokers that are not named, so a node that is cut off would keep them.
+    std::vector<Broker> brokers;
+    if (std::ranges::any_of(all, &Described::is_doubtful))
+        brokers = exchange.parts.brokers.beyond_reach();
+    if (brokers.empty()) brokers = co_await exchange.parts.brokers.list();
     if (exchange.version >= 3) exchange.out.i32(0);
     write_brokers(exchange, brokers);
     write_topics(exchange, brokers, all, of_topics);

@@ -11,6 +11,9 @@ constexpr size_t kAppendedMax = 64, kAppendBytes = 1024 * 1024;
 // All connections together check about so many bytes in one turn of the event loop.
 constexpr size_t kCheckedBytesOfTurn = 4 * 1024 * 1024;
 constexpr size_t kCheckedBytesMax = 256 * 1024 * 1024;  // kafka-inflated-bytes-max
+// An idempotent producer has at most five requests under way, and some of other APIs.
+constexpr uint64_t kRequestsUnderWay = 8;
+constexpr Duration kEarlierLook = milliseconds(5);
 
 Fault fault_of_batch(const Error& error) {
     return {error.code == Errc::Corrupt       ? Code::CorruptMessage
@@ -56,6 +59,28 @@ port::Task<> check_batches(Exchange& exchange, std::optional<Bytes> transaction,
         parts.checked_bytes += bytes;
         checked += bytes;
     }
+}
+
+bool may_be_repeated(const Slot& slot) {
+    const Code code = slot.fault.code;
+    return code == Code::NotLeaderOrFollower || code == Code::RequestTimedOut ||
+           code == Code::KafkaStorageError || code == Code::UnknownTopicOrPartition;
+}
+
+bool has_gap(const Slot& slot) { return slot.fault.code == Code::OutOfOrderSequenceNumber; }
+
+// A batch behind one that has failed for the moment fails in the same way. If librdkafka heard of
+// the gap, it would begin a new epoch, and so store again all batches whose outcome is unknown.
+// The references outlive the task.
+port::Task<> excuse_gaps(Exchange& exchange, Slots& slots) {
+    Line& line = *exchange.line;
+    for (Wait wait = exchange.new_wait(); line.answered + 1 < exchange.number && !wait.has_ended();)
+        co_await wait.until(exchange.now() + kEarlierLook);
+    if (line.failed_produce == 0 || line.failed_produce + kRequestsUnderWay < exchange.number)
+        co_return;
+    for (Slot& slot : slots.all)
+        if (has_gap(slot))
+            slot.fault = {Code::NotLeaderOrFollower, "an earlier batch has to be sent again first"};
 }
 
 void count_batches(Metrics& metrics, const Slots& slots) {
@@ -111,6 +136,9 @@ port::Task<> serve_produce(Exchange& exchange) {
     const std::vector<kv::Reply> replies = co_await sent.replies();
     for (size_t i = 0; i < shares.size(); ++i)
         shares[i].take(replies[i]);
+    if (std::ranges::any_of(slots.all, may_be_repeated))
+        exchange.line->failed_produce = std::max(exchange.line->failed_produce, exchange.number);
+    if (std::ranges::any_of(slots.all, has_gap)) co_await excuse_gaps(exchange, slots);
 
     count_batches(exchange.parts.metrics, slots);
     if (acks != 0) co_return write_produced(exchange, slots);

@@ -32,6 +32,11 @@ Slots::Slots(kafka::Reader& in, const std::function<void(Slot&)>& rest) {
 }
 
 void Slots::check(Exchange& exchange, resp::CommandId command, users::Access access) {
+    if (!exchange.may_hold(all.size() * sizeof(Slot))) {
+        for (Slot& slot : all)
+            slot.fault = {Code::NotLeaderOrFollower};
+        return;
+    }
     size_t next = 0;
     for (const auto& [name, count] : topics_) {
         const Code code = !topic::check_name(name.view()) ? Code::UnknownTopicOrPartition

@@ -38,6 +38,7 @@ public:
     Slots(kafka::Reader& in, const std::function<void(Slot&)>& rest);
 
     // Refuses the slots that the user may not use, and those of names that no topic can have.
+    // It refuses all if the door has no room for them.
     void check(Exchange& exchange, resp::CommandId command, users::Access access);
     // Divides the slots that have no fault. A share ends when it has reached either limit.
     std::vector<Share> shares(size_t slots_max, size_t bytes_max = SIZE_MAX);

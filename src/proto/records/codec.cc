@@ -17,6 +17,8 @@ namespace {
 // Java's clients put blocks of Snappy behind this and two versions, each block with its length.
 constexpr std::string_view kSnappyStream("\x82SNAPPY\0", 8);
 constexpr size_t kSnappyStreamHeadBytes = 16;
+constexpr std::string_view kLz4Frame = "\x04\x22\x4D\x18";  // its flags follow
+constexpr uint8_t kLz4IndependentBit = 0x20;
 constexpr int kGzipWindow = 15 + 16;  // the largest window, inside gzip's header
 
 std::unexpected<Error> damaged(Codec codec) {
@@ -79,6 +81,10 @@ Result<Bytes> from_gzip(const Bytes& packed, size_t bytes_max) {
 }
 
 Result<Bytes> from_lz4(const Bytes& packed, size_t bytes_max) {
+    if (packed.view().starts_with(kLz4Frame) && packed.size() > kLz4Frame.size() &&
+        !(packed[kLz4Frame.size()] & kLz4IndependentBit))
+        return fail(Errc::InvalidArgument,
+                    "the blocks of LZ4 must be independent, since Java's clients read no others");
     LZ4F_dctx* context = nullptr;
     LZ4F_createDecompressionContext(&context, LZ4F_VERSION);
     CHECK(context != nullptr, "LZ4 gets its memory");

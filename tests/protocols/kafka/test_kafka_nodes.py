@@ -12,7 +12,7 @@ from _etcd import certificates
 from _kafka import PATIENCE, Wire, batch, fetch_request, read_all, servers, serving_topics
 from _tap import poll
 from _users import close, logged_in, password_of
-from kafka.protocol import admin, metadata
+from kafka.protocol import admin, commit, metadata
 
 
 def restart(cluster, node, *options):
@@ -64,6 +64,31 @@ def test_a_write_without_a_majority_has_an_unknown_outcome():
             # Only REQUEST_TIMED_OUT leaves it open whether the record is stored.
             assert at == -1 and code in (6, 7)
             assert code == 7 or b"second" not in [record.value for record in records]
+
+
+def test_a_node_without_a_majority_sends_its_clients_away_with_codes_that_they_survive():
+    with Cluster(nodes=3, kafka=True, options=["--command-timeout", "1s"]) as cluster:
+        alone, *others = cluster.nodes
+        with Wire(alone) as wire:
+
+            def named():
+                return sorted(one[1:3] for one in wire.describe(topic).brokers)
+
+            def error_of_offsets():
+                return wire.ask(commit.OffsetFetchRequest[2]("g", None)).error_code
+
+            topic = wire.create()
+            poll(lambda: len(named()) == 3 and not error_of_offsets(), PATIENCE, "the cluster")
+            for node in others:
+                node.kill()
+            assert poll(error_of_offsets, PATIENCE, "an error") in (14, 16)
+            assert wire.ask_bytes(22, 1, struct.pack(">hi", -1, 0))[4:6] == struct.pack(">h", 14)
+            addresses = sorted(node.kafka for node in others)
+            poll(lambda: named() == addresses, PATIENCE, "the other brokers")
+            others[0].start()
+            addresses = sorted([alone.kafka, others[0].kafka])
+            poll(lambda: named() == addresses, PATIENCE, "the living brokers")
+        others[1].start()
 
 
 @pytest.mark.parametrize("address", ["PLAINTEXT://host:9092", "0.0.0.0", "a:1,b:2", "host:0"])

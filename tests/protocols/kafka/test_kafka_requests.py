@@ -4,6 +4,7 @@ import random
 import socket
 import struct
 
+import lz4.frame
 import pytest
 import zstandard
 from _kafka import (
@@ -186,11 +187,20 @@ def test_deleted_records_are_out_of_range(wire):
     assert delete_before(-1) == (3, 0)
 
 
+def test_a_time_finds_no_deleted_record_inside_a_compressed_batch(wire):
+    topic = wire.create()
+    wire.produce(topic, batch(*3 * [99 * b"x"], codec=1, times=[10, 20, 30]))
+    wire.ask_bytes(21, 1, struct.pack(">i", 1) + text(topic) + struct.pack(">iiqi", 1, 0, 2, 0))
+    assert wire.offset_at(topic, 0) == (0, 30, 2)
+
+
 def test_bad_batches_get_kafkas_errors_and_nothing_of_them_is_stored(wire):
     topic = wire.create(settings={"cleanup.policy": "compact", "max.message.bytes": "100000"})
     good = batch(b"value", key=b"key")
     endless = zstandard.ZstdCompressor(write_content_size=False).compress(bytes(64 << 20))
+    long = batch(200_000 * b"x", key=b"key")
     cases = {
+        "linked blocks": (with_records(long, 3, lz4.frame.compress(long[61:])), 87),
         "checksum": (good[:-2] + b"X\0", 2),
         "cut off": (good[:-1], 2),
         "above the limit": (batch(100_000 * b"x", key=b"key"), 10),
@@ -222,6 +232,19 @@ def test_a_repeated_batch_keeps_its_offset_and_a_gap_is_refused(wire):
 
     assert [send(at) for at in (0, 2, 0, 6)] == [(0, 0), (0, 2), (0, 0), (45, -1)]
     assert send(4, epoch=0) == (47, -1)
+
+
+def test_a_gap_behind_a_batch_that_may_be_repeated_is_not_called_out_of_order(wire):
+    topic = new_name()
+
+    def send(sequence):
+        return wire.produce(topic, batch(b"a", producer=1 << 40, epoch=0, sequence=sequence))[0]
+
+    assert send(0) == 3
+    assert wire.try_create(topic)[0] == 0
+    codes = [send(1) for _ in range(10)]
+    assert (codes[0], codes[-1]) == (6, 45)
+    assert [send(0), send(1)] == [0, 0]
 
 
 def test_pipelined_requests_take_effect_and_are_answered_in_order(wire):

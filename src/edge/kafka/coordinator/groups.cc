@@ -49,7 +49,8 @@ port::Task<Coded<std::vector<consumer::GroupView>>> visible_groups(Exchange& exc
         if (!page) co_return std::unexpected(page.error());
         for (consumer::GroupView& group : page->groups)
             if (exchange.sees(group.name)) visible.push_back(std::move(group));
-        has_more = page->has_more;
+        const size_t bytes_of_group = sizeof(consumer::GroupView) + consumer::kNameBytesMax;
+        has_more = page->has_more && exchange.may_hold(visible.size() * bytes_of_group);
         list.after = page->last;
     }
     co_return visible;
@@ -81,6 +82,7 @@ port::Task<> serve_describe_groups(Exchange& exchange) {
             found = co_await consult(exchange, std::move(describe));
         }
         write_group(exchange, name, found);
+        if (!exchange.may_hold(exchange.out.size())) co_return;
         if (exchange.version < 3) continue;
         exchange.out.i32(shows_operations ? operations_on_group(exchange, name.view())
                                           : kafka::kOperationsOmitted);

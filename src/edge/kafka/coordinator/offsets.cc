@@ -133,7 +133,8 @@ private:
         }
         call_.partitions.clear();
         call_.from = page->next;
-        co_return bytes_ > kRequestBytesMax ? Code::MessageTooLarge : Code::None;
+        const bool fits = bytes_ <= kRequestBytesMax && exchange_.may_hold(bytes_);
+        co_return fits ? Code::None : Code::MessageTooLarge;
     }
 
     Exchange& exchange_;
@@ -213,7 +214,9 @@ port::Task<> serve_offset_fetch(Exchange& exchange) {
     }
     const bool needs_stable = exchange.version >= 7 && in.boolean();
     if (!in.ok()) co_return;
-    const Code whole = co_await fetch_offsets(exchange, std::move(group), !topics, result);
+    Code whole = co_await fetch_offsets(exchange, std::move(group), !topics, result);
+    // Java's consumers of Kafka 3 fail at the first code, and ask again after the second.
+    if (whole == Code::CoordinatorNotAvailable) whole = Code::NotCoordinator;
     if (whole != Code::None && (exchange.version >= 2 || !topics)) result.clear();
     kafka::Writer& out = begin_response(exchange, 3).count(result.size());
     for (auto& [name, partitions] : result) {

@@ -44,7 +44,11 @@ port::Task<Coded<consumer::Grant>> grant_producer(Exchange& exchange, consumer::
     if (init.writer.transactional_id.empty()) {
         if (!exchange.permits(resp::CommandId::TopicAppend, users::kWrite, std::nullopt))
             co_return std::unexpected(Code::ClusterAuthorizationFailed);
-        co_return co_await consult(exchange, init);
+        const auto plain = co_await consult(exchange, init);
+        // At this code, Java's producer would look for the coordinator of an ID that it lacks.
+        if (code_in(plain) == Code::CoordinatorNotAvailable)
+            co_return std::unexpected(Code::CoordinatorLoadInProgress);
+        co_return plain;
     }
     auto grant = co_await ask_as_writer(exchange, init);
     if (grant && grant->must_finish) {
