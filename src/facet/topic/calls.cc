@@ -32,9 +32,11 @@ std::string_view describe(Refusal refusal) {
         case Refusal::TooMuchWork:
             return "the request searches too many partitions by time; ask again for the others";
         case Refusal::TooLarge:
-            return "the batch is larger than the topic's max.message.bytes; send less at once, or raise that setting";
+            return "the batch is larger than the topic's max.message.bytes; send less at once, or "
+                   "raise that setting";
         case Refusal::Policy:
-            return "the topic is only compacted; add delete to its cleanup.policy to delete records";
+            return "the topic is only compacted; add delete to its cleanup.policy to delete "
+                   "records";
         case Refusal::OutOfOrderSequence:
             return "the sequence number of the batch does not follow the producer's last one";
         case Refusal::DuplicateSequence:

@@ -5,7 +5,7 @@
 namespace asterias::topic {
 namespace {
 
-// A lease does not follow the wall clock, and a restore begins it anew. So none is longer than this.
+// A lease does not follow the wall clock, and a restore begins it anew. So none lasts longer.
 constexpr int64_t kTimerMsMost = 3'600'000, kTimerLateMs = 60'000;
 
 std::string partition_prefix(Table table, uint64_t id, int32_t index) {

@@ -10,7 +10,8 @@
 namespace asterias::edge {
 
 inline constexpr std::string_view kForeignCursor =
-    "ERR this is no cursor of the feed of this cluster; copy it whole, or leave it out to begin now";
+    "ERR this is no cursor of the feed of this cluster; copy it whole, or leave it out to "
+    "begin now";
 
 // The member of a reply that is a map, or nil.
 const kv::Reply& member_of(const kv::Reply& map, std::string_view name);

@@ -11,7 +11,8 @@ std::string lost_partition(const topic::Topic& topic, int32_t index) {
     const std::string keyspace(kv::row_of(topic::group_of(topic.name, index)).keyspace);
     return "NOTFOUND the topic '" + topic.name + "' has lost its partition " +
            std::to_string(index) + ", because the keyspace " + keyspace +
-           " was dropped or is not restored yet. Restore it, or delete the topic and create it again";
+           " was dropped or is not restored yet. Restore it, or delete the topic and "
+           "create it again";
 }
 
 }  // namespace
