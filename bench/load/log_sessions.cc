@@ -8,6 +8,7 @@
 #include "base/prng.h"
 #include "proto/kafka/frame.h"
 #include "proto/records/batch.h"
+#include "wire/json/writer.h"
 
 namespace asterias::load {
 namespace {
@@ -98,7 +99,8 @@ public:
         : subject_(std::move(subject)), inbox_(fmt::format("in.{}", seed)), noise_(seed) {}
 
     void greet(std::string& out) override {
-        out += fmt::format("CONNECT {{\"verbose\":false}}\r\nSUB {} 1\r\n", inbox_);
+        out += fmt::format("CONNECT {}\r\nSUB {} 1\r\n",
+                           json::Object().add("verbose", false).text(), inbox_);
     }
 
     void ask(const Request& asked, std::string& out) override {
