@@ -40,6 +40,8 @@ Store::Sent::Sent(Store& store, std::vector<kv::Command> commands, execute::Stre
     owed_ = commands.size();
     edge::Gateway& gateway = store.gateway_;
     for (size_t i = 0; i < commands.size(); ++i) {
+        // A read has no unknown outcome, and Java's consumer fails at REQUEST_TIMED_OUT.
+        if (!commands[i].is_write()) replies_[i] = kv::Reply::error(edge::kNotServing);
         const size_t bytes = execute::bytes_of(commands[i]);
         gateway.command_budget.charge(bytes);
         gateway.reply_budget.asked();

@@ -91,6 +91,26 @@ def test_a_node_without_a_majority_sends_its_clients_away_with_codes_that_they_s
         others[1].start()
 
 
+def test_a_fetch_that_the_stop_of_its_node_cuts_short_may_be_repeated():
+    def connect():
+        with contextlib.suppress(ConnectionError):
+            return Wire(first)
+
+    with serving_topics(2) as cluster:
+        first, second = cluster.nodes
+        first.kill()
+        second.kill()
+        first.start()
+        with poll(connect, PATIENCE, "the port") as wire:
+            request = fetch_request("first", {0: 0})
+            wire.send(request)
+            poll(lambda: first.metric("asterias_kafka_requests_total"), PATIENCE, "the request")
+            assert first.terminate(PATIENCE) == 0
+            assert wire.receive(request).topics[0][1][0][1] == 6
+        first.start()
+        second.start()
+
+
 @pytest.mark.parametrize("address", ["PLAINTEXT://host:9092", "0.0.0.0", "a:1,b:2", "host:0"])
 def test_a_wrong_advertised_address_is_refused_by_name(address):
     done = run("config", "--kafka-advertise", address)
