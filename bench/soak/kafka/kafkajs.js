@@ -42,10 +42,12 @@ async function transact(number, commits) {
     });
     await producer.connect();
     const transaction = await producer.transaction();
-    const messages = read.map((_, partition) => ({ partition, value: String(number) }));
-    const sent = await transaction.send({ topic: TOPIC, messages, compression: kafkajs.CompressionTypes.GZIP });
-    // A retry of kafkajs skips the partitions that have moved to a broker which has answered already.
-    assert.equal(sent.length, PARTITIONS, "kafkajs has not sent all partitions");
+    // When kafkajs repeats a send to several brokers, it can skip a partition, or send its records
+    // again under new sequence numbers. So each send has one partition.
+    for (const partition of read.keys()) {
+      const messages = [{ partition, value: String(number) }];
+      await transaction.send({ topic: TOPIC, messages, compression: kafkajs.CompressionTypes.GZIP });
+    }
     if (!commits) return await transaction.abort();
     outcomes.set(number, "unknown");
     await transaction.commit();
