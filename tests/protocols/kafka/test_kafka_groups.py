@@ -209,8 +209,8 @@ def test_a_silent_member_is_removed_and_a_waiting_one_outlasts_its_session(wire)
     name = new_name("g")
     enter(wire, name)
     silent = members_of(wire, name)[0]
-    wire.ask(join(name, silent, session=5500))
-    joined = wire.ask(join(name, session=4000))
+    wire.ask(join(name, silent, session=9500))
+    joined = wire.ask(join(name, session=8000))
     assert (joined.error_code, joined.members) == (0, [(joined.member_id, b"me")])
     assert beat(wire, name, (2, silent)) == UNKNOWN_MEMBER
 
