@@ -164,6 +164,8 @@ CLI::App* add_dev(CLI::App& app, DevOptions& dev) {
                         "DNS port of the first node; by default, the nodes have none");
     command->add_option("--amqp-port", dev.amqp_port,
                         "AMQP port of the first node; by default, the nodes have none");
+    command->add_option("--kafka-port", dev.kafka_port,
+                        "Kafka port of the first node; by default, the nodes have none");
     command->add_option("--proxy-port", dev.proxy_port,
                         "Proxy port of the first node; by default, the nodes have none");
     command->add_flag("--all-ports", dev.all_ports,
