@@ -92,11 +92,12 @@ def leader_of(cluster: Cluster, index: int) -> Node:
         described = wire.describe("first")
     leader = described.topics[0][-1][index][2]
     port = next(broker[2] for broker in described.brokers if broker[0] == leader)
-    return next(node for node in cluster.nodes if node.kafka[1] == port)
+    return next(node for node in cluster.nodes if port in (node.kafka or ()))
 
 
 def peak_mib(cluster: Cluster) -> int:
-    texts = [Path(f"/proc/{node.process.pid}/status").read_text() for node in cluster.nodes]
+    processes = [node.process for node in cluster.nodes if node.process]
+    texts = [Path(f"/proc/{process.pid}/status").read_text() for process in processes]
     return max(int(re.findall(r"VmHWM:\s*(\d+)", text)[0]) for text in texts) // 1024
 
 

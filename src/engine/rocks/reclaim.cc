@@ -19,8 +19,8 @@ constexpr uint64_t kMuchBytes = 32 * kMiB;
 // A run of deletions is long from the first, and has ended below the second between two looks.
 constexpr uint64_t kLongRun = 20'000, kFewDeletions = 200;
 constexpr size_t kSuggestedMost = 8;  // tables at a time: each suggestion looks at all levels
-// Spans are gathered for so many looks before their remains are judged. A round moves the
-// deletions down one level.
+// Spans are gathered for so many looks before their remains are judged. Each round but the
+// first moves the deletions down one level.
 constexpr uint32_t kRemainsLooks = 25, kRemainsRoundsMax = 8;
 // For a running compaction to end, before tables are deleted. After that the next look tries again.
 constexpr Duration kCompactionPatience = seconds(1);
@@ -29,6 +29,20 @@ uint64_t property(rocksdb::DB& db, const std::string& name) {
     uint64_t value = 0;
     db.GetIntProperty(name, &value);
     return value;
+}
+
+// Approximately, with deleted rows. A compaction that ends meanwhile cannot delete its inputs, and
+// of all readers only an iterator does that when it ends. So one is held.
+uint64_t bytes_in(rocksdb::DB& db, const std::vector<EmptiedSpans::Span>& spans) {
+    std::vector<rocksdb::Range> ranges;
+    ranges.reserve(spans.size());
+    for (const EmptiedSpans::Span& span : spans)
+        ranges.emplace_back(slice(span.from), slice(span.to));
+    std::vector<uint64_t> sizes(ranges.size());
+    const std::unique_ptr<rocksdb::Iterator> holder(db.NewIterator({}));
+    db.GetApproximateSizes(ranges.data(), static_cast<int>(ranges.size()), sizes.data())
+        .PermitUncheckedError();
+    return std::reduce(sizes.begin(), sizes.end());
 }
 
 }  // namespace
@@ -184,23 +198,18 @@ bool Reclaimer::delete_emptied_tables() {
 // the partitions of topics have, that can be most of them. If they are a third of all bytes, their
 // tables are compacted down a level at a time. True: the spans are to be looked at again.
 bool Reclaimer::has_large_remains(const std::vector<EmptiedSpans::Span>& spans) {
-    const uint64_t all = property(parts_.db, rocksdb::DB::Properties::kLiveSstFilesSize);
+    using Names = rocksdb::DB::Properties;
+    const uint64_t all = property(parts_.db, Names::kLiveSstFilesSize);
     const uint64_t few = 2 * parts_.db.GetOptions().write_buffer_size;
     if (all > few && remains_rounds_ < kRemainsRoundsMax) {
         if (++remains_looks_ < kRemainsLooks) return true;
-        std::vector<rocksdb::Range> ranges;
-        ranges.reserve(spans.size());
-        for (const EmptiedSpans::Span& span : spans)
-            ranges.emplace_back(slice(span.from), slice(span.to));
-        std::vector<uint64_t> sizes(ranges.size());
-        parts_.db.GetApproximateSizes(ranges.data(), static_cast<int>(ranges.size()), sizes.data())
-            .PermitUncheckedError();
-        if (std::reduce(sizes.begin(), sizes.end()) >
-            std::max(few, remains_rounds_ ? 0 : all / 3)) {
-            if (rests_ > 0 || property(parts_.db, rocksdb::DB::Properties::kNumRunningCompactions))
-                return true;
-            ++remains_rounds_;
-            compact_down(ranges.front().start, ranges.back().limit);
+        // In this order, because a compaction that waits may begin in between.
+        if (remains_rounds_ > 0 && (rests_ > 0 || property(parts_.db, Names::kCompactionPending) ||
+                                    property(parts_.db, Names::kNumRunningCompactions)))
+            return true;
+        if (bytes_in(parts_.db, spans) > std::max(few, remains_rounds_ ? 0 : all / 3)) {
+            if (remains_rounds_++ > 0)
+                compact_down(slice(spans.front().from), slice(spans.back().to));
             return true;
         }
     }

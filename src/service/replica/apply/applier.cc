@@ -211,9 +211,11 @@ void Applier::yield_to_others(size_t applied_bytes) {
     yields_until_ = now + microseconds(applied_bytes << halvings);
 }
 
-// A new leader first applies all that it has, because its group serves nothing until then.
+// A new leader first applies all that it has, because its group serves nothing until then. A new
+// copy does not yield either: it would never catch up, and it paces the writers itself.
 bool Applier::is_yielding() const {
     return yields_until_ > group_.now() && group_.parts.engine.is_behind() &&
+           group_.core->membership().votes(group_.config.self) &&
            (!group_.leading || group_.core->ready_to_lead());
 }
 
