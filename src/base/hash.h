@@ -22,7 +22,7 @@ inline uint64_t stable_hash(std::string_view bytes) {
         bytes.remove_prefix(8);
     }
     uint64_t rest = 0;
-    std::memcpy(&rest, bytes.data(), bytes.size());
+    if (!bytes.empty()) std::memcpy(&rest, bytes.data(), bytes.size());
     mix(rest);
     mix(h >> 29);
     return h;
