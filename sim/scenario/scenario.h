@@ -70,6 +70,7 @@ struct WorldSpec {
     Counts flows{0, 0};     // merchants, who run sagas (sim/world/flows); per seed
     Counts topics{0, 0};    // clients of Kafka, of each kind (sim/world/topics); per seed
     // A further keyspace with its own clients (sim/world/modes): ap, bounded, sync or async.
+    // The trial `files` has clients of files instead (sim/world/files).
     std::string trial = "none";
 
     bool operator==(const WorldSpec&) const = default;

@@ -15,6 +15,7 @@
 #include "engine/mem/mem.h"
 #include "port/net.h"
 #include "port/shard.h"
+#include "port/task.h"
 #include "runtime/sim/disk.h"
 #include "runtime/sim/world.h"
 #include "service/execute/execute.h"
@@ -22,6 +23,9 @@
 #include "service/rpc/frame.h"
 #include "sim/scenario/profile.h"
 
+namespace asterias::edge {
+class Files;
+}
 namespace asterias::node {
 struct KeyspaceChange;
 }
@@ -186,6 +190,8 @@ public:
     virtual void order_keyspace(const node::KeyspaceChange&, std::function<void(std::string)>) {}
     // As a door would, on the shard that follows from the stream. From outside the node's code.
     virtual void execute(execute::Request, execute::Completion) {}
+    // Runs the task on the first shard, as a door would. It ends with the process.
+    virtual void use_files(std::function<port::Task<>(edge::Files&)>) {}
     virtual RingCopyView ring_copy(KeyspaceId) const { return {}; }
     // Turns on the history of each keyspace that has none.
     virtual void keep_histories() {}

@@ -436,6 +436,11 @@ void RaftProcess::execute(execute::Request request, execute::Completion done) {
         });
 }
 
+void RaftProcess::use_files(std::function<port::Task<>(edge::Files&)> task) {
+    birth_.shards[0]->post(
+        [this, make = std::move(task)] { scope_->spawn("sim.files", make(*gateways_[0]->files)); });
+}
+
 void RaftProcess::divide_keyspace(std::string name, uint32_t partitions,
                                   std::function<void(std::string)> done) {
     node::KeyspaceChange order;

@@ -33,6 +33,7 @@ public:
     void order_keyspace(const node::KeyspaceChange& order,
                         std::function<void(std::string)> done) override;
     void execute(execute::Request request, execute::Completion done) override;
+    void use_files(std::function<port::Task<>(edge::Files&)> task) override;
     RingCopyView ring_copy(KeyspaceId copy) const override;
     void keep_histories() override;
     void change_node(const NodeWish& wish, std::function<void(std::string)> done) override;

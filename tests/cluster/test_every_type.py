@@ -120,3 +120,18 @@ def test_a_copy_from_a_snapshot_goes_on_with_runs_and_messages(cluster):
     assert ended(node, "f")["state"] == "completed"
     taken = surely(node, "QUEUE.PEEK", "q", "COUNT", 9)
     assert [fields(one)["body"] for one in taken] == [b"first", b"second"]
+
+
+@pytest.mark.cluster(options=["--balance", "off", "--log-retained-bytes-max", "1MiB"])
+def test_a_copy_from_a_snapshot_has_the_files_and_their_chunks(cluster):
+    node, large = cluster.nodes[0], bytes(range(251)) * 33_000  # a chunk for each group
+    surely(node, "FILE.CREATE", "b")
+    surely(node, "FILE.PUT", "b/kept", large)
+    for keyspace, filler in {
+        "@files": 200 * [("FILE.PUT", "b/filler", 16_000 * "x")],
+        "@files.1": 2 * [("FILE.PUT", "b/filler", len(large) * "x")],
+    }.items():
+        heir = cluster.followers(keyspace)[0]
+        lead_from_snapshot(cluster, heir, keyspace, filler)
+        assert cluster.leader(keyspace) is heir
+    assert surely(node, "FILE.GET", "b/kept") == large

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "core/store/calls.h"
+#include "sim/world/files/file_trial.h"
 #include "sim/world/modes/ap_trial.h"
 #include "sim/world/modes/async_trial.h"
 #include "sim/world/modes/counter_trials.h"
@@ -22,6 +23,7 @@ std::unique_ptr<Trial> Trial::make(Cluster& cluster, const WorldSpec& world) {
     if (world.trial == "bounded") return std::make_unique<BoundedTrial>(cluster, world);
     if (world.trial == "sync") return std::make_unique<SyncTrial>(cluster, world);
     if (world.trial == "async") return std::make_unique<AsyncTrial>(cluster, world);
+    if (world.trial == "files") return std::make_unique<FileTrial>(cluster, world);
     return nullptr;
 }
 

@@ -17,7 +17,7 @@ public:
     virtual ~Trial() = default;
 
     // Whether all founders serve the keyspace. If they do not, it is ordered.
-    bool is_founded();
+    virtual bool is_founded();
     void start() { tick(); }
     void stop() { is_stopped_ = true; }
     // After everything has healed. Returns what did not come to its end, or an empty text.

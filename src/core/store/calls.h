@@ -9,7 +9,7 @@
 
 namespace asterias::kv {
 
-inline constexpr int64_t kCallNumbersMax = 704;
+inline constexpr int64_t kCallNumbersMax = 896;
 
 // How many keys and values a command has at least, by its arity.
 struct CallSize {

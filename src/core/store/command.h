@@ -134,7 +134,17 @@ enum class Facet : uint8_t {
     Log6,
     Log7,
     Log8,
-    Consumers
+    Consumers,
+    Files,
+    Chunks1,
+    Chunks2,
+    Chunks3,
+    Chunks4,
+    Chunks5,
+    Chunks6,
+    Chunks7,
+    Chunks8,
+    Jobs
 };
 
 struct Command {

@@ -20,18 +20,27 @@ struct FacetRow {
     int64_t revoke_call;  // the leader runs it with the id of a lease whose time is up
 };
 inline constexpr FacetRow kFacetRows[] = {
-    {Facet::Locks, "@locks", false, 371},  {Facet::Etcd, "@etcd", true, 400},
-    {Facet::Names, "@names", true, 454},   {Facet::Queues, "@queues", true, 470},
-    {Facet::Flows, "@flows", true, 520},   {Facet::Limits, "@limits", false, 0},
-    {Facet::Topics, "@topics", true, 0},   {Facet::Log1, "@topics.1", true, 550},
-    {Facet::Log2, "@topics.2", true, 550}, {Facet::Log3, "@topics.3", true, 550},
-    {Facet::Log4, "@topics.4", true, 550}, {Facet::Log5, "@topics.5", true, 550},
-    {Facet::Log6, "@topics.6", true, 550}, {Facet::Log7, "@topics.7", true, 550},
-    {Facet::Log8, "@topics.8", true, 550}, {Facet::Consumers, "@consumers", true, 600},
+    {Facet::Locks, "@locks", false, 371},    {Facet::Etcd, "@etcd", true, 400},
+    {Facet::Names, "@names", true, 454},     {Facet::Queues, "@queues", true, 470},
+    {Facet::Flows, "@flows", true, 520},     {Facet::Limits, "@limits", false, 0},
+    {Facet::Topics, "@topics", true, 0},     {Facet::Log1, "@topics.1", true, 550},
+    {Facet::Log2, "@topics.2", true, 550},   {Facet::Log3, "@topics.3", true, 550},
+    {Facet::Log4, "@topics.4", true, 550},   {Facet::Log5, "@topics.5", true, 550},
+    {Facet::Log6, "@topics.6", true, 550},   {Facet::Log7, "@topics.7", true, 550},
+    {Facet::Log8, "@topics.8", true, 550},   {Facet::Consumers, "@consumers", true, 600},
+    {Facet::Files, "@files", true, 704},     {Facet::Chunks1, "@files.1", true, 740},
+    {Facet::Chunks2, "@files.2", true, 740}, {Facet::Chunks3, "@files.3", true, 740},
+    {Facet::Chunks4, "@files.4", true, 740}, {Facet::Chunks5, "@files.5", true, 740},
+    {Facet::Chunks6, "@files.6", true, 740}, {Facet::Chunks7, "@files.7", true, 740},
+    {Facet::Chunks8, "@files.8", true, 740}, {Facet::Jobs, "@jobs", true, 800},
 };
 constexpr const FacetRow& row_of(Facet facet) { return kFacetRows[static_cast<size_t>(facet) - 1]; }
 // True for the groups that hold the partitions of topics.
 constexpr bool is_log(Facet facet) { return facet >= Facet::Log1 && facet <= Facet::Log8; }
+// True for the groups that hold the chunks of files.
+constexpr bool is_chunks(Facet facet) { return facet >= Facet::Chunks1 && facet <= Facet::Chunks8; }
+// True for the groups with far more bytes than keys. They give way to other groups.
+constexpr bool is_bulk(Facet facet) { return is_log(facet) || is_chunks(facet); }
 // Facet::None for any other keyspace.
 constexpr Facet facet_of(std::string_view keyspace) {
     for (const FacetRow& row : kFacetRows)

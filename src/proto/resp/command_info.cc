@@ -211,6 +211,8 @@ std::vector<std::string_view> categories(const CommandSpec& spec) {
         if (spec.group == CommandGroup::Hash) names.push_back("@hash");
         if (spec.group == CommandGroup::List) names.push_back("@list");
         if (spec.group == CommandGroup::Lock) names.push_back("@lock");
+        if (spec.group == CommandGroup::File) names.push_back("@file");
+        if (spec.group == CommandGroup::Job) names.push_back("@job");
         if (spec.group == CommandGroup::Flow) names.push_back("@flow");
         if (spec.group == CommandGroup::Queue) names.push_back("@queue");
         if (spec.group == CommandGroup::Topic) names.push_back("@topic");
@@ -248,6 +250,10 @@ std::string_view group_name(CommandGroup group) {
             return "list";
         case CommandGroup::Lock:
             return "lock";
+        case CommandGroup::File:
+            return "file";
+        case CommandGroup::Job:
+            return "job";
         case CommandGroup::Flow:
             return "flow";
         case CommandGroup::Queue:

@@ -37,6 +37,8 @@ std::string list(const std::vector<NodeId>& nodes) {
 std::string way_below_quota(const std::string& keyspace) {
     const std::string raise =
         ", or run asterias keyspace set " + keyspace + " with a larger --bytes-max.";
+    if (kv::facet_of(keyspace) == kv::Facet::Files || kv::is_chunks(kv::facet_of(keyspace)))
+        return "Downloads go on, and uploads are refused. Delete files" + raise;
     switch (kv::facet_of(keyspace)) {
         case kv::Facet::None:
             break;
@@ -48,6 +50,10 @@ std::string way_below_quota(const std::string& keyspace) {
             return "Deregister instances" + raise;
         case kv::Facet::Flows:
             return "Runs go on, and new ones are refused. Delete runs that have ended" + raise;
+        case kv::Facet::Jobs:
+            return "Programs go on, and new ones are refused. Forget those that have ended with "
+                   "JOB.DELETE" +
+                   raise;
         case kv::Facet::Limits:
             return "Each node counts for itself meanwhile. Use limits with shorter times" + raise;
         case kv::Facet::Queues:

@@ -1,0 +1,249 @@
+#include "sim/world/files/file_trial.h"
+
+#include "edge/shared/files/download.h"
+#include "facet/chunk/calls.h"
+#include "facet/queue/orders.h"
+#include "wire/json/json.h"
+
+namespace asterias::sim {
+namespace {
+
+using file::Refusal;
+
+const std::string kSimBucket = "bucket", kArrivalQueue = "arrivals";
+constexpr uint64_t kFileKeys = 6;
+
+void add_etags(const kv::Reply& reply, std::vector<std::string>& etags) {
+    if (reply.text.view().starts_with("{\"bucket\""))
+        etags.push_back(json::parse_or_null(reply.text.view()).string("etag"));
+    for (const kv::Reply& item : reply.items)
+        add_etags(item, etags);
+}
+
+}  // namespace
+
+FileTrial::FileTrial(Cluster& cluster, const WorldSpec& world)
+    : Trial(cluster, world, milliseconds(60)) {}
+
+void FileTrial::launch(Work work) {
+    const uint32_t machine = any_running();
+    uint64_t* busy = &busy_[{machine, cluster_.machines()[machine]->boots}];
+    ++*busy;
+    cluster_.process(machine)->use_files(
+        [this, work, busy](edge::Files& files) { return counted(work, files, busy); });
+}
+
+port::Task<> FileTrial::counted(Work work, edge::Files& files, uint64_t* busy) {
+    co_await (this->*work)(files);
+    --*busy;
+}
+
+bool FileTrial::is_idle() const {
+    return std::ranges::all_of(running(), [this](uint32_t machine) {
+        const auto busy = busy_.find({machine, cluster_.machines()[machine]->boots});
+        return busy == busy_.end() || busy->second == 0;
+    });
+}
+
+bool FileTrial::succeeds(Work work) {
+    has_succeeded_ = false;
+    const auto missing = [&] {
+        if (!has_succeeded_ && is_idle() && !running().empty()) launch(work);
+        return has_succeeded_ ? "" : "success";
+    };
+    return within(world_.liveness, missing).empty();
+}
+
+bool FileTrial::is_founded() { return has_succeeded_ || succeeds(&FileTrial::found); }
+
+// The groups of chunks are made by the uploads, under faults.
+port::Task<> FileTrial::found(edge::Files& files) {
+    const auto made = co_await files.ask(file::MakeBucket{kSimBucket});
+    if (!made) note(made.error());
+    const auto set = co_await files.ask(file::SetArrivals{kSimBucket, {"in/", kArrivalQueue}});
+    has_succeeded_ = set.has_value();
+}
+
+void FileTrial::step() {
+    static constexpr Work kMenu[] = {
+        &FileTrial::put,  &FileTrial::put,       &FileTrial::put,     &FileTrial::put_in_parts,
+        &FileTrial::copy, &FileTrial::take_away, &FileTrial::abandon, &FileTrial::get,
+        &FileTrial::get,  &FileTrial::get};
+    launch(kMenu[prng_.below(std::size(kMenu))]);
+}
+
+std::string FileTrial::any_key(std::string_view folder) {
+    return std::string(folder) + std::to_string(prng_.below(kFileKeys));
+}
+
+size_t FileTrial::begin_write(bool is_upload) {
+    const size_t place = ledger_.writes.size();
+    ledger_.writes.push_back({any_key("in/"), is_upload ? "e" + std::to_string(place) : "", now()});
+    if (!is_upload) return place;
+    const uint64_t kind = prng_.below(40);
+    const size_t least = kind == 0 ? chunk::kChunkBytes : kind < 8 ? 0 : file::kInlineBytesMax;
+    std::string content(least + prng_.below(2000), static_cast<char>(place));
+    for (size_t at = 0; at < content.size(); at += 61)
+        content[at] = static_cast<char>(prng_.below(256));
+    contents_[ledger_.writes.back().etag] = Bytes::copy(content);
+    return place;
+}
+
+template <typename T>
+void FileTrial::end_write(size_t place, const file::Outcome<T>& outcome) {
+    if (outcome) ledger_.writes[place].acknowledged = now();
+    ledger_.writes[place].is_refused = !outcome && outcome.error().why != Refusal::Unknown;
+    outcome ? count("files.written") : note(outcome.error());
+}
+
+void FileTrial::note(const file::Failure& failure) {
+    if (failure.why == Refusal::Unknown) count("files.unknown");
+    if (failure.why == Refusal::Expired) count("files.expired");
+    if (std::ranges::count(std::array{Refusal::Unknown, Refusal::Expired, Refusal::Unavailable,
+                                      Refusal::Full, Refusal::NoObject, Refusal::BucketExists},
+                           failure.why) == 0)
+        breach("a request on files has failed with " + failure.text);
+}
+
+port::Task<> FileTrial::put(edge::Files& files) {
+    const size_t place = begin_write(true);
+    const FileLedger::Write write = ledger_.writes[place];
+    edge::Upload upload(files);
+    const auto written = co_await upload.write(contents_[write.etag]);
+    if (!written) co_return end_write(place, written);
+    end_write(place, co_await upload.finish(file::Commit{{kSimBucket, write.key}, write.etag}));
+}
+
+port::Task<> FileTrial::put_in_parts(edge::Files& files) {
+    const size_t place = begin_write(true);
+    const FileLedger::Write write = ledger_.writes[place];
+    const Bytes content = contents_[write.etag];
+    const file::Path path{kSimBucket, write.key};
+    ledger_.writes[place].is_refused = true;  // until the completion is sent
+    const auto begun = co_await files.ask(file::BeginMultipart{path});
+    if (!begun) co_return note(begun.error());
+    const size_t cut = prng_.below(content.size() + 1);
+    // The first part is sent twice, and so replaced.
+    for (const uint32_t number : {1u, 2u, 1u}) {
+        edge::Upload upload(files);
+        const auto written =
+            co_await upload.write(number == 1 ? content.slice(0, cut) : content.suffix(cut));
+        if (!written) co_return note(written.error());
+        const auto part = co_await upload.finish(file::CommitPart{path, begun->count, {number}});
+        if (!part) co_return note(part.error());
+    }
+    ledger_.writes[place].is_refused = false;
+    const file::CompleteMultipart completion{path, begun->count, {{1}, {2}}, 0, write.etag};
+    end_write(place, co_await files.ask(completion));
+}
+
+// The upload ends while its chunk is under way.
+port::Task<> FileTrial::abandon(edge::Files& files) {
+    if (prng_.below(8) != 0) co_return;
+    edge::Upload upload(files);
+    if (co_await upload.write(Bytes::copy(std::string(chunk::kChunkBytes, 'a'))))
+        count("files.abandoned");
+}
+
+port::Task<> FileTrial::copy(edge::Files& files) {
+    const file::Copy call{{kSimBucket, any_key("in/")}, {kSimBucket, any_key("out/")}};
+    const auto copied = co_await files.ask(call);
+    if (!copied) note(copied.error());
+}
+
+port::Task<> FileTrial::take_away(edge::Files& files) {
+    const size_t place = begin_write(false);
+    const std::string key = ledger_.writes[place].key;
+    const file::Rename rename{{kSimBucket, key}, {kSimBucket, any_key("out/")}, false, true};
+    const file::Remove remove{kSimBucket, {key}};
+    auto pending = prng_.below(2) == 0 ? files.ask(rename) : files.ask(remove);
+    end_write(place, co_await std::move(pending));
+}
+
+port::Task<> FileTrial::get(edge::Files& files) {
+    co_await read(files, any_key(prng_.below(3) == 0 ? "out/" : "in/"), prng_.below(2) == 0);
+}
+
+port::Task<bool> FileTrial::read(edge::Files& files, std::string key, bool is_whole) {
+    const Duration began = now();
+    const file::Stat stat{{kSimBucket, key}};
+    const auto object = co_await files.ask(stat);
+    if (!object && object.error().why != Refusal::NoObject) co_return false;
+    if (key.starts_with("in/"))
+        ledger_.reads.push_back({key, object ? object->entry.etag : "", began, now()});
+    if (!object) co_return true;
+    const Bytes wanted = contents_[object->entry.etag];
+    edge::Download::Range range;
+    if (!is_whole) range = {prng_.below(wanted.size() + 1), prng_.below(wanted.size() + 1)};
+    edge::Download download(files, *object, range);
+    std::string got;
+    while (download.left() > 0) {
+        const auto piece = co_await download.read();
+        if (!piece && piece.error().why == Refusal::Damaged) {
+            const auto still = co_await files.ask(stat);
+            if (still && still->entry.version == object->entry.version)
+                breach("the object " + object->entry.etag + " at " + key + " has lost a chunk");
+        }
+        if (!piece) co_return false;
+        got += piece->view();
+    }
+    if (got != wanted.view().substr(range.offset, range.bytes))
+        breach("the download of " + object->entry.etag + " has returned other bytes");
+    count("files.read");
+    co_return true;
+}
+
+port::Task<> FileTrial::read_everything(edge::Files& files) {
+    // The collector has to have its turn first, in case it deletes too much.
+    const auto survey = co_await files.ask(file::Survey());
+    if (!survey) co_return;
+    const file::Totals& totals = survey->totals;
+    if (totals.retired + totals.garbage + totals.arrivals > 0) co_return;
+    for (const std::string folder : {"in/", "out/"})
+        for (uint64_t number = 0; number < kFileKeys; ++number)
+            if (!co_await read(files, folder + std::to_string(number), true)) co_return;
+    has_succeeded_ = true;
+}
+
+port::Task<> FileTrial::delete_everything(edge::Files& files) {
+    if (co_await files.ask(file::RemovePrefix{kSimBucket, ""}))
+        if (!co_await files.ask(file::RemoveBucket{kSimBucket})) co_return;
+    const auto survey = co_await files.ask(file::Survey());
+    has_succeeded_ = survey && survey->totals == file::Totals();
+}
+
+std::string FileTrial::judge_arrivals() {
+    const auto peeked = read_all(
+        {queue::command_of(queue::Call::Peek, {Bytes::copy(kArrivalQueue), Bytes::literal("COUNT"),
+                                               Bytes::literal("1000")})});
+    if (!peeked) return "the queue of the arrivals cannot be read";
+    std::vector<std::string> etags;
+    add_etags(peeked->front(), etags);
+    if (auto wrong = ledger_.judge(etags)) breach(std::move(*wrong));
+    return {};
+}
+
+std::string FileTrial::leftovers() {
+    if (!succeeds(&FileTrial::delete_everything)) return "@files is not empty without its bucket";
+    std::vector<kv::Command> reads;
+    reads.reserve(chunk::kGroups);
+    for (size_t number = 0; number < chunk::kGroups; ++number)
+        reads.push_back(chunk::measure(number));
+    const auto replies = read_all(reads);
+    if (!replies) return "the groups of chunks cannot be read";
+    for (const kv::Reply& reply : *replies)
+        if (const uint64_t left = members::decode<chunk::Usage>(reply.text).value().chunks)
+            breach("a group keeps " + std::to_string(left) + " chunks that belong to no file");
+    return {};
+}
+
+std::string FileTrial::conclude() {
+    const auto busy = [this] { return is_idle() ? "" : "a request on files never ends"; };
+    if (std::string missing = within(world_.liveness, busy); !missing.empty()) return missing;
+    if (!succeeds(&FileTrial::read_everything))
+        return "the files cannot be read, or garbage or arrivals stay";
+    const std::string missing = judge_arrivals();
+    return missing.empty() ? leftovers() : missing;
+}
+
+}  // namespace asterias::sim

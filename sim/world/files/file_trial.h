@@ -1,0 +1,60 @@
+// sim/world/files/file_trial.h: clients that upload, abandon, copy, rename, delete and download
+// files through the streams of the gateways (`world trial=files`). Beside ledger.h, this must hold:
+// 1. A download returns the bytes of its object or fails, and no live object misses a chunk.
+// 2. When all files are deleted at the end, no record and no chunk is left.
+#pragma once
+
+#include "edge/shared/files/upload.h"
+#include "sim/world/files/ledger.h"
+#include "sim/world/modes/trial.h"
+
+namespace asterias::sim {
+
+// The coroutines run on a node, and end with its process. The trial and `files` outlive them.
+class FileTrial final : public Trial {
+public:
+    FileTrial(Cluster& cluster, const WorldSpec& world);
+
+    bool is_founded() override;
+
+private:
+    using Work = port::Task<> (FileTrial::*)(edge::Files&);
+
+    node::KeyspaceChange creation() const override { return {}; }
+    void step() override;
+    std::string conclude() override;
+
+    void launch(Work work);
+    port::Task<> counted(Work work, edge::Files& files, uint64_t* busy);
+    bool is_idle() const;
+    // Launches the work again and again, until it sets has_succeeded_.
+    bool succeeds(Work work);
+
+    port::Task<> found(edge::Files& files);
+    port::Task<> put(edge::Files& files);
+    port::Task<> put_in_parts(edge::Files& files);
+    port::Task<> abandon(edge::Files& files);
+    port::Task<> copy(edge::Files& files);
+    port::Task<> take_away(edge::Files& files);
+    port::Task<> get(edge::Files& files);
+    port::Task<> read_everything(edge::Files& files);
+    port::Task<> delete_everything(edge::Files& files);
+    // False if it failed.
+    port::Task<bool> read(edge::Files& files, std::string key, bool is_whole);
+    std::string judge_arrivals();
+    std::string leftovers();
+
+    std::string any_key(std::string_view folder);
+    // The place of the new write in the ledger.
+    size_t begin_write(bool is_upload);
+    template <typename T>
+    void end_write(size_t place, const file::Outcome<T>& outcome);
+    void note(const file::Failure& failure);
+
+    FileLedger ledger_;
+    std::map<std::string, Bytes> contents_;                   // by ETag
+    std::map<std::pair<uint32_t, uint64_t>, uint64_t> busy_;  // by machine and boot
+    bool has_succeeded_ = false;
+};
+
+}  // namespace asterias::sim

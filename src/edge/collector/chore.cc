@@ -1,0 +1,48 @@
+#include "edge/collector/chore.h"
+
+#include "edge/shared/gateway.h"
+
+namespace asterias::edge_collector {
+namespace {
+
+// Work that comes in a steady stream is gathered for so long.
+constexpr Duration kGathering = milliseconds(20);
+constexpr Duration kPauseAfterFailure = seconds(1);
+
+}  // namespace
+
+Chore::Chore(edge::Context& gateway) : gateway_(gateway), timer_(gateway.shard) {}
+
+void Chore::wake() {
+    is_woken_ = true;
+    if (!std::exchange(is_busy_, true)) timer_.start(kGathering, [this] { begin_round(); });
+}
+
+// Only the command of a client may create the keyspace. Else a drop would be undone at once.
+void Chore::begin_round() {
+    is_woken_ = false;
+    const std::optional<NodeId> leader = gateway_.about.feed->leader_of(kv::Facet::Files);
+    if (!leader) return end_round(Next::Rest);
+    if (*leader == NodeId()) return end_round(Next::Pause);
+    if (*leader != NodeId(gateway_.about.node)) return end_round(Next::Rest);
+    send(file::command_of(question()), [this](const kv::Reply& reply) {
+        auto chores = file::read<file::Chores>(reply);
+        chores ? work(std::move(*chores)) : end_round(Next::Pause);
+    });
+}
+
+void Chore::end_round(Next next) {
+    is_busy_ = next != Next::Rest || is_woken_;
+    if (!is_busy_) return;
+    timer_.start(next == Next::Pause ? kPauseAfterFailure : kGathering, [this] { begin_round(); });
+}
+
+void Chore::send(kv::Command command, edge::Files::Replied replied) {
+    gateway_.self.files->send(
+        std::move(command), edge::Files::Manner::Plain,
+        [self = anchor_.weak(), then = std::move(replied)](const kv::Reply& reply) mutable {
+            if (self.get()) then(reply);
+        });
+}
+
+}  // namespace asterias::edge_collector

@@ -1,0 +1,38 @@
+// edge/collector/chore.h: one kind of work that @files lists. A round reads the list, and does some
+// of it. Rounds follow each other until one finds nothing, and the next begins with a wake().
+// Threading: one shard.
+#pragma once
+
+#include "edge/shared/files/files.h"
+#include "facet/file/chores.h"
+
+namespace asterias::edge_collector {
+
+class Chore {
+public:
+    explicit Chore(edge::Context& gateway);
+    Chore(const Chore&) = delete;
+    virtual ~Chore() = default;
+
+    void wake();
+
+protected:
+    enum class Next : uint8_t { Rest, GoOn, Pause };
+    virtual file::ReadChores question() const { return {}; }
+    // It leads to one call of end_round().
+    virtual void work(file::Chores chores) = 0;
+    void end_round(Next next);
+    // `replied` does not run if this object is destroyed first.
+    void send(kv::Command command, edge::Files::Replied replied);
+
+    edge::Context& gateway_;
+
+private:
+    void begin_round();
+
+    bool is_woken_ = false, is_busy_ = false;
+    edge::Timer timer_;
+    edge::Anchor<Chore> anchor_{*this};
+};
+
+}  // namespace asterias::edge_collector

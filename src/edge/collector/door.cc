@@ -1,0 +1,166 @@
+#include "edge/collector/door.h"
+
+#include "edge/collector/chore.h"
+#include "edge/shared/gateway.h"
+#include "facet/chunk/calls.h"
+#include "facet/queue/orders.h"
+#include "service/feed/channel.h"
+
+namespace asterias::edge_collector {
+namespace {
+
+static_assert(file::kGarbagePage <= chunk::kDroppedMax);
+
+// Drops the oldest blobs in all groups at once, and forgets those that have no chunk left in any.
+class Sweep final : public Chore {
+public:
+    explicit Sweep(edge::Context& gateway)
+        : Chore(gateway),
+          collected_(gateway.registry.counter(
+              "asterias_file_collected_blobs_total",
+              "Files, parts and abandoned uploads whose chunks this node has deleted.")) {}
+
+private:
+    static bool may_lie_in(const file::Extent& extent, size_t group) {
+        const size_t first = chunk::group_number({extent.blob, 0});
+        const size_t index = (group + chunk::kGroups - first) % chunk::kGroups;
+        return extent.bytes == 0 || index < chunk::chunks_in(extent.bytes);
+    }
+
+    void work(file::Chores chores) override {
+        if (chores.garbage.empty()) return end_round(Next::Rest);
+        garbage_ = std::move(chores.garbage);
+        is_left_.assign(garbage_.size(), false);
+        has_failed_ = false;
+        for (size_t group = 0; group < chunk::kGroups; ++group) {
+            chunk::Drop drop{.horizon = chores.horizon};
+            std::vector<size_t> places;
+            for (size_t i = 0; i < garbage_.size(); ++i) {
+                if (!may_lie_in(garbage_[i].extent, group)) continue;
+                drop.blobs.push_back(garbage_[i].extent.blob);
+                places.push_back(i);
+            }
+            if (places.empty()) continue;
+            ++owed_;
+            send(chunk::drop(group, drop),
+                 [this, places](const kv::Reply& reply) { on_dropped(places, reply); });
+        }
+    }
+
+    void on_dropped(const std::vector<size_t>& places, const kv::Reply& reply) {
+        const bool is_answer = reply.kind == kv::Reply::Kind::Integer;
+        has_failed_ |= !is_answer;
+        for (size_t i = is_answer ? static_cast<size_t>(reply.integer) : 0; i < places.size(); ++i)
+            is_left_[places[i]] = true;
+        if (--owed_ > 0) return;
+        file::ForgetGarbage forget;
+        for (size_t i = 0; i < garbage_.size(); ++i)
+            if (!is_left_[i]) forget.numbers.push_back(garbage_[i].number);
+        if (forget.numbers.empty() || !gateway_.about.feed->leader_of(kv::Facet::Files))
+            return end_round(has_failed_ ? Next::Pause : Next::GoOn);
+        send(file::command_of(forget), [this, count = forget.numbers.size()](const auto& answer) {
+            const bool is_done = answer.kind == kv::Reply::Kind::Bulk;
+            if (is_done) collected_.add(count);
+            end_round(is_done && !has_failed_ ? Next::GoOn : Next::Pause);
+        });
+    }
+
+    std::vector<file::Garbage> garbage_;
+    std::vector<bool> is_left_;  // a group may still have chunks of that garbage
+    size_t owed_ = 0;
+    bool has_failed_ = false;
+    Counter& collected_;
+};
+
+// Moves messages from the outboxes, one after the other, so that a full queue holds up no other.
+class Courier final : public Chore {
+public:
+    explicit Courier(edge::Context& gateway)
+        : Chore(gateway),
+          delivered_(gateway.registry.counter(
+              "asterias_file_arrivals_total",
+              "Messages about new files that this node has put into queues.")) {}
+
+private:
+    file::ReadChores question() const override { return {after_queue_}; }
+
+    void work(file::Chores chores) override {
+        after_queue_ = chores.outbox.queue;
+        if (!chores.messages.empty()) return deliver(std::move(chores));
+        const bool has_moved = std::exchange(has_moved_, false);
+        end_round(chores.totals.arrivals == 0 ? Next::Rest : has_moved ? Next::GoOn : Next::Pause);
+    }
+
+    // The messages leave the outbox and enter the queue in one transaction.
+    void deliver(file::Chores chores) {
+        kv::Command all{.op = kv::Op::Batch};
+        all.batch.push_back(
+            file::command_of(file::TakeArrivals{chores.outbox, chores.messages.size()}));
+        const Bytes queue = Bytes::copy(chores.outbox.queue);
+        for (const Bytes& message : chores.messages)
+            all.batch.push_back(
+                queue::command_of(queue::Call::Put, {queue, message, Bytes::literal("CONTENTTYPE"),
+                                                     Bytes::literal("application/json")}));
+        send(std::move(all), [this, own = std::move(chores)](const kv::Reply& reply) mutable {
+            if (reply.kind == kv::Reply::Kind::Array &&
+                std::ranges::count(reply.items, kv::Reply::Kind::Error, &kv::Reply::kind) == 0) {
+                delivered_.add(own.messages.size());
+                has_moved_ = true;
+            } else if (own.messages.size() > 1 &&
+                       gateway_.about.feed->leader_of(kv::Facet::Files)) {
+                // The queue may have room for fewer.
+                own.messages.resize((own.messages.size() + 7) / 8);
+                return deliver(std::move(own));
+            }
+            end_round(Next::GoOn);
+        });
+    }
+
+    std::string after_queue_;
+    bool has_moved_ = false;  // since the first outbox had its turn
+    Counter& delivered_;
+};
+
+class Collector final : public edge::Door, private feed::Listener {
+public:
+    explicit Collector(edge::Gateway& gateway) : gateway_(gateway) {}
+
+    Result<void> listen() override {
+        if (!gateway_.about.feed || gateway_.shard.id() != ShardId(0)) return {};
+        chores_.push_back(std::make_unique<Sweep>(gateway_));
+        chores_.push_back(std::make_unique<Courier>(gateway_));
+        bell_.emplace(
+            *gateway_.about.feed,
+            feed::Selection{.filter = {feed::Filter::Kind::Key, Bytes::literal(file::kChoresBell)},
+                            .facet = kv::Facet::Files},
+            static_cast<feed::Listener&>(*this));
+        return {};
+    }
+
+    port::Task<> close() override {
+        bell_.reset();
+        chores_.clear();
+        co_return;
+    }
+
+private:
+    void on_event(KeyspaceId, const feed::Event&) override { on_open({}); }
+    void on_moved() override { on_open({}); }
+    // The subscription opens again with each new leader.
+    void on_open(KeyspaceId) override {
+        for (const auto& chore : chores_)
+            chore->wake();
+    }
+
+    edge::Gateway& gateway_;
+    std::vector<std::unique_ptr<Chore>> chores_;
+    std::optional<feed::Subscription> bell_;
+};
+
+}  // namespace
+
+std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, edge::DoorOptions) {
+    return std::make_unique<Collector>(gateway);
+}
+
+}  // namespace asterias::edge_collector

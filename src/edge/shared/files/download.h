@@ -1,0 +1,38 @@
+// edge/shared/files/download.h: reads a range of one object as a stream.
+//
+//     const file::Object object = CO_TRY(co_await files.ask(file::Stat{path}));
+//     Download download(files, object, {.offset = 0, .bytes = object.entry.bytes});
+//     while (download.left() > 0) send(CO_TRY(co_await download.read()));
+//
+// 1. The caller has one read under way at a time. After a failure, all later ones fail.
+// 2. It returns the bytes of that version or fails, also if the object is replaced meanwhile.
+//    The chunks of a deleted object are kept while its download lasts.
+// 3. It reads a few chunks ahead, and checks the checksum and the length of each.
+// Threading: one shard.
+#pragma once
+
+#include "edge/shared/files/files.h"
+
+namespace asterias::edge {
+
+class Download {
+public:
+    // The part of a range that lies behind the end of the object is left out.
+    struct Range {
+        uint64_t offset = 0, bytes = UINT64_MAX;
+    };
+    Download(Files& files, const file::Object& object, Range range);
+    Download(const Download&) = delete;
+    ~Download();
+
+    // The next piece, of at most 1 MiB. It is empty only at the end.
+    Pending<Bytes> read();
+    // The bytes that read() has not returned yet.
+    uint64_t left() const;
+
+private:
+    class Stream;
+    std::unique_ptr<Stream> stream_;
+};
+
+}  // namespace asterias::edge

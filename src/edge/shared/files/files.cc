@@ -1,0 +1,113 @@
+#include "edge/shared/files/files.h"
+
+#include "edge/shared/gateway.h"
+
+namespace asterias::edge {
+namespace {
+
+constexpr size_t kChunksOfStream = 8;  // file-stream-chunks-max
+constexpr size_t kChunksOfShard = 32;  // file-shard-chunks-max; beyond, each stream has one
+constexpr size_t kChunksUnderWayMax = 16;
+constexpr Duration kPatience = seconds(20);
+constexpr Duration kFirstPause = milliseconds(10), kLongestPause = milliseconds(500);
+constexpr uint64_t kFirstFileStream = uint64_t{3} << 61;  // those of clients count from 1
+
+}  // namespace
+
+struct Files::Sending {
+    kv::Command command;
+    Manner manner;
+    Replied replied;
+    std::move_only_function<bool()> is_wanted;
+    Instant deadline;
+    Duration pause = kFirstPause;
+    bool is_in_doubt = false;
+};
+
+Files::Figures::Figures(Registry& registry)
+    : written(registry.counter("asterias_file_written_bytes_total",
+                               "Bytes of files that uploads through this node have taken.")),
+      read(registry.counter("asterias_file_read_bytes_total",
+                            "Bytes of files that downloads through this node have returned.")),
+      damaged(registry.counter("asterias_file_damaged_chunks_total",
+                               "Chunks that a download found missing or damaged.")),
+      uploads(registry.gauge("asterias_file_uploads", "Uploads under way through this node.")),
+      downloads(
+          registry.gauge("asterias_file_downloads", "Downloads under way through this node.")) {}
+
+Files::Files(Context& gateway) : figures(gateway.registry), gateway_(gateway) {}
+
+Files::~Files() = default;
+
+bool Files::has_room(size_t chunks) const {
+    return chunks == 0 || (chunks < kChunksOfStream && held_chunks < kChunksOfShard);
+}
+
+void Files::send(kv::Command command, Manner manner, Replied replied,
+                 std::move_only_function<bool()> is_wanted) {
+    const Duration patience =
+        manner == Manner::Plain ? gateway_.options.command_timeout : kPatience;
+    auto sending = std::make_unique<Sending>(std::move(command), manner, std::move(replied),
+                                             std::move(is_wanted), gateway_.now() + patience);
+    if (manner != Manner::Bulk) return attempt(std::move(sending));
+    waiting_.push_back(std::move(sending));
+    send_waiting();
+}
+
+void Files::send_waiting() {
+    while (!waiting_.empty() && bulk_under_way_ < kChunksUnderWayMax) {
+        auto next = std::move(waiting_.front());
+        waiting_.pop_front();
+        if (next->is_wanted && !next->is_wanted()) continue;
+        ++bulk_under_way_;
+        attempt(std::move(next));
+    }
+}
+
+// Each command has a stream of its own, so that a slow one holds up no other.
+void Files::attempt(std::unique_ptr<Sending> sending) {
+    Gateway& gateway = gateway_.self;
+    const size_t bytes = execute::bytes_of(sending->command);
+    gateway.command_budget.charge(bytes);
+    execute::Request request{sending->command,
+                             {},
+                             gateway.options.command_timeout,
+                             execute::StreamId(kFirstFileStream + ++streams_)};
+    gateway.strategy.execute(std::move(request), [self = anchor_.weak(), own = std::move(sending),
+                                                  bytes](execute::Outcome outcome) mutable {
+        if (!self.get()) return;
+        self.get()->gateway_.self.command_budget.release(bytes);
+        self.get()->on_reply(std::move(own), std::move(outcome.reply));
+    });
+}
+
+void Files::on_reply(std::unique_ptr<Sending> sending, kv::Reply reply) {
+    using enum file::Refusal;
+    const bool is_bulk = sending->manner == Manner::Bulk;
+    if (is_bulk) --bulk_under_way_;
+    const bool is_error = reply.kind == kv::Reply::Kind::Error;
+    const bool is_refusal =
+        reply.kind == kv::Reply::Kind::Integer && sending->command.facet == kv::Facet::Files;
+    const auto why = is_error || is_refusal ? file::failure_in(reply).why : Invalid;
+    const bool may_repeat =
+        why == Unavailable || (why == Unknown && sending->manner != Manner::Plain);
+    if (may_repeat && gateway_.now() + sending->pause < sending->deadline) {
+        sending->is_in_doubt |= why == Unknown;
+        const Duration pause = sending->pause;
+        sending->pause = std::min(2 * pause, kLongestPause);
+        shard().timers().after(pause, [self = anchor_.weak(), own = std::move(sending)]() mutable {
+            if (!self.get()) return;
+            if (own->manner != Manner::Bulk) return self.get()->attempt(std::move(own));
+            self.get()->waiting_.push_front(std::move(own));
+            self.get()->send_waiting();
+        });
+        return send_waiting();
+    }
+    // The try in doubt may have made an object that has been deleted and collected since.
+    if (sending->is_in_doubt && (is_error || is_refusal))
+        reply = error_of(file::failure_of(Unknown).text);
+    send_waiting();
+    sending->replied(reply);
+}
+
+}  // namespace asterias::edge

@@ -1,0 +1,76 @@
+// edge/shared/files/files.h: buckets and objects, as all doors of a gateway reach them
+// (Gateway::files). upload.h and download.h move the bytes.
+//
+//     const file::Listing page = CO_TRY(co_await files.ask(file::List{.bucket = "logs"}));
+//     files.ask(file::Stat{path}).then([](file::Outcome<file::Object> found) { ... });
+//
+// 1. A call is sent again after a change of leader, unless it might then take effect twice.
+// 2. Nothing here checks rights. `bucket/key` has the rights of the key of that name.
+// 3. The first call makes the keyspace @files.
+// Threading: one shard. Uploads and downloads are destroyed before it.
+#pragma once
+
+#include <deque>
+#include <memory>
+
+#include "edge/shared/context.h"
+#include "edge/shared/files/pending.h"
+
+namespace asterias::edge {
+
+class Files {
+public:
+    explicit Files(Context& gateway);
+    Files(const Files&) = delete;
+    ~Files();
+
+    // `question` is a call of facet/file/calls.h.
+    template <typename Question>
+    Pending<typename Question::Answer> ask(const Question& question) {
+        using Answer = Question::Answer;
+        return Pending<Answer>([this, command = file::command_of(question)](auto done) mutable {
+            send(std::move(command), Manner::Plain,
+                 [then = std::move(done)](const kv::Reply& reply) mutable {
+                     then(file::read<Answer>(reply));
+                 });
+        });
+    }
+
+    // The rest serves Upload, Download and the collector.
+
+    enum class Manner : uint8_t {
+        Plain,    // it is tried for command-timeout, and a write is not repeated after a doubt
+        Patient,  // it is tried for longer, and may be repeated
+        Bulk,     // as Patient, and it waits while many chunks are under way
+    };
+    using Replied = std::move_only_function<void(const kv::Reply&)>;
+    // After a try with an unknown outcome, a failure is reported as unknown too. A Bulk command is
+    // dropped without a reply if `is_wanted` returns false before it is sent.
+    void send(kv::Command command, Manner manner, Replied replied,
+              std::move_only_function<bool()> is_wanted = nullptr);
+    port::Shard& shard() const { return gateway_.shard; }
+    // True if a stream that holds so many chunks may take one more.
+    bool has_room(size_t chunks) const;
+
+    struct Figures {
+        explicit Figures(Registry& registry);
+        Counter &written, &read, &damaged;
+        Gauge &uploads, &downloads;
+    };
+    Figures figures;
+    size_t held_chunks = 0;  // by all streams of the shard
+
+private:
+    struct Sending;
+    void attempt(std::unique_ptr<Sending> sending);
+    void on_reply(std::unique_ptr<Sending> sending, kv::Reply reply);
+    void send_waiting();
+
+    Context& gateway_;
+    std::deque<std::unique_ptr<Sending>> waiting_;
+    size_t bulk_under_way_ = 0;
+    uint64_t streams_ = 0;
+    Anchor<Files> anchor_{*this};
+};
+
+}  // namespace asterias::edge

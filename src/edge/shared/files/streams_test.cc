@@ -1,0 +1,182 @@
+// Uploads and downloads against the real evaluation, with replies that the test loses or holds.
+#include <gtest/gtest.h>
+
+#include "edge/shared/files/download.h"
+#include "edge/shared/files/upload.h"
+#include "edge/shared/gateway.h"
+#include "facet/file/file_test_bench.h"
+#include "runtime/sim/test_support.h"
+
+namespace asterias::edge {
+namespace {
+
+using chunk::kChunkBytes;
+using file::Refusal;
+
+struct FileGroups : execute::Strategy, file::Bench {
+    void execute(execute::Request request, execute::Completion done) override {
+        const kv::Command& command = request.command;
+        ++asked[command.number];
+        if (holds_chunks && kv::is_chunks(command.facet)) return held.push_back(std::move(done));
+        kv::Reply reply = kv::is_lease_step(command) ? kv::Reply::list() : run(command);
+        if (spoil) spoil(command, reply);
+        shard->post([then = std::move(done), reply]() mutable { then({reply, {}}); });
+    }
+
+    port::Shard* shard = nullptr;
+    std::function<void(const kv::Command&, kv::Reply&)> spoil;
+    bool holds_chunks = false;
+    std::vector<execute::Completion> held;
+    std::map<int64_t, int> asked;  // by call
+};
+
+struct FileStreams : testing::Test {
+    FileStreams() {
+        groups.shard = &host->shard();
+        files = host->own<Gateway>(host->shard(), groups, About(), Options(), registry,
+                                   Log(world.log(node), "t"))
+                    .files.get();
+        groups.ask(file::MakeBucket{"b"}).value();
+    }
+    void TearDown() override { EXPECT_EQ(files->held_chunks, 0u); }
+
+    // Nothing if it has not ended within the time.
+    template <typename T>
+    std::optional<file::Outcome<T>> wait(Pending<T> pending, Duration time = seconds(40)) {
+        const auto outcome = std::make_shared<std::optional<file::Outcome<T>>>();
+        host->shard().post(
+            [&] { std::move(pending).then([outcome](auto got) { *outcome = std::move(got); }); });
+        for (const Instant end = world.now() + time; !*outcome && world.now() < end;)
+            world.run_for(milliseconds(10));
+        return *outcome;
+    }
+    static std::string pattern(size_t bytes) {
+        std::string text(bytes, 0);
+        for (size_t at = 0; at < bytes; ++at)
+            text[at] = static_cast<char>(at % 251);
+        return text;
+    }
+    file::Outcome<file::Entry> put(const std::string& content, size_t piece = 300'000) {
+        Upload upload(*files);
+        for (size_t at = 0; at < content.size(); at += piece)
+            TRY(wait(upload.write(Bytes::copy(content.substr(at, piece)))).value());
+        return wait(upload.finish(file::Commit{path})).value();
+    }
+    file::Object object() { return groups.ask(file::Stat{path}).value(); }
+    file::Outcome<std::string> get(Download::Range range = {}) {
+        Download download(*files, object(), range);
+        std::string all;
+        while (download.left() > 0)
+            all += TRY(wait(download.read()).value()).str();
+        return all;
+    }
+
+    const file::Path path{"b", "k"};
+    FileGroups groups;
+    Registry registry;
+    sim::World world{1};
+    sim::NodeIndex node = world.add_node("s", {});
+    sim::Host* host = sim::boot_host(world, node);
+    Files* files;
+};
+
+TEST_F(FileStreams, EverySizeAndRangeComesBack) {
+    for (const size_t size : {size_t{0}, file::kInlineBytesMax, file::kInlineBytesMax + 1,
+                              kChunkBytes, kChunkBytes + 1, 10 * kChunkBytes - 1}) {
+        const std::string content = pattern(size);
+        ASSERT_EQ(put(content, size % 2 ? size : 300'000).value().bytes, size);
+        EXPECT_EQ(object().manifest.extents.empty(), size <= file::kInlineBytesMax);
+        EXPECT_TRUE(get().value() == content) << size;
+        for (const size_t offset : {size / 2, std::min(size, kChunkBytes - 1), size})
+            EXPECT_TRUE(get({offset, kChunkBytes}).value() == content.substr(offset, kChunkBytes));
+        EXPECT_EQ(get({size + 1, 5}).value(), "");
+    }
+}
+
+TEST_F(FileStreams, ARangeCrossesPartsOfAnySize) {
+    file::CompleteMultipart completion{path, groups.ask(file::BeginMultipart{path})->count};
+    std::string whole;
+    for (uint32_t number = 0;
+         const size_t size : {size_t{3}, size_t{0}, kChunkBytes + 2, size_t{4}}) {
+        Upload upload(*files);
+        whole += pattern(size);
+        wait(upload.write(Bytes::copy(pattern(size)))).value().value();
+        wait(upload.finish(file::CommitPart{path, completion.id, {++number}})).value().value();
+        completion.parts.push_back({number});
+    }
+    groups.ask(completion).value();
+    for (const size_t offset : {size_t{0}, size_t{3}, kChunkBytes + 3, kChunkBytes + 5})
+        EXPECT_TRUE(get({.offset = offset}).value() == whole.substr(offset)) << offset;
+}
+
+TEST_F(FileStreams, AMissingChangedOrShortChunkFailsTheDownload) {
+    put(pattern(kChunkBytes)).value();
+    BytesBuilder shorter;
+    shorter.append("short");
+    const Bytes sealed = chunk::seal({object().manifest.extents[0].blob}, std::move(shorter));
+    for (const kv::Reply& wrong : {kv::Reply::nil(), kv::Reply::bulk(sealed),
+                                   kv::Reply::bulk(Bytes::copy(pattern(kChunkBytes + 4)))}) {
+        groups.spoil = [&wrong](const kv::Command&, kv::Reply& reply) { reply = wrong; };
+        EXPECT_EQ(get().error().why, Refusal::Damaged);
+    }
+}
+
+TEST_F(FileStreams, LostRepliesAreOvercomeButASmallCommitIsNotRepeated) {
+    groups.spoil = [this](const kv::Command& command, kv::Reply& reply) {
+        if (groups.asked[command.number] % 2)
+            reply = kv::Reply::error(command.is_write() ? execute::kUnknown : execute::kTryAgain);
+    };
+    const std::string content = pattern(3 * kChunkBytes);
+    ASSERT_TRUE(put(content));
+    groups.end_leases(file::Table::Open);
+    groups.collect();
+    EXPECT_TRUE(get().value() == content);
+    EXPECT_EQ(groups.chunks(), 3u);
+    EXPECT_EQ(put("small").error().why, Refusal::Unknown);
+    EXPECT_EQ(groups.asked[std::to_underlying(file::Call::Commit)], 3);
+}
+
+TEST_F(FileStreams, ACommitInDoubtIsNeverReportedAsRefused) {
+    groups.spoil = [this](const kv::Command& command, kv::Reply& reply) {
+        if (command.number != std::to_underlying(file::Call::Commit)) return;
+        if (groups.asked[command.number] > 1) return;
+        groups.ask(file::Remove{"b", {"k"}}).value();
+        groups.end_leases(file::Table::Manifest);
+        reply = kv::Reply::error(execute::kUnknown);
+    };
+    EXPECT_EQ(put(pattern(kChunkBytes)).error().why, Refusal::Unknown);
+}
+
+TEST_F(FileStreams, SlowGroupsHoldUpTheWritersAndBoundWhatIsUnderWay) {
+    groups.holds_chunks = true;
+    const Bytes large = Bytes::copy(pattern(10 * kChunkBytes));
+    std::deque<Upload> uploads;
+    for (int i = 0; i < 6; ++i)
+        EXPECT_FALSE(wait(uploads.emplace_back(*files).write(large), seconds(1)));
+    EXPECT_EQ(groups.held.size(), 16u);
+    EXPECT_EQ(files->held_chunks, 4 * 8 + 2u);
+    uploads.clear();
+    for (execute::Completion& done : std::exchange(groups.held, {}))
+        done({kv::Reply::ok(), {}});
+    world.run_for(seconds(1));
+    EXPECT_TRUE(groups.held.empty()) << "the chunks of abandoned uploads are not sent";
+    EXPECT_EQ(groups.totals().garbage, 6u);
+}
+
+TEST_F(FileStreams, SlowClientsRenewTheirLeases) {
+    put(pattern(kChunkBytes)).value();
+    const int& renewals = groups.asked[std::to_underlying(kv::LeaseStep::Renew)];
+    {
+        const Download download(*files, object(), {});
+        world.run_for(milliseconds(file::kGraceMs));
+        EXPECT_GE(renewals, 3);
+    }
+    Upload upload(*files);
+    wait(upload.write(Bytes::copy(pattern(kChunkBytes)))).value().value();
+    groups.spoil = [](const kv::Command&, kv::Reply& reply) { reply = kv::Reply::nil(); };
+    world.run_for(milliseconds(file::kBlobLeaseMs / 2));
+    EXPECT_EQ(wait(upload.write(Bytes::literal("more"))).value().error().why, Refusal::Expired);
+}
+
+}  // namespace
+}  // namespace asterias::edge

@@ -1,0 +1,222 @@
+#include "edge/shared/files/upload.h"
+
+#include "facet/chunk/calls.h"
+#include "facet/file/chores.h"
+
+namespace asterias::edge {
+namespace {
+
+constexpr Duration kBlobRenewal = milliseconds(file::kBlobLeaseMs / 6);
+
+// Whatever became of a chunk, no object has appeared.
+file::Failure failure_before_commit(const kv::Reply& reply) {
+    if (reply.kind == kv::Reply::Kind::Nil) return file::failure_of(file::Refusal::Expired);
+    file::Failure failure = file::failure_in(reply);
+    return failure.why == file::Refusal::Unknown ? file::failure_of(file::Refusal::Unavailable)
+                                                 : failure;
+}
+
+}  // namespace
+
+class Upload::Stream {
+public:
+    enum class Goal : uint8_t { Room, Object, Part };
+    using Done = Pending<file::Nothing>::Done;
+
+    explicit Stream(Files& files) : files_(files) { files_.figures.uploads.add(1); }
+    Stream(const Stream&) = delete;
+    ~Stream();
+
+    // `done` runs when the piece is taken. With another goal than Room, it also waits until all
+    // chunks are stored.
+    void take(Bytes piece, Goal goal, Done done);
+    template <typename Question>
+    void commit(const Question& question, Pending<typename Question::Answer>::Done done);
+
+    uint64_t bytes() const { return bytes_; }
+    file::Extent extent() const { return {blob_, blob_ ? bytes_ : 0}; }
+    Bytes take_content() { return buffer_.take(); }
+
+private:
+    void fill_buffer();
+    bool has_chunk() const;
+    void advance();
+    void open();
+    void renew();
+    void send_chunk();
+    void fail(const kv::Reply& reply) {
+        if (!failure_) failure_ = failure_before_commit(reply);
+    }
+
+    Files& files_;
+    Bytes piece_;  // the rest of the last piece, for which the buffer has no room
+    BytesBuilder buffer_;
+    Goal goal_ = Goal::Room;
+    Done done_;
+    uint64_t bytes_ = 0, blob_ = 0, next_index_ = 0;
+    size_t under_way_ = 0;
+    bool is_opening_ = false, is_committed_ = false;
+    std::optional<file::Failure> failure_;
+    Timer renewal_{files_.shard()};
+    Anchor<Stream> anchor_{*this};
+};
+
+Upload::Stream::~Stream() {
+    files_.figures.uploads.add(-1);
+    files_.held_chunks -= under_way_;
+    if (blob_ != 0 && !is_committed_)
+        files_.send(file::command_of(file::AbandonBlob{blob_}), Files::Manner::Patient,
+                    [](const kv::Reply&) {});
+}
+
+void Upload::Stream::take(Bytes piece, Goal goal, Done done) {
+    CHECK(!done_, "an upload has one operation under way");
+    CHECK(goal_ == Goal::Room, "an upload is finished once");
+    bytes_ += piece.size();
+    files_.figures.written.add(piece.size());
+    piece_ = std::move(piece);
+    goal_ = goal;
+    done_ = std::move(done);
+    files_.shard().post([self = anchor_.weak()] {
+        if (self.get()) self.get()->advance();
+    });
+}
+
+// A small upload gets a small buffer, and a large one its whole chunk at once.
+void Upload::Stream::fill_buffer() {
+    const size_t taken = std::min(piece_.size(), chunk::kChunkBytes - buffer_.size());
+    if (taken == 0) return;
+    const size_t needed = buffer_.size() + taken + chunk::kChecksumBytes;
+    constexpr size_t kWhole = chunk::kChunkBytes + chunk::kChecksumBytes;
+    if (needed > buffer_.capacity()) {
+        BytesBuilder larger(next_index_ > 0 ? kWhole : std::min(4 * needed, kWhole));
+        larger.append(buffer_.view());
+        buffer_ = std::move(larger);
+    }
+    buffer_.append(piece_.view().substr(0, taken));
+    piece_ = taken == piece_.size() ? Bytes() : piece_.suffix(taken);
+}
+
+bool Upload::Stream::has_chunk() const {
+    if (goal_ == Goal::Room) return buffer_.size() == chunk::kChunkBytes;
+    return !buffer_.empty() && (goal_ == Goal::Part || bytes_ > file::kInlineBytesMax);
+}
+
+// The callback may destroy this object.
+void Upload::Stream::advance() {
+    while (!failure_) {
+        fill_buffer();
+        if (!has_chunk()) break;
+        if (blob_ == 0) return open();
+        if (!files_.has_room(under_way_)) return;
+        send_chunk();
+    }
+    if (!done_ || (!failure_ && goal_ != Goal::Room && under_way_ > 0)) return;
+    Done done = std::exchange(done_, nullptr);
+    failure_ ? done(std::unexpected(*failure_)) : done(file::Nothing());
+}
+
+// A blob whose answer is lost ends with its lease.
+void Upload::Stream::open() {
+    if (std::exchange(is_opening_, true)) return;
+    files_.send(file::command_of(file::OpenBlob()), Files::Manner::Patient,
+                [self = anchor_.weak(), &files = files_](const kv::Reply& reply) {
+                    const auto opened = file::read<file::Count>(reply);
+                    Stream* stream = self.get();
+                    if (!stream) {
+                        if (opened)
+                            files.send(file::command_of(file::AbandonBlob{opened->count}),
+                                       Files::Manner::Patient, [](const kv::Reply&) {});
+                        return;
+                    }
+                    if (opened) {
+                        stream->blob_ = opened->count;
+                        stream->renewal_.start(kBlobRenewal, [stream] { stream->renew(); });
+                    } else {
+                        stream->fail(reply);
+                    }
+                    stream->advance();
+                });
+}
+
+// Only the commit decides whether the lease has held. This spares the client the rest of its body.
+void Upload::Stream::renew() {
+    renewal_.start(kBlobRenewal, [this] { renew(); });
+    files_.send(file::renew_blob(blob_), Files::Manner::Plain,
+                [self = anchor_.weak()](const kv::Reply& reply) {
+                    Stream* stream = self.get();
+                    if (stream && reply.kind == kv::Reply::Kind::Nil && stream->goal_ == Goal::Room)
+                        stream->fail(reply);
+                });
+}
+
+void Upload::Stream::send_chunk() {
+    const chunk::Place place{blob_, next_index_++};
+    ++under_way_;
+    ++files_.held_chunks;
+    files_.send(
+        chunk::put(place, chunk::seal(place, std::exchange(buffer_, BytesBuilder()))),
+        Files::Manner::Bulk,
+        [self = anchor_.weak()](const kv::Reply& reply) {
+            Stream* stream = self.get();
+            if (!stream) return;
+            --stream->under_way_;
+            --stream->files_.held_chunks;
+            if (reply.kind != kv::Reply::Kind::Ok) stream->fail(reply);
+            stream->advance();
+        },
+        [self = anchor_.weak()] { return self.get() != nullptr; });
+}
+
+// The store knows the repetition of a commit by its blob.
+template <typename Question>
+void Upload::Stream::commit(const Question& question,
+                            Pending<typename Question::Answer>::Done done) {
+    files_.send(file::command_of(question), blob_ ? Files::Manner::Patient : Files::Manner::Plain,
+                [self = anchor_.weak(), then = std::move(done)](const kv::Reply& reply) mutable {
+                    if (!self.get()) return;
+                    auto answer = file::read<typename Question::Answer>(reply);
+                    self.get()->is_committed_ = answer.has_value();
+                    self.get()->renewal_.cancel();
+                    then(std::move(answer));
+                });
+}
+
+Upload::Upload(Files& files) : stream_(std::make_unique<Stream>(files)) {}
+
+Upload::~Upload() = default;
+
+uint64_t Upload::bytes() const { return stream_->bytes(); }
+
+Pending<file::Nothing> Upload::write(Bytes piece) {
+    return Pending<file::Nothing>([this, own = std::move(piece)](Stream::Done done) mutable {
+        stream_->take(std::move(own), Stream::Goal::Room, std::move(done));
+    });
+}
+
+Pending<file::Entry> Upload::finish(file::Commit commit) {
+    return Pending<file::Entry>([this, question = std::move(commit)](auto done) mutable {
+        stream_->take({}, Stream::Goal::Object,
+                      [this, call = std::move(question),
+                       then = std::move(done)](file::Outcome<file::Nothing> stored) mutable {
+                          if (!stored) return then(std::unexpected(std::move(stored.error())));
+                          call.extent = stream_->extent();
+                          call.content = stream_->take_content();
+                          stream_->commit(call, std::move(then));
+                      });
+    });
+}
+
+Pending<file::Part> Upload::finish(file::CommitPart commit) {
+    return Pending<file::Part>([this, question = std::move(commit)](auto done) mutable {
+        stream_->take({}, Stream::Goal::Part,
+                      [this, call = std::move(question),
+                       then = std::move(done)](file::Outcome<file::Nothing> stored) mutable {
+                          if (!stored) return then(std::unexpected(std::move(stored.error())));
+                          call.part.extent = stream_->extent();
+                          stream_->commit(call, std::move(then));
+                      });
+    });
+}
+
+}  // namespace asterias::edge

@@ -1,0 +1,35 @@
+// edge/shared/files/upload.h: writes one object, or one part of a multipart upload, as a stream.
+//
+//     Upload upload(*gateway.files);
+//     while (...) CO_TRY(co_await upload.write(piece));
+//     const file::Entry entry = CO_TRY(co_await upload.finish(file::Commit{.path = path}));
+//
+// 1. The caller has one operation under way at a time. After a failure, all later ones fail.
+// 2. Nothing is visible before finish(). To destroy an unfinished upload discards its chunks.
+// 3. The bucket is first checked by finish(). A door asks FindBucket before it takes a long body.
+// Threading: one shard.
+#pragma once
+
+#include "edge/shared/files/files.h"
+
+namespace asterias::edge {
+
+class Upload {
+public:
+    explicit Upload(Files& files);
+    Upload(const Upload&) = delete;
+    ~Upload();
+
+    // A piece may have any size. It completes when the upload has room for the next piece.
+    Pending<file::Nothing> write(Bytes piece);
+    Pending<file::Entry> finish(file::Commit commit);
+    Pending<file::Part> finish(file::CommitPart commit);
+    // The sum of all pieces.
+    uint64_t bytes() const;
+
+private:
+    class Stream;
+    std::unique_ptr<Stream> stream_;
+};
+
+}  // namespace asterias::edge

@@ -1,0 +1,69 @@
+#include <gtest/gtest.h>
+
+#include "facet/all/kv_test_store.h"
+#include "facet/chunk/calls.h"
+
+namespace asterias::chunk {
+namespace {
+
+Bytes sealed(Place place, std::string_view content) {
+    BytesBuilder bytes;
+    bytes.append(content);
+    return seal(place, std::move(bytes));
+}
+
+Usage usage_of(kv::Store& store) {
+    return members::decode<Usage>(store.run(measure(0)).text).value();
+}
+
+TEST(Chunks, TheChecksumFindsEveryChangedByteAndAWrongPlace) {
+    const Bytes stored = sealed({7, 1}, "content");
+    EXPECT_EQ(unseal({7, 1}, stored), Bytes::literal("content"));
+    EXPECT_FALSE(unseal({7, 2}, stored) || unseal({8, 1}, stored));
+    for (size_t at = 0; at < stored.size(); ++at) {
+        std::string changed = stored.str();
+        changed[at] ^= 1;
+        EXPECT_FALSE(unseal({7, 1}, Bytes::copy(changed)) || unseal({7, 1}, stored.slice(0, at)));
+    }
+}
+
+TEST(Chunks, AChunkIsWrittenOnceAndHasALimit) {
+    kv::Store store;
+    store.run(put({7, 0}, sealed({7, 0}, "first")));
+    EXPECT_EQ(shown(store.run(put({7, 0}, sealed({7, 0}, "second")))), "OK");
+    EXPECT_EQ(store.last_writes, 0u);
+    EXPECT_EQ(store.run(get({7, 0})).text, sealed({7, 0}, "first"));
+    EXPECT_EQ(store.run(put({7, 1}, sealed({7, 1}, std::string(kChunkBytes + 1, 'x')))).kind,
+              kv::Reply::Kind::Error);
+    EXPECT_EQ(usage_of(store).bytes, 5u);
+}
+
+TEST(Chunks, ADropDoesBoundedWorkAndSparesOtherBlobs) {
+    kv::Store store;
+    for (const uint64_t blob : {1u, 2u, 3u})
+        for (uint64_t index = 0; index < kDroppedMax - 1; ++index)
+            store.run(put({blob, index}, sealed({blob, index}, "x")));
+    const kv::Command two = drop(0, {{1, 3}, 4});
+    EXPECT_EQ(store.run(two).integer, 1);
+    EXPECT_EQ(store.run(two).integer, 2);
+    EXPECT_EQ(usage_of(store).chunks, kDroppedMax - 1);
+    EXPECT_EQ(shown(store.run(get({3, 9}))), "(nil)");
+    EXPECT_EQ(store.run(get({2, 9})).text, sealed({2, 9}, "x"));
+}
+
+TEST(Chunks, TheHorizonReplacesManyMarksInSteps) {
+    kv::Store store;
+    store.run(drop(0, {}));
+    const size_t records = store.state.size();
+    for (uint64_t blob = 1; blob <= 1500; ++blob)
+        store.run(drop(0, {{blob}, 0}));
+    for (int step = 0; step < 2; ++step) {
+        store.run(drop(0, {{}, 2000}));
+        for (uint64_t blob = 1; blob <= 1500; ++blob)
+            ASSERT_EQ(shown(store.run(put({blob, 0}, sealed({blob, 0}, "x")))), "(nil)");
+    }
+    EXPECT_EQ(store.state.size(), records);
+}
+
+}  // namespace
+}  // namespace asterias::chunk

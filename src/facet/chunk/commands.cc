@@ -1,0 +1,131 @@
+// The calls that the leader of a group of chunks evaluates (docs/internals/formats/files.md). Each
+// chunk has a small entry with its size, so only a Get reads a chunk itself.
+#include "core/collection/facet_store.h"
+#include "core/store/lease.h"
+#include "facet/chunk/calls.h"
+
+namespace asterias::chunk {
+namespace {
+
+using kv::Reply;
+
+enum class Table : char { Chunk = 'c', Dropped = 'd', Size = 's' };
+
+struct Size {
+    uint64_t bytes = 0;
+    auto fields(this auto& m) { return std::tie(m.bytes); }
+};
+
+std::string key_of(Table table, std::initializer_list<uint64_t> numbers) {
+    std::string key(1, std::to_underlying(table));
+    for (const uint64_t number : numbers)
+        for (int shift = 56; shift >= 0; shift -= 8)
+            key.push_back(static_cast<char>(number >> shift));
+    return key;
+}
+
+class Store : public kv::FacetStore {
+public:
+    explicit Store(kv::Run& run)
+        : FacetStore(run), head(members::decode<Usage>(stored_head()).value()) {}
+
+    void finish() { store_head(members::encode(head)); }
+
+    Usage head;
+};
+
+Reply put_chunk(Store& store, const Place& place) {
+    const Bytes& stored = store.run().c.values.back();
+    if (stored.size() <= kChecksumBytes || stored.size() > kChunkBytes + kChecksumBytes)
+        return Reply::error(kv::kSyntaxError);
+    if (place.blob < store.head.horizon || store.get(key_of(Table::Dropped, {place.blob})))
+        return Reply::nil();
+    const std::string size_key = key_of(Table::Size, {place.blob, place.index});
+    if (store.get(size_key)) return Reply::ok();
+    store.put_as(size_key, Size{stored.size() - kChecksumBytes});
+    store.put(key_of(Table::Chunk, {place.blob, place.index}), stored);
+    ++store.head.chunks;
+    store.head.bytes += stored.size() - kChecksumBytes;
+    store.finish();
+    return Reply::ok();
+}
+
+Reply get_chunk(Store& store, const Place& place) {
+    auto stored = store.get(key_of(Table::Chunk, {place.blob, place.index}));
+    return stored ? Reply::bulk(std::move(*stored)) : Reply::nil();
+}
+
+// The horizon keeps out the blobs below it, so they need no mark of their own any more.
+void raise_horizon(Store& store, uint64_t horizon) {
+    if (horizon <= store.head.horizon) return;
+    constexpr size_t kMarksOfStep = 4 * kDroppedMax;
+    const auto marks = store.range(key_of(Table::Dropped, {store.head.horizon}),
+                                   key_of(Table::Dropped, {horizon}), kMarksOfStep);
+    for (const kv::Pair& mark : marks)
+        store.remove(mark.key.view());
+    // If marks are left, the next Drop goes on behind the last one that was removed.
+    store.head.horizon = marks.size() < kMarksOfStep
+                             ? horizon
+                             : members::decode<Place>(marks.back().value).value().blob + 1;
+}
+
+// The engine frees the room of a range sooner, but reads more slowly while it has many of them.
+void remove_chunks(Store& store, std::span<const kv::Pair> sizes) {
+    constexpr size_t kChunksOfRangeLeast = 2;
+    const auto chunk_of = [](const kv::Pair& size) {
+        return key_of(Table::Chunk, {}) + size.key.suffix(1).str();
+    };
+    const bool is_range = sizes.size() >= kChunksOfRangeLeast;
+    if (is_range) store.remove_range(chunk_of(sizes.front()), chunk_of(sizes.back()) + '\0');
+    for (const kv::Pair& size : sizes) {
+        store.remove(size.key.view());
+        if (!is_range) store.remove(chunk_of(size));
+        --store.head.chunks;
+        store.head.bytes -= members::decode<Size>(size.value).value().bytes;
+    }
+}
+
+Reply drop_blobs(Store& store, const Drop& drop) {
+    if (drop.blobs.size() > kDroppedMax) return Reply::error(kv::kSyntaxError);
+    raise_horizon(store, drop.horizon);
+    size_t room = kDroppedMax;
+    int64_t finished = 0;
+    for (const uint64_t blob : drop.blobs) {
+        if (blob >= store.head.horizon) store.put_as(key_of(Table::Dropped, {blob}), Place{blob});
+        const auto sizes = store.with_prefix(key_of(Table::Size, {blob}), room + 1);
+        remove_chunks(store, std::span(sizes).first(std::min(sizes.size(), room)));
+        if (sizes.size() > room) break;
+        room -= sizes.size();
+        ++finished;
+    }
+    store.finish();
+    return Reply::number(finished);
+}
+
+template <typename Argument>
+Reply evaluate_call(kv::Run& run, Reply (*evaluate)(Store&, const Argument&)) {
+    const auto argument = members::decode<Argument>(run.c.values[0]);
+    if (!argument || run.keys.size() != 1) return Reply::error(kv::kSyntaxError);
+    Store store(run);
+    return evaluate(store, *argument);
+}
+
+}  // namespace
+}  // namespace asterias::chunk
+
+namespace asterias::kv {
+
+// These groups begin no leases. The call exists because each facet names one for its timers.
+Reply chunk_timer(Run& run) {
+    end_lease(run, run.c.values[0].view());
+    return Reply::ok();
+}
+Reply chunk_put(Run& run) { return chunk::evaluate_call(run, chunk::put_chunk); }
+Reply chunk_get(Run& run) { return chunk::evaluate_call(run, chunk::get_chunk); }
+Reply chunk_drop(Run& run) { return chunk::evaluate_call(run, chunk::drop_blobs); }
+Reply chunk_measure(Run& run) {
+    if (run.keys.size() != 1) return Reply::error(kSyntaxError);
+    return Reply::bulk(members::encode(chunk::Store(run).head));
+}
+
+}  // namespace asterias::kv

@@ -1,0 +1,2 @@
+module(DEPS base wire core/store core/collection
+       TEST_DEPS facet/all)

@@ -1,0 +1,68 @@
+#include "facet/file/arrivals.h"
+
+#include <set>
+
+#include "wire/json/json.h"
+
+namespace asterias::file {
+namespace {
+
+std::string arrival_key(const Outbox& outbox, uint64_t number) {
+    return with_number(key_of(Table::Arrival, outbox.id), number);
+}
+
+Bytes message_of(const Bucket& bucket, const Entry& entry, int64_t now_ms) {
+    std::string text = "{\"bucket\":" + json::quoted(bucket.name) + ",\"key\":";
+    json::append_bytes(text, entry.key);
+    text += ",\"bytes\":" + std::to_string(entry.bytes) + ",\"etag\":" + json::quoted(entry.etag) +
+            ",\"version\":" + json::quoted(std::to_string(entry.version)) +
+            ",\"time_ms\":" + std::to_string(now_ms) + "}";
+    return Bytes::copy(text);
+}
+
+}  // namespace
+
+void announce(Store& store, const Bucket& bucket, const Entry& entry) {
+    std::set<std::string_view> queues;
+    for (const ArrivalRule& rule : bucket.arrivals) {
+        if (!entry.key.starts_with(rule.prefix) || !queues.insert(rule.queue).second) continue;
+        const std::string key = key_of(Table::Outbox, rule.queue);
+        auto outbox = store.get_as<Outbox>(key);
+        if (!outbox) {
+            outbox = Outbox{rule.queue, store.new_id()};
+            store.ring_chores();
+        }
+        store.put_as(arrival_key(*outbox, outbox->end++),
+                     Arrival{store.now_ms(), message_of(bucket, entry, store.now_ms())});
+        store.put_as(key, *outbox);
+        ++store.head.totals.arrivals;
+    }
+}
+
+Outcome<Nothing> serve(Store& store, const TakeArrivals& call) {
+    const std::string key = key_of(Table::Outbox, call.outbox.queue);
+    auto outbox = store.get_as<Outbox>(key);
+    if (!outbox || outbox->id != call.outbox.id || outbox->first != call.outbox.first ||
+        call.count > std::min<uint64_t>(outbox->end - outbox->first, kArrivalsPage))
+        return refuse(Refusal::Changed);
+    for (uint64_t i = 0; i < call.count; ++i)
+        store.remove(arrival_key(*outbox, outbox->first++));
+    store.head.totals.arrivals -= call.count;
+    outbox->first == outbox->end ? store.remove(key) : store.put_as(key, *outbox);
+    return Nothing();
+}
+
+std::vector<Outbox> outboxes(Store& store, const std::string& after, size_t count) {
+    std::vector<Outbox> found;
+    if (store.head.totals.arrivals == 0) return found;
+    for (const kv::Pair& pair :
+         store.with_prefix(key_of(Table::Outbox), count, key_of(Table::Outbox, after) + '\0'))
+        found.push_back(members::decode<Outbox>(pair.value).value());
+    return found;
+}
+
+Arrival arrival_in(Store& store, const Outbox& outbox, uint64_t number) {
+    return store.get_as<Arrival>(arrival_key(outbox, number)).value();
+}
+
+}  // namespace asterias::file

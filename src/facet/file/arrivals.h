@@ -1,0 +1,17 @@
+// facet/file/arrivals.h: the messages about new objects, which wait in one outbox for each queue.
+#pragma once
+
+#include "facet/file/store.h"
+
+namespace asterias::file {
+
+// Adds one message for each queue that a rule of the bucket names for the key.
+void announce(Store& store, const Bucket& bucket, const Entry& entry);
+// The refusal is Changed if the outbox has moved on.
+Outcome<Nothing> serve(Store& store, const TakeArrivals& call);
+// The first outboxes whose queues come after `after`.
+std::vector<Outbox> outboxes(Store& store, const std::string& after, size_t count);
+// Requires: the outbox has that number.
+Arrival arrival_in(Store& store, const Outbox& outbox, uint64_t number);
+
+}  // namespace asterias::file

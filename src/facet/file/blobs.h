@@ -1,0 +1,23 @@
+// facet/file/blobs.h: the states of blobs (chores.h), and the list of garbage.
+#pragma once
+
+#include "facet/file/store.h"
+
+namespace asterias::file {
+
+Outcome<Count> serve(Store& store, const OpenBlob& call);
+Outcome<Nothing> serve(Store& store, const AbandonBlob& call);
+Outcome<Nothing> serve(Store& store, const ForgetGarbage& call);
+
+// The record of a blob that a commit has sealed, and that is not garbage yet.
+std::optional<Held> held(Store& store, uint64_t blob);
+// Gives an open blob its first holder. An empty extent needs none. Refusals: Expired, Invalid.
+Outcome<Nothing> seal(Store& store, const Extent& extent);
+void hold(Store& store, const Extent& extent);
+// The blob becomes garbage with the loss of its last holder.
+void release(Store& store, const Extent& extent);
+
+std::vector<Garbage> oldest_garbage(Store& store, size_t count);
+uint64_t horizon(Store& store);
+
+}  // namespace asterias::file

@@ -1,0 +1,108 @@
+#include "facet/file/buckets.h"
+
+#include "facet/file/multipart.h"
+
+namespace asterias::file {
+namespace {
+
+// The beginning of the key up to its first delimiter behind the prefix, or nothing.
+std::optional<std::string> folded(const List& call, std::string_view key) {
+    if (call.delimiter.empty() || !key.starts_with(call.prefix)) return std::nullopt;
+    const size_t at = key.find(call.delimiter, call.prefix.size());
+    if (at == std::string_view::npos) return std::nullopt;
+    return std::string(key.substr(0, at + call.delimiter.size()));
+}
+
+// The key of the first element that the listing has behind the one of `key`.
+std::string behind(const List& call, const std::string& key) {
+    const auto prefix = folded(call, key);
+    if (!prefix) return key_of(Path{call.bucket, key}) + '\0';
+    return kv::after_prefix(Bytes::copy(key_of(Path{call.bucket, *prefix}))).str();
+}
+
+}  // namespace
+
+Outcome<Nothing> serve(Store& store, const MakeBucket& call) {
+    if (!is_bucket_name(call.bucket)) return refuse(Refusal::BadBucketName);
+    if (store.bucket(call.bucket)) return refuse(Refusal::BucketExists);
+    if (store.head.totals.buckets >= kBucketsMax) return refuse(Refusal::TooManyBuckets);
+    ++store.head.totals.buckets;
+    store.put_as(key_of(Table::Bucket, call.bucket),
+                 StoredBucket{store.new_id(), {call.bucket, store.now_ms()}});
+    return Nothing();
+}
+
+Outcome<Count> serve(Store& store, const SetArrivals& call) {
+    std::vector<ArrivalRule>& rules = TRY(store.bucket(call.bucket))->shown.arrivals;
+    if (call.rule.prefix.size() > kKeyBytesMax) return refuse(Refusal::BadKey);
+    if (call.rule.queue.size() > kKeyBytesMax) return refuse(Refusal::Invalid);
+    const size_t earlier = std::erase_if(
+        rules, [&call](const ArrivalRule& rule) { return rule.prefix == call.rule.prefix; });
+    if (call.rule.queue.empty()) return Count{earlier};
+    if (rules.size() >= kArrivalRulesMax) return refuse(Refusal::TooManyRules);
+    rules.insert(std::ranges::lower_bound(rules, call.rule.prefix, {}, &ArrivalRule::prefix),
+                 call.rule);
+    return Count{earlier};
+}
+
+Outcome<Nothing> serve(Store& store, const RemoveBucket& call) {
+    const StoredBucket* bucket = TRY(store.bucket(call.bucket));
+    if (bucket->shown.objects > 0) return refuse(Refusal::BucketNotEmpty);
+    store.remove(key_of(Table::Bucket, call.bucket));
+    --store.head.totals.buckets;
+    abort_all(store, bucket->id);
+    return Nothing();
+}
+
+Outcome<Bucket> serve(Store& store, const FindBucket& call) {
+    return TRY(store.bucket(call.bucket))->shown;
+}
+
+Outcome<Buckets> serve(Store& store, const ListBuckets& call) {
+    const size_t count = std::min<uint64_t>(call.count, kListedMax);
+    Buckets page;
+    size_t bytes = 0;
+    for (const kv::Pair& pair : store.with_prefix(key_of(Table::Bucket), count + 1,
+                                                  key_of(Table::Bucket, call.after) + '\0')) {
+        page.has_more = page.buckets.size() == count || bytes >= kPageBytes;
+        if (page.has_more) break;
+        page.buckets.push_back(members::decode<StoredBucket>(pair.value).value().shown);
+        bytes += pair.value.size();
+    }
+    return page;
+}
+
+// A folded prefix costs one search, however many keys it has. The steps begin small behind it, so
+// that few records are read in vain.
+Outcome<Listing> serve(Store& store, const List& call) {
+    constexpr size_t kFirstStep = 2;
+    TRY(store.bucket(call.bucket));
+    const size_t count = std::min<uint64_t>(call.count, kListedMax);
+    const size_t skipped = key_of(Path{call.bucket}).size();
+    const std::string all = key_of(Path{call.bucket, call.prefix});
+    Listing page;
+    std::string from = behind(call, call.after);
+    for (size_t step = call.delimiter.empty() ? count + 1 : kFirstStep;;) {
+        const size_t wanted =
+            std::min(step, count + 1 - page.entries.size() - page.prefixes.size());
+        const std::vector<kv::Pair> found = store.with_prefix(all, wanted, from);
+        step *= 2;
+        for (const kv::Pair& pair : found) {
+            if (pair.key.view() < from) continue;
+            page.has_more = page.entries.size() + page.prefixes.size() == count;
+            if (page.has_more) return page;
+            const std::string key = pair.key.suffix(skipped).str();
+            from = behind(call, key);
+            if (auto prefix = folded(call, key)) {
+                page.last = page.prefixes.emplace_back(std::move(*prefix));
+                step = kFirstStep;
+            } else {
+                page.entries.push_back(members::decode<Name>(pair.value).value().entry);
+                page.last = page.entries.back().key = key;
+            }
+        }
+        if (found.size() < wanted) return page;
+    }
+}
+
+}  // namespace asterias::file

@@ -1,0 +1,438 @@
+// facet/file/calls.h: all that gateways ask of the keyspace @files, as data
+// (docs/internals/adr/0050-files.md). Doors send these calls with edge::Files::ask().
+// 1. A call is a struct that names its number and its Answer. Each call is atomic.
+// 2. A refused call changes no object, bucket or multipart upload.
+// 3. Keys are bytes, and sort as bytes. There are no directories: a door that needs an empty one
+//    stores an empty object whose key ends with a slash.
+// Threading: pure functions.
+#pragma once
+
+#include <expected>
+
+#include "core/store/facet.h"
+#include "wire/members.h"
+
+namespace asterias::file {
+
+inline constexpr size_t kBucketNameBytesMax = 63;      // file-bucket-name-max
+inline constexpr uint64_t kBucketsMax = 10'000;        // file-buckets-max
+inline constexpr size_t kKeyBytesMax = 1024;           // file-key-bytes-max
+inline constexpr size_t kHeadersBytesMax = 16 * 1024;  // file-headers-bytes-max
+inline constexpr uint32_t kPartsMax = 10'000;          // file-parts-max
+inline constexpr size_t kRenamedMax = 50'000;          // file-renamed-max
+inline constexpr size_t kArrivalRulesMax = 16;         // file-arrival-rules-max
+inline constexpr size_t kListedMax = 1000;             // items in a page, and keys in a Remove
+inline constexpr size_t kTagBytesMax = 256;            // of an ETag, a checksum or an owner
+inline constexpr size_t kInlineBytesMax = 16 * 1024;   // a larger object has chunks
+inline constexpr int64_t kBlobLeaseMs = 30'000;        // file-upload-timeout
+inline constexpr int64_t kGraceMs = 10'000;            // file-reader-timeout
+inline constexpr int64_t kMultipartDays = 7;           // file-multipart-days-max
+
+// The numbers in commands.def.
+enum class Call : int16_t {
+    Timer = 704,
+    MakeBucket,
+    SetArrivals,
+    RemoveBucket,
+    FindBucket,
+    ListBuckets,
+    Stat,
+    List,
+    Commit,
+    Copy,
+    Rename,
+    Remove,
+    RemovePrefix,
+    BeginMultipart,
+    CommitPart,
+    CompleteMultipart,
+    AbortMultipart,
+    ListParts,
+    ListMultiparts,
+    OpenBlob,
+    AbandonBlob,
+    ReadChores,
+    ForgetGarbage,
+    TakeArrivals,
+    Survey,
+};
+
+enum class Refusal : uint8_t {
+    Invalid = 1,  // an argument that no caller should send
+    BadBucketName,
+    BadKey,  // it is empty or too long
+    HeadersTooLarge,
+    NoBucket,
+    BucketExists,
+    BucketNotEmpty,
+    TooManyBuckets,
+    NoObject,
+    Exists,   // Condition::is_absent does not hold, or the target of a Rename exists
+    Changed,  // the object has another ETag or version than the Condition
+    NoMultipart,
+    BadPart,  // its number is out of range, it was not uploaded, or it has another ETag
+    PartsOutOfOrder,
+    PartTooSmall,
+    TooManyRenamed,
+    IntoItself,  // one prefix of a Rename begins with the other
+    TooManyRules,
+    Expired,  // the lease of the upload has ended, so its chunks are deleted
+    // Gateways add the following ones.
+    Unavailable,  // certainly nothing was done; the client may try again
+    Unknown,      // the write may or may not take effect
+    Full,         // a quota or a disk is full, and nothing was done
+    Damaged,      // a chunk is missing or fails its checksum
+};
+
+struct Failure {
+    Refusal why = Refusal::Invalid;
+    std::string text{};  // a whole error reply, such as "NOTFOUND there is no such bucket; ..."
+    // The text without its first word, for doors that have their own codes.
+    std::string_view sentence() const { return std::string_view(text).substr(text.find(' ') + 1); }
+};
+template <typename T>
+using Outcome = std::expected<T, Failure>;  // TRY and CO_TRY work on it
+Failure failure_of(Refusal why);
+
+// A name has lower-case letters, digits, '.', '-' and '_', and begins with a letter or a digit.
+bool is_bucket_name(std::string_view name);
+
+struct Nothing {
+    auto fields(this auto&) { return std::tie(); }
+};
+struct Count {
+    uint64_t count = 0;
+    bool has_more = false;
+    auto fields(this auto& m) { return std::tie(m.count, m.has_more); }
+};
+
+// Buckets.
+
+// Each object that appears under the prefix puts one message into the queue, which is a full name
+// as in QUEUE.PUT. The message is JSON: {"bucket", "key", "bytes", "etag", "version", "time_ms"}.
+struct ArrivalRule {
+    std::string prefix{}, queue{};
+    bool operator==(const ArrivalRule&) const = default;
+    auto fields(this auto& m) { return std::tie(m.prefix, m.queue); }
+};
+struct Bucket {
+    std::string name{};
+    int64_t created_ms = 0;
+    uint64_t objects = 0, bytes = 0;
+    std::vector<ArrivalRule> arrivals{};
+    auto fields(this auto& m) {
+        return std::tie(m.name, m.created_ms, m.objects, m.bytes, m.arrivals);
+    }
+};
+struct Buckets {
+    std::vector<Bucket> buckets{};
+    bool has_more = false;
+    auto fields(this auto& m) { return std::tie(m.buckets, m.has_more); }
+};
+
+struct MakeBucket {
+    static constexpr Call kCall = Call::MakeBucket;
+    using Answer = Nothing;
+    std::string bucket{};
+    auto fields(this auto& m) { return std::tie(m.bucket); }
+};
+// Replaces the rule of this prefix, or removes it if the queue is empty. The count is that of the
+// earlier rules with the prefix. The caller has checked the name of the queue, and the right to it.
+struct SetArrivals {
+    static constexpr Call kCall = Call::SetArrivals;
+    using Answer = Count;
+    std::string bucket{};
+    ArrivalRule rule{};
+    auto fields(this auto& m) { return std::tie(m.bucket, m.rule); }
+};
+// Refused while the bucket has objects. Its multipart uploads are aborted.
+struct RemoveBucket {
+    static constexpr Call kCall = Call::RemoveBucket;
+    using Answer = Nothing;
+    std::string bucket{};
+    auto fields(this auto& m) { return std::tie(m.bucket); }
+};
+struct FindBucket {
+    static constexpr Call kCall = Call::FindBucket;
+    using Answer = Bucket;
+    std::string bucket{};
+    auto fields(this auto& m) { return std::tie(m.bucket); }
+};
+struct ListBuckets {
+    static constexpr Call kCall = Call::ListBuckets;
+    using Answer = Buckets;
+    std::string after{};
+    uint64_t count = kListedMax;
+    auto fields(this auto& m) { return std::tie(m.after, m.count); }
+};
+
+// Objects.
+
+struct Path {
+    std::string bucket{}, key{};
+    bool operator==(const Path&) const = default;
+    auto fields(this auto& m) { return std::tie(m.bucket, m.key); }
+};
+// The store does not read headers. Doors use HTTP's names in lower case, such as "content-type".
+struct Header {
+    std::string name{}, value{};
+    bool operator==(const Header&) const = default;
+    auto fields(this auto& m) { return std::tie(m.name, m.value); }
+};
+struct Entry {
+    std::string key{};
+    uint64_t version = 0;  // no other object has it, and a rename keeps it; below 2^63
+    uint64_t bytes = 0;
+    int64_t modified_ms = 0;
+    std::string etag{};  // without quotes
+    bool operator==(const Entry&) const = default;
+    auto fields(this auto& m) { return std::tie(m.key, m.version, m.bytes, m.modified_ms, m.etag); }
+};
+// A whole blob, whose chunks are in facet/chunk. An empty extent has the blob 0.
+struct Extent {
+    uint64_t blob = 0, bytes = 0;
+    auto fields(this auto& m) { return std::tie(m.blob, m.bytes); }
+};
+struct Manifest {
+    std::vector<Header> headers{};
+    Bytes content{};                // of an object without extents
+    std::vector<Extent> extents{};  // one for each part of a multipart upload
+    auto fields(this auto& m) { return std::tie(m.headers, m.content, m.extents); }
+};
+struct Object {
+    Entry entry{};
+    Manifest manifest{};
+    auto fields(this auto& m) { return std::tie(m.entry, m.manifest); }
+};
+// All that is set must hold for the object that the call replaces, removes or copies.
+struct Condition {
+    bool is_absent = false;   // else Exists
+    bool is_present = false;  // else NoObject, as for the next two
+    std::string etag{};       // else Changed
+    uint64_t version = 0;     // else Changed
+    auto fields(this auto& m) { return std::tie(m.is_absent, m.is_present, m.etag, m.version); }
+};
+
+struct Stat {
+    static constexpr Call kCall = Call::Stat;
+    using Answer = Object;
+    Path path{};
+    auto fields(this auto& m) { return std::tie(m.path); }
+};
+
+struct Listing {
+    std::vector<Entry> entries{};
+    std::vector<std::string> prefixes{};  // each ends with the delimiter
+    bool has_more = false;
+    std::string last{};  // the last key or prefix, which is `after` for the next page
+    auto fields(this auto& m) { return std::tie(m.entries, m.prefixes, m.has_more, m.last); }
+};
+// As S3 lists: keys that have the delimiter behind the prefix are folded into one item. A folded
+// prefix is left out if `after` begins with it.
+struct List {
+    static constexpr Call kCall = Call::List;
+    using Answer = Listing;
+    std::string bucket{}, prefix{}, delimiter{}, after{};
+    uint64_t count = kListedMax;  // of entries and prefixes together; more is taken as kListedMax
+    auto fields(this auto& m) {
+        return std::tie(m.bucket, m.prefix, m.delimiter, m.after, m.count);
+    }
+};
+
+// Makes an object appear. edge::Upload fills in `content` or `extent`. A door may send a Commit
+// itself for content up to kInlineBytesMax. A refusal discards the blob.
+struct Commit {
+    static constexpr Call kCall = Call::Commit;
+    using Answer = Entry;
+    Path path{};
+    std::string etag{};  // if it is empty, the store makes one that does not look like an MD5
+    std::vector<Header> headers{};
+    Condition condition{};
+    Bytes content{};
+    Extent extent{};
+    auto fields(this auto& m) {
+        return std::tie(m.path, m.etag, m.headers, m.condition, m.content, m.extent);
+    }
+};
+// The copy shares the chunks of its source, and keeps its ETag. The paths may be equal.
+struct Copy {
+    static constexpr Call kCall = Call::Copy;
+    using Answer = Entry;
+    Path from{}, to{};
+    std::optional<std::vector<Header>> headers{};  // in place of those of the source
+    Condition of_source{}, of_target{};
+    auto fields(this auto& m) {
+        return std::tie(m.from, m.to, m.headers, m.of_source, m.of_target);
+    }
+};
+// Moves one object, or all objects whose keys begin with `from.key`. The count is theirs, and
+// without any the refusal is NoObject. Unless it `replaces` objects of the same keys, it is refused
+// with Exists if the target exists, or if any key begins with the target prefix.
+struct Rename {
+    static constexpr Call kCall = Call::Rename;
+    using Answer = Count;
+    Path from{}, to{};
+    bool is_prefix = false, replaces = false;
+    auto fields(this auto& m) { return std::tie(m.from, m.to, m.is_prefix, m.replaces); }
+};
+// The count is that of the objects that existed. The condition has to hold for each key.
+struct Remove {
+    static constexpr Call kCall = Call::Remove;
+    using Answer = Count;
+    std::string bucket{};
+    std::vector<std::string> keys{};  // at most kListedMax
+    Condition condition{};
+    auto fields(this auto& m) { return std::tie(m.bucket, m.keys, m.condition); }
+};
+// Removes the first kListedMax objects with the prefix. The caller repeats it while it has more.
+struct RemovePrefix {
+    static constexpr Call kCall = Call::RemovePrefix;
+    using Answer = Count;
+    std::string bucket{}, prefix{};
+    auto fields(this auto& m) { return std::tie(m.bucket, m.prefix); }
+};
+
+// Multipart uploads. One that gets no part for kMultipartDays is aborted.
+
+struct Multipart {
+    std::string key{};
+    uint64_t id = 0;  // below 2^63; later uploads have higher ones
+    int64_t began_ms = 0;
+    std::string owner{};
+    std::vector<Header> headers{};
+    auto fields(this auto& m) { return std::tie(m.key, m.id, m.began_ms, m.owner, m.headers); }
+};
+struct Part {
+    uint32_t number = 0;  // 1 to kPartsMax
+    std::string etag{};
+    std::string checksum{};  // any text of the door
+    int64_t modified_ms = 0;
+    Extent extent{};
+    auto fields(this auto& m) {
+        return std::tie(m.number, m.etag, m.checksum, m.modified_ms, m.extent);
+    }
+};
+
+// The count of the answer is the ID.
+struct BeginMultipart {
+    static constexpr Call kCall = Call::BeginMultipart;
+    using Answer = Count;
+    Path path{};
+    std::vector<Header> headers{};
+    std::string owner{};
+    auto fields(this auto& m) { return std::tie(m.path, m.headers, m.owner); }
+};
+// Adds or replaces a part. edge::Upload fills in its extent, and the store its time, and its ETag
+// if that is empty. A refusal discards the blob.
+struct CommitPart {
+    static constexpr Call kCall = Call::CommitPart;
+    using Answer = Part;
+    Path path{};
+    uint64_t id = 0;
+    Part part{};
+    auto fields(this auto& m) { return std::tie(m.path, m.id, m.part); }
+};
+// The version of the object is the ID of the upload. So a repetition succeeds as long as the
+// object is there. Parts that are not named are discarded.
+struct CompleteMultipart {
+    static constexpr Call kCall = Call::CompleteMultipart;
+    using Answer = Entry;
+    struct Named {
+        uint32_t number = 0;
+        std::string etag{};  // empty matches any
+        auto fields(this auto& m) { return std::tie(m.number, m.etag); }
+    };
+    Path path{};
+    uint64_t id = 0;
+    std::vector<Named> parts{};     // at least one, with rising numbers
+    uint64_t part_bytes_least = 0;  // of all parts but the last
+    std::string etag{};             // as in Commit
+    std::vector<Header> headers{};  // they add to those of BeginMultipart, or replace them by name
+    Condition condition{};
+    auto fields(this auto& m) {
+        return std::tie(m.path, m.id, m.parts, m.part_bytes_least, m.etag, m.headers, m.condition);
+    }
+};
+struct AbortMultipart {
+    static constexpr Call kCall = Call::AbortMultipart;
+    using Answer = Nothing;
+    Path path{};
+    uint64_t id = 0;
+    auto fields(this auto& m) { return std::tie(m.path, m.id); }
+};
+struct Parts {
+    Multipart upload{};
+    std::vector<Part> parts{};
+    bool has_more = false;
+    auto fields(this auto& m) { return std::tie(m.upload, m.parts, m.has_more); }
+};
+struct ListParts {
+    static constexpr Call kCall = Call::ListParts;
+    using Answer = Parts;
+    Path path{};
+    uint64_t id = 0;
+    uint32_t after = 0;
+    uint64_t count = kListedMax;  // up to kPartsMax
+    auto fields(this auto& m) { return std::tie(m.path, m.id, m.after, m.count); }
+};
+struct Multiparts {
+    std::vector<Multipart> uploads{};  // by key, and then by ID
+    bool has_more = false;
+    auto fields(this auto& m) { return std::tie(m.uploads, m.has_more); }
+};
+struct ListMultiparts {
+    static constexpr Call kCall = Call::ListMultiparts;
+    using Answer = Multiparts;
+    std::string bucket{}, prefix{}, after_key{};
+    uint64_t after_id = 0;  // with 0, all uploads of `after_key` are left out
+    uint64_t count = kListedMax;
+    auto fields(this auto& m) {
+        return std::tie(m.bucket, m.prefix, m.after_key, m.after_id, m.count);
+    }
+};
+
+// The figures of all buckets together.
+struct Totals {
+    uint64_t buckets = 0, objects = 0, bytes = 0;
+    uint64_t multiparts = 0;
+    uint64_t open_blobs = 0;  // uploads that are writing chunks
+    uint64_t retired = 0;     // deleted objects that readers may still be reading
+    uint64_t garbage = 0;     // blobs that wait for the collector
+    uint64_t arrivals = 0;    // messages that wait for their queue
+    bool operator==(const Totals&) const = default;
+    auto fields(this auto& m) {
+        return std::tie(m.buckets, m.objects, m.bytes, m.multiparts, m.open_blobs, m.retired,
+                        m.garbage, m.arrivals);
+    }
+};
+struct Surveyed {
+    Totals totals{};
+    // The times at which the oldest garbage and the oldest arrival began to wait, or 0.
+    int64_t now_ms = 0, garbage_since_ms = 0, arrival_since_ms = 0;
+    std::string arrival_queue{};  // of that arrival
+    auto fields(this auto& m) {
+        return std::tie(m.totals, m.now_ms, m.garbage_since_ms, m.arrival_since_ms,
+                        m.arrival_queue);
+    }
+};
+struct Survey {
+    static constexpr Call kCall = Call::Survey;
+    using Answer = Surveyed;
+    auto fields(this auto&) { return std::tie(); }
+};
+
+template <typename Question>
+kv::Command command_of(const Question& question) {
+    return kv::facet_call(kv::Facet::Files, std::to_underlying(Question::kCall),
+                          {members::encode(question)});
+}
+// A reply is an answer in a Bulk, a Refusal in an Integer, or an error of the cluster.
+Failure failure_in(const kv::Reply& reply);
+template <typename Answer>
+Outcome<Answer> read(const kv::Reply& reply) {
+    if (reply.kind == kv::Reply::Kind::Bulk)
+        if (auto answer = members::decode<Answer>(reply.text)) return std::move(*answer);
+    return std::unexpected(failure_in(reply));
+}
+
+}  // namespace asterias::file

@@ -1,0 +1,85 @@
+// facet/file/file_test_bench.h: @files and the groups of chunks, with timers that a test ends.
+#pragma once
+
+#include "core/store/lease.h"
+#include "facet/all/kv_test_store.h"
+#include "facet/chunk/calls.h"
+#include "facet/file/records.h"
+
+namespace asterias::file {
+
+struct Bench {
+    std::map<kv::Facet, kv::Store> stores;
+
+    kv::Reply run(const kv::Command& command) { return stores[command.facet].run(command); }
+    template <typename Question>
+    Outcome<typename Question::Answer> ask(const Question& question) {
+        return read<typename Question::Answer>(run(command_of(question)));
+    }
+    // Nothing if the call succeeds.
+    std::optional<Refusal> refusal(const auto& question) {
+        const auto answer = ask(question);
+        return answer ? std::nullopt : std::optional(answer.error().why);
+    }
+    Totals totals() { return ask(Survey()).value().totals; }
+
+    // An open blob of one chunk.
+    Extent write(std::string_view content) {
+        const chunk::Place place{ask(OpenBlob()).value().count};
+        BytesBuilder bytes;
+        bytes.append(content);
+        run(chunk::put(place, chunk::seal(place, std::move(bytes))));
+        return {place.blob, content.size()};
+    }
+    std::string content_of(const Manifest& manifest) {
+        std::string all = manifest.content.str();
+        for (const Extent& extent : manifest.extents) {
+            if (extent.bytes == 0) continue;
+            const auto content = chunk::unseal({extent.blob}, run(chunk::get({extent.blob})).text);
+            all += content ? content->view() : "(missing)";
+        }
+        return all;
+    }
+
+    // Ends the leases on records of this table, as a leader does when their time is up.
+    void end_leases(Table table) {
+        const Bytes prefix = kv::data_key({}, kv::kLeaseDatabase, key_of(table));
+        const auto& state = stores[kv::Facet::Files].state;
+        for (auto at = state.lower_bound(prefix);
+             at != state.end() && at->first.view().starts_with(prefix.view());
+             at = state.lower_bound(prefix))
+            run(kv::facet_call(kv::Facet::Files, std::to_underlying(Call::Timer),
+                               {at->first.suffix(kv::kDataPrefixBytes)}));
+    }
+    void collect() {
+        for (Chores chores; !(chores = ask(ReadChores()).value()).garbage.empty();) {
+            chunk::Drop drop{.horizon = chores.horizon};
+            ForgetGarbage forget;
+            for (const Garbage& garbage : chores.garbage) {
+                drop.blobs.push_back(garbage.extent.blob);
+                forget.numbers.push_back(garbage.number);
+            }
+            for (size_t group = 0; group < chunk::kGroups; ++group)
+                while (std::cmp_less(run(chunk::drop(group, drop)).integer, drop.blobs.size())) {
+                }
+            ask(forget).value();
+        }
+    }
+
+    // The table of each element of a keyspace.
+    std::string tables(kv::Facet facet = kv::Facet::Files) {
+        std::string all;
+        for (const auto& [key, value] : stores[facet].state)
+            if (kv::is_element(key.view()) && key.size() > kv::kElementPrefixBytes)
+                all += key.view()[kv::kElementPrefixBytes];
+        return all;
+    }
+    uint64_t chunks() {
+        uint64_t count = 0;
+        for (size_t group = 0; group < chunk::kGroups; ++group)
+            count += static_cast<uint64_t>(std::ranges::count(tables(chunk::group(group)), 'c'));
+        return count;
+    }
+};
+
+}  // namespace asterias::file

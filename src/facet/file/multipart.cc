@@ -1,0 +1,188 @@
+#include "facet/file/multipart.h"
+
+#include "core/store/lease.h"
+#include "facet/file/blobs.h"
+#include "facet/file/buckets.h"
+#include "facet/file/objects.h"
+
+namespace asterias::file {
+namespace {
+
+constexpr int64_t kMultipartMs = kMultipartDays * 24 * 3600 * 1000;
+
+// A zero byte gets a one behind it, so that two zero bytes can end the key and keep its order.
+std::string upload_prefix(uint64_t bucket_id, std::string_view key) {
+    std::string text = key_of(Table::UploadName, bucket_id);
+    for (const char byte : key) {
+        text.push_back(byte);
+        if (byte == '\0') text.push_back('\1');
+    }
+    return text;
+}
+
+std::string upload_name(uint64_t bucket_id, std::string_view key, uint64_t id) {
+    return with_number(upload_prefix(bucket_id, key).append(2, '\0'), id);
+}
+
+std::string part_key(uint64_t id, uint64_t number) {
+    return with_number(key_of(Table::Part, id), number);
+}
+
+Outcome<StoredUpload> find_upload(Store& store, const Path& path, uint64_t id) {
+    const StoredBucket* bucket = TRY(store.bucket(path.bucket));
+    auto upload = store.get_as<StoredUpload>(key_of(Table::Upload, id));
+    if (!upload || upload->bucket_id != bucket->id || upload->shown.key != path.key)
+        return refuse(Refusal::NoMultipart);
+    return std::move(*upload);
+}
+
+std::vector<Part> parts_of(Store& store, uint64_t id, uint64_t first, size_t count) {
+    std::vector<Part> parts;
+    for (const kv::Pair& pair :
+         store.with_prefix(key_of(Table::Part, id), count, part_key(id, first)))
+        parts.push_back(members::decode<Part>(pair.value).value());
+    return parts;
+}
+
+// The parts that are still stored lose their blobs.
+void end_upload(Store& store, const StoredUpload& upload) {
+    const uint64_t id = upload.shown.id;
+    for (const Part& part : parts_of(store, id, 0, kPartsMax)) {
+        release(store, part.extent);
+        store.remove(part_key(id, part.number));
+    }
+    store.remove(key_of(Table::Upload, id));
+    store.remove(upload_name(upload.bucket_id, upload.shown.key, id));
+    kv::end_lease(store.run(), key_of(Table::Upload, id));
+    --store.head.totals.multiparts;
+}
+
+Outcome<Nothing> commit_part(Store& store, const CommitPart& call, const Part& part) {
+    TRY(find_upload(store, call.path, call.id));
+    if (part.number < 1 || part.number > kPartsMax) return refuse(Refusal::BadPart);
+    if (part.etag.size() > kTagBytesMax || part.checksum.size() > kTagBytesMax)
+        return refuse(Refusal::Invalid);
+    TRY(seal(store, part.extent));
+    if (const auto old = store.get_as<Part>(part_key(call.id, part.number)))
+        release(store, old->extent);
+    store.put_as(part_key(call.id, part.number), part);
+    kv::begin_lease(store.run(), key_of(Table::Upload, call.id), kMultipartMs);
+    return Nothing();
+}
+
+Outcome<std::vector<Extent>> extents_of(Store& store, const CompleteMultipart& call) {
+    using Named = CompleteMultipart::Named;
+    if (call.parts.empty()) return refuse(Refusal::BadPart);
+    if (std::ranges::adjacent_find(call.parts, std::greater_equal(), &Named::number) !=
+        call.parts.end())
+        return refuse(Refusal::PartsOutOfOrder);
+    std::vector<Extent> extents;
+    for (const Named& named : call.parts) {
+        const auto part = store.get_as<Part>(part_key(call.id, named.number));
+        if (!part || (!named.etag.empty() && named.etag != part->etag))
+            return refuse(Refusal::BadPart);
+        extents.push_back(part->extent);
+    }
+    for (const Extent& extent : std::span(extents).first(extents.size() - 1))
+        if (extent.bytes < call.part_bytes_least) return refuse(Refusal::PartTooSmall);
+    return extents;
+}
+
+}  // namespace
+
+Outcome<Count> serve(Store& store, const BeginMultipart& call) {
+    const StoredBucket* bucket = TRY(check_target(store, call.path, call.headers, call.owner));
+    const uint64_t id = store.new_id();
+    store.put_as(
+        key_of(Table::Upload, id),
+        StoredUpload{bucket->id, {call.path.key, id, store.now_ms(), call.owner, call.headers}});
+    store.put_as(upload_name(bucket->id, call.path.key, id), Count{id});
+    kv::begin_lease(store.run(), key_of(Table::Upload, id), kMultipartMs);
+    ++store.head.totals.multiparts;
+    return Count{id};
+}
+
+// A repetition and a refusal are as in Commit.
+Outcome<Part> serve(Store& store, const CommitPart& call) {
+    Part part = call.part;
+    const auto earlier = held(store, part.extent.blob);
+    part.modified_ms = earlier ? earlier->committed_ms : store.now_ms();
+    part.etag = etag_or_own(part.etag, part.extent.blob);
+    if (earlier) return part;
+    const auto committed = commit_part(store, call, part);
+    if (!committed) TRY(serve(store, AbandonBlob{part.extent.blob}));
+    TRY(committed);
+    return part;
+}
+
+Outcome<Entry> serve(Store& store, const CompleteMultipart& call) {
+    StoredBucket* bucket = TRY(check_target(store, call.path, call.headers, call.etag));
+    if (auto done = store.get_as<Name>(key_of(call.path)); done && done->entry.version == call.id) {
+        done->entry.key = call.path.key;
+        return done->entry;
+    }
+    const StoredUpload upload = TRY(find_upload(store, call.path, call.id));
+    Object object{{call.path.key, call.id, 0, store.now_ms(), etag_or_own(call.etag, call.id)},
+                  {.headers = upload.shown.headers, .extents = TRY(extents_of(store, call))}};
+    std::vector<Header>& headers = object.manifest.headers;
+    std::erase_if(headers, [&call](const Header& header) {
+        return std::ranges::count(call.headers, header.name, &Header::name) > 0;
+    });
+    headers.insert(headers.end(), call.headers.begin(), call.headers.end());
+    TRY(check_target(store, call.path, headers, call.etag));
+    const auto old = TRY(find_if(store, call.path, call.condition));
+    for (const CompleteMultipart::Named& named : call.parts)
+        store.remove(part_key(call.id, named.number));
+    end_upload(store, upload);
+    for (const Extent& extent : object.manifest.extents)
+        object.entry.bytes += extent.bytes;
+    return publish(store, bucket->shown, old, object);
+}
+
+Outcome<Nothing> serve(Store& store, const AbortMultipart& call) {
+    end_upload(store, TRY(find_upload(store, call.path, call.id)));
+    return Nothing();
+}
+
+Outcome<Parts> serve(Store& store, const ListParts& call) {
+    const size_t count = std::min<uint64_t>(call.count, kPartsMax);
+    Parts page{TRY(find_upload(store, call.path, call.id)).shown};
+    page.parts = parts_of(store, call.id, uint64_t{call.after} + 1, count + 1);
+    page.has_more = page.parts.size() > count;
+    if (page.has_more) page.parts.pop_back();
+    return page;
+}
+
+Outcome<Multiparts> serve(Store& store, const ListMultiparts& call) {
+    const uint64_t bucket_id = TRY(store.bucket(call.bucket))->id;
+    const size_t count = std::min<uint64_t>(call.count, kListedMax);
+    const std::string from =
+        upload_name(bucket_id, call.after_key, call.after_id ? call.after_id : UINT64_MAX) + '\0';
+    Multiparts page;
+    size_t bytes = 0;
+    for (const kv::Pair& pair :
+         store.with_prefix(upload_prefix(bucket_id, call.prefix), count + 1, from)) {
+        page.has_more = page.uploads.size() == count || bytes >= kPageBytes;
+        if (page.has_more) break;
+        const Bytes stored = store.get(key_of(Table::Upload, last_number(pair.key.view()))).value();
+        page.uploads.push_back(members::decode<StoredUpload>(stored).value().shown);
+        bytes += stored.size();
+    }
+    return page;
+}
+
+void abort_upload(Store& store, uint64_t id) {
+    if (const auto upload = store.get_as<StoredUpload>(key_of(Table::Upload, id)))
+        end_upload(store, *upload);
+}
+
+void abort_all(Store& store, uint64_t bucket_id) {
+    constexpr size_t kWritesOfStep = 1000;  // each upload takes at least one
+    const std::string all = key_of(Table::UploadName, bucket_id);
+    for (const kv::Pair& pair : store.with_prefix(all, kWritesOfStep + 1)) {
+        if (store.writes() >= kWritesOfStep) return kv::begin_lease(store.run(), all, 1);
+        abort_upload(store, last_number(pair.key.view()));
+    }
+}
+
+}  // namespace asterias::file

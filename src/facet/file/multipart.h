@@ -1,0 +1,21 @@
+// facet/file/multipart.h: multipart uploads. Each part holds its blob, and the completion passes
+// the blobs on to one manifest.
+#pragma once
+
+#include "facet/file/store.h"
+
+namespace asterias::file {
+
+Outcome<Count> serve(Store& store, const BeginMultipart& call);
+Outcome<Part> serve(Store& store, const CommitPart& call);
+Outcome<Entry> serve(Store& store, const CompleteMultipart& call);
+Outcome<Nothing> serve(Store& store, const AbortMultipart& call);
+Outcome<Parts> serve(Store& store, const ListParts& call);
+Outcome<Multiparts> serve(Store& store, const ListMultiparts& call);
+
+// It does nothing if there is no such upload.
+void abort_upload(Store& store, uint64_t id);
+// Aborts some uploads of a removed bucket, and sets a timer if more are left.
+void abort_all(Store& store, uint64_t bucket_id);
+
+}  // namespace asterias::file

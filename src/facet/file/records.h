@@ -1,0 +1,91 @@
+// facet/file/records.h: the elements of the collection of @files
+// (docs/internals/formats/files.md).
+#pragma once
+
+#include "facet/file/chores.h"
+
+namespace asterias::file {
+
+enum class Table : char {
+    Arrival = 'a',     // ID of the outbox, number
+    Bucket = 'b',      // name
+    Garbage = 'g',     // number
+    Held = 'h',        // blob
+    UploadName = 'i',  // ID of the bucket, key, ID of the upload
+    Manifest = 'm',    // version
+    Name = 'n',        // bucket, '/', key
+    Open = 'o',        // blob
+    Part = 'p',        // ID of the upload, number
+    Outbox = 'q',      // queue
+    Upload = 'u',      // ID
+};
+
+inline std::string with_number(std::string key, uint64_t number) {
+    for (int shift = 56; shift >= 0; shift -= 8)
+        key.push_back(static_cast<char>(number >> shift));
+    return key;
+}
+// The number with which a key ends.
+inline uint64_t last_number(std::string_view key) {
+    uint64_t number = 0;
+    for (const char byte : key.substr(key.size() - std::min(key.size(), sizeof number)))
+        number = number << 8 | static_cast<uint8_t>(byte);
+    return number;
+}
+inline std::string key_of(Table table, std::string_view text = {}) {
+    return std::string(1, std::to_underlying(table)).append(text);
+}
+inline std::string key_of(Table table, uint64_t number) {
+    return with_number(key_of(table), number);
+}
+inline std::string key_of(const Path& path) {
+    return key_of(Table::Name, path.bucket) + '/' + path.key;
+}
+// The ID of a lease is the key of its subject: an open blob, the manifest of a deleted object, or a
+// multipart upload. That of a removed bucket is the beginning of the keys of its Table::UploadName.
+
+struct Head {
+    Totals totals{};
+    uint64_t last_id = 0;
+    // No open blob and no garbage lies before these, so a search passes no deleted records.
+    uint64_t open_from = 0, garbage_from = 0;
+    auto fields(this auto& m) { return std::tie(m.totals, m.last_id, m.open_from, m.garbage_from); }
+};
+
+struct StoredBucket {
+    uint64_t id = 0;
+    Bucket shown{};
+    auto fields(this auto& m) { return std::tie(m.id, m.shown); }
+};
+
+// A listing and a rename touch only this record of an object.
+struct Name {
+    bool has_blobs = false;
+    Entry entry{};  // without its key
+    auto fields(this auto& m) { return std::tie(m.has_blobs, m.entry); }
+};
+
+struct Open {
+    uint64_t era = 0;
+    auto fields(this auto& m) { return std::tie(m.era); }
+};
+
+struct Held {
+    uint64_t holders = 1;  // manifests and parts
+    int64_t committed_ms = 0;
+    auto fields(this auto& m) { return std::tie(m.holders, m.committed_ms); }
+};
+
+struct StoredUpload {
+    uint64_t bucket_id = 0;
+    Multipart shown{};
+    auto fields(this auto& m) { return std::tie(m.bucket_id, m.shown); }
+};
+
+struct Arrival {
+    int64_t since_ms = 0;
+    Bytes message{};
+    auto fields(this auto& m) { return std::tie(m.since_ms, m.message); }
+};
+
+}  // namespace asterias::file

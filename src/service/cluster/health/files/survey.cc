@@ -1,0 +1,64 @@
+#include "service/cluster/health/files/survey.h"
+
+#include "base/text.h"
+#include "facet/chunk/calls.h"
+#include "facet/file/calls.h"
+
+namespace asterias::node {
+namespace {
+
+constexpr int64_t kGarbageLateMs = 300'000, kArrivalLateMs = 60'000;
+
+const catalogue::Keyspace* keyspace_of_files(const CataloguePtr& known, kv::Facet facet) {
+    return known->find(kv::row_of(facet).keyspace);
+}
+
+// Chunks without @files belong to no object, and no collector will ever delete them.
+std::vector<admin::Finding> find_ownerless_chunks(ClusterAccess& access) {
+    std::vector<admin::Finding> found;
+    const CataloguePtr known = access.catalogue();
+    for (size_t number = 0; number < chunk::kGroups; ++number)
+        if (const auto* own = keyspace_of_files(known, chunk::group(number)))
+            found.push_back({access.self(), own->group(), own->name,
+                             "the keyspace @files is missing, so no file can reach these chunks",
+                             "Restore @files from the same backup, or free the room with asterias "
+                             "keyspace drop --force " +
+                                 own->name + ".",
+                             admin::Severity::Warning});
+    return found;
+}
+
+}  // namespace
+
+port::Task<std::vector<admin::Finding>> find_file_troubles(ClusterAccess& access) {
+    std::vector<admin::Finding> found;
+    const CataloguePtr known = access.catalogue();
+    const catalogue::Keyspace* own = keyspace_of_files(known, kv::Facet::Files);
+    if (!own) co_return find_ownerless_chunks(access);
+    if (!access.first().router().known_leader_of(own->group())) co_return found;
+    const auto outcome = co_await access.ask(own->group(), file::command_of(file::Survey()));
+    if (!outcome) co_return found;
+    const auto survey = file::read<file::Surveyed>(outcome->reply);
+    if (!survey) co_return found;
+    const auto waited_ms = [&survey](int64_t since_ms) {
+        return since_ms == 0 ? 0 : survey->now_ms - since_ms;
+    };
+    if (waited_ms(survey->garbage_since_ms) > kGarbageLateMs)
+        found.push_back(
+            {access.self(), own->group(), own->name,
+             "the chunks of deleted files have waited for more than 5 minutes, and still take room",
+             "The collector needs all of @files.1 to @files.8. Remove the causes that asterias why "
+             "names for these; if there are none, it is still busy with a large deletion.",
+             admin::Severity::Warning});
+    if (waited_ms(survey->arrival_since_ms) > kArrivalLateMs)
+        found.push_back({access.self(), own->group(), own->name,
+                         "messages about new files have waited for more than a minute for the "
+                         "queue '" +
+                             without_controls(survey->arrival_queue) + "'",
+                         "See with asterias queue list whether that queue is full or its virtual "
+                         "host is missing. The messages are kept until it takes them.",
+                         admin::Severity::Warning});
+    co_return found;
+}
+
+}  // namespace asterias::node
