@@ -92,6 +92,7 @@ class Node:
         self.amqp = ()  # likewise
         self.kafka = ()  # likewise
         self.proxy = ()  # likewise
+        self.s3 = ()  # likewise
         self.join = None  # the node that introduces it
         self.options = options
         self.program = ASTERIAS
@@ -128,6 +129,7 @@ class Node:
             *(["--dns-port", str(self.dns[1])] if self.dns else []),
             *(["--amqp-port", str(self.amqp[1])] if self.amqp else []),
             *(["--kafka-port", str(self.kafka[1])] if self.kafka else []),
+            *(["--s3-port", str(self.s3[1])] if self.s3 else []),
             *(["--proxy-port", str(self.proxy[1])] if self.proxy else []),
             *join,
             *shards,
@@ -225,13 +227,15 @@ class Cluster:
         amqp=False,
         kafka=False,
         proxy=False,
+        s3=False,
     ):
         """`slots`: the nodes have a port for cluster clients, at Node.slots_address().
-        `etcd`: they have an etcd port, at Node.etcd. So do `dns`, `amqp`, `kafka`, `proxy`."""
+        `etcd`: they have an etcd port, at Node.etcd. So do `dns`, `amqp`, `kafka`, `proxy`
+        and `s3`."""
         self.directory = tempfile.mkdtemp(prefix="asterias-test-")
         self.keyspaces = list(keyspaces)
         self.when_ended = []  # called between the nodes' end and that of the directory
-        optional = etcd + dns + amqp + proxy + kafka
+        optional = etcd + dns + amqp + proxy + s3 + kafka
         ports = free_ports(3 * nodes * (2 if slots else 1) + nodes * optional)
         extra = ["--shards", str(shards), *options]
         extra += ["--cluster-port-offset", str(3 * nodes)] if slots else []
@@ -250,6 +254,8 @@ class Cluster:
             node.amqp = (node.host, ports[node.index - nodes * (1 + etcd + dns)])
         for node in self.nodes if proxy else []:
             node.proxy = (node.host, ports[node.index - nodes * (1 + etcd + dns + amqp)])
+        for node in self.nodes if s3 else []:
+            node.s3 = (node.host, ports[node.index - nodes * (optional - kafka)])
         for node in self.nodes if kafka else []:
             node.kafka = (node.host, ports[node.index - nodes * optional])
 

@@ -1,6 +1,7 @@
 // asterias user: the users, roles and tokens that the cluster stores. The command line turns its
 // options into rules, and sends only the hash of a password.
 #include <algorithm>
+#include <cctype>
 #include <cstdio>
 #include <fstream>
 #include <unistd.h>
@@ -23,6 +24,9 @@ namespace {
 
 using EditKind = users::Edit::Kind;
 using Type = Parameter::Type;
+
+// An access key has the lengths of those of Amazon, which some clients check.
+constexpr size_t kKeyIdDigits = 17, kKeySecretDigits = 40;
 
 // ------------------------------------------------------------------------------- on a node
 
@@ -74,7 +78,7 @@ Result<users::Change> change_of(const Arguments& arguments) {
     if (op == "role")
         edit.kind = arguments.flag("remove") ? EditKind::RemoveRole : EditKind::SetRole;
     if (edit.kind == EditKind::SetRole) TRY(arguments.required("rules"));
-    if (op == "token") {
+    if (op == "token" || op == "key") {
         edit.kind = arguments.has("revoke") ? EditKind::RevokeToken : EditKind::AddToken;
         const std::string given = arguments.text("revoke");
         const std::string_view id = edge::token_id_of(given);
@@ -95,13 +99,19 @@ Result<int64_t> seconds_of(const std::string& text) {
     return fail(Errc::InvalidArgument, "expires takes a time such as 90s, 30min, 12h or 30d");
 }
 
-// Fills in `token`, and returns its text.
+// Fills in `token`, and returns its text, or the secret of an access key.
 Result<std::string> make_token(const AdminTarget& target, const Arguments& arguments,
                                users::Token& token) {
     token.id = runtime::random_digits(edge::kTokenIdDigits);
     token.created = target.cluster.access().shard().clock().wall().millis() / 1000;
     if (arguments.has("expires"))
         token.expires = token.created + TRY(seconds_of(arguments.text("expires")));
+    if (arguments.op() == "key") {
+        token.id = std::string(users::kAccessKeyStart) + runtime::random_digits(kKeyIdDigits);
+        for (char& c : token.id)
+            c = static_cast<char>(std::toupper(c));
+        return token.digest = runtime::random_digits(kKeySecretDigits);
+    }
     std::string text = "ast_" + token.id + "_" + runtime::random_digits(edge::kTokenSecretDigits);
     token.digest = runtime::sha256_digits(text);
     return text;
@@ -113,7 +123,7 @@ AdminReply change_users(const AdminTarget& target, const Arguments& arguments) {
     const std::string op = arguments.op();
     change->demotes_guests = op == "add" || op == "import";
     admin::UserChange reply{.name = arguments.text("name"), .edits = change->edits.size()};
-    if (op == "token" && !arguments.has("revoke")) {
+    if ((op == "token" || op == "key") && !arguments.has("revoke")) {
         users::Token& token = change->edits[0].token;
         const auto text = make_token(target, arguments, token);
         if (!text) co_return std::unexpected(text.error());
@@ -196,14 +206,19 @@ Result<std::string> rules_of_file(const std::string& path) {
 void print_change(const json::Value& value, const Arguments& arguments) {
     const auto reply = admin::from_json<admin::UserChange>(value);
     const std::string op = arguments.op();
-    if (reply.token) {
+    if (reply.token && op == "key") {
+        std::fprintf(stderr, "Access key of user %s. Its secret is shown only now:\n",
+                     reply.name.c_str());
+        std::printf("AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n",
+                    reply.token_id.value_or("").c_str(), reply.token->c_str());
+    } else if (reply.token) {
         std::fprintf(stderr, "Token %s of user %s. It is shown only now:\n",
                      reply.token_id.value_or("").c_str(), reply.name.c_str());
         std::puts(reply.token->c_str());
     } else if (op == "import") {
         std::printf("Imported %s users and roles.\n", std::to_string(reply.edits).c_str());
-    } else if (op == "token") {
-        std::puts("The token is revoked.");
+    } else if (op == "token" || op == "key") {
+        std::printf("The %s is revoked.\n", op.c_str());
     } else {
         const bool removes = op == "remove" || arguments.flag("remove");
         std::printf("%s %s is %s.\n", op == "role" ? "Role" : "User", reply.name.c_str(),
@@ -249,7 +264,7 @@ std::string logins_of(const admin::User& user) {
     for (const std::string& subject : user.subjects)
         text += ", " + subject;
     for (const admin::Token& token : user.tokens)
-        text += ", token " + token.id;
+        text += (token.id.starts_with(users::kAccessKeyStart) ? ", key " : ", token ") + token.id;
     return text.empty() ? "none" : text.substr(2);
 }
 
@@ -364,6 +379,11 @@ AdminCommand user_command() {
                         {name_parameter(),
                          {.name = "expires", .help = "Its life, such as 12h or 30d; else for ever"},
                          {.name = "revoke", .help = "Revoke this token, or the one with this id"}}),
+            user_change("key", "Make an access key with which a user signs for S3, or revoke one",
+                        "key shop --expires 30d",
+                        {name_parameter(),
+                         {.name = "expires", .help = "Its life, such as 12h or 30d; else for ever"},
+                         {.name = "revoke", .help = "Revoke the key with this id"}}),
             user_change("role", "Store a role, or remove it",
                         "role billing --rules '%R~orders:* ~bills:* +@read +@write'",
                         {name_parameter("Name of the role"),

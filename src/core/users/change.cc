@@ -212,13 +212,14 @@ Result<void> check_cost_of_patterns(const Table& table) {
     return {};
 }
 
-// A token that expires does not count, because the cluster would be locked then.
+// A token that expires does not count, because the cluster would be locked then. An access
+// key does not, because only the S3 port takes it.
 bool has_administrator(const Table& table, const Surroundings& around) {
     return std::ranges::any_of(all_users(table, around.configured), [&](const auto& one) {
         const User& user = one.second;
+        const auto lasts = [](const Token& t) { return t.expires == 0 && !t.is_access_key(); };
         const bool logs_in = user.no_password || !user.passwords.empty() ||
-                             !user.subjects.empty() ||
-                             std::ranges::count(user.tokens, 0, &Token::expires);
+                             !user.subjects.empty() || std::ranges::any_of(user.tokens, lasts);
         return user.enabled && logs_in && is_administrator(table, user, around.vocabulary);
     });
 }

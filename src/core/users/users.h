@@ -1,6 +1,7 @@
 // core/users/users.h: the users and roles that a cluster stores, as data
 // (docs/internals/adr/0033-users-and-rights.md; bytes in docs/internals/formats/users.md).
-// No password and no token is in here, only hashes of them. Threading: values.
+// No password and no token is in here, only hashes of them. The secret of an access key is, since
+// the signatures of S3 cannot be checked without it. Threading: values.
 #pragma once
 
 #include <map>
@@ -54,11 +55,15 @@ struct Binding {
     bool operator==(const Binding&) const = default;
 };
 
+// The id of an access key for S3 begins so. That of another token has only hexadecimal digits.
+inline constexpr std::string_view kAccessKeyStart = "AST";
+
 struct Token {
     std::string id;
-    std::string digest;   // SHA-256 of the whole token, in hexadecimal digits
+    std::string digest;   // SHA-256 of the whole token, in hexadecimal digits, or the key's secret
     int64_t created = 0;  // seconds since 1970
     int64_t expires = 0;  // the same, or 0 for never
+    bool is_access_key() const { return id.starts_with(kAccessKeyStart); }
     bool is_valid_at(int64_t second) const { return expires == 0 || second < expires; }
     bool operator==(const Token&) const = default;
 };

@@ -6,6 +6,7 @@
 #include "edge/shared/users/authorization.h"
 #include "facet/rights/check.h"
 #include "port/sync.h"
+#include "proto/http/host.h"
 #include "proto/resp/errors.h"
 #include "wire/json/json.h"
 
@@ -21,16 +22,8 @@ constexpr std::string_view kNeedsOperator =
     "with HTTP Basic (curl -u NAME). On a node's machine, asterias user reset makes an "
     "administrator.";
 
-// The name in "Node.example.:8080", or in a pasted URL.
-std::string name_of(std::string_view host) {
-    if (const size_t scheme = host.find("://"); scheme != host.npos) host.remove_prefix(scheme + 3);
-    host = host.substr(0, host.find_first_of(":/"));
-    if (host.ends_with('.')) host.remove_suffix(1);
-    return http::lower(host);
-}
-
 Response unknown_name(std::string_view host) {
-    return problem(403, "NOPERM '" + name_of(host) +
+    return problem(403, "NOPERM '" + http::host_name_of(host) +
                             "' is not a name of this node. Use its numeric address, or add "
                             "the name to the setting http-names");
 }
@@ -100,13 +93,7 @@ bool Gate::needs_user(const Request& request, Rule rule) const {
            (known && (known->is_closed() || !known->table().users.empty()));
 }
 
-// Any numeric address will do: DNS cannot change its meaning, and ports get forwarded.
-bool Gate::is_own(std::string_view host) const {
-    if (host.starts_with('[') || host.find_first_not_of("0123456789.:") == host.npos) return true;
-    const std::string name = name_of(host);
-    return name == "localhost" || std::ranges::any_of(http::items_of(options_.names),
-                                                      [&](auto n) { return name_of(n) == name; });
-}
+bool Gate::is_own(std::string_view host) const { return http::is_own_host(host, options_.names); }
 
 std::optional<Response> Gate::check_origin(const Request& request, std::string_view host) const {
     const auto origin = request.header("origin");

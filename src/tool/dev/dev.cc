@@ -53,6 +53,10 @@ void print_card(const LocalCluster& cluster, const DevOptions& options,
     if (const auto kafka = cluster.kafka(first))
         std::printf("  Kafka      echo hello | kcat -b %s -P -t greetings\n",
                     kafka->describe().c_str());
+    if (const auto s3 = cluster.s3(first))
+        std::printf(
+            "  S3         aws --endpoint-url http://%s --no-sign-request s3 mb s3://hello\n",
+            s3->describe().c_str());
     if (const auto proxy = cluster.proxy(first))
         std::printf("  Proxy      curl http://%s/    # after %s route add\n",
                     proxy->describe().c_str(), options.program.c_str());
@@ -89,6 +93,7 @@ void print_summary_json(const LocalCluster& cluster, const DevOptions& options,
                           .add("dns", cluster.dns(i).transform(&port::Address::describe))
                           .add("amqp", cluster.amqp(i).transform(&port::Address::describe))
                           .add("kafka", cluster.kafka(i).transform(&port::Address::describe))
+                          .add("s3", cluster.s3(i).transform(&port::Address::describe))
                           .add("proxy", cluster.proxy(i).transform(&port::Address::describe))
                           .add("pid", cluster.pid(i)));
     print_json(json::Object()
@@ -109,7 +114,7 @@ Result<uint16_t> dashboard_port(uint16_t wanted) {
 }
 
 constexpr uint16_t kUsualEtcdPort = 2379, kUsualDnsPort = 8600, kUsualAmqpPort = 5672;
-constexpr uint16_t kUsualKafkaPort = 9092, kUsualProxyPort = 8000;
+constexpr uint16_t kUsualKafkaPort = 9092, kUsualProxyPort = 8000, kUsualS3Port = 9000;
 
 uint16_t optional_port(const DevOptions& options, uint16_t given, uint16_t usual) {
     if (given || !options.all_ports) return given;
@@ -173,7 +178,8 @@ int run_dev(const DevOptions& options) {
                           optional_port(options, options.dns_port, kUsualDnsPort),
                           optional_port(options, options.amqp_port, kUsualAmqpPort),
                           optional_port(options, options.kafka_port, kUsualKafkaPort),
-                          optional_port(options, options.proxy_port, kUsualProxyPort)});
+                          optional_port(options, options.proxy_port, kUsualProxyPort),
+                          optional_port(options, options.s3_port, kUsualS3Port), options.jobs});
     const Caller caller{"dev", "", options.json};
     if (const auto free = dashboard_port(options.dashboard_port); !free)
         return caller.fail(kFailed, free.error().context);

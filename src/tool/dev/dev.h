@@ -20,6 +20,8 @@ struct DevOptions {
     uint16_t amqp_port = 0;       // likewise
     uint16_t kafka_port = 0;      // likewise
     uint16_t proxy_port = 0;      // likewise
+    uint16_t s3_port = 0;         // likewise
+    bool jobs = false;            // the nodes run programs
     bool all_ports = false;       // opens the optional ports whose usual numbers are free
     uint16_t dashboard_port = 0;  // 0: the usual one, or any if that is taken
     std::vector<std::string> keyspaces;

@@ -191,6 +191,7 @@ Result<void> LocalCluster::check_ports() const {
     if (options_.dns_port) doors.push_back({"--dns-port", options_.dns_port});
     if (options_.amqp_port) doors.push_back({"--amqp-port", options_.amqp_port});
     if (options_.kafka_port) doors.push_back({"--kafka-port", options_.kafka_port});
+    if (options_.s3_port) doors.push_back({"--s3-port", options_.s3_port});
     if (options_.proxy_port) doors.push_back({"--proxy-port", options_.proxy_port});
     for (const auto& door : doors)
         if (door.first == 0)
@@ -345,6 +346,8 @@ std::vector<std::string> LocalCluster::arguments(size_t node) const {
         all.insert(all.end(), {"--amqp-port", std::to_string(door->port)});
     if (const auto door = kafka(node))
         all.insert(all.end(), {"--kafka-port", std::to_string(door->port)});
+    if (const auto door = s3(node))
+        all.insert(all.end(), {"--s3-port", std::to_string(door->port)});
     if (const auto door = proxy(node))
         all.insert(all.end(), {"--proxy-port", std::to_string(door->port), "--proxy-tcp-offset",
                                std::to_string(node)});
@@ -352,6 +355,7 @@ std::vector<std::string> LocalCluster::arguments(size_t node) const {
     if (cache.empty() && !::getenv("ASTERIAS_CACHE"))
         cache = std::to_string(default_cache(memory_allowed(), options_.nodes) >> 20) + "MiB";
     if (!cache.empty()) all.insert(all.end(), {"--cache", cache});
+    if (options_.jobs) all.emplace_back("--jobs");
     if (options_.cuttable) all.insert(all.end(), {"--cut-links-file", cut_links_file(node)});
     if (node > 0) {
         all.push_back("--join");

@@ -123,6 +123,14 @@ std::optional<User> Directory::by_token(std::string_view id, std::string_view di
     return user;
 }
 
+std::optional<std::string> Directory::secret_of(std::string_view id, int64_t second) const {
+    const auto found = tokens_.find(id);
+    const users::Token* key =
+        found == tokens_.end() ? nullptr : token_of(*found->second, id, second);
+    if (!key || !key->is_access_key() || !found->second->user.enabled) return std::nullopt;
+    return key->digest;
+}
+
 std::optional<User> Directory::renewed(User user, int64_t second, bool is_author) const {
     const AccountPtr now = find(user.shown_name()), before = user.account;
     // A change of the settings file ends no connection.

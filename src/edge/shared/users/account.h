@@ -76,6 +76,8 @@ public:
     std::optional<User> by_subject(std::string_view subject) const;
     std::optional<User> by_token(std::string_view id, std::string_view digest,
                                  int64_t second) const;
+    // The secret of an access key, which by_token() takes as the digest.
+    std::optional<std::string> secret_of(std::string_view id, int64_t second) const;
     // The same client with its present rights, or nothing if its login has ended. `is_author`: it
     // has made this change, which may take its password away or turn it off, and it stays.
     std::optional<User> renewed(User user, int64_t second, bool is_author = false) const;

@@ -1,0 +1,94 @@
+#!/usr/bin/python3
+"""Writes one object to three nodes in one PUT, and reads it in one GET. During each, a node other
+than the client's is killed.
+
+    large_object.py [MiB]    the size of the object; 2048 unless given
+
+It fails if the content differs, or if the anonymous memory of a node grows by more than 256 MiB
+over what the node had after a small object. The rates are printed, and not judged.
+"""
+import hashlib
+import http.client
+import os
+import re
+import sys
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests"))
+
+from _cluster import Cluster, Node  # noqa: E402
+from _s3 import MIB, client, make_bucket  # noqa: E402
+
+EXTRA_MIB_MAX = 256
+BLOCK = os.urandom(MIB)
+
+
+def memory_mib(node: Node) -> int:
+    """0 for a node that does not run."""
+    with suppress(OSError, AttributeError):
+        found = re.search(r"RssAnon:\s*(\d+)", Path(f"/proc/{node.process.pid}/status").read_text())
+        return int(found[1]) // 1024 if found else 0
+    return 0
+
+
+def watch(nodes: list[Node], peaks: list[int]) -> None:
+    while True:
+        peaks[:] = map(max, peaks, map(memory_mib, nodes))
+        time.sleep(0.02)
+
+
+def blocks(count: int, victim: Node) -> Iterator[bytes]:
+    """All differ. The victim dies after a third of them."""
+    for number in range(count):
+        if number == count // 3:
+            victim.kill()
+        yield number.to_bytes(8, "big") + BLOCK[8:]
+
+
+def put(gateway: Node, victim: Node, count: int) -> None:
+    link = http.client.HTTPConnection(*gateway.s3, timeout=300)
+    link.request("PUT", "/large/object", blocks(count, victim), {"Content-Length": str(count * MIB)})
+    response = link.getresponse()
+    assert response.status == 200, response.read()
+
+
+def get(gateway: Node, victim: Node, count: int) -> None:
+    link, md5 = http.client.HTTPConnection(*gateway.s3, timeout=300), hashlib.md5()
+    link.request("GET", "/large/object")
+    response = link.getresponse()
+    assert response.status == 200, response.read()
+    for number, block in enumerate(blocks(count, victim)):
+        assert response.read(MIB) == block, f"MiB {number} differs"
+        md5.update(block)
+    assert (response.read(), response.headers["ETag"]) == (b"", f'"{md5.hexdigest()}"')
+
+
+def main() -> None:
+    count = int(sys.argv[1]) if sys.argv[1:] else 2048
+    with Cluster(s3=True) as cluster:
+        s3 = client(cluster.nodes[0])
+        s3.put_object(Bucket=make_bucket(s3, "large"), Key="small", Body=8 * BLOCK)
+        before = [memory_mib(node) for node in cluster.nodes]
+        peaks = list(before)
+        threading.Thread(target=watch, args=(cluster.nodes, peaks), daemon=True).start()
+        leader = cluster.leader("@files")
+        gateway, third = [node for node in cluster.nodes if node is not leader]
+        for transfer, victim in ((put, leader), (get, third)):
+            begin = time.monotonic()
+            transfer(gateway, victim, count)
+            rate = count / (time.monotonic() - begin)
+            extra = [peak - start for peak, start in zip(peaks, before)]
+            print(f"{transfer.__name__}: {rate:.0f} MiB/s; extra MiB of each node: {extra}")
+            if transfer is put:
+                leader.start()  # it still lacks chunks when the other node dies
+                cluster.wait_ready(120)
+        cluster.expect_alive()
+        assert max(extra) <= EXTRA_MIB_MAX, f"a node has grown by {max(extra)} MiB"
+
+
+if __name__ == "__main__":
+    main()

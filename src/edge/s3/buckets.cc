@@ -1,0 +1,191 @@
+// The operations on buckets, and the listings.
+#include "edge/s3/operations.h"
+#include "edge/s3/transfer.h"
+#include "proto/s3/dates.h"
+
+namespace asterias::edge_s3 {
+namespace {
+
+// Objects have no owners, but some clients need the element.
+void add_owner(s3::Document& document, std::string_view element, std::string_view name) {
+    document.open(element).text("ID", name).text("DisplayName", name).close();
+}
+
+// The parameters that all listings have.
+struct Page {
+    std::string prefix, delimiter;
+    uint64_t count = 0;
+    bool is_encoded = false;
+
+    std::string shown(const std::string& key) const {
+        return is_encoded ? s3::encoded_path(key) : key;
+    }
+    void describe(s3::Document& document, bool is_truncated) const {
+        document.text("Prefix", shown(prefix)).flag("IsTruncated", is_truncated);
+        if (!delimiter.empty()) document.text("Delimiter", shown(delimiter));
+        if (is_encoded) document.text("EncodingType", "url");
+    }
+};
+
+Checked<Page> page_of(Call& call, std::string_view count_parameter) {
+    const s3::Request& request = call.request;
+    Page page{request.text("prefix"), request.text("delimiter")};
+    page.count = std::min(TRY(request.number(count_parameter, UINT64_MAX)), file::kListedMax);
+    page.is_encoded = request.parameter("encoding-type").has_value();
+    if (page.is_encoded && request.text("encoding-type") != "url")
+        return s3::invalid("the only encoding-type is url");
+    TRY(call.permit(Right::List, {request.name.bucket, page.prefix}, true));
+    return page;
+}
+
+Checked<std::string> position_of(const s3::Request& request, std::string_view otherwise) {
+    const std::string token = request.text("continuation-token");
+    if (token.empty()) return std::string(otherwise);
+    if (auto position = s3::from_hex(token)) return std::move(*position);
+    return s3::invalid("the continuation-token is not one that a listing has returned");
+}
+
+void add_items(s3::Document& document, const Page& page, const file::Listing& listing,
+               bool has_owners) {
+    for (const file::Entry& entry : listing.entries) {
+        document.open("Contents")
+            .text("Key", page.shown(entry.key))
+            .text("LastModified", s3::iso_date_of(entry.modified_ms / 1000))
+            .text("ETag", quoted(entry.etag))
+            .number("Size", entry.bytes)
+            .text("StorageClass", "STANDARD");
+        if (has_owners) add_owner(document, "Owner", "asterias");
+        document.close();
+    }
+    for (const std::string& prefix : listing.prefixes)
+        document.open("CommonPrefixes").text("Prefix", page.shown(prefix)).close();
+}
+
+}  // namespace
+
+Served list_buckets(Call& call) {
+    if (!call.allows(Right::List)) co_return call.permit(Right::List, {"*"}, true);
+    const std::string prefix = call.request.text("prefix");
+    uint64_t left = CO_TRY(call.request.number("max-buckets", UINT64_MAX));
+    if (left == 0) co_return s3::invalid("max-buckets must be at least 1");
+    file::ListBuckets question{CO_TRY(position_of(call.request, ""))};
+    s3::Document result("ListAllMyBucketsResult");
+    add_owner(result, "Owner", call.user_name());
+    result.open("Buckets");
+    std::string last_shown;
+    for (bool has_more = true; has_more;) {
+        const file::Buckets page = CO_TRY(checked(co_await call.files.ask(question)));
+        for (const file::Bucket& bucket : page.buckets) {
+            question.after = bucket.name;
+            if (!bucket.name.starts_with(prefix) || !call.allows(Right::List, {bucket.name}, true))
+                continue;
+            if (left-- == 0)
+                co_return call.respond(
+                    result.close().text("ContinuationToken", s3::to_hex(last_shown)));
+            last_shown = bucket.name;
+            result.open("Bucket")
+                .text("Name", bucket.name)
+                .text("CreationDate", s3::iso_date_of(bucket.created_ms / 1000))
+                .close();
+        }
+        has_more = page.has_more;
+    }
+    co_return call.respond(result);
+}
+
+Served create_bucket(Call& call) {
+    const std::string& bucket = call.request.name.bucket;
+    // rclone makes the bucket before it uploads, also for a user who has only a part of it.
+    if (!call.allows(Right::MakeBucket, call.path(), true) && call.allows(Right::Put))
+        if (co_await call.files.ask(file::FindBucket{bucket}))
+            co_return std::unexpected(fault_of(file::failure_of(file::Refusal::BucketExists)));
+    CO_TRY(call.permit(Right::MakeBucket, call.path(), true));
+    const std::string text = CO_TRY(co_await call.read_document());
+    CO_TRY(s3::check_bucket_configuration(text));
+    // As in Amazon's first region, it is no error if the bucket exists.
+    const auto made = co_await call.files.ask(file::MakeBucket{bucket});
+    if (!made && made.error().why != file::Refusal::BucketExists)
+        co_return std::unexpected(fault_of(made.error()));
+    co_return call.respond(200, {{"Location", "/" + bucket}});
+}
+
+Served delete_bucket(Call& call) {
+    CO_TRY(call.permit(Right::RemoveBucket, call.path(), true));
+    CO_TRY(checked(co_await call.files.ask(file::RemoveBucket{call.request.name.bucket})));
+    co_return call.respond(204);
+}
+
+// As in S3, it is no secret whether a bucket exists.
+Served describe_bucket(Call& call, s3::Operation operation) {
+    if (!call.allows(Right::Get) && !call.allows(Right::Put) && !call.allows(Right::List))
+        co_return call.permit(Right::List, call.path(), true);
+    CO_TRY(checked(co_await call.files.ask(file::FindBucket{call.request.name.bucket})));
+    if (operation == s3::Operation::HeadBucket) co_return call.respond(200);
+    s3::Document empty(operation == s3::Operation::GetBucketLocation ? "LocationConstraint"
+                                                                     : "VersioningConfiguration");
+    co_return call.respond(empty);
+}
+
+Served list_objects(Call& call) {
+    const s3::Request& request = call.request;
+    const Page page = CO_TRY(page_of(call, "max-keys"));
+    const bool is_second = request.parameter("list-type").has_value();
+    if (is_second && request.text("list-type") != "2")
+        co_return s3::invalid("the only list-type is 2");
+    const std::string start = request.text(is_second ? "start-after" : "marker");
+    file::List question{request.name.bucket, page.prefix, page.delimiter};
+    question.after = CO_TRY(position_of(request, start));
+    question.count = std::max<uint64_t>(page.count, 1);
+    file::Listing listing = CO_TRY(checked(co_await call.files.ask(question)));
+    if (page.count == 0) listing = {};
+
+    s3::Document result("ListBucketResult");
+    result.text("Name", question.bucket).number("MaxKeys", page.count);
+    page.describe(result, listing.has_more);
+    if (is_second) {
+        result.number("KeyCount", listing.entries.size() + listing.prefixes.size());
+        if (!start.empty()) result.text("StartAfter", page.shown(start));
+        if (const auto token = request.parameter("continuation-token"))
+            result.text("ContinuationToken", *token);
+        if (listing.has_more) result.text("NextContinuationToken", s3::to_hex(listing.last));
+    } else {
+        result.text("Marker", page.shown(start));
+        if (listing.has_more) result.text("NextMarker", page.shown(listing.last));
+    }
+    add_items(result, page, listing, !is_second || request.text("fetch-owner") == "true");
+    co_return call.respond(result);
+}
+
+Served list_uploads(Call& call) {
+    const s3::Request& request = call.request;
+    const Page page = CO_TRY(page_of(call, "max-uploads"));
+    if (!page.delimiter.empty()) co_return s3::unsupported("a delimiter in ListMultipartUploads");
+    file::ListMultiparts question{request.name.bucket, page.prefix, request.text("key-marker")};
+    question.after_id = CO_TRY(request.number("upload-id-marker", 0));
+    question.count = std::max<uint64_t>(page.count, 1);
+    file::Multiparts found = CO_TRY(checked(co_await call.files.ask(question)));
+    if (page.count == 0) found = {};
+
+    s3::Document result("ListMultipartUploadsResult");
+    result.text("Bucket", question.bucket)
+        .number("MaxUploads", page.count)
+        .text("KeyMarker", page.shown(question.after_key))
+        .text("UploadIdMarker", request.text("upload-id-marker"));
+    page.describe(result, found.has_more);
+    if (found.has_more)
+        result.text("NextKeyMarker", page.shown(found.uploads.back().key))
+            .number("NextUploadIdMarker", found.uploads.back().id);
+    for (const file::Multipart& upload : found.uploads) {
+        result.open("Upload")
+            .text("Key", page.shown(upload.key))
+            .number("UploadId", upload.id)
+            .text("Initiated", s3::iso_date_of(upload.began_ms / 1000))
+            .text("StorageClass", "STANDARD");
+        add_owner(result, "Initiator", upload.owner);
+        add_owner(result, "Owner", upload.owner);
+        result.close();
+    }
+    co_return call.respond(result);
+}
+
+}  // namespace asterias::edge_s3

@@ -1,0 +1,181 @@
+#include "edge/s3/call.h"
+
+#include "proto/resp/command_table.h"
+
+namespace asterias::edge_s3 {
+namespace {
+
+// A document of up to kSmallDocumentBytes is read even above the limit.
+constexpr size_t kDocumentsBytesMax = size_t{64} * 1024 * 1024;  // s3-documents-bytes-max
+constexpr size_t kSmallDocumentBytes = size_t{16} * 1024;
+
+const resp::CommandSpec& command_of(Right right) {
+    using enum resp::CommandId;
+    constexpr resp::CommandId kCommands[] = {FileGet,  FilePut,    FileDelete,
+                                             FileList, FileCreate, FileDrop};
+    return resp::command_spec(kCommands[std::to_underlying(right)]);
+}
+
+bool is_reading(Right right) { return right == Right::Get || right == Right::List; }
+
+}  // namespace
+
+// --- the user ------------------------------------------------------------------------------------
+
+Checked<> Call::log_in() {
+    const int64_t second = files.shard().clock().wall().millis() / 1000;
+    const auto claim = TRY(s3::claim_of(request));
+    if (claim) TRY(s3::check_time(*claim, second));
+    user_ = TRY(claim ? user_of(*claim, second) : guest());
+    if (exchange.admit(user_)) return {};
+    return s3::fault(503, "SlowDown", "this user is at its connections-max or commands-per-second");
+}
+
+Checked<edge::User> Call::guest() const {
+    auto user = parts_.logins.without_password(exchange.peer());
+    if (!user)
+        return s3::fault(403, "AccessDenied",
+                         "the request is not signed; asterias user key NAME makes an access key");
+    if (auto why = exchange.doubt_about_page()) return s3::fault(403, "AccessDenied", *why);
+    return std::move(*user);
+}
+
+Checked<edge::User> Call::user_of(const s3::Claim& claim, int64_t second) {
+    const edge::DirectoryPtr known = parts_.logins.directory();
+    // A cluster without users accepts any key.
+    if (!parts_.guard || (!parts_.guard->required() && (!known || known->table().users.empty())))
+        return guest();
+    const auto secret = known ? known->secret_of(claim.key_id, second) : std::nullopt;
+    auto user = secret ? known->by_token(claim.key_id, *secret, second) : std::nullopt;
+    auto chain = user ? s3::verify(request, claim, *secret)
+                      : s3::fault(403, "InvalidAccessKeyId",
+                                  "the access key is unknown, revoked or expired, or its user is "
+                                  "off; asterias user key NAME makes one");
+    if (!chain) {
+        parts_.wrong_keys.add(exchange.peer().address, files.shard().clock().now());
+        parts_.logins.record_wrong_password(exchange.peer(), user ? user->name : "");
+        return std::unexpected(chain.error());
+    }
+    chain_ = std::move(*chain);
+    parts_.logins.record({edge::AuditEvent::Kind::Login,
+                          parts_.logins.actor(*user, exchange.peer()), "login",
+                          "key " + claim.key_id});
+    return std::move(*user);
+}
+
+bool Call::allows(Right right) const {
+    if (user_.reads_only && !is_reading(right)) return false;
+    return !user_.restrictions() ||
+           user_.restrictions()->runs(static_cast<size_t>(command_of(right).id));
+}
+
+bool Call::allows(Right right, const file::Path& path, bool is_prefix) const {
+    if (!user_.restrictions()) return allows(right);
+    const std::string name = path.bucket + "/" + path.key;
+    const users::Access access = is_reading(right) ? users::kRead : users::kWrite;
+    return std::ranges::any_of(user_.restrictions()->grants(), [&](const users::Grant& grant) {
+        return grant.runs(static_cast<size_t>(command_of(right).id)) &&
+               (is_prefix ? grant.covers(users::Space::Key, access, name)
+                          : grant.allows(users::Space::Key, access, name));
+    });
+}
+
+Checked<> Call::permit(Right right, const file::Path& path, bool is_prefix) {
+    if (allows(right, path, is_prefix)) return {};
+    const std::string name = path.bucket + "/" + path.key + (is_prefix ? "*" : "");
+    const std::string command(command_of(right).name);
+    if (!std::exchange(has_recorded_, true))
+        parts_.logins.record_refusal(exchange.peer(),
+                                     {allows(right) ? "key" : "command", "toplevel",
+                                      allows(right) ? name : command, user_name(), ""});
+    return s3::fault(403, "AccessDenied",
+                     "the user " + user_name() + " has no right to " + command + " for " + name);
+}
+
+// --- bodies --------------------------------------------------------------------------------------
+
+Checked<s3::Payload> Call::payload(s3::Payload::Options options) const {
+    options.chain = chain_;
+    return s3::Payload::of(request, std::move(options));
+}
+
+port::Task<Checked<Bytes>> Call::read(s3::Payload& payload) {
+    while (true) {
+        if (unread_.empty()) {
+            auto piece = co_await exchange.read();
+            if (!piece) co_return s3::fault(400, "IncompleteBody", piece.error().context);
+            if (piece->empty()) co_return Bytes();
+            unread_ = std::move(*piece);
+        }
+        size_t at = 0;
+        const size_t size = CO_TRY(payload.next(unread_.view(), at)).size();
+        Bytes content = unread_.slice(at - size, size);
+        unread_ = at < unread_.size() ? unread_.suffix(at) : Bytes();
+        if (size > 0) co_return content;
+    }
+}
+
+port::Task<Checked<std::string>> Call::read_document(s3::Payload::Options options) {
+    s3::Payload body = CO_TRY(payload(std::move(options)));
+    std::string text;
+    while (std::max<uint64_t>(text.size(), body.length().value_or(0)) <= s3::kDocumentBytesMax) {
+        if (text.size() > kSmallDocumentBytes && parts_.document_bytes > kDocumentsBytesMax)
+            co_return s3::fault(503, "SlowDown",
+                                "the node holds too many requests (s3-documents-bytes-max)");
+        const Bytes piece = CO_TRY(co_await read(body));
+        if (piece.empty()) {
+            CO_TRY(body.finish());
+            co_return text;
+        }
+        text += piece.view();
+        document_bytes_ += piece.size();
+        parts_.document_bytes += piece.size();
+    }
+    co_return s3::fault(400, "MaxMessageLengthExceeded",
+                        "this request may have a body of 4 MiB (s3-document-bytes-max). If you "
+                        "meant an object, set the client to path-style addresses");
+}
+
+Checked<> Call::respond(int status, const http::Pairs& fields) {
+    exchange.respond(status, fields);
+    return {};
+}
+
+Checked<> Call::respond(s3::Document& document, http::Pairs fields) {
+    fields.emplace_back("Content-Type", "application/xml");
+    exchange.respond(200, fields, document.finish());
+    return {};
+}
+
+s3::Fault fault_of(const file::Failure& failure) {
+    using enum file::Refusal;
+    struct Row {
+        file::Refusal why;
+        int status;
+        std::string_view code;
+    };
+    // Only InternalError leaves open whether the request has taken effect.
+    constexpr Row kRows[] = {{Invalid, 400, "InvalidArgument"},
+                             {BadBucketName, 400, "InvalidBucketName"},
+                             {BadKey, 400, "KeyTooLongError"},
+                             {HeadersTooLarge, 400, "MetadataTooLarge"},
+                             {NoBucket, 404, "NoSuchBucket"},
+                             {BucketExists, 409, "BucketAlreadyOwnedByYou"},
+                             {BucketNotEmpty, 409, "BucketNotEmpty"},
+                             {TooManyBuckets, 400, "TooManyBuckets"},
+                             {NoObject, 404, "NoSuchKey"},
+                             {Exists, 412, "PreconditionFailed"},
+                             {Changed, 412, "PreconditionFailed"},
+                             {NoMultipart, 404, "NoSuchUpload"},
+                             {BadPart, 400, "InvalidPart"},
+                             {PartsOutOfOrder, 400, "InvalidPartOrder"},
+                             {PartTooSmall, 400, "EntityTooSmall"},
+                             {Expired, 400, "RequestTimeout"},
+                             {Unavailable, 503, "ServiceUnavailable"},
+                             {Full, 507, "InsufficientStorage"}};
+    const auto row = std::ranges::find(kRows, failure.why, &Row::why);
+    if (row == std::end(kRows)) return {500, "InternalError", std::string(failure.sentence())};
+    return {row->status, row->code, std::string(failure.sentence())};
+}
+
+}  // namespace asterias::edge_s3

@@ -1,0 +1,79 @@
+// edge/s3/call.h: one request of S3 as its operation sees it, with the rights of its user.
+// Threading: one shard.
+#pragma once
+
+#include "edge/shared/files/files.h"
+#include "edge/shared/users/logins.h"
+#include "edge/web/exchange.h"
+#include "proto/s3/xml.h"
+
+namespace asterias::edge_s3 {
+
+using s3::Checked;
+using Served = port::Task<Checked<>>;
+
+// The parts that the calls of one door share.
+struct Parts {
+    edge::Files& files;
+    const edge::Guard* guard;  // may be null
+    const edge::Logins logins;
+    edge::WrongPasswordLog wrong_keys;
+    size_t document_bytes = 0;  // of the requests that run
+};
+
+// Each stands for a command FILE.*, which the rules of the user must allow.
+enum class Right : uint8_t { Get, Put, Delete, List, MakeBucket, RemoveBucket };
+
+class Call {
+public:
+    Call(Parts& shared, edge_web::Exchange& of_server, s3::Request asked)
+        : files(shared.files), exchange(of_server), request(std::move(asked)), parts_(shared) {}
+    Call(const Call&) = delete;
+    ~Call() { parts_.document_bytes -= document_bytes_; }
+
+    // Finds the user by the signature. All that follows requires its success.
+    Checked<> log_in();
+    std::string user_name() const { return std::string(user_.shown_name()); }
+
+    // With `is_prefix`, the right is needed for all keys that begin with the key of the path.
+    bool allows(Right right, const file::Path& path, bool is_prefix = false) const;
+    // Whether the user has the right for any name.
+    bool allows(Right right) const;
+    // As allows(). The first refusal of a call goes to the audit log.
+    Checked<> permit(Right right, const file::Path& path, bool is_prefix = false);
+
+    file::Path path() const { return {request.name.bucket, request.name.key}; }
+    Checked<s3::Payload> payload(s3::Payload::Options options = {}) const;
+    // The next bytes of the content, or none at its end. The payload outlives the task.
+    port::Task<Checked<Bytes>> read(s3::Payload& payload);
+    // The whole content, which has passed its checks.
+    port::Task<Checked<std::string>> read_document(s3::Payload::Options options = {});
+
+    // These never fail. Their result is that of an operation that has responded.
+    Checked<> respond(int status, const http::Pairs& fields = {});
+    Checked<> respond(s3::Document& document, http::Pairs fields = {});
+
+    edge::Files& files;
+    edge_web::Exchange& exchange;
+    const s3::Request request;
+
+private:
+    Checked<edge::User> user_of(const s3::Claim& claim, int64_t second);
+    Checked<edge::User> guest() const;
+
+    Parts& parts_;
+    edge::User user_;
+    std::optional<s3::SignatureChain> chain_;
+    Bytes unread_;
+    size_t document_bytes_ = 0;
+    bool has_recorded_ = false;
+};
+
+s3::Fault fault_of(const file::Failure& failure);
+
+template <typename T>
+Checked<T> checked(file::Outcome<T> outcome) {
+    return outcome ? Checked<T>(std::move(*outcome)) : std::unexpected(fault_of(outcome.error()));
+}
+
+}  // namespace asterias::edge_s3

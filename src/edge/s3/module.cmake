@@ -1,0 +1,2 @@
+module(DEPS base wire/json port core/users facet/file proto/http proto/resp proto/s3 edge/shared
+            edge/web edge/webhdfs)

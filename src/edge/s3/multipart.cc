@@ -1,0 +1,268 @@
+// The operations of multipart uploads. The checksum of a part is stored as "crc32:TEXT".
+#include "edge/s3/operations.h"
+#include "edge/s3/transfer.h"
+#include "edge/shared/files/download.h"
+#include "proto/s3/dates.h"
+#include "wire/json/json.h"
+
+namespace asterias::edge_s3 {
+namespace {
+
+constexpr uint64_t kPartBytesMin = uint64_t{5} * 1024 * 1024;  // s3-part-bytes-min
+
+bool is_crc(s3::Algorithm algorithm) { return algorithm < s3::Algorithm::Sha1; }
+
+// The call has the right to write the object.
+Checked<uint64_t> upload_id_of(Call& call) {
+    TRY(call.permit(Right::Put, call.path()));
+    const auto id = http::number_of(call.request.text("uploadId"));
+    if (id && *id > 0 && *id <= INT64_MAX) return *id;
+    return std::unexpected(fault_of(file::failure_of(file::Refusal::NoMultipart)));
+}
+
+std::optional<s3::Algorithm> algorithm_of(const file::Multipart& upload) {
+    return s3::checksum_named(find_header(upload.headers, kChecksumAlgorithm).value_or(""));
+}
+
+std::optional<s3::Checksum> checksum_of(const file::Part& part) {
+    std::string_view text = part.checksum;
+    const auto algorithm = s3::checksum_named(http::cut(text, ":"));
+    if (!algorithm) return std::nullopt;
+    return s3::Checksum{*algorithm, std::string(text)};
+}
+
+// A part before its content has come.
+struct NewPart {
+    file::CommitPart commit;
+    std::optional<s3::Algorithm> algorithm;  // of its upload
+
+    void describe(const std::string& md5, const std::optional<s3::Checksum>& checksum) {
+        commit.part.etag = s3::to_hex(md5);
+        if (checksum)
+            commit.part.checksum = std::string(name_of(checksum->algorithm)) + ":" + checksum->text;
+    }
+};
+
+// The call outlives the task.
+port::Task<Checked<NewPart>> prepare_part(Call& call) {
+    const uint64_t id = CO_TRY(upload_id_of(call));
+    const uint64_t number = CO_TRY(call.request.number("partNumber", 0));
+    if (number < 1 || number > s3::kPartsMax)
+        co_return s3::invalid("partNumber must be from 1 to 10000 (s3-parts-max)");
+    const file::ListParts question{.path = call.path(), .id = id, .count = 1};
+    const file::Parts found = CO_TRY(checked(co_await call.files.ask(question)));
+    co_return NewPart{{call.path(), id, {.number = static_cast<uint32_t>(number)}},
+                      algorithm_of(found.upload)};
+}
+
+// Unlike Range, this header is never ignored or cut to the object.
+Checked<s3::Range> copied_range(const s3::Request& request, uint64_t size) {
+    const auto header = request.header("x-amz-copy-source-range");
+    if (!header) return s3::Range{0, size};
+    const auto range = s3::range_in(*header, size).value_or(std::nullopt);
+    if (range && *header == "bytes=" + std::to_string(range->offset) + "-" +
+                                std::to_string(range->offset + range->length - 1))
+        return *range;
+    return s3::invalid("x-amz-copy-source-range must be bytes=FIRST-LAST, within the source's " +
+                       std::to_string(size) + " bytes");
+}
+
+// The stored parts that the client has named. Both lists rise.
+Checked<std::vector<file::Part>> chosen_parts(const std::vector<s3::ChosenPart>& chosen,
+                                              const std::vector<file::Part>& stored) {
+    std::vector<file::Part> parts;
+    for (const s3::ChosenPart& one : chosen) {
+        const auto part = std::ranges::lower_bound(stored, one.number, {}, &file::Part::number);
+        if (part == stored.end() || part->number != one.number || part->etag != one.tag ||
+            (one.checksum && one.checksum != checksum_of(*part)))
+            return s3::fault(400, "InvalidPart",
+                             "part " + std::to_string(one.number) +
+                                 " was not uploaded, or has another ETag or checksum");
+        parts.push_back(*part);
+    }
+    return parts;
+}
+
+// Returns nothing if a part has no checksum of this algorithm.
+std::optional<s3::Checksum> checksum_of_all(const std::vector<file::Part>& parts,
+                                            s3::Algorithm algorithm, bool is_composite) {
+    std::string all = is_composite ? "" : s3::digest_of(algorithm, "");
+    for (const file::Part& part : parts) {
+        const auto checksum = checksum_of(part);
+        const auto bytes = json::from_base64(checksum ? checksum->text : "");
+        if (!checksum || checksum->algorithm != algorithm || !bytes) return std::nullopt;
+        if (is_composite)
+            all += *bytes;
+        else
+            all = s3::joined_crc(algorithm, all, *bytes, part.extent.bytes);
+    }
+    if (!is_composite) return s3::Checksum{algorithm, json::to_base64(all)};
+    return s3::Checksum{algorithm, json::to_base64(s3::digest_of(algorithm, all)) + "-" +
+                                       std::to_string(parts.size())};
+}
+
+// Checks what the request states about the whole object, and returns its checksum.
+Checked<std::optional<s3::Checksum>> check_whole(const s3::Request& request,
+                                                 const file::Multipart& upload,
+                                                 const std::vector<file::Part>& parts) {
+    uint64_t bytes = 0;
+    for (const file::Part& part : parts)
+        bytes += part.extent.bytes;
+    if (const auto size = request.header("x-amz-mp-object-size");
+        size && http::number_of(*size) != bytes)
+        return s3::fault(400, "InvalidRequest", "the parts do not add up to x-amz-mp-object-size");
+    const auto stated = TRY(s3::checksum_in(request));
+    auto algorithm = algorithm_of(upload);
+    if (!algorithm && stated && is_crc(stated->algorithm)) algorithm = stated->algorithm;
+    const bool is_composite = find_header(upload.headers, kChecksumType) == "COMPOSITE";
+    const auto found = algorithm ? checksum_of_all(parts, *algorithm, is_composite) : std::nullopt;
+    const auto without_count = [](std::string_view text) { return http::cut(text, "-"); };
+    if (stated && (!found || found->algorithm != stated->algorithm ||
+                   without_count(found->text) != without_count(stated->text)))
+        return s3::fault(400, "BadDigest",
+                         "the parts do not give the value of " + stated->header());
+    return found;
+}
+
+std::string tag_of_all(const std::vector<s3::ChosenPart>& parts) {
+    s3::Digest md5(s3::Algorithm::Md5);
+    for (const s3::ChosenPart& part : parts)
+        md5.add(s3::from_hex(part.tag).value_or(part.tag));
+    return s3::to_hex(md5.finish()) + "-" + std::to_string(parts.size());
+}
+
+}  // namespace
+
+Served create_upload(Call& call) {
+    CO_TRY(call.permit(Right::Put, call.path()));
+    file::BeginMultipart question{call.path(), headers_to_store(call.request), call.user_name()};
+    http::Pairs fields;
+    if (const auto algorithm = CO_TRY(algorithm_in(call.request))) {
+        const std::string type(
+            call.request.header(kChecksumType)
+                .value_or(*algorithm == s3::Algorithm::Crc64Nvme ? "FULL_OBJECT" : "COMPOSITE"));
+        if (type != "COMPOSITE" && (type != "FULL_OBJECT" || !is_crc(*algorithm)))
+            co_return s3::invalid(
+                "x-amz-checksum-type must be COMPOSITE, or FULL_OBJECT for a CRC");
+        fields = {{kChecksumAlgorithm, std::string(*call.request.header(kChecksumAlgorithm))},
+                  {kChecksumType, type}};
+    }
+    for (const auto& [name, value] : fields)
+        question.headers.push_back({name, value});
+    const file::Count id = CO_TRY(checked(co_await call.files.ask(question)));
+    co_return call.respond(s3::Document("InitiateMultipartUploadResult")
+                               .text("Bucket", question.path.bucket)
+                               .text("Key", question.path.key)
+                               .number("UploadId", id.count),
+                           std::move(fields));
+}
+
+Served upload_part(Call& call) {
+    NewPart part = CO_TRY(co_await prepare_part(call));
+    s3::Payload payload = CO_TRY(call.payload({.computes = part.algorithm}));
+    edge::Upload upload(call.files);
+    const s3::Payload::Summary summary = CO_TRY(co_await receive(call, payload, upload));
+    if (part.algorithm && summary.checksum->algorithm != *part.algorithm)
+        co_return s3::fault(
+            400, "InvalidRequest",
+            "the parts of this upload need the checksum " + std::string(name_of(*part.algorithm)));
+    part.describe(summary.md5, summary.checksum);
+    const file::Part stored = CO_TRY(checked(co_await upload.finish(part.commit)));
+    http::Pairs fields{{"ETag", quoted(stored.etag)}};
+    if (summary.checksum) fields.emplace_back(summary.checksum->header(), summary.checksum->text);
+    co_return call.respond(200, fields);
+}
+
+Served upload_part_copy(Call& call) {
+    NewPart part = CO_TRY(co_await prepare_part(call));
+    const Source source = CO_TRY(co_await find_source(call));
+    const s3::Range range = CO_TRY(copied_range(call.request, source.object.entry.bytes));
+    edge::Download download(call.files, source.object, {range.offset, range.length});
+    edge::Upload upload(call.files);
+    s3::Digest md5(s3::Algorithm::Md5);
+    std::optional<s3::Digest> digest(part.algorithm);
+    while (download.left() > 0) {
+        if (call.exchange.is_gone()) co_return Checked<>();
+        Bytes piece = CO_TRY(checked(co_await download.read()));
+        md5.add(piece.view());
+        if (digest) digest->add(piece.view());
+        CO_TRY(checked(co_await upload.write(std::move(piece))));
+    }
+    std::optional<s3::Checksum> checksum;
+    if (digest) checksum = s3::Checksum{digest->algorithm(), json::to_base64(digest->finish())};
+    part.describe(md5.finish(), checksum);
+    const file::Part stored = CO_TRY(checked(co_await upload.finish(part.commit)));
+    co_return call.respond(s3::Document("CopyPartResult")
+                               .text("LastModified", s3::iso_date_of(stored.modified_ms / 1000))
+                               .text("ETag", quoted(stored.etag))
+                               .checksum(checksum));
+}
+
+Served complete_upload(Call& call) {
+    file::CompleteMultipart question{.path = call.path(), .part_bytes_least = kPartBytesMin};
+    question.id = CO_TRY(upload_id_of(call));
+    question.condition = CO_TRY(condition_of(call.request));
+    const std::string text = CO_TRY(co_await call.read_document({.has_foreign_checksum = true}));
+    const std::vector<s3::ChosenPart> chosen = CO_TRY(s3::read_completion(text));
+    for (const s3::ChosenPart& part : chosen)
+        question.parts.push_back({part.number, part.tag});
+    question.etag = tag_of_all(chosen);
+
+    const file::ListParts listing{.path = call.path(), .id = question.id, .count = s3::kPartsMax};
+    auto listed = co_await call.files.ask(listing);
+    std::optional<s3::Checksum> checksum;
+    // Without the upload, the request may repeat one that has succeeded. The store knows that.
+    if (listed || listed.error().why != file::Refusal::NoMultipart) {
+        const file::Parts stored = CO_TRY(checked(std::move(listed)));
+        const auto parts = CO_TRY(chosen_parts(chosen, stored.parts));
+        checksum = CO_TRY(check_whole(call.request, stored.upload, parts));
+    }
+    if (checksum) question.headers.push_back({checksum->header(), checksum->text});
+    const file::Entry entry = CO_TRY(checked(co_await call.files.ask(question)));
+    const std::string origin = (call.exchange.is_encrypted() ? "https://" : "http://") +
+                               std::string(call.request.header("host").value_or(""));
+    co_return call.respond(s3::Document("CompleteMultipartUploadResult")
+                               .text("Location", origin + call.request.path)
+                               .text("Bucket", question.path.bucket)
+                               .text("Key", question.path.key)
+                               .text("ETag", quoted(entry.etag))
+                               .checksum(checksum));
+}
+
+Served abort_upload(Call& call) {
+    const uint64_t id = CO_TRY(upload_id_of(call));
+    CO_TRY(checked(co_await call.files.ask(file::AbortMultipart{call.path(), id})));
+    co_return call.respond(204);
+}
+
+Served list_parts(Call& call) {
+    const uint64_t id = CO_TRY(upload_id_of(call));
+    const uint64_t marker = CO_TRY(call.request.number("part-number-marker", 0));
+    const uint64_t asked = CO_TRY(call.request.number("max-parts", file::kListedMax));
+    const uint64_t count = std::min(asked, file::kListedMax);
+    const file::ListParts question{call.path(), id,
+                                   static_cast<uint32_t>(std::min<uint64_t>(marker, s3::kPartsMax)),
+                                   std::max<uint64_t>(count, 1)};
+    file::Parts found = CO_TRY(checked(co_await call.files.ask(question)));
+    if (count == 0) found = {};
+    s3::Document result("ListPartsResult");
+    result.text("Bucket", question.path.bucket)
+        .text("Key", question.path.key)
+        .number("UploadId", id)
+        .text("StorageClass", "STANDARD")
+        .number("PartNumberMarker", marker)
+        .number("NextPartNumberMarker", found.parts.empty() ? marker : found.parts.back().number)
+        .number("MaxParts", count)
+        .flag("IsTruncated", found.has_more);
+    for (const file::Part& part : found.parts)
+        result.open("Part")
+            .number("PartNumber", part.number)
+            .text("LastModified", s3::iso_date_of(part.modified_ms / 1000))
+            .text("ETag", quoted(part.etag))
+            .number("Size", part.extent.bytes)
+            .checksum(checksum_of(part))
+            .close();
+    co_return call.respond(result);
+}
+
+}  // namespace asterias::edge_s3

@@ -1,0 +1,146 @@
+// The operations on whole objects.
+#include "edge/s3/operations.h"
+#include "edge/s3/transfer.h"
+#include "edge/shared/files/download.h"
+#include "proto/s3/dates.h"
+
+namespace asterias::edge_s3 {
+namespace {
+
+// The head waits for the first piece, so that an early failure still has a status. The call
+// outlives the task.
+Served send_content(Call& call, file::Object object, s3::Range range, int status,
+                    http::Pairs fields) {
+    edge::Download download(call.files, object, {range.offset, range.length});
+    Bytes piece = CO_TRY(checked(co_await download.read()));
+    call.exchange.begin(status, fields, range.length);
+    while (co_await call.exchange.write(std::exchange(piece, {})) && download.left() > 0) {
+        auto next = co_await download.read();
+        if (!next) break;  // the server cuts the connection
+        piece = std::move(*next);
+    }
+    co_return Checked<>();
+}
+
+Checked<std::optional<s3::Range>> wanted_range(const s3::Request& request,
+                                               const file::Entry& entry) {
+    const auto header = request.header("range"), guard = request.header("if-range");
+    // A date has only seconds, so it does not prove that the object is the same.
+    if (!header || (guard && *guard != quoted(entry.etag))) return std::nullopt;
+    return s3::range_in(*header, entry.bytes);
+}
+
+}  // namespace
+
+Served put_object(Call& call) {
+    CO_TRY(call.permit(Right::Put, call.path()));
+    file::Commit commit{.path = call.path(), .headers = headers_to_store(call.request)};
+    commit.condition = CO_TRY(condition_of(call.request));
+    s3::Payload payload = CO_TRY(call.payload());
+    if (payload.length().value_or(UINT64_MAX) > file::kInlineBytesMax)
+        CO_TRY(checked(co_await call.files.ask(file::FindBucket{commit.path.bucket})));
+    edge::Upload upload(call.files);
+    const s3::Payload::Summary summary = CO_TRY(co_await receive(call, payload, upload));
+    commit.etag = s3::to_hex(summary.md5);
+    http::Pairs fields{{"ETag", quoted(commit.etag)}};
+    if (const auto& checksum = summary.checksum) {
+        commit.headers.push_back({checksum->header(), checksum->text});
+        commit.headers.push_back({kChecksumType, "FULL_OBJECT"});
+        fields.emplace_back(checksum->header(), checksum->text);
+    }
+    CO_TRY(checked(co_await upload.finish(std::move(commit))));
+    co_return call.respond(200, fields);
+}
+
+Served copy_object(Call& call) {
+    CO_TRY(call.permit(Right::Put, call.path()));
+    const std::string_view directive =
+        call.request.header("x-amz-metadata-directive").value_or("COPY");
+    if (directive != "COPY" && directive != "REPLACE")
+        co_return s3::invalid("x-amz-metadata-directive must be COPY or REPLACE");
+    const auto algorithm = CO_TRY(algorithm_in(call.request));
+    const Source source = CO_TRY(co_await find_source(call));
+    const Headers checksums = checksum_headers(source.object.manifest.headers);
+    if (algorithm && !find_header(checksums, s3::Checksum{*algorithm}.header()))
+        co_return s3::unsupported("a copy with another checksum than that of its source");
+    file::Copy copy{.from = source.path,
+                    .to = call.path(),
+                    .of_source = {.version = source.object.entry.version}};
+    copy.of_target = CO_TRY(condition_of(call.request));
+    if (directive == "REPLACE") {
+        Headers headers = headers_to_store(call.request);
+        headers.insert(headers.end(), checksums.begin(), checksums.end());
+        copy.headers = std::move(headers);
+    }
+    auto copied = co_await call.files.ask(copy);
+    if (!copied && copied.error().why == file::Refusal::Changed && copy.of_target.etag.empty())
+        co_return s3::fault(503, "SlowDown", "the source was replaced meanwhile; try again");
+    const file::Entry entry = CO_TRY(checked(std::move(copied)));
+    co_return call.respond(s3::Document("CopyObjectResult")
+                               .text("LastModified", s3::iso_date_of(entry.modified_ms / 1000))
+                               .text("ETag", quoted(entry.etag)));
+}
+
+Served get_object(Call& call) {
+    const s3::Request& request = call.request;
+    CO_TRY(call.permit(Right::Get, call.path()));
+    file::Object object = CO_TRY(checked(co_await call.files.ask(file::Stat{call.path()})));
+    const file::Entry entry = object.entry;
+    http::Pairs fields = fields_of(object, request);
+    const auto verdict = s3::precondition_of(request, "", entry.etag, entry.modified_ms / 1000);
+    if (verdict == s3::Precondition::NotModified) co_return call.respond(304, fields);
+    if (verdict == s3::Precondition::Fails)
+        co_return s3::fault(412, "PreconditionFailed", "a condition of the request does not hold");
+    const auto part = CO_TRY(wanted_range(request, entry));
+    const s3::Range range = part.value_or(s3::Range{0, entry.bytes});
+    if (part)
+        fields.emplace_back("Content-Range", "bytes " + std::to_string(range.offset) + "-" +
+                                                 std::to_string(range.offset + range.length - 1) +
+                                                 "/" + std::to_string(entry.bytes));
+    else if (http::is_named(request.header("x-amz-checksum-mode").value_or(""), "enabled"))
+        for (const auto& [name, value] : checksum_headers(object.manifest.headers))
+            fields.emplace_back(name, value);
+    const int status = part ? 206 : 200;
+    if (request.method == "GET" && range.length > 0)
+        co_return co_await send_content(call, std::move(object), range, status, std::move(fields));
+    call.exchange.begin(status, fields, range.length);
+    co_return Checked<>();
+}
+
+// No object has tags, and the AWS command line asks for them before it copies a large one.
+Served get_object_tagging(Call& call) {
+    CO_TRY(call.permit(Right::Get, call.path()));
+    CO_TRY(checked(co_await call.files.ask(file::Stat{call.path()})));
+    co_return call.respond(s3::Document("Tagging").open("TagSet"));
+}
+
+Served delete_object(Call& call) {
+    CO_TRY(call.permit(Right::Delete, call.path()));
+    file::Remove removal{call.request.name.bucket, {call.request.name.key}};
+    removal.condition = CO_TRY(condition_of(call.request));
+    CO_TRY(checked(co_await call.files.ask(removal)));
+    co_return call.respond(204);
+}
+
+Served delete_objects(Call& call) {
+    file::Remove removal{call.request.name.bucket};
+    if (!call.allows(Right::Delete)) co_return call.permit(Right::Delete, call.path(), true);
+    const std::string text = CO_TRY(co_await call.read_document());
+    const s3::Deletion deletion = CO_TRY(s3::read_deletion(text));
+    s3::Document result("DeleteResult");
+    for (const std::string& key : deletion.keys) {
+        Checked<> allowed = call.permit(Right::Delete, {removal.bucket, key});
+        if (key.size() > file::kKeyBytesMax)
+            allowed = std::unexpected(fault_of(file::failure_of(file::Refusal::BadKey)));
+        if (allowed) removal.keys.push_back(key);
+        if (allowed && deletion.is_quiet) continue;
+        result.open(allowed ? "Deleted" : "Error").text("Key", key);
+        if (!allowed)
+            result.text("Code", allowed.error().code).text("Message", allowed.error().message);
+        result.close();
+    }
+    if (!removal.keys.empty()) CO_TRY(checked(co_await call.files.ask(removal)));
+    co_return call.respond(result);
+}
+
+}  // namespace asterias::edge_s3

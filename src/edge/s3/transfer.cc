@@ -1,0 +1,119 @@
+#include "edge/s3/transfer.h"
+
+namespace asterias::edge_s3 {
+namespace {
+
+constexpr std::string_view kUserHeaderStart = "x-amz-meta-";
+
+// The spelling in a response, since some programs look these names up by case.
+constexpr std::string_view kKeptHeaders[] = {"Content-Type",     "Content-Encoding",
+                                             "Content-Language", "Content-Disposition",
+                                             "Cache-Control",    "Expires"};
+
+std::string without_framing(std::string_view encodings) {
+    std::string kept;
+    for (const std::string_view item : http::items_of(encodings))
+        if (item != "aws-chunked") kept.append(kept.empty() ? "" : ", ").append(item);
+    return kept;
+}
+
+}  // namespace
+
+std::optional<std::string_view> find_header(const Headers& headers, std::string_view name) {
+    const auto found = std::ranges::find(headers, name, &file::Header::name);
+    return found == headers.end() ? std::nullopt : std::optional<std::string_view>(found->value);
+}
+
+Headers headers_to_store(const s3::Request& request) {
+    Headers headers;
+    for (const std::string_view shown : kKeptHeaders) {
+        std::string name = http::lower(shown), value(request.header(name).value_or(""));
+        if (name == "content-encoding") value = without_framing(value);
+        if (!value.empty()) headers.push_back({std::move(name), std::move(value)});
+    }
+    for (const auto& [name, value] : request.fields) {
+        if (!name.starts_with(kUserHeaderStart)) continue;
+        const auto earlier = std::ranges::find(headers, name, &file::Header::name);
+        if (earlier == headers.end())
+            headers.push_back({name, value});
+        else if (earlier->value != value)
+            earlier->value += "," + value;
+    }
+    return headers;
+}
+
+http::Pairs fields_of(const file::Object& object, const s3::Request& request) {
+    // A stored page must not act on this port with the rights of its reader.
+    http::Pairs fields{{"ETag", quoted(object.entry.etag)},
+                       {"Last-Modified", http::date_of(object.entry.modified_ms / 1000)},
+                       {"Accept-Ranges", "bytes"},
+                       {"Content-Security-Policy", "sandbox"},
+                       {"X-Content-Type-Options", "nosniff"}};
+    const Headers& stored = object.manifest.headers;
+    for (const std::string_view shown : kKeptHeaders) {
+        const std::string name = http::lower(shown);
+        auto value = request.parameter("response-" + name);
+        if (!value) value = find_header(stored, name);
+        if (!value && name == "content-type") value = "binary/octet-stream";
+        if (value) fields.emplace_back(shown, *value);
+    }
+    for (const auto& [name, value] : stored)
+        if (name.starts_with(kUserHeaderStart)) fields.emplace_back(name, value);
+    return fields;
+}
+
+Headers checksum_headers(const Headers& stored) {
+    Headers found;
+    for (const file::Header& header : stored)
+        if (header.name.starts_with("x-amz-checksum-") && header.name != kChecksumAlgorithm)
+            found.push_back(header);
+    return found;
+}
+
+Checked<std::optional<s3::Algorithm>> algorithm_in(const s3::Request& request) {
+    const auto name = request.header(kChecksumAlgorithm);
+    const auto algorithm = s3::checksum_named(name.value_or(""));
+    if (name && !algorithm) return s3::unsupported("the checksum " + std::string(*name));
+    return algorithm;
+}
+
+Checked<file::Condition> condition_of(const s3::Request& request) {
+    if (request.header("if-unmodified-since"))
+        return s3::unsupported("If-Unmodified-Since for a change; use If-Match");
+    file::Condition condition;
+    if (const auto none = request.header("if-none-match")) {
+        if (*none != "*") return s3::unsupported("If-None-Match for a change, unless it is *");
+        condition.is_absent = true;
+    }
+    if (const auto match = request.header("if-match")) {
+        const auto tags = s3::tags_in(*match);
+        if (tags.size() != 1 || tags[0].empty() || tags[0].size() > file::kTagBytesMax)
+            return s3::invalid("If-Match for a change takes one ETag, or *");
+        condition.is_present = true;
+        if (tags[0] != "*") condition.etag = tags[0];
+    }
+    return condition;
+}
+
+port::Task<Checked<s3::Payload::Summary>> receive(Call& call, s3::Payload& payload,
+                                                  edge::Upload& upload) {
+    while (true) {
+        Bytes piece = CO_TRY(co_await call.read(payload));
+        if (piece.empty()) co_return payload.finish();
+        CO_TRY(checked(co_await upload.write(std::move(piece))));
+    }
+}
+
+port::Task<Checked<Source>> find_source(Call& call) {
+    const s3::Name name = CO_TRY(s3::copy_source_of(call.request));
+    Source source{{name.bucket, name.key}};
+    CO_TRY(call.permit(Right::Get, source.path));
+    source.object = CO_TRY(checked(co_await call.files.ask(file::Stat{source.path})));
+    const file::Entry& entry = source.object.entry;
+    if (s3::precondition_of(call.request, "x-amz-copy-source-", entry.etag,
+                            entry.modified_ms / 1000) != s3::Precondition::Holds)
+        co_return s3::fault(412, "PreconditionFailed", "a condition on the source does not hold");
+    co_return source;
+}
+
+}  // namespace asterias::edge_s3

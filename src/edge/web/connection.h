@@ -1,0 +1,102 @@
+// edge/web/connection.h: one connection of the server, which is also the exchange of its present
+// request.
+// 1. A request begins when the response before it has been written, and most of that is sent.
+// 2. The body is read only after the handler has asked for it, and at most kAheadBytes ahead.
+// 3. A response that begins before the whole body has come closes the connection.
+// Threading: one shard.
+#pragma once
+
+#include <deque>
+
+#include "edge/shared/lifetime.h"
+#include "edge/shared/users/logins.h"
+#include "edge/web/exchange.h"
+#include "edge/web/options.h"
+#include "port/scope.h"
+
+namespace asterias::edge_web {
+
+// The parts of a server that its connections use.
+struct Parts {
+    port::Shard& shard;
+    const Options options;
+    const edge::Logins logins;
+    const std::unique_ptr<Handler> handler;
+    Counter &requests, &failures, &received_bytes, &sent_bytes;
+    Gauge& connections;
+    port::Scope& scope;
+};
+
+class Connection final : private port::ConnectionHandler, private Exchange {
+public:
+    // `destroy` is called once, outside of any method of the connection.
+    Connection(Parts& parts, std::unique_ptr<port::Connection> socket, bool is_encrypted,
+               std::function<void()> destroy);
+    ~Connection() override;
+
+    bool is_serving() const { return is_serving_; }
+    // Ends now, or after the request that runs.
+    void wind_up();
+    void end();
+    void review_user();
+    // Once a second, for the time-outs.
+    void tick();
+
+private:
+    // The state of one request.
+    struct Request {
+        http::Head head;
+        http::BodyPieces framing;
+        std::deque<Bytes> pieces;
+        size_t ahead_bytes = 0;  // received for `pieces`, with their framing
+        std::optional<Error> broken;
+        std::optional<edge::User> user;
+        Duration patience{};
+        uint64_t unwritten = 0;
+        bool expects = false, is_read = false, has_begun = false, drops_output = false;
+    };
+
+    port::Consumed on_data(const Bytes& available) override;
+    void on_end_of_stream() override;
+    void on_closed(const Error&) override { end(); }
+    void on_drained() override { progress_.notify(); }
+
+    const http::Head& head() const override { return request_.head; }
+    const port::PeerIdentity& peer() const override { return peer_; }
+    bool is_encrypted() const override { return is_encrypted_; }
+    bool is_gone() const override { return has_ended_; }
+    std::optional<std::string> doubt_about_page() const override;
+    bool admit(const edge::User& user) override;
+    void be_patient(Duration stall) override { request_.patience = stall; }
+    port::Task<Result<Bytes>> read() override;
+    void begin(int status, const http::Pairs& fields, uint64_t length) override;
+    port::Task<bool> write(Bytes piece) override;
+    void respond(int status, const http::Pairs& fields, std::string_view body) override;
+
+    void take_head(const Bytes& available, size_t& at);
+    void take_body(const Bytes& available, size_t& at);
+    void refuse(http::Refusal refusal);
+    port::Task<> run();
+    port::Task<> wait_for_client();
+    port::Task<> wait_for_room(size_t unsent_max);
+    void release();
+    Instant now() const { return parts_.shard.clock().now(); }
+
+    Parts& parts_;
+    const std::unique_ptr<port::Connection> socket_;
+    const port::PeerIdentity peer_;
+    const bool is_encrypted_;
+    const std::function<void()> destroy_;
+    http::HeadReader heads_;
+    Request request_;
+    edge::Seat seat_;
+    port::Signal progress_;
+    edge::Timer next_turn_{parts_.shard};
+    Instant since_;  // the last progress, or the first byte of a head
+    size_t last_unsent_ = 0;
+    bool has_partial_head_ = false, is_serving_ = false, waits_for_client_ = false;
+    bool has_input_ended_ = false, is_last_ = false, has_ended_ = false;
+    edge::Anchor<Connection> anchor_{*this};
+};
+
+}  // namespace asterias::edge_web

@@ -1,0 +1,53 @@
+#include "proto/s3/dates.h"
+
+#include <array>
+#include <chrono>
+#include <cstdio>
+
+#include "proto/http/message.h"
+
+namespace asterias::s3 {
+
+namespace chrono = std::chrono;
+
+std::optional<int64_t> parse_compact_date(std::string_view text) {
+    if (text.size() != 16 || text[8] != 'T' || text[15] != 'Z') return std::nullopt;
+    const auto day = http::number_of(text.substr(0, 8)), time = http::number_of(text.substr(9, 6));
+    if (!day || !time) return std::nullopt;
+    const chrono::year_month_day date(chrono::year(static_cast<int>(*day / 10'000)),
+                                      chrono::month(static_cast<unsigned>(*day / 100 % 100)),
+                                      chrono::day(static_cast<unsigned>(*day % 100)));
+    const uint64_t hour = *time / 10'000, minute = *time / 100 % 100, second = *time % 100;
+    if (!date.ok() || hour > 23 || minute > 59 || second > 60) return std::nullopt;
+    return chrono::sys_seconds(chrono::sys_days(date)).time_since_epoch().count() +
+           static_cast<int64_t>(hour * 3600 + minute * 60 + second);
+}
+
+std::optional<int64_t> parse_http_date(std::string_view text) {
+    constexpr std::string_view kMonths = "JanFebMarAprMayJunJulAugSepOctNovDec";
+    http::cut(text, ", ");
+    const std::string_view day = http::cut(text, " "), month = http::cut(text, " ");
+    const size_t at = kMonths.find(month);
+    if (month.size() != 3 || at == std::string_view::npos || at % 3 != 0) return std::nullopt;
+    std::string compact(http::cut(text, " "));
+    compact.append(at < 27 ? "0" : "").append(std::to_string(at / 3 + 1));
+    compact.append(day.size() == 1 ? "0" : "").append(day).append("T");
+    for (const char* separator : {":", ":", " "})
+        compact += http::cut(text, separator);
+    if (text != "GMT" && text != "UTC" && text != "+0000") return std::nullopt;
+    return parse_compact_date(compact + "Z");
+}
+
+std::string iso_date_of(int64_t second) {
+    const chrono::sys_seconds moment{chrono::seconds(second)};
+    const auto day = chrono::floor<chrono::days>(moment);
+    const chrono::year_month_day date(day);
+    const auto of_day = static_cast<int>((moment - day).count());
+    std::array<char, 48> text{};
+    std::snprintf(text.data(), text.size(), "%04d-%02u-%02uT%02d:%02d:%02d.000Z",
+                  static_cast<int>(date.year()), static_cast<unsigned>(date.month()),
+                  static_cast<unsigned>(date.day()), of_day / 3600, of_day / 60 % 60, of_day % 60);
+    return text.data();
+}
+
+}  // namespace asterias::s3

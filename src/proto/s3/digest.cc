@@ -1,0 +1,181 @@
+#include "proto/s3/digest.h"
+
+#include <array>
+#include <bit>
+#include <cstring>
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+#include <utility>
+#include <zlib.h>
+
+#include "base/check.h"
+#include "base/crc32c.h"
+#include "proto/http/message.h"
+
+namespace asterias::s3 {
+namespace {
+
+struct AlgorithmRow {
+    std::string_view name;
+    size_t bytes;
+    uint64_t polynomial;  // of a CRC, with its bits reversed
+};
+constexpr AlgorithmRow kAlgorithms[] = {
+    {"crc32", 4, 0xEDB88320}, {"crc32c", 4, 0x82F63B78}, {"crc64nvme", 8, 0x9A6C9329AC4BC9B5},
+    {"sha1", 20, 0},          {"sha256", 32, 0},         {"md5", 16, 0}};
+
+constexpr const AlgorithmRow& row_of(Algorithm algorithm) {
+    return kAlgorithms[std::to_underlying(algorithm)];
+}
+
+const EVP_MD* hash_of(Algorithm algorithm) {
+    return algorithm == Algorithm::Md5    ? EVP_md5()
+           : algorithm == Algorithm::Sha1 ? EVP_sha1()
+                                          : EVP_sha256();
+}
+
+// Table i has the CRC of each byte that i zero bytes follow, so one step takes eight bytes.
+constexpr auto kCrc64Tables = [] {
+    std::array<std::array<uint64_t, 256>, 8> tables{};
+    for (size_t byte = 0; byte < 256; ++byte) {
+        uint64_t crc = byte;
+        for (auto& table : tables) {
+            for (int bit = 0; bit < 8; ++bit)
+                crc = (crc >> 1) ^ (crc & 1 ? row_of(Algorithm::Crc64Nvme).polynomial : 0);
+            table[byte] = crc;
+        }
+    }
+    return tables;
+}();
+
+uint64_t crc64(std::string_view bytes, uint64_t seed) {
+    static_assert(std::endian::native == std::endian::little);
+    uint64_t crc = ~seed;
+    for (; bytes.size() >= 8; bytes.remove_prefix(8)) {
+        uint64_t word = 0;
+        std::memcpy(&word, bytes.data(), 8);
+        word ^= std::exchange(crc, 0);
+        for (size_t i = 0; i < 8; ++i)
+            crc ^= kCrc64Tables[7 - i][(word >> (8 * i)) & 255];
+    }
+    for (const char c : bytes)
+        crc = kCrc64Tables[0][(crc ^ static_cast<uint8_t>(c)) & 255] ^ (crc >> 8);
+    return ~crc;
+}
+
+std::string highest_first(uint64_t number, size_t bytes) {
+    std::string out;
+    while (bytes-- > 0)
+        out += static_cast<char>(number >> (8 * bytes));
+    return out;
+}
+
+uint64_t number_in(std::string_view bytes) {
+    uint64_t number = 0;
+    for (const char c : bytes)
+        number = number << 8 | static_cast<uint8_t>(c);
+    return number;
+}
+
+// The product of two polynomials modulo that of the CRC. The highest bit stands for 1.
+uint64_t product(const AlgorithmRow& crc, uint64_t a, uint64_t b) {
+    uint64_t sum = 0;
+    for (uint64_t bit = uint64_t{1} << (8 * crc.bytes - 1); bit != 0; bit >>= 1) {
+        if (a & bit) sum ^= b;
+        b = (b >> 1) ^ (b & 1 ? crc.polynomial : 0);
+    }
+    return sum;
+}
+
+}  // namespace
+
+std::string_view name_of(Algorithm algorithm) { return row_of(algorithm).name; }
+size_t bytes_of(Algorithm algorithm) { return row_of(algorithm).bytes; }
+
+std::optional<Algorithm> checksum_named(std::string_view name) {
+    for (uint8_t i = 0; i < std::to_underlying(Algorithm::Md5); ++i)
+        if (http::is_named(name, kAlgorithms[i].name)) return static_cast<Algorithm>(i);
+    return std::nullopt;
+}
+
+void Digest::Free::operator()(void* context) const {
+    EVP_MD_CTX_free(static_cast<EVP_MD_CTX*>(context));
+}
+
+Digest::Digest(Algorithm algorithm) : algorithm_(algorithm) {
+    if (row_of(algorithm).polynomial != 0) return;
+    EVP_MD_CTX* context = EVP_MD_CTX_new();
+    context_.reset(context);
+    CHECK(EVP_DigestInit_ex2(context, hash_of(algorithm), nullptr) == 1, "OpenSSL has the hash");
+}
+
+void Digest::add(std::string_view bytes) {
+    if (bytes.empty()) return;
+    if (context_)
+        EVP_DigestUpdate(static_cast<EVP_MD_CTX*>(context_.get()), bytes.data(), bytes.size());
+    else if (algorithm_ == Algorithm::Crc32)
+        crc_ = crc32_z(crc_, reinterpret_cast<const Bytef*>(bytes.data()), bytes.size());
+    else if (algorithm_ == Algorithm::Crc32c)
+        crc_ = crc32c(bytes, static_cast<uint32_t>(crc_));
+    else
+        crc_ = crc64(bytes, crc_);
+}
+
+std::string Digest::finish() {
+    if (!context_) return highest_first(std::exchange(crc_, 0), bytes_of(algorithm_));
+    auto* context = static_cast<EVP_MD_CTX*>(context_.get());
+    std::string out(bytes_of(algorithm_), '\0');
+    EVP_DigestFinal_ex(context, reinterpret_cast<uint8_t*>(out.data()), nullptr);
+    EVP_DigestInit_ex2(context, nullptr, nullptr);
+    return out;
+}
+
+std::string digest_of(Algorithm algorithm, std::string_view bytes) {
+    Digest digest(algorithm);
+    digest.add(bytes);
+    return digest.finish();
+}
+
+std::string hmac(Algorithm algorithm, std::string_view key, std::string_view text) {
+    std::string out(bytes_of(algorithm), '\0');
+    const uint8_t* made = HMAC(hash_of(algorithm), key.data(), static_cast<int>(key.size()),
+                               reinterpret_cast<const uint8_t*>(text.data()), text.size(),
+                               reinterpret_cast<uint8_t*>(out.data()), nullptr);
+    CHECK(made, "OpenSSL has the hash");
+    return out;
+}
+
+// Appending n bytes multiplies the first CRC by x to the power of 8n.
+std::string joined_crc(Algorithm algorithm, std::string_view first, std::string_view second,
+                       uint64_t second_bytes) {
+    const AlgorithmRow& crc = row_of(algorithm);
+    uint64_t shifted = number_in(first), power = uint64_t{1} << (8 * crc.bytes - 9);
+    for (; second_bytes > 0; second_bytes >>= 1, power = product(crc, power, power))
+        if (second_bytes & 1) shifted = product(crc, shifted, power);
+    return highest_first(shifted ^ number_in(second), crc.bytes);
+}
+
+std::string to_hex(std::string_view bytes) {
+    constexpr std::string_view kDigits = "0123456789abcdef";
+    std::string out;
+    for (const char c : bytes)
+        out.append({kDigits[static_cast<uint8_t>(c) >> 4], kDigits[c & 15]});
+    return out;
+}
+
+std::optional<std::string> from_hex(std::string_view digits) {
+    std::string out;
+    for (; digits.size() >= 2; digits.remove_prefix(2)) {
+        const auto byte = http::number_of(digits.substr(0, 2), 16);
+        if (!byte) return std::nullopt;
+        out += static_cast<char>(*byte);
+    }
+    return digits.empty() ? std::optional(out) : std::nullopt;
+}
+
+bool is_same_secret(std::string_view a, std::string_view b) {
+    return a.size() == b.size() && CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
+}
+
+}  // namespace asterias::s3

@@ -1,0 +1,186 @@
+#include "proto/s3/payload.h"
+
+#include "base/result.h"
+#include "wire/json/json.h"
+
+namespace asterias::s3 {
+namespace {
+
+constexpr std::string_view kChecksumStart = "x-amz-checksum-";
+constexpr size_t kFramingLineBytesMax = 256, kTrailerLinesMax = 8;
+
+std::unexpected<Fault> broken_framing(const std::string& why) {
+    return fault(400, "InvalidRequest", "the body is not valid aws-chunked: " + why);
+}
+
+std::unexpected<Fault> wrong_length() {
+    return fault(400, "IncompleteBody", "the content does not have the length that was stated");
+}
+
+std::unexpected<Fault> forged(const std::string& what) {
+    return fault(403, "SignatureDoesNotMatch", "the signature of " + what + " does not match");
+}
+
+Checked<Algorithm> algorithm_of_header(std::string_view name) {
+    if (name.starts_with(kChecksumStart))
+        if (const auto found = checksum_named(name.substr(kChecksumStart.size()))) return *found;
+    return unsupported("the checksum " + std::string(name) +
+                       "; choose CRC32, CRC32C, CRC64NVME, SHA1 or SHA256");
+}
+
+}  // namespace
+
+Checked<std::optional<Checksum>> checksum_in(const Request& request) {
+    std::optional<Checksum> found;
+    for (const auto& [name, value] : request.fields) {
+        if (!name.starts_with(kChecksumStart) || name.ends_with("-algorithm") ||
+            name.ends_with("-type") || name.ends_with("-mode"))
+            continue;
+        if (found) return fault(400, "InvalidRequest", "send only one header x-amz-checksum-");
+        found = Checksum{TRY(algorithm_of_header(name)), value};
+    }
+    return found;
+}
+
+Checked<Payload> Payload::of(const Request& request, Options options) {
+    Payload payload;
+    payload.chain_ = std::move(options.chain);
+    TRY(payload.read_framing(request));
+    TRY(payload.read_checksums(request, options));
+    return payload;
+}
+
+Checked<> Payload::read_framing(const Request& request) {
+    const std::string_view mode =
+        request.header("x-amz-content-sha256").value_or("UNSIGNED-PAYLOAD");
+    needs_trailer_signature_ = mode == "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER";
+    const bool is_signed = needs_trailer_signature_ || mode == "STREAMING-AWS4-HMAC-SHA256-PAYLOAD";
+    if (!is_signed) chain_.reset();
+    if (is_signed || mode == "STREAMING-UNSIGNED-PAYLOAD-TRAILER") {
+        stage_ = Stage::Size;
+        if (chain_) sha256_.emplace(Algorithm::Sha256);
+        const auto stated = request.header("x-amz-decoded-content-length");
+        if (stated && !(length_ = http::number_of(*stated)))
+            return invalid("x-amz-decoded-content-length must be a number of bytes");
+        return {};
+    }
+    if (request.header("content-encoding").value_or("").contains("aws-chunked"))
+        return invalid("aws-chunked needs x-amz-content-sha256 with a value STREAMING-...");
+    length_ = request.length;
+    if (mode == "UNSIGNED-PAYLOAD") return {};
+    if (mode.starts_with("STREAMING-")) return unsupported(std::string(mode));
+    wanted_sha256_ = from_hex(mode);
+    if (!wanted_sha256_ || wanted_sha256_->size() != bytes_of(Algorithm::Sha256))
+        return invalid("x-amz-content-sha256 must be a SHA-256, or UNSIGNED-PAYLOAD");
+    sha256_.emplace(Algorithm::Sha256);
+    return {};
+}
+
+Checked<> Payload::read_checksums(const Request& request, const Options& options) {
+    if (const auto md5 = request.header("content-md5")) {
+        wanted_md5_ = json::from_base64(*md5);
+        if (!wanted_md5_ || wanted_md5_->size() != bytes_of(Algorithm::Md5))
+            return fault(400, "InvalidDigest", "Content-MD5 must be 16 bytes in base 64");
+    }
+    if (options.has_foreign_checksum) return {};
+    const auto stated = TRY(checksum_in(request));
+    if (const auto trailer = request.header("x-amz-trailer")) {
+        if (stated || stage_ == Stage::Whole)
+            return fault(400, "InvalidRequest",
+                         "x-amz-trailer needs aws-chunked, and no other checksum");
+        checksum_.emplace(TRY(algorithm_of_header(http::lower(*trailer))));
+        needs_trailer_checksum_ = true;
+    } else if (stated) {
+        checksum_.emplace(stated->algorithm);
+        wanted_checksum_ = stated->text;
+    } else if (options.computes) {
+        checksum_.emplace(*options.computes);
+    }
+    return {};
+}
+
+Checked<std::string_view> Payload::next(std::string_view input, size_t& at) {
+    if (stage_ == Stage::Whole || stage_ == Stage::Chunk) {
+        const std::string_view part =
+            input.substr(at, stage_ == Stage::Whole ? input.size() : chunk_left_);
+        at += part.size();
+        bytes_ += part.size();
+        if (length_ && bytes_ > *length_) return wrong_length();
+        md5_.add(part);
+        if (sha256_) sha256_->add(part);
+        if (checksum_) checksum_->add(part);
+        if (stage_ == Stage::Chunk && (chunk_left_ -= part.size()) == 0) stage_ = Stage::ChunkEnd;
+        return part;
+    }
+    const std::string_view rest = input.substr(at, kFramingLineBytesMax - line_.size());
+    const size_t end = rest.find('\n');
+    line_ += rest.substr(0, end);
+    at += end == std::string_view::npos ? rest.size() : end + 1;
+    if (line_.size() == kFramingLineBytesMax) return broken_framing("a line is too long");
+    if (end == std::string_view::npos) return std::string_view();
+    if (line_.ends_with('\r')) line_.pop_back();
+    TRY(take_line(std::exchange(line_, {})));
+    return std::string_view();
+}
+
+Checked<> Payload::take_line(std::string_view line) {
+    if (stage_ == Stage::Trailer) return take_trailer(line);
+    if (stage_ == Stage::ChunkEnd) {
+        stage_ = Stage::Size;
+        return line.empty() ? end_chunk() : broken_framing("a chunk is longer than it states");
+    }
+    const auto size = http::number_of(http::cut(line, ";"), 16);
+    if (!size) return broken_framing("a chunk does not begin with its size");
+    chunk_signature_ = http::cut(line, "=") == "chunk-signature" ? line : "";
+    chunk_left_ = *size;
+    stage_ = *size > 0 ? Stage::Chunk : Stage::Trailer;
+    return *size > 0 ? Checked<>() : end_chunk();
+}
+
+Checked<> Payload::end_chunk() {
+    if (chain_ && !chain_->follow_chunk(sha256_->finish(), chunk_signature_))
+        return forged("a chunk");
+    return {};
+}
+
+// Clients differ in the empty lines that they put between and behind the trailers.
+Checked<> Payload::take_trailer(std::string_view line) {
+    if (++trailer_lines_ > kTrailerLinesMax) return broken_framing("bytes follow its last chunk");
+    if (line.empty()) return {};
+    const std::string name = http::lower(http::cut(line, ":"));
+    const std::string value(http::trimmed(line));
+    if (needs_trailer_checksum_ && name == Checksum{checksum_->algorithm()}.header()) {
+        needs_trailer_checksum_ = false;
+        wanted_checksum_ = value;
+        trailer_ = name + ":" + value + "\n";
+        return {};
+    }
+    if (name != "x-amz-trailer-signature" || needs_trailer_checksum_ ||
+        !std::exchange(needs_trailer_signature_, false))
+        return broken_framing("it has a trailer that x-amz-trailer does not announce");
+    if (chain_ && !chain_->follow_trailer(digest_of(Algorithm::Sha256, trailer_), value))
+        return forged("the trailer");
+    return {};
+}
+
+Checked<Payload::Summary> Payload::finish() {
+    if (stage_ == Stage::Trailer && !line_.empty()) TRY(take_trailer(std::exchange(line_, {})));
+    if ((stage_ != Stage::Whole && stage_ != Stage::Trailer) || length_.value_or(bytes_) != bytes_)
+        return wrong_length();
+    if (needs_trailer_checksum_ || needs_trailer_signature_)
+        return fault(400, "MalformedTrailerError", "a trailer that was announced is missing");
+    if (wanted_sha256_ && sha256_->finish() != *wanted_sha256_)
+        return fault(400, "XAmzContentSHA256Mismatch",
+                     "the content does not have the hash of x-amz-content-sha256");
+    Summary summary{bytes_, md5_.finish()};
+    if (wanted_md5_ && summary.md5 != *wanted_md5_)
+        return fault(400, "BadDigest", "the content does not have the hash of Content-MD5");
+    if (!checksum_) return summary;
+    const Checksum found{checksum_->algorithm(), json::to_base64(checksum_->finish())};
+    if (wanted_checksum_ && found.text != *wanted_checksum_)
+        return fault(400, "BadDigest", "the content does not have the value of " + found.header());
+    summary.checksum = found;
+    return summary;
+}
+
+}  // namespace asterias::s3

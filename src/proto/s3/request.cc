@@ -1,0 +1,233 @@
+#include "proto/s3/request.h"
+
+#include <algorithm>
+
+#include "base/result.h"
+#include "base/text.h"
+#include "proto/http/percent.h"
+#include "proto/s3/dates.h"
+
+namespace asterias::s3 {
+namespace {
+
+std::optional<std::string_view> value_in(const http::Pairs& pairs, std::string_view name) {
+    const auto found = std::ranges::find(pairs, name, &http::Pairs::value_type::first);
+    return found == pairs.end() ? std::nullopt : std::optional<std::string_view>(found->second);
+}
+
+// `words` has a space between its words.
+bool is_among(std::string_view word, std::string_view words) {
+    while (!words.empty())
+        if (http::cut(words, " ") == word) return true;
+    return false;
+}
+
+Checked<Name> name_in(std::string_view path) {
+    if (path.starts_with('/')) path.remove_prefix(1);
+    const auto decoded = http::percent_decoded(path);
+    if (!decoded) return fault(400, "InvalidURI", "a % in the path is not followed by two digits");
+    for (std::string_view rest = *decoded; !rest.empty();) {
+        const size_t bytes = character_bytes(rest);
+        if (bytes == 0 || rest[0] == '\0')
+            return fault(400, "InvalidURI", "the name of an object must be UTF-8 without NUL");
+        rest.remove_prefix(bytes);
+    }
+    std::string_view key = *decoded;
+    const std::string_view bucket = http::cut(key, "/");
+    if (bucket.empty() && !decoded->empty())
+        return fault(400, "InvalidURI", "the path must begin with the name of a bucket");
+    return Name{std::string(bucket), std::string(key)};
+}
+
+enum class Level : uint8_t { Service, Bucket, Object };
+
+struct Route {
+    Level level;
+    std::string_view method;
+    std::string_view selector;  // the parameter that chooses it, or none
+    Operation operation;
+    std::string_view parameters{};
+};
+
+constexpr std::string_view kReadParameters =
+    "versionId response-content-type response-content-language response-expires "
+    "response-cache-control response-content-disposition response-content-encoding";
+
+constexpr Route kRoutes[] = {
+    {Level::Service, "GET", "", Operation::ListBuckets, "prefix max-buckets continuation-token"},
+    {Level::Bucket, "PUT", "", Operation::CreateBucket},
+    {Level::Bucket, "DELETE", "", Operation::DeleteBucket},
+    {Level::Bucket, "HEAD", "", Operation::HeadBucket},
+    {Level::Bucket, "POST", "delete", Operation::DeleteObjects},
+    {Level::Bucket, "GET", "location", Operation::GetBucketLocation},
+    {Level::Bucket, "GET", "versioning", Operation::GetBucketVersioning},
+    {Level::Bucket, "GET", "uploads", Operation::ListUploads,
+     "prefix delimiter max-uploads key-marker upload-id-marker encoding-type"},
+    {Level::Bucket, "GET", "", Operation::ListObjects,
+     "list-type prefix delimiter max-keys marker start-after continuation-token encoding-type "
+     "fetch-owner"},
+    {Level::Object, "PUT", "uploadId", Operation::UploadPart, "partNumber"},
+    {Level::Object, "PUT", "", Operation::PutObject},
+    {Level::Object, "POST", "uploads", Operation::CreateUpload},
+    {Level::Object, "POST", "uploadId", Operation::CompleteUpload},
+    {Level::Object, "GET", "uploadId", Operation::ListParts, "max-parts part-number-marker"},
+    {Level::Object, "GET", "tagging", Operation::GetObjectTagging, "versionId"},
+    {Level::Object, "GET", "", Operation::GetObject, kReadParameters},
+    {Level::Object, "HEAD", "", Operation::GetObject, kReadParameters},
+    {Level::Object, "DELETE", "uploadId", Operation::AbortUpload},
+    {Level::Object, "DELETE", "", Operation::DeleteObject, "versionId"},
+};
+
+// Those of signatures, and those that S3 leaves to clients.
+bool is_neutral_parameter(std::string_view name) {
+    return name.starts_with("x-") || name.starts_with("X-") ||
+           is_among(name, "AWSAccessKeyId Signature Expires content-type content-md5");
+}
+
+struct Unsupported {
+    std::string_view start;      // of the name of a header
+    std::string_view allowed{};  // the values that ask for nothing
+};
+constexpr Unsupported kUnsupportedHeaders[] = {
+    {"x-amz-server-side-encryption"},
+    {"x-amz-copy-source-server-side-encryption"},
+    {"x-amz-object-lock-"},
+    {"x-amz-bucket-object-lock-enabled", "false False"},
+    {"x-amz-grant-"},
+    {"x-amz-acl", "private bucket-owner-full-control bucket-owner-read"},
+    {"x-amz-storage-class", "STANDARD"},
+    {"x-amz-tagging", "COPY REPLACE"},  // these are values of x-amz-tagging-directive
+    {"x-amz-website-redirect-location"},
+    {"x-amz-write-offset-bytes"},
+    {"x-amz-rename-source"},
+    {"x-amz-if-match-"},
+};
+
+Checked<> check_headers(const Request& request) {
+    for (const auto& [name, value] : request.fields)
+        for (const Unsupported& row : kUnsupportedHeaders)
+            if (name.starts_with(row.start) && !value.empty() && !is_among(value, row.allowed))
+                return unsupported("the header " + name +
+                                   (row.allowed.empty() ? "" : " with the value " + value));
+    return {};
+}
+
+}  // namespace
+
+std::optional<std::string_view> Request::header(std::string_view lower) const {
+    return value_in(fields, lower);
+}
+
+std::optional<std::string_view> Request::parameter(std::string_view wanted) const {
+    return value_in(query, wanted);
+}
+
+Checked<uint64_t> Request::number(std::string_view wanted, uint64_t otherwise) const {
+    const std::string_view given = parameter(wanted).value_or("");
+    if (given.empty()) return otherwise;
+    if (const auto value = http::number_of(given)) return *value;
+    return invalid(std::string(wanted) + " must be a whole number that is not negative");
+}
+
+Checked<Request> read_request(const http::Head& head) {
+    auto query = http::parse_query(head.query_text);
+    if (!query) return fault(400, "InvalidURI", "a % in the query is not followed by two digits");
+    Request request{head.method,       head.path,   TRY(name_in(head.path)),
+                    std::move(*query), head.fields, head.fields.size()};
+    if (!head.chunked) request.length = head.length;
+    // A signature of version 4 does not cover the order of the parameters.
+    std::ranges::sort(request.query);
+    const auto twice =
+        std::ranges::adjacent_find(request.query, {}, &http::Pairs::value_type::first);
+    if (twice != request.query.end()) return invalid("the query has " + twice->first + " twice");
+    // JavaScript's SDK presigns the checksum of an empty body, whatever is sent later.
+    for (const auto& [name, value] : request.query)
+        if (name.starts_with("x-amz-") && !name.contains("-checksum-"))
+            request.fields.emplace_back(http::lower(name), value);
+    return request;
+}
+
+Checked<Operation> operation_of(const Request& request) {
+    const Level level = request.name.bucket.empty() ? Level::Service
+                        : request.name.key.empty()  ? Level::Bucket
+                                                    : Level::Object;
+    const auto route = std::ranges::find_if(kRoutes, [&](const Route& one) {
+        return one.level == level && one.method == request.method &&
+               (one.selector.empty() || request.parameter(one.selector));
+    });
+    const bool is_found = route != std::end(kRoutes);
+    for (const auto& [name, value] : request.query)
+        if (!is_neutral_parameter(name) &&
+            !(is_found && (name == route->selector || is_among(name, route->parameters))))
+            return unsupported(request.method + " with the parameter " + name);
+    if (!is_found) return unsupported(request.method + " for this path");
+    if (request.parameter("versionId").value_or("null") != "null")
+        return unsupported("versions of objects");
+    TRY(check_headers(request));
+    const bool copies = request.header("x-amz-copy-source").has_value();
+    if (copies && route->operation == Operation::PutObject) return Operation::CopyObject;
+    if (copies && route->operation == Operation::UploadPart) return Operation::UploadPartCopy;
+    return route->operation;
+}
+
+Checked<Name> copy_source_of(const Request& request) {
+    std::string_view rest = request.header("x-amz-copy-source").value_or("");
+    Name name = TRY(name_in(http::cut(rest, "?")));
+    if (!rest.empty() && rest != "versionId=null") return unsupported("versions of objects");
+    if (name.key.empty()) return invalid("x-amz-copy-source must have the form BUCKET/KEY");
+    return name;
+}
+
+Checked<std::optional<Range>> range_in(std::string_view header, uint64_t size) {
+    if (!http::is_named(http::cut(header, "="), "bytes") || !header.contains('-'))
+        return std::nullopt;
+    const std::string_view from = http::trimmed(http::cut(header, "-")), to = http::trimmed(header);
+    const auto first = http::number_of(from), last = http::number_of(to);
+    const bool is_suffix = from.empty() && last;
+    if (!is_suffix && (!first || (!to.empty() && (!last || *last < *first)))) return std::nullopt;
+    const uint64_t offset = is_suffix ? size - std::min(size, *last) : *first;
+    if (offset >= size)
+        return fault(416, "InvalidRange",
+                     "the range is outside of the object's " + std::to_string(size) + " bytes");
+    const uint64_t end = is_suffix || !last ? size - 1 : std::min(*last, size - 1);
+    return Range{offset, end - offset + 1};
+}
+
+std::vector<std::string_view> tags_in(std::string_view header) {
+    std::vector<std::string_view> tags = http::items_of(header);
+    for (std::string_view& tag : tags) {
+        if (tag.starts_with("W/")) tag.remove_prefix(2);
+        if (tag.size() >= 2 && tag.front() == '"' && tag.back() == '"')
+            tag = tag.substr(1, tag.size() - 2);
+    }
+    return tags;
+}
+
+Precondition precondition_of(const Request& request, std::string_view prefix, std::string_view tag,
+                             int64_t modified_second) {
+    const auto header = [&](const char* name) {
+        return request.header(std::string(prefix) + name);
+    };
+    const auto names_it = [tag](std::string_view list) {
+        return std::ranges::any_of(
+            tags_in(list), [tag](std::string_view one) { return one == "*" || one == tag; });
+    };
+    if (const auto match = header("if-match")) {
+        if (!names_it(*match)) return Precondition::Fails;
+    } else if (const auto date = parse_http_date(header("if-unmodified-since").value_or(""))) {
+        if (modified_second > *date) return Precondition::Fails;
+    }
+    if (const auto match = header("if-none-match"))
+        return names_it(*match) ? Precondition::NotModified : Precondition::Holds;
+    const auto date = parse_http_date(header("if-modified-since").value_or(""));
+    return date && modified_second <= *date ? Precondition::NotModified : Precondition::Holds;
+}
+
+std::string encoded_path(std::string_view text) {
+    std::string out;
+    while (text.contains('/'))
+        out.append(http::percent_encoded(http::cut(text, "/"))).append("/");
+    return out + http::percent_encoded(text);
+}
+
+}  // namespace asterias::s3

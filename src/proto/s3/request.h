@@ -1,0 +1,82 @@
+// proto/s3/request.h: what a request to S3 asks for. The bucket is the first part of the path.
+// 1. Paths are not normalised: "a//b" and "a/../b" are keys like any other.
+// 2. A parameter or a header that asks for something unsupported is refused, so that `PUT ?acl`
+//    never overwrites an object, and no object is stored without the encryption that it asks for.
+// Threading: values and pure functions.
+#pragma once
+
+#include "proto/http/request.h"
+#include "proto/s3/fault.h"
+
+namespace asterias::s3 {
+
+struct Name {
+    std::string bucket, key;  // decoded; each may be empty
+};
+
+struct Request {
+    std::string method, path;  // as they were sent
+    Name name;
+    http::Pairs query;       // decoded
+    http::Pairs fields;      // names in lower case; also the x-amz- parameters of a presigned URL
+    size_t sent_fields = 0;  // so many of `fields` were headers
+    std::optional<uint64_t> length;  // of the body, unless it has the chunks of HTTP
+
+    std::optional<std::string_view> header(std::string_view lower) const;
+    std::optional<std::string_view> parameter(std::string_view wanted) const;
+    std::string text(std::string_view wanted) const {
+        return std::string(parameter(wanted).value_or(""));
+    }
+    // The value of a parameter, or `otherwise` if it is absent.
+    Checked<uint64_t> number(std::string_view wanted, uint64_t otherwise) const;
+};
+
+Checked<Request> read_request(const http::Head& head);
+
+enum class Operation : uint8_t {
+    ListBuckets,
+    CreateBucket,
+    DeleteBucket,
+    HeadBucket,
+    GetBucketLocation,
+    GetBucketVersioning,
+    ListObjects,
+    DeleteObjects,
+    ListUploads,
+    PutObject,
+    CopyObject,
+    GetObject,  // and HeadObject
+    GetObjectTagging,
+    DeleteObject,
+    CreateUpload,
+    UploadPart,
+    UploadPartCopy,
+    CompleteUpload,
+    AbortUpload,
+    ListParts,
+};
+Checked<Operation> operation_of(const Request& request);
+
+// Reads the header x-amz-copy-source.
+Checked<Name> copy_source_of(const Request& request);
+
+struct Range {
+    uint64_t offset = 0, length = 0;
+    bool operator==(const Range&) const = default;
+};
+// Returns nothing for a header that is not one range of bytes, which HTTP lets a server ignore.
+Checked<std::optional<Range>> range_in(std::string_view header, uint64_t size);
+
+// The tags in If-Match or If-None-Match, without their quotes.
+std::vector<std::string_view> tags_in(std::string_view header);
+
+enum class Precondition : uint8_t { Holds, Fails, NotModified };
+// Applies If-Match and its three relatives (RFC 9110, section 13.2.2). Their names begin with
+// `prefix`, which is "x-amz-copy-source-" for a copy.
+Precondition precondition_of(const Request& request, std::string_view prefix, std::string_view tag,
+                             int64_t modified_second);
+
+// As http::percent_encoded(), but slashes stay.
+std::string encoded_path(std::string_view text);
+
+}  // namespace asterias::s3

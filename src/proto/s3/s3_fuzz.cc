@@ -1,0 +1,35 @@
+// A request of S3 with its body. The content and the fault do not depend on how the body is cut.
+#include "base/check.h"
+#include "proto/s3/test_requests.h"
+#include "proto/s3/xml.h"
+
+using namespace asterias;
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
+    const std::string_view text(reinterpret_cast<const char*>(bytes), size);
+    size_t at = 0;
+    const auto request = s3::request_in(text, at);
+    if (!request) return 0;
+    const std::string_view body = text.substr(at);
+    (void)s3::operation_of(*request);
+    (void)s3::copy_source_of(*request);
+    (void)s3::precondition_of(*request, "", "tag", 1'000'000'000);
+    if (const auto range = s3::range_in(request->header("range").value_or(""), size);
+        range && *range)
+        CHECK((*range)->offset + (*range)->length <= size, "a range lies in its object");
+    std::optional<s3::SignatureChain> chain;
+    if (const auto claim = s3::claim_of(*request); claim && *claim) {
+        (void)s3::check_time(**claim, 1'000'000'000);
+        (void)s3::verify(*request, **claim, "secret");
+        chain.emplace("key", **claim);
+    }
+    CHECK(s3::content_of(*request, body, size, chain) ==
+              s3::content_of(*request, body, 1 + size % 7, chain),
+          "cuts do not matter");
+    (void)s3::read_completion(body);
+    (void)s3::check_bucket_configuration(body);
+    if (const auto deletion = s3::read_deletion(body))
+        for (const std::string& key : deletion->keys)
+            (void)s3::Document("Deleted").text("Key", key).finish();
+    return 0;
+}

@@ -1,0 +1,31 @@
+// proto/s3/test_requests.h: requests and bodies from text, for the tests and the fuzzer.
+#pragma once
+
+#include "base/result.h"
+#include "proto/s3/payload.h"
+
+namespace asterias::s3 {
+
+// Moves `at` behind the head.
+inline Checked<Request> request_in(std::string_view text, size_t& at) {
+    const auto head = http::HeadReader().next(Bytes::literal(text), at, 16'384);
+    if (!head || !*head) return invalid("no head");
+    return read_request(**head);
+}
+
+// The content, or the code of the fault behind a "!". The payload gets `step` bytes at a time.
+inline std::string content_of(const Request& request, std::string_view body, size_t step,
+                              std::optional<SignatureChain> chain = {}) {
+    const auto read = [&]() -> Checked<std::string> {
+        Payload payload = TRY(Payload::of(request, {.chain = chain}));
+        std::string content;
+        for (size_t at = 0; at < body.size();)
+            content += TRY(payload.next(body.substr(0, at + step), at));
+        TRY(payload.finish());
+        return content;
+    };
+    const auto content = read();
+    return content ? *content : "!" + std::string(content.error().code);
+}
+
+}  // namespace asterias::s3

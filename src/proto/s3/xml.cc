@@ -1,0 +1,157 @@
+#include "proto/s3/xml.h"
+
+#include <pugixml.hpp>
+
+#include "base/result.h"
+#include "base/text.h"
+
+namespace asterias::s3 {
+namespace {
+
+constexpr std::string_view kChecksumElements[] = {
+    "ChecksumCRC32", "ChecksumCRC32C", "ChecksumCRC64NVME", "ChecksumSHA1", "ChecksumSHA256"};
+
+void append_escaped(std::string& out, std::string_view text) {
+    while (!text.empty()) {
+        const size_t bytes = character_bytes(text);
+        const auto c = static_cast<uint8_t>(text[0]);
+        if (bytes == 0 || c == 0)
+            out += "\xEF\xBF\xBD";
+        else if (c == '&' || c == '<' || c == '>' || c < ' ')
+            out.append("&#").append(std::to_string(c)).append(";");
+        else
+            out += text.substr(0, bytes);
+        text.remove_prefix(std::max<size_t>(bytes, 1));
+    }
+}
+
+std::unexpected<Fault> malformed_xml(const std::string& why) {
+    return fault(400, "MalformedXML", "the XML of the request is not valid: " + why);
+}
+
+// The library ends a value at NUL, so that one key would be taken for another. It also lets the
+// number of a reference overflow.
+bool may_have_nul(std::string_view text) {
+    if (text.contains('\0')) return true;
+    while (text.contains("&#")) {
+        http::cut(text, "&#");
+        const bool is_hex = text.starts_with('x');
+        const auto code = http::number_of(http::cut(text, ";").substr(is_hex), is_hex ? 16 : 10);
+        if (!code || *code == 0 || *code > 0x10FFFF) return true;
+    }
+    return false;
+}
+
+// The library reads no DTD and no entity, and does not recurse.
+Checked<pugi::xml_node> root_of(pugi::xml_document& document, std::string_view text,
+                                std::string_view name) {
+    if (may_have_nul(text)) return malformed_xml("it has a character that XML does not allow");
+    const pugi::xml_parse_result result = document.load_buffer(
+        text.data(), text.size(), pugi::parse_cdata | pugi::parse_escapes | pugi::parse_ws_pcdata,
+        pugi::encoding_utf8);
+    if (!result) return malformed_xml(result.description());
+    if (document.document_element().name() != name)
+        return malformed_xml("its root must be " + std::string(name));
+    return document.document_element();
+}
+
+std::string text_of(pugi::xml_node element) {
+    std::string text;
+    for (const pugi::xml_node part : element.children())
+        text += part.value();
+    return text;
+}
+
+}  // namespace
+
+Document::Document(std::string_view root) : open_{root} {
+    out_.append("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<").append(root);
+    out_ += root == "Error" ? ">" : " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">";
+}
+
+Document& Document::open(std::string_view name) {
+    out_.append("<").append(name).append(">");
+    open_.push_back(name);
+    return *this;
+}
+
+Document& Document::close() {
+    out_.append("</").append(open_.back()).append(">");
+    open_.pop_back();
+    return *this;
+}
+
+Document& Document::text(std::string_view name, std::string_view value) {
+    append_escaped(open(name).out_, value);
+    return close();
+}
+
+Document& Document::checksum(const std::optional<Checksum>& value) {
+    if (!value) return *this;
+    return text(kChecksumElements[std::to_underlying(value->algorithm)], value->text);
+}
+
+std::string Document::finish() {
+    while (!open_.empty())
+        close();
+    return std::move(out_);
+}
+
+std::string document_of(const Fault& fault, std::string_view resource) {
+    return Document("Error")
+        .text("Code", fault.code)
+        .text("Message", without_controls(fault.message))
+        .text("Resource", resource)
+        .finish();
+}
+
+Checked<Deletion> read_deletion(std::string_view text) {
+    pugi::xml_document document;
+    const pugi::xml_node root = TRY(root_of(document, text, "Delete"));
+    Deletion deletion{.is_quiet = http::is_named(text_of(root.child("Quiet")), "true")};
+    for (const pugi::xml_node object : root.children("Object")) {
+        for (const pugi::xml_node member : object.children())
+            if (const std::string name = member.name();
+                !name.empty() && name != "Key" &&
+                (name != "VersionId" || text_of(member) != "null"))
+                return unsupported(name + " in DeleteObjects");
+        deletion.keys.push_back(text_of(object.child("Key")));
+        if (deletion.keys.back().empty()) return malformed_xml("an Object has no Key");
+        if (deletion.keys.size() > kKeysOfRequestMax)
+            return malformed_xml("it has more than 1000 keys (s3-keys-max)");
+    }
+    if (deletion.keys.empty()) return malformed_xml("it has no Object");
+    return deletion;
+}
+
+Checked<std::vector<ChosenPart>> read_completion(std::string_view text) {
+    pugi::xml_document document;
+    const pugi::xml_node root = TRY(root_of(document, text, "CompleteMultipartUpload"));
+    std::vector<ChosenPart> parts;
+    for (const pugi::xml_node element : root.children("Part")) {
+        const uint64_t number = http::number_of(text_of(element.child("PartNumber"))).value_or(0);
+        const std::string tag = text_of(element.child("ETag"));
+        const auto tags = tags_in(tag);
+        if (number < 1 || number > kPartsMax || tags.size() != 1)
+            return malformed_xml("a Part needs an ETag, and a PartNumber from 1 to 10000");
+        if (!parts.empty() && parts.back().number >= number)
+            return fault(400, "InvalidPartOrder", "the numbers of the parts must rise");
+        ChosenPart part{static_cast<uint32_t>(number), std::string(tags[0])};
+        for (size_t i = 0; i < std::size(kChecksumElements); ++i)
+            if (auto value = text_of(element.child(kChecksumElements[i].data())); !value.empty())
+                part.checksum = Checksum{static_cast<Algorithm>(i), std::move(value)};
+        parts.push_back(std::move(part));
+    }
+    if (parts.empty()) return malformed_xml("it has no Part");
+    return parts;
+}
+
+Checked<> check_bucket_configuration(std::string_view text) {
+    pugi::xml_document document;
+    if (text.empty() || root_of(document, text, "CreateBucketConfiguration")) return {};
+    return malformed_xml(
+        "this path names a bucket, and the body is no CreateBucketConfiguration. If you meant an "
+        "object, set the client to path-style addresses");
+}
+
+}  // namespace asterias::s3

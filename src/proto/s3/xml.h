@@ -1,0 +1,58 @@
+// proto/s3/xml.h: writes the documents of responses, and reads the few that requests have.
+// Threading: values and pure functions.
+#pragma once
+
+#include <vector>
+
+#include "proto/s3/payload.h"
+
+namespace asterias::s3 {
+
+inline constexpr size_t kDocumentBytesMax = size_t{4} * 1024 * 1024;  // s3-document-bytes-max
+inline constexpr size_t kKeysOfRequestMax = 1000;                     // s3-keys-max
+inline constexpr uint32_t kPartsMax = 10'000;                         // s3-parts-max
+
+// Names are literals. Any bytes of a value stay text.
+class Document {
+public:
+    explicit Document(std::string_view root);
+
+    Document& open(std::string_view name);
+    Document& close();
+    Document& text(std::string_view name, std::string_view value);
+    Document& number(std::string_view name, uint64_t value) {
+        return text(name, std::to_string(value));
+    }
+    Document& flag(std::string_view name, bool value) {
+        return text(name, value ? "true" : "false");
+    }
+    // <ChecksumCRC32> and the like.
+    Document& checksum(const std::optional<Checksum>& value);
+    // Closes what is open.
+    std::string finish();
+
+private:
+    std::string out_;
+    std::vector<std::string_view> open_;
+};
+
+std::string document_of(const Fault& fault, std::string_view resource);
+
+struct Deletion {
+    std::vector<std::string> keys;
+    bool is_quiet = false;
+};
+Checked<Deletion> read_deletion(std::string_view text);
+
+struct ChosenPart {
+    uint32_t number = 0;
+    std::string tag;  // without quotes
+    std::optional<Checksum> checksum;
+};
+// Their numbers rise.
+Checked<std::vector<ChosenPart>> read_completion(std::string_view text);
+
+// The body of CreateBucket, which may be empty. Its region has no meaning here.
+Checked<> check_bucket_configuration(std::string_view text);
+
+}  // namespace asterias::s3

@@ -1,0 +1,209 @@
+"""Access keys, signatures, rights and TLS on the S3 port, and the programs aws and rclone."""
+import datetime
+import functools
+import http.client
+import io
+import os
+from unittest import mock
+
+import botocore.auth
+import pytest
+from _cluster import Cluster
+from _etcd import certificates
+from _s3 import MIB, PATIENCE, aws, client, code_of, content, make_bucket, rclone, send
+from _tap import poll
+from _users import add_user, close, operate, order
+
+
+def new_key(node, name):
+    made = order(node, "user", "key", name)
+    return made["token_id"], made["token"]
+
+
+@pytest.fixture(scope="module")
+def node():
+    with Cluster(nodes=1, s3=True) as shared:
+        close(shared)
+        yield shared.nodes[0]
+        shared.expect_alive()
+
+
+@pytest.fixture(scope="module")
+def root(node):
+    return new_key(node, "root")
+
+
+@pytest.fixture(scope="module")
+def s3(node, root):
+    return client(node, root)
+
+
+@pytest.mark.parametrize("version", ["s3v4", "s3"])
+def test_only_the_right_secret_signs(node, root, bucket, version):
+    signing = functools.partial(client, node, attempts=1, signature_version=version)
+    s3, key = signing(root, attempts=10), "a b+é//../%"
+    s3.put_object(Bucket=bucket, Key=key, Body=b"v", Metadata={"a": "b  c"})
+    assert content(s3, bucket, key, ResponseContentType="a/b; c=d") == b"v"
+    assert s3.list_objects(Bucket=bucket, Prefix="a b+")["Contents"][0]["Key"] == key
+    read = {"Bucket": bucket, "Key": key}
+    assert code_of(signing((root[0], 40 * "0")).get_object, **read) == "SignatureDoesNotMatch"
+    assert code_of(signing(("nobody", root[1])).get_object, **read) == "InvalidAccessKeyId"
+    assert send(node, "GET", f"/{bucket}")[0] == 403
+
+
+@pytest.mark.parametrize("version", ["s3v4", None])
+def test_a_presigned_url_allows_one_request_for_a_time(node, root, bucket, version):
+    s3 = client(node, root, signature_version=version)
+    s3.put_object(Bucket=bucket, Key="secret", Body=b"secret")
+    name = {"Bucket": bucket, "Key": "a b"}
+    put, get = (s3.generate_presigned_url(verb + "_object", name) for verb in ("put", "get"))
+    assert send(node, "PUT", put, b"v")[0] == 200
+    assert send(node, "GET", get)[2] == b"v"
+    for method, url, headers in [
+        ("DELETE", put, {}),
+        ("GET", get.replace("a%20b", "secret"), {}),
+        ("GET", get.replace("Expires=", "Expires=1"), {}),
+        ("GET", get + "&response-content-type=text/html", {}),
+        ("PUT", put, {"x-amz-copy-source": f"{bucket}/secret"}),
+        ("PUT", f"{put}&x-amz-copy-source={bucket}/secret", {}),
+    ]:
+        assert send(node, method, url, headers=headers)[0] == 403, url
+    brief = s3.generate_presigned_url("get_object", name, ExpiresIn=1)
+    poll(lambda: b"has expired" in send(node, "GET", brief)[2], PATIENCE, "the end of the URL")
+    assert content(s3, bucket, "a b") == b"v"
+
+
+def test_an_old_request_cannot_be_replayed(node, root):
+    past = datetime.datetime.now(datetime.timezone.utc) - datetime.timedelta(minutes=20)
+    with mock.patch.object(botocore.auth, "formatdate", lambda **_: f"{past:%a, %d %b %Y %T} GMT"):
+        s3 = client(node, root, attempts=1, signature_version="s3")
+        assert code_of(s3.list_buckets) == "RequestTimeTooSkewed"
+
+
+def test_objects_have_the_rights_of_keys(node, s3, bucket):
+    for key in ("ann/k", "bob/k"):
+        s3.put_object(Bucket=bucket, Key=key, Body=b"v")
+    add_user(node, "ann", "--role", "writer", "--keys", f"{bucket}/ann/*", "--no-password")
+    add_user(node, "viewer", "--role", "reader", "--keys", f"{bucket}/*", "--no-password")
+    ann, viewer = (client(node, new_key(node, name)) for name in ("ann", "viewer"))
+    own, other = ({"Bucket": bucket, "Key": key} for key in ("ann/k", "bob/k"))
+    upload = other | {"UploadId": s3.create_multipart_upload(**other)["UploadId"]}
+    own_upload = own | {"UploadId": ann.create_multipart_upload(**own)["UploadId"]}
+    parts = {"Parts": [{"PartNumber": 1, "ETag": "a"}]}
+    refused = [
+        code_of(ann.get_object, **other),
+        code_of(ann.get_object_tagging, **other),
+        code_of(ann.put_object, **other),
+        code_of(ann.delete_object, **other),
+        code_of(ann.copy_object, **own, CopySource=other),
+        code_of(ann.copy_object, **other, CopySource=own),
+        code_of(ann.upload_part_copy, **own_upload, PartNumber=1, CopySource=other),
+        code_of(ann.create_multipart_upload, **other),
+        code_of(ann.upload_part, **upload, PartNumber=1),
+        code_of(ann.list_parts, **upload),
+        code_of(ann.complete_multipart_upload, **upload, MultipartUpload=parts),
+        code_of(ann.abort_multipart_upload, **upload),
+        code_of(ann.list_objects_v2, Bucket=bucket),
+        code_of(ann.list_multipart_uploads, Bucket=bucket),
+        code_of(ann.create_bucket, Bucket="another"),
+        code_of(ann.delete_bucket, Bucket=bucket),
+        code_of(viewer.put_object, **own),
+        code_of(viewer.delete_objects, Bucket=bucket, Delete={"Objects": [{"Key": "ann/k"}]}),
+    ]
+    assert set(refused) == {"AccessDenied"}, refused
+    assert code_of(ann.abort_multipart_upload, **upload | own) == "NoSuchUpload"
+    assert ann.list_objects_v2(Bucket=bucket, Prefix="ann/")["KeyCount"] == 1
+    assert [one["Name"] for one in viewer.list_buckets()["Buckets"]] == [bucket]
+    assert ann.list_buckets()["Buckets"] == []
+    both = {"Objects": [{"Key": "ann/k"}, {"Key": "bob/k"}]}
+    assert ann.delete_objects(Bucket=bucket, Delete=both)["Deleted"] == [{"Key": "ann/k"}]
+    assert content(viewer, bucket, "bob/k") == b"v"
+    events = order(node, "audit")["events"]
+    assert any((e["user"], e["door"], e["what"]) == ("ann", "s3", f"{bucket}/bob/k") for e in events)
+
+
+def test_a_key_ends_with_its_revocation_or_its_user_and_opens_no_other_port(node, s3, bucket):
+    add_user(node, "temp", "--role", "writer", "--no-password")
+    first, second = new_key(node, "temp"), new_key(node, "temp")
+    assert first[1] not in str(order(node, "user", "list")) + str(order(node, "audit")) + node.log()
+    with node.resp_client() as redis, pytest.raises(Exception, match="WRONGPASS"):
+        redis.call("AUTH", "temp", first[1])
+
+    def verdict(key):
+        return code_of(client(node, key).list_buckets)
+
+    url = client(node, first).generate_presigned_url("put_object", {"Bucket": bucket, "Key": "k"})
+    running = http.client.HTTPConnection(*node.s3, timeout=PATIENCE)
+    running.request("PUT", url, headers={"Content-Length": "1", "Expect": "100-continue"})
+    assert b"100 Continue" in running.sock.recv(100)
+    assert "The key is revoked" in operate(node, "user", "key", "temp", "--revoke", first[0]).stdout
+    assert running.sock.recv(100) == b"", "the upload that runs is ended"
+    running.close()
+    assert (verdict(first), verdict(second)) == ("InvalidAccessKeyId", None)
+    order(node, "user", "set", "temp", "--no-login")
+    assert verdict(second) == "InvalidAccessKeyId"
+    order(node, "user", "remove", "temp")
+    add_user(node, "temp", "--role", "writer", "--no-password")
+    assert verdict(second) == "InvalidAccessKeyId"
+
+
+def test_a_key_does_not_count_as_the_login_of_the_last_administrator(node, root):
+    assert operate(node, "user", "set", "root", "--rules", "resetpass").returncode != 0
+
+
+def test_a_user_above_its_rate_is_slowed_down(node):
+    add_user(node, "slow", "--role", "reader", "--commands-per-second", "1", "--no-password")
+    url = client(node, new_key(node, "slow")).generate_presigned_url("list_buckets")
+    poll(lambda: b"SlowDown" in send(node, "GET", url)[2], PATIENCE, "SlowDown")
+
+
+@pytest.mark.cluster(nodes=1, s3=True)
+def test_boto3_sends_its_checksum_behind_the_body_over_tls(cluster, tmp_path):
+    node = cluster.nodes[0]
+    certificates(tmp_path)
+    add_user(node, "root", "--role", "admin")
+    key = new_key(node, "root")
+    assert node.terminate(PATIENCE) == 0
+    node.options += ["--tls-cert", f"{tmp_path}/server.crt", "--tls-key", f"{tmp_path}/server.key"]
+    node.start()
+    s3, data, modes = client(node, key, tmp_path / "ca.crt"), os.urandom(9 * MIB), set()
+
+    def note(request, **_):
+        modes.add(request.headers["X-Amz-Content-SHA256"])
+
+    make_bucket(s3, "safe")
+    s3.meta.events.register("before-send.s3.UploadPart", note)
+    s3.upload_fileobj(io.BytesIO(data), "safe", "k", {"ChecksumAlgorithm": "SHA256"})
+    assert modes == {b"STREAMING-UNSIGNED-PAYLOAD-TRAILER"}
+    assert content(s3, "safe", "k") == data
+
+
+def tree(folder):
+    files = {"large": os.urandom(9 * MIB), "empty": b"", "a b/é+&.txt": b"text"}
+    for name, data in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_bytes(data)
+    return files
+
+
+def files_in(folder):
+    return {str(p.relative_to(folder)): p.read_bytes() for p in folder.rglob("*") if p.is_file()}
+
+
+def test_the_aws_command_line_copies_a_tree_in_within_and_out(node, root, s3, bucket, tmp_path):
+    files = tree(tmp_path / "in")
+    aws(node, root, "s3", "sync", tmp_path / "in", f"s3://{bucket}/first")
+    aws(node, root, "s3", "mv", "--recursive", f"s3://{bucket}/first", f"s3://{bucket}/second")
+    aws(node, root, "s3", "sync", f"s3://{bucket}", tmp_path / "out")
+    assert files_in(tmp_path / "out") == {f"second/{name}": data for name, data in files.items()}
+
+
+def test_rclone_copies_checks_moves_and_purges(node, root, s3, bucket, tmp_path):
+    files, remote = tree(tmp_path / "in"), f"ours:{bucket}-new"
+    rclone(node, root, "sync", "--s3-upload-cutoff", "5M", tmp_path / "in", f"{remote}/first")
+    rclone(node, root, "check", tmp_path / "in", f"{remote}/first")
+    rclone(node, root, "move", f"{remote}/first", f"{remote}/second")
+    rclone(node, root, "copy", f"{remote}/second", tmp_path / "out")
+    assert files_in(tmp_path / "out") == files
+    rclone(node, root, "purge", remote)
+    assert code_of(s3.head_bucket, Bucket=f"{bucket}-new") == "404"

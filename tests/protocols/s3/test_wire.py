@@ -1,0 +1,188 @@
+"""The S3 port byte by byte: framing, checks of bodies, conditions, and bad input."""
+import base64
+import contextlib
+import hashlib
+import http.client
+import os
+import re
+import socket
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from _s3 import MIB, PATIENCE, content, crc32_text, send
+from _tap import poll
+
+
+def connect(node):
+    return socket.create_connection(node.s3, PATIENCE)
+
+
+def head(line, *fields):
+    return "\r\n".join([f"{line} HTTP/1.1", "Host: localhost", *fields, "", ""]).encode()
+
+
+def until_closed(link):
+    return link.makefile("rb").read()
+
+
+def fault(response):
+    return response[0], re.search(rb"<Code>(\w+)", response[2])[1].decode()
+
+
+def in_chunks(data, size):
+    pieces = [data[at : at + size] for at in range(0, len(data), size)]
+    return b"".join(b"%x\r\n%s\r\n" % (len(piece), piece) for piece in pieces) + b"0\r\n"
+
+
+def test_chunks_inside_chunks_are_unwrapped_and_their_trailer_is_checked(node, s3, bucket):
+    data = os.urandom(MIB + 3)
+    headers = {
+        "Transfer-Encoding": "chunked",
+        "Content-Encoding": "gzip,aws-chunked",
+        "x-amz-content-sha256": "STREAMING-UNSIGNED-PAYLOAD-TRAILER",
+        "x-amz-decoded-content-length": len(data),
+        "x-amz-trailer": "x-amz-checksum-crc32",
+    }
+
+    def put(sent):
+        inner = in_chunks(sent, 65_536) + f"x-amz-checksum-crc32:{crc32_text(data)}\r\n\r\n".encode()
+        return send(node, "PUT", f"/{bucket}/k?x-id=PutObject", in_chunks(inner, 999) + b"\r\n", headers)
+
+    assert put(data)[0] == 200
+    assert fault(put(data[::-1])) == (400, "BadDigest")
+    assert fault(put(data[1:])) == (400, "IncompleteBody")
+    assert content(s3, bucket, "k") == data
+    assert s3.head_object(Bucket=bucket, Key="k")["ContentEncoding"] == "gzip"
+
+
+@pytest.mark.parametrize("size", [10, MIB + 10])
+def test_a_body_that_fails_a_check_or_breaks_off_replaces_nothing(node, s3, bucket, size):
+    s3.put_object(Bucket=bucket, Key="k", Body=b"kept")
+    for name, value, code in [
+        ("Content-MD5", base64.b64encode(bytes(16)), "BadDigest"),
+        ("Content-MD5", "!", "InvalidDigest"),
+        ("x-amz-checksum-sha256", base64.b64encode(bytes(32)), "BadDigest"),
+        ("x-amz-content-sha256", 64 * "0", "XAmzContentSHA256Mismatch"),
+    ]:
+        body = b"" if code == "InvalidDigest" else bytes(size)
+        assert fault(send(node, "PUT", f"/{bucket}/k", body, {name: value})) == (400, code)
+    for framing, body in [
+        (f"Content-Length: {size + 1}", bytes(size)),
+        ("Transfer-Encoding: chunked", in_chunks(bytes(size), size)),
+        ("Transfer-Encoding: chunked", in_chunks(bytes(size), size)[:-3] + b"x\r\n"),
+    ]:
+        with connect(node) as link:
+            link.sendall(head(f"PUT /{bucket}/k", framing) + body)
+            link.shutdown(socket.SHUT_WR)
+            assert b"IncompleteBody" in until_closed(link)
+    assert content(s3, bucket, "k") == b"kept"
+
+
+def test_the_crc_of_a_whole_object_follows_from_those_of_its_parts(node, bucket):
+    parts, path = [os.urandom(5 * MIB), b"end"], f"/{bucket}/k"
+    wanted = {"x-amz-checksum-algorithm": "CRC32", "x-amz-checksum-type": "FULL_OBJECT"}
+    begun = send(node, "POST", path + "?uploads", headers=wanted)[2]
+    upload = path + "?uploadId=" + re.search(rb"<UploadId>(\w+)", begun)[1].decode()
+    named = ""
+    for number, data in enumerate(parts, 1):
+        tag = send(node, "PUT", f"{upload}&partNumber={number}", data)[1]["ETag"]
+        named += f"<Part><PartNumber>{number}</PartNumber><ETag>{tag}</ETag></Part>"
+    body = f"<CompleteMultipartUpload>{named}</CompleteMultipartUpload>"
+    whole = {"x-amz-checksum-crc32": crc32_text(b"".join(parts))}
+    wrong = {"x-amz-checksum-crc32": crc32_text(parts[0])}
+    assert fault(send(node, "POST", upload, body, wrong)) == (400, "BadDigest")
+    assert send(node, "POST", upload, body, whole)[0] == 200
+    found = send(node, "HEAD", path, headers={"x-amz-checksum-mode": "ENABLED"})[1]
+    assert found["x-amz-checksum-crc32"] == whole["x-amz-checksum-crc32"]
+
+
+def test_of_conditional_writers_exactly_one_wins(node, s3, bucket):
+    def race(condition, start):
+        bodies = [bytes([start + i]) * 20_000 for i in range(6)]
+        with ThreadPoolExecutor(6) as pool:
+            found = list(pool.map(lambda b: send(node, "PUT", path, b, condition)[0], bodies))
+        assert sorted(found) == [200] + 5 * [412]
+        assert content(s3, bucket, "k") == bodies[found.index(200)]
+        return hashlib.md5(bodies[found.index(200)]).hexdigest()
+
+    path = f"/{bucket}/k"
+    s3.put_object(Bucket=bucket, Key="chunks", Body=bytes(8 * MIB))  # makes their keyspaces
+    assert fault(send(node, "PUT", path, b"", {"If-Match": '"a"'})) == (404, "NoSuchKey")
+    first = race({"If-None-Match": "*"}, 0)
+    second = race({"If-Match": f'"{first}"'}, 10)
+    assert send(node, "DELETE", path, headers={"If-Match": first})[0] == 412
+    assert send(node, "DELETE", path, headers={"If-Match": second})[0] == 204
+
+
+def test_a_client_that_waits_for_100_is_refused_before_it_sends(node, bucket):
+    fields = ["Expect: 100-continue", f"Content-Length: {MIB}"]
+    with connect(node) as link:
+        link.sendall(head("PUT /absent/k", *fields))
+        assert until_closed(link).startswith(b"HTTP/1.1 404")
+    with connect(node) as link:
+        link.sendall(head(f"PUT /{bucket}/k", *fields, "Connection: close"))
+        assert link.recv(100) == b"HTTP/1.1 100 Continue\r\n\r\n"
+        link.sendall(bytes(MIB))
+        assert until_closed(link).startswith(b"HTTP/1.1 200")
+
+
+def test_pipelined_and_dribbled_requests_are_answered_in_order(node, bucket):
+    requests = b""
+    for i in range(100, 130):
+        requests += head(f"PUT /{bucket}/k", "Content-Length: 5") + b"v=%d" % i
+        requests += head(f"GET /{bucket}/k") + 40 * head("PATCH /")
+    with connect(node) as link, ThreadPoolExecutor(1) as pool:
+        answers = pool.submit(until_closed, link)
+        link.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        for byte in requests[:200]:
+            link.send(bytes([byte]))
+        link.sendall(requests[200:])
+        link.shutdown(socket.SHUT_WR)
+        text = answers.result()
+    assert re.findall(rb"v=(\d{3})", text) == [b"%d" % i for i in range(100, 130)]
+    assert re.findall(rb"HTTP/1.1 (\d+)", text) == 30 * (2 * [b"200"] + 40 * [b"501"])
+
+
+def test_bad_input_gets_an_error_and_nothing_behind_it_runs(node, s3, bucket):
+    behind = head(f"PUT /{bucket}/smuggled", "Content-Length: 0")
+    put = f"PUT /{bucket}/k"
+    with contextlib.ExitStack() as stack:
+        for _ in range(200):
+            stack.enter_context(connect(node)).sendall(head(put, "Content-Length: 9") + b"half")
+        for bad, status in [
+            (b"*1\r\n$4\r\nPING\r\n", 400),
+            (b"\x16\x03\x01\x02\x00\x01", 400),
+            (head(put, "Content-Length: 1", "Transfer-Encoding: chunked"), 400),
+            (head(put, "Content-Length: -1"), 400),
+            (head(put, "a: " + 20_000 * "b"), 431),
+            (head(put + "?acl", f"Content-Length: {len(behind)}"), 501),
+            (head(f"POST /{bucket}?delete", f"Content-Length: {2**62}"), 400),
+        ]:
+            with connect(node) as link:
+                link.sendall(bad + behind)
+                assert re.findall(rb"HTTP/1.1 (\d+)", until_closed(link)) == [b"%d" % status], bad
+    for target in ("/b/%zz", "/b/%ff", "/b?prefix=%"):
+        assert fault(send(node, "GET", target)) == (400, "InvalidURI")
+    for body in ("", "<Delete>", 100_000 * "<a>"):
+        assert fault(send(node, "POST", f"/{bucket}?delete", body)) == (400, "MalformedXML")
+    assert b"path-style" in send(node, "PUT", "/key", b"content")[2]
+    assert "Contents" not in s3.list_objects_v2(Bucket=bucket)
+
+
+def test_a_web_page_gets_no_rights_of_a_guest_and_text_stays_text(node, s3, bucket):
+    s3.put_object(Bucket=bucket, Key="k", Body=b"<script>", ContentType="text/html")
+    deletion = "<Delete><Object><Key>k</Key></Object></Delete>"
+    assert send(node, "POST", f"/{bucket}?delete", deletion, {"Origin": "http://a.test"})[0] == 403
+    assert b"http-names" in send(node, "GET", f"/{bucket}/k", headers={"Host": "a.test"})[2]
+    status, headers, _ = send(node, "GET", f"/{bucket}/k?response-expires=a%0D%0AInjected:%20b")
+    assert (status, headers["Content-Security-Policy"], headers["Injected"]) == (200, "sandbox", None)
+
+
+@pytest.mark.cluster(nodes=1, s3=True, options=["--http-idle-timeout", "1s"])
+def test_a_stalled_upload_is_ended(cluster):
+    node = cluster.nodes[0]
+    with connect(node) as link:
+        link.sendall(head("PUT /any/k", "Content-Length: 9") + b"half")
+        with pytest.raises(http.client.RemoteDisconnected):
+            http.client.HTTPResponse(link).begin()
+    poll(lambda: node.metric("asterias_s3_connections") == 0, PATIENCE, "no connection")
