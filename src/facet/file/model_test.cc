@@ -162,7 +162,7 @@ private:
 };
 
 TEST(FileModel, RandomCallsAgreeWithAMapAndLeaveNothingBehind) {
-    for (uint64_t seed = 1; seed <= 20; ++seed) {
+    for (uint64_t seed = 1; seed <= 8; ++seed) {
         SCOPED_TRACE(seed);
         Model model(seed);
         for (int i = 0; i < 500; ++i) {

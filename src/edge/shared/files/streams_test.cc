@@ -50,6 +50,10 @@ struct FileStreams : testing::Test {
             world.run_for(milliseconds(10));
         return *outcome;
     }
+    template <typename T>
+    file::Outcome<T> ended(Pending<T> pending) {
+        return wait(std::move(pending)).value();
+    }
     static std::string pattern(size_t bytes) {
         std::string text(bytes, 0);
         for (size_t at = 0; at < bytes; ++at)
@@ -59,7 +63,7 @@ struct FileStreams : testing::Test {
     file::Outcome<file::Entry> put(const std::string& content, size_t piece = 300'000) {
         Upload upload(*files);
         for (size_t at = 0; at < content.size(); at += piece)
-            TRY(wait(upload.write(Bytes::copy(content.substr(at, piece)))).value());
+            TRY(ended(upload.write(Bytes::copy(content.substr(at, piece)))));
         return wait(upload.finish(file::Commit{path})).value();
     }
     file::Object object() { return groups.ask(file::Stat{path}).value(); }
@@ -67,7 +71,7 @@ struct FileStreams : testing::Test {
         Download download(*files, object(), range);
         std::string all;
         while (download.left() > 0)
-            all += TRY(wait(download.read()).value()).str();
+            all += TRY(ended(download.read())).str();
         return all;
     }
 
