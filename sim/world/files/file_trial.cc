@@ -11,7 +11,7 @@ namespace {
 using file::Refusal;
 
 const std::string kSimBucket = "bucket", kArrivalQueue = "arrivals";
-constexpr uint64_t kFileKeys = 6;
+constexpr uint64_t kFileKeys = 32;
 
 void add_etags(const kv::Reply& reply, std::vector<std::string>& etags) {
     if (reply.text.view().starts_with("{\"bucket\""))

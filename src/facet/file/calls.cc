@@ -71,7 +71,8 @@ Refusal refusal_in_error(std::string_view text) {
     if (text.starts_with("UNKNOWN ")) return Refusal::Unknown;
     if (text.starts_with("OOM ") || text.contains("disk of the leader is full"))
         return Refusal::Full;
-    return text.starts_with("ERR ") ? Refusal::Invalid : Refusal::Unavailable;
+    const bool passes = text.starts_with("TRYAGAIN ") || text.starts_with("CLUSTERDOWN ");
+    return passes ? Refusal::Unavailable : Refusal::Invalid;
 }
 
 kv::Command renewal_of(Table table, uint64_t id) {

@@ -138,7 +138,9 @@ TEST_F(Objects, AnArrivalIsTakenOnce) {
     EXPECT_EQ(run(take).kind, kv::Reply::Kind::Bulk);
     put("in/d", "x");
     put("in/e", "x");
-    EXPECT_EQ(run(take).kind, kv::Reply::Kind::Error);
+    const kv::Reply again = stores[kv::Facet::Files].run(kv::Store::batch({take}));
+    EXPECT_EQ(again.kind, kv::Reply::Kind::Error) << "the error takes back its whole transaction";
+    EXPECT_EQ(failure_in(again).why, Refusal::Invalid) << "no gateway repeats it";
     EXPECT_EQ(totals().arrivals, 2u);
 }
 

@@ -1,6 +1,5 @@
 #include "facet/file/objects.h"
 
-#include "base/mutant.h"
 #include "core/store/lease.h"
 #include "facet/file/arrivals.h"
 #include "facet/file/blobs.h"
@@ -156,7 +155,6 @@ Outcome<Object> serve(Store& store, const Stat& call) {
 Outcome<Entry> serve(Store& store, const Commit& call) {
     const Extent& extent = call.extent;
     if (const auto earlier = held(store, extent.blob)) {
-        if (MUTANT(file_repeated_commit_frees_blob)) release(store, extent);
         return Entry{call.path.key, extent.blob, extent.bytes, earlier->committed_ms,
                      etag_or_own(call.etag, extent.blob)};
     }

@@ -10,7 +10,7 @@ bool makes_errors_fatal(const Command& command) {
     return row && (row->name == "asterias.expect" || row->name.starts_with("queue.") ||
                    row->name.starts_with("exchange.") || row->name.starts_with("vhost.") ||
                    row->name.starts_with("flow.") || row->name.starts_with("topic.") ||
-                   row->name.starts_with("consumer."));
+                   row->name.starts_with("consumer.") || row->name.starts_with("files."));
 }
 
 Reply expect_text(Run& run) {

@@ -1,5 +1,6 @@
 #include "edge/shared/files/upload.h"
 
+#include "base/mutant.h"
 #include "facet/chunk/calls.h"
 #include "facet/file/chores.h"
 
@@ -111,7 +112,8 @@ void Upload::Stream::advance() {
         if (!files_.has_room(under_way_)) return;
         send_chunk();
     }
-    if (!done_ || (!failure_ && goal_ != Goal::Room && under_way_ > 0)) return;
+    const bool awaits_chunks = goal_ != Goal::Room && !MUTANT(edge_file_committed_before_chunks);
+    if (!done_ || (!failure_ && awaits_chunks && under_way_ > 0)) return;
     Done done = std::exchange(done_, nullptr);
     failure_ ? done(std::unexpected(*failure_)) : done(file::Nothing());
 }
