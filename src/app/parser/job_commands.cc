@@ -1,0 +1,119 @@
+#include "app/parser/job_commands.h"
+
+#include <CLI/CLI.hpp>
+
+#include "app/parser/command_line.h"
+
+namespace asterias::app {
+
+CLI::App& JobCommands::add(CLI::App& parent, const std::string& op, const char* what,
+                           const std::string& footer) {
+    auto* command = parent.add_subcommand(op.substr(op.find(' ') + 1), what)->footer(footer);
+    command->add_flag("--json", options_.json, "Print JSON");
+    declare_door(*command, options_.access);
+    command->callback([this, op] { options_.op = op; });
+    return *command;
+}
+
+void JobCommands::declare_program(CLI::App& op) {
+    job::Spec& spec = options_.spec;
+    op.add_option("command", spec.command, "The program and its arguments, behind --")->required();
+    op.add_option("--on", spec.demand.node, "Number of the only node that may run it")
+        ->check(CLI::Range(1, 4095));
+    op.add_option("--memory", spec.demand.memory_bytes,
+                  "Memory for all processes of a copy, and for its files in /work and /tmp")
+        ->type_name("SIZE")
+        ->default_str("256MiB")
+        ->transform(size_between("8MiB", "65536GiB"));
+    op.add_option("--processes", spec.processes, "Most processes and threads of a copy")
+        ->capture_default_str()
+        ->check(CLI::Range(uint64_t{1}, job::kProcessesMax));
+    op.add_flag("--network", spec.has_network, "Give it the network of its node");
+    const auto add_list = [&op](const char* name, auto& list, const char* type, const char* help) {
+        op.add_option(name, list, help)->type_name(type)->allow_extra_args(false);
+    };
+    add_list("-e,--env", options_.variables, "NAME=VALUE", "Set a variable (repeatable)");
+    add_list("--secret", options_.secrets, "NAME", "Pass on a variable of this shell (repeatable)");
+    add_list("--input", options_.inputs, "FILE",
+             "Copy a file of this machine into its working directory (repeatable)");
+    add_list("--read", spec.demand.paths, "PATH",
+             "Let it read a path of its node that the setting jobs-paths allows (repeatable)");
+    op.add_flag("--directory", spec.has_directory,
+                "Give each copy the folder /data, which lasts on the disk of its node");
+    op.add_option("--grace", options_.grace_s, "Seconds between SIGTERM and SIGKILL")
+        ->capture_default_str()
+        ->transform(seconds_from(0, job::kGraceSecondsMax));
+}
+
+void JobCommands::declare_run(CLI::App& app) {
+    CLI::App& run = add(
+        app, "run", "Run a program in a sandbox, on a node that was started with --jobs",
+        "It prints the output of the program and returns its exit code; Ctrl-C stops the program.\n"
+        "Example: asterias run --input report.py -- python3 report.py\n"
+        "Example: asterias run --name web --copies 3 --restart --port -- "
+        "sh -c 'exec python3 -m http.server $PORT'");
+    job::Spec& spec = options_.spec;
+    run.add_option("--name", options_.name, "Name of the program; by default, a new one");
+    run.add_flag("-d,--detach", options_.detaches, "Print its name, and do not wait for it");
+    run.add_flag(
+        "--restart", spec.demand.restarts,
+        "Start a copy again when it ends, or its node is lost or drained; implies --detach");
+    auto* copies = run.add_option("--copies", spec.demand.copies, "Number of copies")
+                       ->capture_default_str()
+                       ->check(CLI::Range(uint64_t{1}, job::kCopiesMax));
+    run.add_flag("--apart", spec.demand.is_apart, "Never put two copies on one node");
+    auto* port = run.add_flag_callback(
+        "--port", [&spec] { spec.ports = 1; },
+        "Give it the network and a free port in PORT; it is the service NAME once it listens");
+    run.add_option("--ports", spec.ports, "The same, with further ports in PORT_2 and so on")
+        ->check(CLI::Range(uint64_t{1}, job::kPortsMax))
+        ->excludes(port);
+    declare_program(run);
+    run.add_flag("--every-node", spec.demand.on_every_node, "Run one copy on each node with --jobs")
+        ->excludes(copies)
+        ->excludes("--on");
+}
+
+void JobCommands::declare(CLI::App& app) {
+    declare_run(app);
+    const auto add_name = [this](CLI::App& op, const char* help) {
+        return op.add_option("name", options_.name, help);
+    };
+    const auto add_prefix = [this](CLI::App& op) {
+        op.add_option("--prefix", options_.prefix, "List only the names that begin like this");
+    };
+    CLI::App& ps =
+        add(app, "ps", "List the programs and the room of the nodes, or show one program",
+            "Example: asterias ps --all");
+    add_name(ps, "Show the copies of this program");
+    ps.add_flag("-a,--all", options_.with_ended, "Also list the programs that have ended");
+    add_prefix(ps);
+    CLI::App& logs = add(app, "logs", "Print the last output of a program",
+                         "Example: asterias logs web --follow");
+    add_name(logs, "Name of the program")->required();
+    logs.add_flag("-f,--follow", options_.follows, "Go on until the program has ended");
+    CLI::App& kill =
+        add(app, "kill", "Stop a program, and wait for its end", "Example: asterias kill web");
+    add_name(kill, "Name of the program")->required();
+    kill.add_flag("--now", options_.is_at_once, "Give it no time to end by itself");
+
+    CLI::App& cron = *app.add_subcommand("cron", "Start programs by a schedule");
+    cron.require_subcommand(1);
+    CLI::App& entry = add(
+        cron, "cron add", "Start a program at most once for each tick of a schedule",
+        "Example: asterias cron add report '30 2 * * mon-fri' --input report.py -- python3 report.py");
+    add_name(entry, "Name of the entry")->required();
+    entry
+        .add_option("schedule", options_.schedule,
+                    "Five fields as in crontab(5), in UTC; or @hourly, @daily, '@every 10s'")
+        ->required();
+    declare_program(entry);
+    add_prefix(add(cron, "cron list", "List the entries, with the ticks that they have missed",
+                   "Example: asterias cron list"));
+    add_name(add(cron, "cron remove", "End an entry, and stop its present run",
+                 "Example: asterias cron remove report"),
+             "Name of the entry")
+        ->required();
+}
+
+}  // namespace asterias::app

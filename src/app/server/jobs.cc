@@ -1,0 +1,49 @@
+#include "app/server/jobs.h"
+
+#include "app/config/memory.h"
+#include "edge/job/door.h"
+#include "runtime/epoll/system.h"
+#include "runtime/sandbox/launcher.h"
+
+namespace asterias::app {
+namespace {
+
+// An instance of a service needs a numeric address, and one that is not that of all interfaces.
+std::string address_for_programs(const config::Settings& settings) {
+    const port::Address given{settings.advertise.empty() ? settings.host : settings.advertise};
+    std::string host = given.host;
+    if (const auto numeric = runtime::numeric_address(given))
+        host = numeric->to_address().host;
+    else if (const auto found = runtime::resolve_name(given))
+        host = found->front().to_address().host;
+    return host == "0.0.0.0" || host == "::" ? "127.0.0.1" : host;
+}
+
+}  // namespace
+
+edge_job::Options job_options(const config::Settings& settings, node::NodeShard& member) {
+    edge_job::Options options = settings.jobs;
+    options.membership = [&member] {
+        edge_job::Membership now;
+        const auto known = member.known_catalogue();
+        for (const catalogue::Member& one : known->nodes) {
+            now.nodes.push_back(one.node.value);
+            now.is_drained |= one.node == member.context().identity.node &&
+                              one.state != catalogue::NodeState::Active;
+        }
+        return now;
+    };
+    if (!options.is_on) return options;
+    if (options.memory_bytes == 0) options.memory_bytes = memory_allowed() / 2;
+    options.host = address_for_programs(settings);
+    options.launcher = sandbox::make_launcher(
+        member.shard(),
+        {.user = options.user,
+         .nice = options.nice,
+         .directories = settings.data + "/programs",
+         .allowed = edge_job::read_paths(options.paths).value(),
+         .hidden = {settings.data, settings.tls_key, settings.aclfile, settings.audit_file}});
+    return options;
+}
+
+}  // namespace asterias::app

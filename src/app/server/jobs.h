@@ -1,0 +1,12 @@
+// app/server/jobs.h: joins the runner of programs to the sandbox and to the catalogue.
+#pragma once
+
+#include "app/config/settings.h"
+#include "service/node/shard/node_shard.h"
+
+namespace asterias::app {
+
+// On the shard of `member`, which outlives the result.
+edge_job::Options job_options(const config::Settings& settings, node::NodeShard& member);
+
+}  // namespace asterias::app

@@ -1,0 +1,127 @@
+#include <gtest/gtest.h>
+
+#include "base/prng.h"
+#include "facet/job/job_test_bench.h"
+
+namespace asterias::job {
+namespace {
+
+using enum resp::CommandId;
+
+// Nodes that obey the store, lose replies, and die. The model knows which copies really run.
+struct Model {
+    struct Node {
+        Exchange sent;
+        std::map<uint64_t, std::string> running{};  // by ticket
+    };
+    Bench bench;
+    std::vector<Node> nodes{{session_of(1, 1)}, {session_of(2, 2)}, {session_of(3, 3)}};
+    std::map<std::string, size_t> starts;
+    std::vector<std::string> names;
+
+    void talk(Node& node, bool hears) {
+        const Orders given = bench.exchange(node.sent);
+        if (!hears) return;
+        std::erase_if(node.sent.reports, [&](const Report& report) {
+            return std::ranges::count(given.orders, report.ticket, &Order::ticket) == 0;
+        });
+        for (const Order& order : given.orders) {
+            if (order.stop != Stop::No) end(node, order.ticket);
+            if (order.spec.empty()) continue;
+            const std::string who = order.name + " " + std::to_string(order.copy);
+            EXPECT_TRUE(++starts[who] == 1 || who.starts_with("kept")) << who;
+            for (const Node& other : nodes)
+                for (const auto& [ticket, runs] : other.running)
+                    EXPECT_NE(runs, who);
+            node.running[order.ticket] = who;
+            node.sent.reports.push_back(
+                {order.ticket, Phase::Running, {}, 0, {{false, Bytes::literal("x")}}});
+        }
+        EXPECT_LE(node.running.size(), node.sent.offer.copies);
+    }
+    static void end(Node& node, uint64_t ticket) {
+        node.running.erase(ticket);
+        for (Report& report : node.sent.reports) {
+            if (report.ticket != ticket) continue;
+            report.phase = Phase::Ended;
+            report.exit_code = 0;
+        }
+    }
+    void start(bool restarts, uint64_t copies) {
+        names.push_back((restarts ? "kept" : "once") + std::to_string(names.size()));
+        const Spec spec{{"true"}, {.copies = copies, .restarts = restarts}};
+        EXPECT_EQ(kv::shown(bench.run(JobRun, {names.back(), json_of(spec)})), "OK");
+    }
+    void step(Prng& prng, uint64_t session) {
+        Node& node = nodes[prng.next() % nodes.size()];
+        if (prng.chance(0.1)) start(prng.chance(0.2), 1 + prng.next() % 3);
+        if (prng.chance(0.05) && !names.empty())
+            bench.run(JobKill, {names[prng.next() % names.size()]});
+        if (prng.chance(0.3) && !node.running.empty()) end(node, node.running.begin()->first);
+        if (prng.chance(0.05)) node.sent.offer.is_drained = prng.chance(0.3);
+        if (prng.chance(0.03)) {
+            bench.lose(node.sent);
+            node = {session_of(node.sent.node, session)};
+        }
+        if (prng.chance(0.2)) bench.pass(static_cast<int64_t>(prng.next() % 4000));
+        talk(node, prng.chance(0.8));
+    }
+};
+
+TEST(JobModel, NoCopyRunsTwiceAndAllEndWithoutATrace) {
+    for (uint64_t seed = 1; seed <= 10; ++seed) {
+        Prng prng(seed);
+        Model model;
+        for (uint64_t step = 0; step < 400; ++step)
+            model.step(prng, 10 + step);
+        EXPECT_GT(model.starts.size(), 20U);
+        for (const std::string& name : model.names)
+            model.bench.run(JobKill, {name});
+        for (size_t turn = 0; turn < 6; ++turn)
+            model.talk(model.nodes[turn % 3], true);
+        for (const std::string& name : model.names) {
+            size_t starts = 0;
+            for (const char* copy : {" 1", " 2", " 3"})
+                starts += model.starts[name + copy];
+            EXPECT_LE(model.bench.run(JobLogs, {name}).items.at(3).items.size(), starts);
+            EXPECT_EQ(kv::shown(model.bench.run(JobDelete, {name})), "1") << seed << name;
+        }
+        for (const auto& [key, value] : model.bench.store.state)
+            if (kv::is_element(key.view()) && key.size() > kv::kElementPrefixBytes)
+                EXPECT_EQ(static_cast<Table>(key[kv::kElementPrefixBytes]), Table::Host) << seed;
+    }
+}
+
+TEST(JobCron, CountsTheTicksOfAnOutageAndRepeatsNoneWhenTheClockGoesBack) {
+    Bench bench;
+    Exchange node = session_of(1, 1);
+    bench.exchange(node);
+    EXPECT_TRUE(bench.store.state.empty());
+    bench.run(JobCron, {"c", "* * * * *", R"({"command": ["true"]})"});
+    bench.exchange(node);
+    bench.pass(600'000);
+    EXPECT_EQ(bench.show("c")["cron"].number("missed"), 9U);
+    const Order order = bench.exchange(node).orders.at(0);
+    EXPECT_EQ(order.tick_ms, 600'000);
+    node.reports = {{.ticket = order.ticket, .phase = Phase::Ended, .exit_code = 0}};
+    for (const int64_t jump_ms : {0, -300'000, 300'000}) {
+        bench.pass(jump_ms);
+        EXPECT_TRUE(bench.exchange(node).orders.empty());
+    }
+}
+
+TEST(JobSchedule, FollowsCrontab) {
+    constexpr int64_t kDay = 86'400'000;  // day 0 was a Thursday
+    const std::pair<const char*, int64_t> kFirstTicks[] = {
+        {"*/15 * * * *", 900'000}, {"@Daily\r\n", kDay},        {"0 0 * * SAT-sun", 2 * kDay},
+        {"0 0 * * 7", 3 * kDay},   {"0 0 3,9 * mon", 2 * kDay}, {"0 0 29 feb *", 789 * kDay},
+        {"@every 90s", 90'000}};
+    for (const auto& [text, first_ms] : kFirstTicks)
+        EXPECT_EQ(read_schedule(text).value().next_after(0), first_ms) << text;
+    for (const char* text : {"", "* * * *", "60 * * * *", "5-1 * * * *", "*/0 * * * *",
+                             "0 0 30 2 *", "1, * * * *", "@every 0s", "@reboot"})
+        EXPECT_FALSE(read_schedule(text)) << text;
+}
+
+}  // namespace
+}  // namespace asterias::job

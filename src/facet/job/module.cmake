@@ -1,0 +1,2 @@
+module(DEPS base wire wire/json core/store core/collection proto/resp facet/parse facet/names
+       TEST_DEPS facet/all)

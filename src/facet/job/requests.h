@@ -1,0 +1,50 @@
+// facet/job/requests.h: the commands JOB.* as data. The gateway reads and checks their words, and
+// the leader receives a Request. Threading: pure functions.
+#pragma once
+
+#include "facet/job/schedule.h"
+#include "facet/job/spec.h"
+#include "facet/job/work.h"
+#include "proto/resp/command_table.h"
+
+namespace asterias::job {
+
+inline constexpr uint64_t kListCountMax = 1000;                  // job-count-max
+inline constexpr uint64_t kLogBytesMax = uint64_t{1024} * 1024;  // job-log-bytes-max
+// A piece of output counts so much more than its bytes, which bounds their number.
+inline constexpr uint64_t kBytesOfPiece = 128;
+
+struct Request {
+    enum class Verb : uint8_t { Run, Cron, Kill, Delete, Seen, Show, Logs, List };
+    Verb verb = Verb::List;
+    std::string name{};  // the prefix of a list
+    std::string user{};
+    Spec spec{};
+    std::string when{};  // the schedule, as it was written
+    Schedule schedule{};
+    bool is_at_once = false;
+    uint64_t cursor = 0;
+    std::optional<uint64_t> wait_ms{};  // 0: for ever
+    std::string after{};
+    uint64_t count = 100;
+    bool with_ended = false, only_troubled = false;
+
+    auto fields(this auto& self) {
+        return std::tie(self.verb, self.name, self.user, self.spec, self.when, self.schedule,
+                        self.is_at_once, self.cursor, self.wait_ms, self.after, self.count,
+                        self.with_ended, self.only_troubled);
+    }
+};
+
+// `words` follow the name of the command, and fit its arity. Errors: InvalidArgument.
+Result<Request> read_request(resp::CommandId command, std::span<const Bytes> words);
+kv::Command command_of(const Request& request);
+// Requires: command_of() has made it from a request.
+inline Request request_in(const kv::Command& command) {
+    return members::decode<Request>(command.values[0]).value();
+}
+
+// It rings when the program has more output, and when it has ended.
+inline std::string bell_of_program(std::string_view name) { return "p" + std::string(name); }
+
+}  // namespace asterias::job

@@ -1,0 +1,145 @@
+#include "facet/job/schedule.h"
+
+#include <algorithm>
+#include <charconv>
+#include <chrono>
+#include <optional>
+#include <ranges>
+#include <vector>
+
+#include "base/text.h"
+
+namespace asterias::job {
+namespace {
+
+constexpr int64_t kMinuteMs = 60'000, kDayMinutes = 1440, kDayMs = kDayMinutes * kMinuteMs;
+constexpr int64_t kDaysBetweenTicksMost = int64_t{41} * 366;  // a 29 February on a given weekday
+constexpr size_t kScheduleBytesMost = 512;
+
+struct Field {
+    std::string_view name;
+    unsigned least, most;
+    std::string_view words{};  // of three letters each, from `least` on
+};
+constexpr Field kFields[] = {{"minute", 0, 59},
+                             {"hour", 0, 23},
+                             {"day of the month", 1, 31},
+                             {"month", 1, 12, "janfebmaraprmayjunjulaugsepoctnovdec"},
+                             {"day of the week", 0, 7, "sunmontuewedthufrisat"}};
+
+constexpr std::pair<std::string_view, std::string_view> kNicknames[] = {
+    {"@hourly", "0 * * * *"},  {"@daily", "0 0 * * *"},   {"@midnight", "0 0 * * *"},
+    {"@weekly", "0 0 * * 0"},  {"@monthly", "0 0 1 * *"}, {"@yearly", "0 0 1 1 *"},
+    {"@annually", "0 0 1 1 *"}};
+
+std::optional<unsigned> whole_number(std::string_view text) {
+    unsigned number = 0;
+    const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
+    return error == std::errc() && end == text.end() ? std::optional(number) : std::nullopt;
+}
+
+std::optional<unsigned> value_of(const Field& field, std::string_view text) {
+    for (size_t i = 0; 3 * i < field.words.size(); ++i)
+        if (field.words.substr(3 * i, 3) == text) return field.least + i;
+    const auto number = whole_number(text);
+    return number >= field.least && number <= field.most ? number : std::nullopt;
+}
+
+// One item of a list: *, 5, 1-5, */10, 1-30/2 or 5/10. Returns 0 if it is none.
+uint64_t bits_of(const Field& field, std::string_view item) {
+    const size_t slash = item.find('/');
+    const auto step = slash == item.npos ? 1 : whole_number(item.substr(slash + 1));
+    const std::string_view range = item.substr(0, slash);
+    const size_t dash = range.find('-');
+    const auto first = range == "*" ? field.least : value_of(field, range.substr(0, dash));
+    auto last = dash != range.npos                   ? value_of(field, range.substr(dash + 1))
+                : range == "*" || slash != item.npos ? field.most
+                                                     : first;
+    if (!first || !last || !step || *step == 0 || *step > field.most) return 0;
+    if (range.ends_with("-sun") && *first > 0) last = field.most;
+    uint64_t bits = 0;
+    for (unsigned value = *first; value <= *last; value += *step)
+        bits |= uint64_t{1} << value;
+    return bits;
+}
+
+Result<uint64_t> read_field(const Field& field, std::string_view text) {
+    uint64_t all = 0;
+    for (const auto item : std::views::split(text, ',')) {
+        const uint64_t bits = bits_of(field, std::string_view(item));
+        if (bits == 0)
+            return fail(Errc::InvalidArgument,
+                        "the " + std::string(field.name) + " of the schedule takes values from " +
+                            std::to_string(field.least) + " to " + std::to_string(field.most) +
+                            ", as in *, 5, 1-5, */2 or 1,3, and not '" + without_controls(text) +
+                            "'");
+        all |= bits;
+    }
+    return all;
+}
+
+Result<Schedule> read_interval(std::string_view text) {
+    constexpr std::pair<std::string_view, int64_t> kUnits[] = {
+        {"s", 1000}, {"m", kMinuteMs}, {"min", kMinuteMs}, {"h", 60 * kMinuteMs}, {"d", kDayMs}};
+    const size_t digits = std::min(text.find_first_not_of("0123456789"), text.size());
+    const int64_t count = whole_number(text.substr(0, digits)).value_or(0);
+    for (const auto& [unit, unit_ms] : kUnits)
+        if (unit == text.substr(digits) && count > 0 && count * unit_ms <= 366 * kDayMs)
+            return Schedule{.every_ms = count * unit_ms};
+    return fail(Errc::InvalidArgument,
+                "@every takes a whole number with s, m, h or d, from 1s to 366d, as in @every 90s");
+}
+
+bool has_bit(uint64_t bits, uint64_t value) { return bits >> value & 1; }
+
+}  // namespace
+
+int64_t Schedule::next_after(int64_t wall_ms) const {
+    if (every_ms > 0) return (wall_ms / every_ms + 1) * every_ms;
+    const int64_t first = std::max<int64_t>(wall_ms, 0) / kMinuteMs + 1;
+    int64_t day = first / kDayMinutes, minute = first % kDayMinutes;
+    for (const int64_t end = day + kDaysBetweenTicksMost; day < end; ++day, minute = 0) {
+        const std::chrono::sys_days date{std::chrono::days(day)};
+        const std::chrono::year_month_day civil(date);
+        const bool by_month = has_bit(days, static_cast<unsigned>(civil.day()));
+        const bool by_week = has_bit(weekdays, std::chrono::weekday(date).c_encoding());
+        if (!has_bit(months, static_cast<unsigned>(civil.month())) ||
+            !(takes_either_day ? by_month || by_week : by_month && by_week))
+            continue;
+        for (; minute < kDayMinutes; ++minute)
+            if (has_bit(hours, minute / 60) && has_bit(minutes, minute % 60))
+                return day * kDayMs + minute * kMinuteMs;
+    }
+    return 0;
+}
+
+Result<Schedule> read_schedule(std::string_view given) {
+    std::string text(given.substr(0, kScheduleBytesMost));
+    for (char& c : text)
+        c = c == '\t' || c == '\r' || c == '\n' ? ' '
+            : c >= 'A' && c <= 'Z'              ? static_cast<char>(c - 'A' + 'a')
+                                                : c;
+    std::vector<std::string> words;
+    for (const auto word : std::views::split(text, ' '))
+        if (!word.empty()) words.emplace_back(std::string_view(word));
+    if (given.size() > kScheduleBytesMost) words.clear();
+    if (words.size() == 2 && words[0] == "@every") return read_interval(words[1]);
+    for (const auto& [nickname, meaning] : kNicknames)
+        if (words.size() == 1 && words[0] == nickname) return read_schedule(meaning);
+    if (words.size() != std::size(kFields))
+        return fail(Errc::InvalidArgument,
+                    "a schedule has five fields (minute, hour, day, month, weekday), as in "
+                    "'*/5 * * * *', or is @hourly, @daily, @weekly, @monthly, @yearly or "
+                    "'@every 10s'");
+    Schedule schedule{.takes_either_day = words[2][0] != '*' && words[4][0] != '*'};
+    uint64_t* const sets[] = {&schedule.minutes, &schedule.hours, &schedule.days, &schedule.months,
+                              &schedule.weekdays};
+    for (size_t i = 0; i < words.size(); ++i)
+        *sets[i] = TRY(read_field(kFields[i], words[i]));
+    schedule.weekdays |= schedule.weekdays >> 7;  // both 0 and 7 are Sunday
+    if (schedule.next_after(0) == 0)
+        return fail(Errc::InvalidArgument, "the schedule names a date that does not exist");
+    return schedule;
+}
+
+}  // namespace asterias::job

@@ -1,0 +1,29 @@
+// facet/job/schedule.h: the ticks of a cron entry, in UTC. Threading: a value.
+// Reference: crontab(5).
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+#include <tuple>
+
+#include "base/result.h"
+
+namespace asterias::job {
+
+struct Schedule {
+    int64_t every_ms = 0;  // of "@every"; else the five sets count, with a bit for each value
+    uint64_t minutes = 0, hours = 0, days = 0, months = 0, weekdays = 0;
+    bool takes_either_day = false;  // both fields of days are restricted, so one has to match
+
+    // The first tick after this time, in milliseconds since 1970, or 0 if there is none.
+    int64_t next_after(int64_t wall_ms) const;
+    auto fields(this auto& self) {
+        return std::tie(self.every_ms, self.minutes, self.hours, self.days, self.months,
+                        self.weekdays, self.takes_either_day);
+    }
+};
+
+// Five fields, a word such as "@daily", or "@every 10s". Errors: InvalidArgument.
+Result<Schedule> read_schedule(std::string_view text);
+
+}  // namespace asterias::job

@@ -1,0 +1,78 @@
+// facet/job/spec.h: the description of a program, which JOB.RUN and JOB.CRON take as JSON. Its
+// members are listed in docs/guide/programs.md. Threading: pure functions.
+#pragma once
+
+#include "base/result.h"
+#include "wire/members.h"
+
+namespace asterias::job {
+
+inline constexpr uint64_t kMebibyte = uint64_t{1024} * 1024;
+inline constexpr size_t kSpecBytesMax = 8 * size_t{1024} * 1024;  // job-description-bytes-max
+inline constexpr size_t kWordsBytesMax = 120 * size_t{1024};      // job-words-bytes-max
+inline constexpr size_t kInputsMax = 64;                          // job-inputs-max
+inline constexpr size_t kPathsMax = 32;                           // job-paths-max
+inline constexpr uint64_t kCopiesMax = 256;                       // job-copies-max
+inline constexpr uint64_t kPortsMax = 16;                         // job-ports-max
+inline constexpr uint64_t kProcessesMax = 8192;                   // job-processes-max
+inline constexpr uint64_t kGraceSecondsMax = 3600;                // job-grace-seconds-max
+inline constexpr uint64_t kMemoryBytesLeast = 8 * kMebibyte;
+
+struct Variable {
+    std::string name, value;
+
+    auto fields(this auto& self) { return std::tie(self.name, self.value); }
+};
+
+// A file that the program finds in its working directory.
+struct Input {
+    std::string name;  // without a slash
+    Bytes content;
+
+    auto fields(this auto& self) { return std::tie(self.name, self.content); }
+};
+
+// The part of a description that decides where and how often a program runs.
+struct Demand {
+    uint64_t copies = 1;
+    bool on_every_node = false;  // one copy on each node that runs programs, instead of `copies`
+    bool is_apart = false;       // no two copies share a node
+    bool restarts = false;
+    uint64_t node = 0;  // the only node that may run it, or 0 for any
+    uint64_t memory_bytes = 256 * kMebibyte;
+    std::vector<std::string> paths{};  // of the machine, which it may read
+
+    auto fields(this auto& self) {
+        return std::tie(self.copies, self.on_every_node, self.is_apart, self.restarts, self.node,
+                        self.memory_bytes, self.paths);
+    }
+};
+
+struct Spec {
+    std::vector<std::string> command{};
+    Demand demand{};
+    std::vector<Variable> environment{};
+    std::vector<Variable> secrets{};  // further variables, which no command shows
+    std::vector<Input> inputs{};
+    uint64_t processes = 512;  // threads count, too
+    bool has_network = false;
+    bool has_directory = false;  // /data, which lasts on its node
+    // Free ports, as PORT, PORT_2 and so on. They imply the network. Once the program listens on
+    // the first, the copy is an instance of the service that has the name of the program.
+    uint64_t ports = 0;
+    uint64_t grace_ms = 10'000;  // between SIGTERM and SIGKILL
+    bool is_followed = false;    // its output waits for a reader that sends JOB.SEEN
+    std::string token{};         // a second JOB.RUN with the same token starts nothing
+
+    auto fields(this auto& self) {
+        return std::tie(self.command, self.demand, self.environment, self.secrets, self.inputs,
+                        self.processes, self.has_network, self.has_directory, self.ports,
+                        self.grace_ms, self.is_followed, self.token);
+    }
+};
+
+// Errors: InvalidArgument, which names the member. No error quotes the value of a variable.
+Result<Spec> read_spec(const Bytes& json);
+std::string json_of(const Spec& spec);
+
+}  // namespace asterias::job

@@ -1,0 +1,90 @@
+// runtime/sandbox/messages.h: what a node and a worker send over the socket between them. Both are
+// the same program, so the format has no version. A frame is a length of four bytes and a Message.
+#pragma once
+
+#include "wire/members.h"
+
+namespace asterias::sandbox {
+
+struct Message {
+    enum class Kind : uint8_t {
+        // To the worker.
+        Start,     // bytes: a Plan
+        Deadline,  // number: nanoseconds of runtime::monotonic_now()
+        Stop,      // number: the grace, in milliseconds
+        // To the node.
+        Started,  // ports
+        Listening,
+        Output,  // number: 1 or 2
+        Ended,   // number: the exit code, if there is one; bytes: the reason
+    };
+    Kind kind = Kind::Start;
+    std::optional<uint64_t> number{};
+    Bytes bytes{};
+    std::vector<uint16_t> ports{};
+
+    auto fields(this auto& self) {
+        return std::tie(self.kind, self.number, self.bytes, self.ports);
+    }
+};
+
+struct Named {
+    std::string name;
+    Bytes content;
+
+    auto fields(this auto& self) { return std::tie(self.name, self.content); }
+};
+
+// The choices of the operator.
+struct Policy {
+    std::string user;  // of the programs, if the node is root
+    uint64_t nice = 0;
+    std::string directories{};           // the folder of those that last
+    std::vector<std::string> allowed{};  // programs may read below these paths
+    std::vector<std::string> hidden{};   // and never these
+
+    auto fields(this auto& self) {
+        return std::tie(self.user, self.nice, self.directories, self.allowed, self.hidden);
+    }
+};
+
+// A port::Launch under a policy.
+struct Plan {
+    Policy policy;
+    std::vector<std::string> command{};
+    std::vector<Named> environment{}, inputs{};
+    std::vector<std::string> paths{};
+    std::string directory{};
+    uint64_t memory_bytes = 0, processes = 0, ports = 0;
+    bool has_network = false;
+    uint64_t deadline_ns = 0;
+
+    auto fields(this auto& self) {
+        return std::tie(self.policy, self.command, self.environment, self.inputs, self.paths,
+                        self.directory, self.memory_bytes, self.processes, self.ports,
+                        self.has_network, self.deadline_ns);
+    }
+};
+
+inline constexpr size_t kLengthBytes = 4;
+
+inline Bytes frame_of(const Message& message) {
+    const Bytes body = members::encode(message, message.bytes.size() + 64);
+    wire::Writer out(body.size() + kLengthBytes);
+    out.u32(static_cast<uint32_t>(body.size())).raw(body.view());
+    return out.take();
+}
+
+// The size of the frame at the front of `bytes`, as far as they tell it.
+inline size_t frame_bytes(std::string_view bytes) {
+    if (bytes.size() < kLengthBytes) return kLengthBytes;
+    return kLengthBytes + wire::Reader(Bytes::copy(bytes.substr(0, kLengthBytes))).u32();
+}
+
+// Requires: the whole frame is at the front of `bytes`.
+inline std::optional<Message> message_in(std::string_view bytes) {
+    return members::decode<Message>(
+        Bytes::copy(bytes.substr(kLengthBytes, frame_bytes(bytes) - kLengthBytes)));
+}
+
+}  // namespace asterias::sandbox

@@ -1,0 +1,27 @@
+// runtime/sandbox/walls.h: what a program sees of the machine, as arguments of bubblewrap.
+// Reference: bwrap(1). Threading: the only thread of a worker.
+#pragma once
+
+#include "runtime/epoll/system.h"
+#include "runtime/sandbox/messages.h"
+
+namespace asterias::sandbox {
+
+// The folders that are kept in memory. Their files count against the limit of the program.
+inline constexpr const char* kMemoryFolders[] = {"/work", "/tmp", "/dev/shm"};
+
+struct Walls {
+    std::string bubblewrap{};              // its path
+    std::vector<std::string> arguments{};  // without the command
+    std::vector<runtime::Fd> files{};      // that the arguments name
+    runtime::Fd lock{};                    // of the directory that lasts
+    std::vector<uint16_t> ports{};
+};
+
+// A worker that is root has become the user of the policy afterwards. An error names its way out.
+Result<Walls> prepare_walls(const Plan& plan);
+
+// A file in memory, to be read from its start.
+Result<runtime::Fd> file_with(std::string_view content);
+
+}  // namespace asterias::sandbox

@@ -1,0 +1,300 @@
+// The worker of one program: it starts bubblewrap, carries the output, and keeps the limits.
+// 1. It never blocks on the node while the program runs, so a stopped node delays no deadline.
+// 2. It reports the end only when all processes of the sandbox are gone.
+#include <array>
+#include <csignal>
+#include <ctime>
+#include <fcntl.h>
+#include <fstream>
+#include <poll.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "runtime/sandbox/launcher.h"
+#include "runtime/sandbox/process_tree.h"
+#include "runtime/sandbox/walls.h"
+#include "wire/json/json.h"
+
+namespace asterias::sandbox {
+namespace {
+
+constexpr Duration kLook = milliseconds(50);
+constexpr int kIdleTimesOfLook = 10;  // so many times as long as a look took, it rests behind it
+constexpr size_t kReadBytes = size_t{64} * 1024, kComplaintBytesMost = 300;
+constexpr int kKilled = 128 + SIGKILL, kNotFound = 127, kNotExecutable = 126;
+constexpr int kOfProcess = 1, kLastBestEffort = 2 << 13 | 7;  // of ioprio_set(2)
+constexpr std::string_view kNoSandbox = "the sandbox could not be made: ";
+
+struct Pipe {
+    runtime::Fd from, to;
+};
+
+Result<Pipe> make_pipe() {
+    int ends[2];
+    if (::pipe2(ends, O_CLOEXEC) != 0) return runtime::errno_fail(errno, "make a pipe");
+    return Pipe{runtime::Fd(ends[0]), runtime::Fd(ends[1])};
+}
+
+// Closes the descriptor at the end of its bytes.
+std::string read_some(runtime::Fd& fd) {
+    std::string bytes(kReadBytes, '\0');
+    const ssize_t count = ::read(fd.get(), bytes.data(), bytes.size());
+    if (count == 0 || (count < 0 && errno != EAGAIN && errno != EINTR)) fd.reset();
+    bytes.resize(std::max<ssize_t>(count, 0));
+    return bytes;
+}
+
+Instant instant_of(uint64_t nanoseconds) {
+    return Instant() + std::chrono::duration_cast<Duration>(std::chrono::nanoseconds(nanoseconds));
+}
+
+// In the child, which yields the processor and the disk to the node.
+[[noreturn]] void become_bubblewrap(const Plan& plan, const Walls& walls,
+                                    const runtime::Fd& arguments) {
+    for (const runtime::Fd& file : walls.files)
+        ::fcntl(file.get(), F_SETFD, 0);
+    ::fcntl(arguments.get(), F_SETFD, 0);
+    const rlimit nothing{0, 0};
+    for (const auto resource : {RLIMIT_CORE, RLIMIT_NICE, RLIMIT_RTPRIO})
+        ::setrlimit(resource, &nothing);
+    ::setpriority(PRIO_PROCESS, 0,
+                  ::getpriority(PRIO_PROCESS, 0) + static_cast<int>(plan.policy.nice));
+    ::syscall(SYS_ioprio_set, kOfProcess, 0, kLastBestEffort);
+    ::umask(S_IWGRP | S_IWOTH);
+    (void)std::signal(SIGPIPE, SIG_DFL);
+    std::vector<std::string> words{"bwrap", "--args", std::to_string(arguments.get()), "--"};
+    words.insert(words.end(), plan.command.begin(), plan.command.end());
+    std::vector<char*> pointers(words.size() + 1);
+    std::ranges::transform(words, pointers.begin(), [](std::string& word) { return word.data(); });
+    ::execve(walls.bubblewrap.c_str(), pointers.data(), &pointers.back());
+    const std::string complaint = runtime::errno_error(errno, "run " + walls.bubblewrap).context;
+    (void)!::write(STDERR_FILENO, complaint.data(), complaint.size());
+    ::_exit(1);
+}
+
+class Worker {
+public:
+    int run();
+
+private:
+    Result<> start();
+    void wait(Duration most);
+    void receive();
+    void take_output(int stream);
+    void take_status();
+    void look();
+    void kill(port::Ending ending);
+    port::Ending finish();
+    port::Ending failure_of_bubblewrap() const;
+    void send(const Message& message) { unsent_ += frame_of(message).view(); }
+
+    runtime::Fd node_{STDIN_FILENO};
+    std::string received_, unsent_;
+    std::optional<Plan> plan_;
+    Instant deadline_{}, look_at_{};
+    std::optional<Instant> kill_at_;  // the node wants it to stop
+    bool was_asked_ = false, listens_ = false;
+
+    Walls walls_;
+    pid_t bubblewrap_ = 0;
+    runtime::Fd exit_, status_, gate_;  // the program begins when the gate is closed
+    std::array<runtime::Fd, 2> outputs_;
+    std::string status_text_, complaint_;
+    std::optional<ProcessTree> tree_;
+    std::optional<int> exit_code_;
+    std::optional<port::Ending> killed_;
+    bool is_over_ = false;
+};
+
+// If memory runs out before a look sees it, the kernel takes programs first.
+int Worker::run() {
+    (void)std::signal(SIGPIPE, SIG_IGN);
+    ::prctl(PR_SET_NAME, "asterias-worker");
+    ::prctl(PR_SET_CHILD_SUBREAPER, 1);
+    std::ofstream("/proc/self/oom_score_adj") << 1000;
+    while (node_.valid() && !plan_)
+        wait(seconds(1));
+    if (!plan_) return 1;
+    if (const auto started = start(); !started)
+        kill({.reason = std::string(kNoSandbox) + started.error().context});
+    while (!is_over_ && node_.valid()) {
+        wait(std::min(kLook, deadline_ - runtime::monotonic_now()));
+        look();
+    }
+    const port::Ending ending = finish();
+    send({Message::Kind::Ended, ending.exit_code, Bytes::copy(ending.reason)});
+    // The node closes first. A message that it sent to a closed socket would lose it the last ones.
+    while (node_.valid())
+        wait(seconds(60));
+    return 0;
+}
+
+Result<> Worker::start() {
+    walls_ = TRY(prepare_walls(*plan_));
+    plan_->inputs.clear();
+    Pipe output = TRY(make_pipe()), errors = TRY(make_pipe());
+    Pipe status = TRY(make_pipe()), gate = TRY(make_pipe());
+    std::string words;
+    for (auto [option, fd] :
+         {std::pair{"--json-status-fd", &status.to}, {"--block-fd", &gate.from}}) {
+        walls_.arguments.insert(walls_.arguments.end(), {option, std::to_string(fd->get())});
+        walls_.files.push_back(std::move(*fd));
+    }
+    // The arguments hold secrets, so they do not stand on the command line.
+    for (const std::string& argument : walls_.arguments)
+        words.append(argument).push_back('\0');
+    const runtime::Fd arguments = TRY(file_with(words));
+    const pid_t child = ::fork();
+    if (child < 0) return runtime::errno_fail(errno, "start bwrap");
+    if (child == 0) {
+        ::dup2(::open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO);
+        ::dup2(output.to.get(), STDOUT_FILENO);
+        ::dup2(errors.to.get(), STDERR_FILENO);
+        become_bubblewrap(*plan_, walls_, arguments);
+    }
+    bubblewrap_ = child;
+    walls_.files.clear();
+    outputs_ = {std::move(output.from), std::move(errors.from)};
+    status_ = std::move(status.from);
+    gate_ = std::move(gate.to);
+    exit_ = runtime::Fd(static_cast<int>(::syscall(SYS_pidfd_open, child, 0)));
+    if (!exit_.valid()) return runtime::errno_fail(errno, "watch bwrap");
+    return {};
+}
+
+void Worker::wait(Duration most) {
+    const bool has_room = unsent_.size() < kReadBytes;
+    std::array<pollfd, 5> all{
+        {{node_.get(), unsent_.empty() ? short{POLLIN} : short{POLLIN | POLLOUT}},
+         {has_room ? outputs_[0].get() : -1, POLLIN},
+         {has_room ? outputs_[1].get() : -1, POLLIN},
+         {status_.get(), POLLIN},
+         {exit_.get(), POLLIN}}};
+    ::poll(all.data(), all.size(), static_cast<int>(std::max<int64_t>(1, most / milliseconds(1))));
+    if (all[0].revents & POLLOUT)
+        unsent_.erase(0,
+                      std::max<ssize_t>(0, ::write(node_.get(), unsent_.data(), unsent_.size())));
+    if (all[0].revents & ~POLLOUT) receive();
+    if (all[3].revents) take_status();
+    for (const int stream : {STDOUT_FILENO, STDERR_FILENO})
+        if (all[stream].revents) take_output(stream);
+    is_over_ |= all[4].revents != 0;
+}
+
+void Worker::receive() {
+    received_ += read_some(node_);
+    for (size_t size = 0; (size = frame_bytes(received_)) <= received_.size();) {
+        const auto message = message_in(received_);
+        received_ = received_.substr(size);
+        if (!message) return node_.reset();
+        const uint64_t number = message->number.value_or(0);
+        if (message->kind == Message::Kind::Start &&
+            (plan_ = members::decode<Plan>(message->bytes)))
+            deadline_ = instant_of(plan_->deadline_ns);
+        if (message->kind == Message::Kind::Deadline) deadline_ = instant_of(number);
+        if (message->kind != Message::Kind::Stop) continue;
+        const Instant at = runtime::monotonic_now() + milliseconds(number);
+        kill_at_ = std::min(kill_at_.value_or(at), at);
+    }
+}
+
+void Worker::take_output(int stream) {
+    const std::string bytes = read_some(outputs_.at(stream - 1));
+    if (bytes.empty()) return;
+    if (stream == STDERR_FILENO)
+        complaint_ += bytes.substr(0, kComplaintBytesMost - complaint_.size());
+    send({Message::Kind::Output, stream, Bytes::copy(bytes)});
+}
+
+// Bubblewrap names the first process at once, and an exit code only if the program has run.
+void Worker::take_status() {
+    status_text_ += read_some(status_);
+    for (size_t end = 0; (end = status_text_.find('\n')) != status_text_.npos;) {
+        const json::Value status = json::parse_or_null(status_text_.substr(0, end));
+        status_text_.erase(0, end + 1);
+        if (status.has("exit-code")) exit_code_ = static_cast<int>(status.number("exit-code"));
+        if (status.has("child-pid")) tree_.emplace(static_cast<pid_t>(status.number("child-pid")));
+    }
+}
+
+void Worker::look() {
+    const Instant now = runtime::monotonic_now();
+    if (is_over_) return;
+    if (now >= deadline_)
+        return kill({.reason = "its node has lost contact with the cluster (jobs-lease)"});
+    if (kill_at_ && now >= *kill_at_) return kill({kKilled, "it was killed"});
+    if (!tree_) return;
+    if (gate_.valid()) {
+        // If the first process is gone already, bubblewrap is about to say why.
+        if (const auto limited = tree_->limit_processes(plan_->processes); !limited)
+            return errno == ESRCH
+                       ? void()
+                       : kill({.reason = std::string(kNoSandbox) + limited.error().context});
+        gate_.reset();
+        send({.kind = Message::Kind::Started, .ports = walls_.ports});
+    }
+    if (kill_at_ && !was_asked_) was_asked_ = tree_->ask_to_end();
+    if (now < look_at_) return;
+    const std::clock_t before = std::clock();
+    if (tree_->uses_more_than(plan_->memory_bytes))
+        return kill({kKilled, "it has used more than its " +
+                                  std::to_string(plan_->memory_bytes >> 20) +
+                                  " MiB of memory, in which files of /work and /tmp count; give it "
+                                  "more with --memory"});
+    if (!listens_ && !walls_.ports.empty() && (listens_ = is_listening(walls_.ports[0])))
+        send({Message::Kind::Listening});
+    look_at_ =
+        now + std::max<Duration>(kLook, kIdleTimesOfLook * microseconds(std::clock() - before));
+}
+
+void Worker::kill(port::Ending ending) {
+    killed_ = std::move(ending);
+    is_over_ = true;
+}
+
+// Only bubblewrap can name the first process, so it lives until it has done that.
+port::Ending Worker::finish() {
+    while (bubblewrap_ != 0 && !tree_ && status_.valid())
+        take_status();
+    if (tree_) tree_->kill();
+    if (bubblewrap_ != 0) ::kill(bubblewrap_, SIGKILL);
+    while (::wait(nullptr) > 0 || errno == EINTR) {
+    }
+    exit_.reset();
+    walls_.lock.reset();
+    while (status_.valid())
+        take_status();
+    // A program may have passed its pipe on, so only what is there now is read.
+    for (const int stream : {STDOUT_FILENO, STDERR_FILENO}) {
+        runtime::Fd& pipe = outputs_.at(stream - 1);
+        const int capacity = ::fcntl(pipe.get(), F_GETPIPE_SZ);
+        ::fcntl(pipe.get(), F_SETFL, O_NONBLOCK);
+        for (int left = capacity; left > 0 && pipe.valid(); left -= kReadBytes)
+            take_output(stream);
+        pipe.reset();
+    }
+    if (killed_) return *killed_;
+    return exit_code_ ? port::Ending{exit_code_} : failure_of_bubblewrap();
+}
+
+port::Ending Worker::failure_of_bubblewrap() const {
+    const std::string said = complaint_.substr(0, complaint_.find('\n'));
+    if (said.starts_with("bwrap: execvp "))
+        return {said.ends_with("No such file or directory") ? kNotFound : kNotExecutable,
+                "the command cannot be run in the sandbox, which has /usr, the files of --input "
+                "and the paths of --read"};
+    if (!gate_.valid() && !said.starts_with("bwrap: "))
+        return {kKilled, "its sandbox was killed from outside"};
+    return {.reason = std::string(kNoSandbox) + said +
+                      "; the node needs bubblewrap 0.8 and the right to make user namespaces"};
+}
+
+}  // namespace
+
+int run_worker() { return Worker().run(); }
+
+}  // namespace asterias::sandbox

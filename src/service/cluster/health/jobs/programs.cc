@@ -1,0 +1,29 @@
+#include "service/cluster/health/jobs/programs.h"
+
+#include "facet/job/requests.h"
+#include "wire/json/json.h"
+
+namespace asterias::node {
+
+port::Task<std::vector<admin::Finding>> find_troubled_programs(ClusterAccess& access) {
+    constexpr uint64_t kProgramsNamed = 5;
+    std::vector<admin::Finding> found;
+    const CataloguePtr known = access.catalogue();
+    const catalogue::Keyspace* own = known->find(kv::row_of(kv::Facet::Jobs).keyspace);
+    if (!own || !access.first().router().known_leader_of(own->group())) co_return found;
+    const job::Request troubled{.count = kProgramsNamed, .only_troubled = true};
+    const auto outcome = co_await access.ask(own->group(), job::command_of(troubled));
+    if (!outcome) co_return found;
+    const json::Value page = json::parse_or_null(outcome->reply.text.view());
+    for (const json::Value& program : page.array("programs")) {
+        const std::string name = program.string("name");
+        found.push_back({access.self(), own->group(), own->name,
+                         "the program " + name + " " + program.string("trouble"),
+                         "Run asterias ps " + name + " and asterias logs " + name +
+                             " to see more, and remove the cause or kill the program.",
+                         admin::Severity::Warning});
+    }
+    co_return found;
+}
+
+}  // namespace asterias::node

@@ -1,0 +1,270 @@
+#include "tool/job/client.h"
+
+#include <csignal>
+#include <cstdio>
+#include <map>
+#include <random>
+#include <thread>
+
+#include "client/console/version.h"
+#include "facet/job/requests.h"
+
+namespace asterias::app {
+namespace {
+
+using JobClock = std::chrono::steady_clock;
+
+constexpr Duration kJobPatience = seconds(30), kJobAgain = milliseconds(100);
+constexpr Duration kQuietWait = seconds(2);
+constexpr std::string_view kLogWaitMs = "300";  // a signal is noticed after so long
+constexpr size_t kNameStemBytesMost = 24, kLineBytesMost = size_t{64} * 1024;
+
+std::string random_digits(size_t count) {
+    std::random_device chance;
+    std::string digits;
+    while (digits.size() < count)
+        digits += "0123456789abcdef"[chance() % 16];
+    return digits;
+}
+
+bool may_pass(std::string_view error) {
+    return error.starts_with("TRYAGAIN ") || error.starts_with("UNKNOWN ") ||
+           error.starts_with("CLUSTERDOWN ") || error.starts_with("LOADING ");
+}
+
+// Holds back the signals that end a command, so that it can pass them on.
+class HeldSignals {
+public:
+    explicit HeldSignals(bool holds) {
+        ::sigemptyset(&held_);
+        if (holds)
+            for (const int number : {SIGINT, SIGTERM, SIGHUP, SIGPIPE})
+                if (struct sigaction now{};
+                    ::sigaction(number, nullptr, &now) == 0 && now.sa_handler != SIG_IGN)
+                    ::sigaddset(&held_, number);
+        ::pthread_sigmask(SIG_BLOCK, &held_, &before_);
+    }
+    HeldSignals(const HeldSignals&) = delete;
+    ~HeldSignals() {
+        take();
+        ::pthread_sigmask(SIG_SETMASK, &before_, nullptr);
+    }
+
+    // The number of those that have come, without SIGPIPE.
+    int take() {
+        const timespec at_once{};
+        int count = 0;
+        for (int number = 0; (number = ::sigtimedwait(&held_, nullptr, &at_once)) > 0;)
+            count += number != SIGPIPE;
+        return count;
+    }
+    static bool is_interrupted() {
+        sigset_t pending;
+        return ::sigpending(&pending) == 0 && ::sigismember(&pending, SIGINT) == 1;
+    }
+
+private:
+    sigset_t held_{}, before_{};
+};
+
+class OutputPrinter {
+public:
+    explicit OutputPrinter(const JobClient::Following& how) : how_(how) {}
+
+    // The copies write at the same time, so only whole lines are printed with their numbers.
+    void print(uint64_t copy, bool is_error, std::string_view bytes) {
+        if (how_.take) return how_.take(copy, is_error, bytes);
+        if (!how_.names_copies) return write(is_error, bytes);
+        std::string& rest = unfinished_[{copy, is_error}];
+        rest += bytes;
+        if (rest.size() > kLineBytesMost && !rest.contains('\n')) rest += '\n';
+        std::string lines;
+        size_t from = 0;
+        for (size_t end = 0; (end = rest.find('\n', from)) != rest.npos; from = end + 1)
+            lines.append(std::to_string(copy)).append("| ").append(rest, from, end + 1 - from);
+        rest.erase(0, from);
+        write(is_error, lines);
+    }
+    void finish() {
+        for (const auto& [source, rest] : unfinished_)
+            if (!rest.empty()) print(source.first, source.second, "\n");
+    }
+
+private:
+    static void write(bool is_error, std::string_view bytes) {
+        std::FILE* stream = is_error ? stderr : stdout;
+        std::fwrite(bytes.data(), 1, bytes.size(), stream);
+        std::fflush(stream);
+    }
+
+    const JobClient::Following& how_;
+    std::map<std::pair<uint64_t, bool>, std::string> unfinished_;
+};
+
+}  // namespace
+
+JobClient::Outcome<JobClient> JobClient::make(const AccessOptions& access, const Caller& caller) {
+    JobClient client(TRY(RedisDoors::make(access, caller)), caller);
+    client.connection_.emplace(TRY(client.doors_.enter()));
+    return client;
+}
+
+std::string JobClient::name_for(std::string_view command) {
+    std::string stem;
+    for (const unsigned char c :
+         command.substr(command.rfind('/') + 1).substr(0, kNameStemBytesMost))
+        if (std::isalnum(c))
+            stem += static_cast<char>(std::tolower(c));
+        else if (!stem.empty())
+            stem += '-';
+    return (stem.empty() ? "run" : stem) + "-" + random_digits(8);
+}
+
+// It outlasts the election of a leader.
+JobClient::Outcome<resp::Value> JobClient::ask(const RespClient::Command& command,
+                                               std::string_view expected) {
+    const auto deadline = JobClock::now() + kJobPatience;
+    std::string trouble = "no node answers";
+    for (;; std::this_thread::sleep_for(kJobAgain)) {
+        if (!connection_)
+            if (auto entered = doors_.enter(true)) connection_.emplace(std::move(*entered));
+        if (connection_) {
+            auto reply = connection_->call(command);
+            const std::string error = reply && reply->is_error() ? reply->text.str() : "";
+            if (reply && (error.empty() || (!expected.empty() && error.starts_with(expected))))
+                return std::move(*reply);
+            if (reply && !may_pass(error)) return std::unexpected(refusal(*reply));
+            trouble = reply ? error : reply.error().context;
+            connection_.reset();
+            doors_.pass_on();
+        }
+        if (JobClock::now() >= deadline || HeldSignals::is_interrupted())
+            return std::unexpected(caller_.fail(
+                kUnreachable, trouble + "; asterias ps will show what became of the program"));
+    }
+}
+
+int JobClient::refusal(const resp::Value& error) const {
+    const std::string text = error.text.str(), rest = text.substr(text.find(' ') + 1);
+    if (text.starts_with("EXISTS ") || text.starts_with("NOTFOUND ") ||
+        text.starts_with("CONFLICT "))
+        return caller_.fail(kCheckFailed, rest);
+    if (!text.starts_with("ERR ")) return caller_.fail(exit_code_of(error), text);
+    const bool is_of_cluster = text.contains("cannot run") || text.contains("upgrade finalize") ||
+                               text.contains("job-programs-max");
+    return caller_.fail(is_of_cluster ? kRefused : kUsage, rest);
+}
+
+JobClient::Outcome<void> JobClient::submit(RespClient::Command command, job::Spec spec) {
+    if (spec.token.empty()) spec.token = random_digits(32);
+    command.push_back(job::json_of(spec));
+    if (const auto checked = job::read_spec(Bytes::copy(command.back())); !checked)
+        return std::unexpected(caller_.fail(kUsage, checked.error().context));
+    TRY(ask(command));
+    return {};
+}
+
+JobClient::Outcome<void> JobClient::start(const std::string& name, job::Spec spec) {
+    return submit({"job.run", name}, std::move(spec));
+}
+
+JobClient::Outcome<void> JobClient::schedule(const std::string& name, const std::string& when,
+                                             job::Spec spec) {
+    return submit({"job.cron", name, when}, std::move(spec));
+}
+
+JobClient::Outcome<json::Value> JobClient::show(const std::string& name) {
+    const resp::Value reply = TRY(ask({"job.show", name}, "NOTFOUND "));
+    return reply.is_error() ? json::Value() : json::parse_or_null(reply.text.view());
+}
+
+JobClient::Outcome<json::Value> JobClient::list(const std::string& prefix, bool with_ended) {
+    std::vector<json::Value> programs;
+    json::Value page;
+    do {
+        RespClient::Command words{"job.list",
+                                  "PREFIX",
+                                  prefix,
+                                  "AFTER",
+                                  page.string("next"),
+                                  "COUNT",
+                                  std::to_string(job::kListCountMax)};
+        if (with_ended) words.emplace_back("ALL");
+        page = json::parse_or_null(TRY(ask(words)).text.view());
+        programs.insert(programs.end(), page["programs"].items.begin(),
+                        page["programs"].items.end());
+    } while (!page.string("next").empty());
+    for (size_t i = 0; i + 1 < page.items.size(); i += 2)
+        if (page.items[i].text.view() == "programs") page.items[i + 1].items = programs;
+    return page;
+}
+
+JobClient::Outcome<json::Value> JobClient::follow(const std::string& name, const Following& how) {
+    HeldSignals signals(how.passes_signals);
+    OutputPrinter printer(how);
+    std::string cursor = "0";
+    uint64_t unconfirmed = 0;
+    int stops = 0;
+    bool has_gap = false;
+    auto tell_at = JobClock::now() + kQuietWait;
+    for (bool goes_on = true; goes_on;) {
+        const bool is_closed = std::ferror(stdout) != 0;
+        if (is_closed && !how.passes_signals) return std::unexpected(kFailed);
+        if (const int more = signals.take() + (is_closed && stops == 0); more > 0)
+            TRY(kill(name, (stops += more) > 1));
+        RespClient::Command words{"job.logs", name, "AFTER", cursor};
+        if (how.waits) words.insert(words.end(), {"WAIT", std::string(kLogWaitMs)});
+        const resp::Value page = TRY(ask(words));
+        if (page.items.size() < 4) {
+            if (JobClock::now() < tell_at) continue;
+            tell_at = JobClock::time_point::max();
+            if (const json::Value program = TRY(show(name)); program.string("state") == "waiting")
+                caller_.tell(name + " waits: " + program.string("reason"));
+            continue;
+        }
+        if (page.items[1].integer != 0 && !std::exchange(has_gap, true))
+            caller_.tell(
+                "some output is missing, since only the last 1 MiB is kept (job-log-bytes-max)");
+        for (const resp::Value& piece : page.items[3].items) {
+            const Bytes& bytes = piece.items.at(2).text;
+            printer.print(piece.items[0].integer, piece.items[1].integer == 2, bytes.view());
+            unconfirmed += bytes.size() + job::kBytesOfPiece;
+        }
+        cursor = page.items[0].text.str();
+        goes_on = how.waits && page.items[2].integer == 0;
+        if (!goes_on || !how.confirms || unconfirmed < job::kLogBytesMax / 4) continue;
+        unconfirmed = 0;
+        TRY(ask({"job.seen", name, cursor}));
+    }
+    printer.finish();
+    if (has_gap && how.confirms && stops == 0) return std::unexpected(kFailed);
+    return show(name);
+}
+
+JobClient::Outcome<json::Value> JobClient::wait_until(
+    const std::string& name, Duration patience,
+    const std::function<bool(const json::Value&)>& holds) {
+    const auto deadline = JobClock::now() + patience;
+    for (;; std::this_thread::sleep_for(kJobAgain / 2)) {
+        json::Value program = TRY(show(name));
+        if (!program.has("state") || program.string("state") == "ended" || holds(program))
+            return program;
+        if (JobClock::now() < deadline) continue;
+        const std::string reason = program.string("reason");
+        return std::unexpected(caller_.fail(kFailed, "the time to wait is over, and " + name +
+                                                         " is still " + program.string("state") +
+                                                         (reason.empty() ? "" : ": ") + reason));
+    }
+}
+
+JobClient::Outcome<bool> JobClient::kill(const std::string& name, bool at_once) {
+    RespClient::Command words{"job.kill", name};
+    if (at_once) words.emplace_back("NOW");
+    return TRY(ask(words)).integer != 0;
+}
+
+JobClient::Outcome<bool> JobClient::remove(const std::string& name) {
+    return TRY(ask({"job.delete", name})).integer != 0;
+}
+
+}  // namespace asterias::app

@@ -1,0 +1,68 @@
+// tool/job/client.h: starts, follows and stops programs through the Redis port of any node. Each
+// request may be repeated, so the client goes on at another node when one is lost.
+// An error is an exit code, and its reason is printed already. Threading: one thread.
+#pragma once
+
+#include <functional>
+
+#include "client/access.h"
+#include "facet/job/spec.h"
+#include "wire/json/json.h"
+
+namespace asterias::app {
+
+class JobClient {
+public:
+    template <typename T>
+    using Outcome = std::expected<T, int>;
+    struct Following {
+        bool waits = true;      // until the program has ended; else only for what is stored
+        bool confirms = false;  // for a program with Spec::is_followed
+        // SIGINT, SIGTERM and a closed output stop the program, and a second signal kills it.
+        bool passes_signals = false;
+        bool names_copies = false;  // each line begins with the number of its copy
+        // If this is set, it receives the output instead of standard output and standard error.
+        std::function<void(uint64_t copy, bool is_error, std::string_view bytes)> take{};
+    };
+
+    static Outcome<JobClient> make(const AccessOptions& access, const Caller& caller);
+    // A name that no other program has, such as python3-5f3a9c for /usr/bin/python3.
+    static std::string name_for(std::string_view command);
+
+    // kCheckFailed: a program of this name has not ended. kRefused: no node can ever run it.
+    Outcome<void> start(const std::string& name, job::Spec spec);
+    Outcome<void> schedule(const std::string& name, const std::string& when, job::Spec spec);
+    // The document of JOB.SHOW, or a null value if there is no such program. It has `state`
+    // (waiting, running, scheduled, stopping or ended), `exit_code`, `reason`, and `copies` with
+    // `copy`, `state` (waiting, starting, running, listening, stopping or ended), `node`, `host`,
+    // `ports`, `restarts`, `exit_code` and `reason`.
+    Outcome<json::Value> show(const std::string& name);
+    // The document of JOB.LIST with all its pages: `programs` as in show(), and `nodes`.
+    Outcome<json::Value> list(const std::string& prefix, bool with_ended);
+    // Prints the output. Returns the document of show() from behind the last byte.
+    Outcome<json::Value> follow(const std::string& name, const Following& how);
+    // Returns that document once `holds` is true of it, or the program has ended. kFailed: the
+    // time is up.
+    Outcome<json::Value> wait_until(const std::string& name, Duration patience,
+                                    const std::function<bool(const json::Value&)>& holds);
+    // Does not wait for the end. Returns false if the program had ended, or does not exist.
+    Outcome<bool> kill(const std::string& name, bool at_once = false);
+    // Forgets a program that has ended, with its output.
+    Outcome<bool> remove(const std::string& name);
+
+    RedisDoors& doors() { return doors_; }
+
+private:
+    JobClient(RedisDoors doors, const Caller& caller) : doors_(std::move(doors)), caller_(caller) {}
+    // Only an error that begins with `expected` is returned as a value.
+    Outcome<resp::Value> ask(const RespClient::Command& command, std::string_view expected = {});
+    // Prints the error, and returns its exit code.
+    int refusal(const resp::Value& error) const;
+    Outcome<void> submit(RespClient::Command command, job::Spec spec);
+
+    RedisDoors doors_;
+    Caller caller_;
+    std::optional<RespClient> connection_;
+};
+
+}  // namespace asterias::app
