@@ -81,7 +81,7 @@ size_t FileTrial::begin_write(bool is_upload) {
     ledger_.writes.push_back({any_key("in/"), is_upload ? "e" + std::to_string(place) : "", now()});
     if (!is_upload) return place;
     const uint64_t kind = prng_.below(40);
-    const size_t least = kind == 0 ? chunk::kChunkBytes : kind < 8 ? 0 : file::kInlineBytesMax;
+    const size_t least = kind == 0 ? chunk::kChunkBytes : kind < 8 ? 0 : file::kUnchunkedBytesMax;
     std::string content(least + prng_.below(2000), static_cast<char>(place));
     for (size_t at = 0; at < content.size(); at += 61)
         content[at] = static_cast<char>(prng_.below(256));

@@ -1,4 +1,4 @@
-// edge/collector/door.h: the door that deletes the chunks of garbage, and puts the arrivals of files
+// edge/collector/door.h: the door that deletes the chunks of garbage, and puts arrivals of files
 // into their queues. It has no port, and works on the first shard of the node that leads @files.
 // Two nodes that both believe they lead do no harm. Threading: one shard.
 #pragma once

@@ -2,7 +2,7 @@
 
 #include <set>
 
-#include "wire/json/json.h"
+#include "wire/json/writer.h"
 
 namespace asterias::file {
 namespace {
@@ -12,12 +12,11 @@ std::string arrival_key(const Outbox& outbox, uint64_t number) {
 }
 
 Bytes message_of(const Bucket& bucket, const Entry& entry, int64_t now_ms) {
-    std::string text = "{\"bucket\":" + json::quoted(bucket.name) + ",\"key\":";
-    json::append_bytes(text, entry.key);
-    text += ",\"bytes\":" + std::to_string(entry.bytes) + ",\"etag\":" + json::quoted(entry.etag) +
-            ",\"version\":" + json::quoted(std::to_string(entry.version)) +
-            ",\"time_ms\":" + std::to_string(now_ms) + "}";
-    return Bytes::copy(text);
+    json::Object message;
+    message.add("bucket", bucket.name).add("key", json::Data{entry.key}).add("bytes", entry.bytes);
+    message.add("etag", entry.etag).add("version", std::to_string(entry.version));
+    message.add("time_ms", now_ms);
+    return Bytes::copy(message.text());
 }
 
 }  // namespace

@@ -48,7 +48,7 @@ Manifest manifest_of(Store& store, const Name& name) {
 Outcome<Entry> commit(Store& store, const Commit& call) {
     StoredBucket* bucket = TRY(check_target(store, call.path, call.headers, call.etag));
     const bool has_blob = call.extent.blob != 0;
-    if (call.content.size() > (has_blob ? 0 : kInlineBytesMax)) return refuse(Refusal::Invalid);
+    if (call.content.size() > (has_blob ? 0 : kUnchunkedBytesMax)) return refuse(Refusal::Invalid);
     const auto old = TRY(find_if(store, call.path, call.condition));
     TRY(seal(store, call.extent));
     const uint64_t version = has_blob ? call.extent.blob : store.new_id();

@@ -120,7 +120,7 @@ void Download::Stream::on_chunk(uint64_t number, const kv::Reply& reply) {
     deliver();
 }
 
-// A failed piece stays in front, so that later reads fail too. The callback may destroy this object.
+// A failed piece stays in front, so later reads fail too. The callback may destroy this object.
 void Download::Stream::deliver() {
     if (!done_ || (left_ > 0 && !pieces_.front().content)) return;
     file::Outcome<Bytes> outcome = left_ == 0 ? Bytes() : *pieces_.front().content;

@@ -85,11 +85,11 @@ struct FileStreams : testing::Test {
 };
 
 TEST_F(FileStreams, EverySizeAndRangeComesBack) {
-    for (const size_t size : {size_t{0}, file::kInlineBytesMax, file::kInlineBytesMax + 1,
+    for (const size_t size : {size_t{0}, file::kUnchunkedBytesMax, file::kInlineBytesMax + 1,
                               kChunkBytes, kChunkBytes + 1, 10 * kChunkBytes - 1}) {
         const std::string content = pattern(size);
         ASSERT_EQ(put(content, size % 2 ? size : 300'000).value().bytes, size);
-        EXPECT_EQ(object().manifest.extents.empty(), size <= file::kInlineBytesMax);
+        EXPECT_EQ(object().manifest.extents.empty(), size <= file::kUnchunkedBytesMax);
         EXPECT_TRUE(get().value() == content) << size;
         for (const size_t offset : {size / 2, std::min(size, kChunkBytes - 1), size})
             EXPECT_TRUE(get({offset, kChunkBytes}).value() == content.substr(offset, kChunkBytes));

@@ -100,7 +100,7 @@ void Upload::Stream::fill_buffer() {
 
 bool Upload::Stream::has_chunk() const {
     if (goal_ == Goal::Room) return buffer_.size() == chunk::kChunkBytes;
-    return !buffer_.empty() && (goal_ == Goal::Part || bytes_ > file::kInlineBytesMax);
+    return !buffer_.empty() && (goal_ == Goal::Part || bytes_ > file::kUnchunkedBytesMax);
 }
 
 // The callback may destroy this object.

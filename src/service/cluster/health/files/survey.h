@@ -1,4 +1,4 @@
-// service/cluster/health/files/survey.h: the findings for files that have lost their chunks, and for
+// service/cluster/health/files/survey.h: the findings for chunks that no file can reach, and for
 // garbage and arrivals that wait too long. Nothing here creates a keyspace of the files.
 // Threading: shard 0; `access` outlives the task.
 #pragma once
