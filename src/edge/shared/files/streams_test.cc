@@ -85,7 +85,7 @@ struct FileStreams : testing::Test {
 };
 
 TEST_F(FileStreams, EverySizeAndRangeComesBack) {
-    for (const size_t size : {size_t{0}, file::kUnchunkedBytesMax, file::kInlineBytesMax + 1,
+    for (const size_t size : {size_t{0}, file::kUnchunkedBytesMax, file::kUnchunkedBytesMax + 1,
                               kChunkBytes, kChunkBytes + 1, 10 * kChunkBytes - 1}) {
         const std::string content = pattern(size);
         ASSERT_EQ(put(content, size % 2 ? size : 300'000).value().bytes, size);
