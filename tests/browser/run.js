@@ -15,6 +15,7 @@ for (const name of [
   "queues",
   "topics",
   "flows",
+  "files",
   "etcd",
   "modes",
 ])

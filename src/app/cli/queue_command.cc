@@ -3,10 +3,10 @@
 #include <cstdio>
 
 #include "app/cli/queue_operations.h"
-#include "app/cli/reply_map.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/keys.h"
+#include "client/reply_map.h"
 #include "facet/queue/requests.h"
 
 namespace asterias::app {

@@ -9,10 +9,10 @@
 #include <thread>
 
 #include "app/cli/commands.h"
-#include "app/cli/reply_map.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/keys.h"
+#include "client/reply_map.h"
 
 namespace asterias::app {
 namespace {

@@ -2,10 +2,10 @@
 #include <cstdio>
 
 #include "app/cli/calls/rule_text.h"
-#include "app/cli/reply_map.h"
 #include "app/config/toml_document.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
+#include "client/reply_map.h"
 #include "facet/route/requests.h"
 #include "wire/json/document.h"
 

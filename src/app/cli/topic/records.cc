@@ -6,10 +6,10 @@
 #include <thread>
 #include <unistd.h>
 
-#include "app/cli/reply_map.h"
 #include "app/cli/topic/session.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
+#include "client/reply_map.h"
 #include "facet/topic_commands/requests.h"
 
 namespace asterias::app {

@@ -4,10 +4,10 @@
 #include <cstdio>
 #include <thread>
 
-#include "app/cli/reply_map.h"
 #include "app/cli/topic/session.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
+#include "client/reply_map.h"
 
 namespace asterias::app {
 namespace {

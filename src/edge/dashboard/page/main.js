@@ -4,6 +4,7 @@ import { dataPage, search } from "./data.js";
 import { h, patch, redraw } from "./dom.js";
 import { etcdPage } from "./etcd.js";
 import { eventsPage } from "./events.js";
+import { filesPage } from "./files.js";
 import { flowsPage } from "./flows.js";
 import { clock, sentence } from "./format.js";
 import { keyspacesPage } from "./keyspaces.js";
@@ -12,6 +13,7 @@ import { modesPage } from "./modes.js";
 import { linkTo, nodesPage } from "./nodes.js";
 import { overviewPage } from "./overview.js";
 import { actions, attempt, badge, button, field, heading, icon, input, notice } from "./parts.js";
+import { programsPage } from "./programs.js";
 import { queuesPage } from "./queues.js";
 import { servicesPage } from "./services.js";
 import { follow, live } from "./stream.js";
@@ -26,7 +28,9 @@ const PAGES = {
   data: dataPage,
   queues: queuesPage,
   topics: topicsPage,
+  files: filesPage,
   flows: flowsPage,
+  programs: programsPage,
   locks: locksPage,
   services: servicesPage,
   etcd: etcdPage,

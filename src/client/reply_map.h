@@ -1,4 +1,4 @@
-// app/cli/reply_map.h: reads a reply that is a map, which RESP2 sends as an array of names and
+// client/reply_map.h: reads a reply that is a map, which RESP2 sends as an array of names and
 // values. Threading: pure functions.
 #pragma once
 

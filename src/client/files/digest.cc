@@ -1,0 +1,23 @@
+#include "client/files/digest.h"
+
+#include <openssl/evp.h>
+
+namespace asterias::app {
+
+Result<std::string> md5_of(std::string_view bytes) {
+    std::string digest(16, '\0');
+    if (EVP_Digest(bytes.data(), bytes.size(), reinterpret_cast<unsigned char*>(digest.data()),
+                   nullptr, EVP_md5(), nullptr) == 1)
+        return digest;
+    return fail(Errc::Unsupported, "the OpenSSL of this system has no MD5, which ETags need");
+}
+
+std::string hex_digits_of(std::string_view bytes) {
+    std::string digits;
+    for (const char byte : bytes)
+        for (const int shift : {4, 0})
+            digits.push_back("0123456789abcdef"[byte >> shift & 15]);
+    return digits;
+}
+
+}  // namespace asterias::app

@@ -1,0 +1,90 @@
+// client/files/files.h: the files of a cluster, through the commands FILE.* of any Redis port.
+// 1. A path is BUCKET/KEY.
+// 2. If a node is lost or a leader changes, a call goes on at the next node, for up to 30 s.
+// 3. The context of an error is a sentence for the user, and nothing is printed. Codes: NotFound,
+//    AlreadyExists, InvalidArgument, Conflict (refused), Io (a local file), Unavailable (nothing
+//    was done), and Timeout (a change may have been made).
+// Threading: one thread for each client. Clients may be made from the same doors.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "client/files/link.h"
+
+namespace asterias::app {
+
+struct FileInfo {
+    std::string path;
+    uint64_t size = 0;
+    int64_t modified_ms = 0;
+    std::string etag{};
+    std::string version{};   // differs for each upload to this path
+    bool is_folder = false;  // in a listing: it stands for all paths that begin with `path`
+};
+
+struct UploadInfo {
+    std::string path, id;
+    int64_t began_ms = 0;
+};
+
+// Receives the bytes that are done. An error ends the transfer.
+using FileProgress = std::function<Result<>(uint64_t done)>;
+
+struct PutOptions {
+    std::string type{};  // the media type
+    bool if_absent = false;
+    bool resumes = false;   // use the parts of an unfinished upload that equal the source
+    size_t part_bytes = 0;  // or 0 for 8 MiB, and more if the source needs that
+    FileProgress progress{};
+};
+struct PutResult {
+    FileInfo file;
+    uint64_t resumed_bytes = 0;  // were there already
+};
+
+class FileClient {
+public:
+    // Enter the doors once before, so that a password is asked for.
+    explicit FileClient(const RedisDoors& doors) : link_(doors) {}
+
+    // Returns false if the bucket exists already.
+    Result<bool> create_bucket(const std::string& bucket);
+    Result<FileInfo> info(const std::string& path);
+    // Visits the files whose paths begin with `prefix`, in order. If it is not `recursive`, those
+    // with a further slash are one folder.
+    Result<> list(const std::string& prefix, bool recursive,
+                  const std::function<Result<>(const FileInfo&)>& visit);
+    // At most `length` bytes of this version, and none at its end. Conflict: it was replaced.
+    Result<Bytes> read(const FileInfo& file, uint64_t offset, uint64_t length);
+    // Writes the file from `offset` on to the descriptor.
+    Result<> get(const FileInfo& file, uint64_t offset, int descriptor,
+                 const FileProgress& progress = {});
+    // Stores what the descriptor has up to its end. The file appears whole or not at all.
+    Result<PutResult> put(const std::string& path, int descriptor, const PutOptions& options = {});
+    Result<FileInfo> put_text(const std::string& path, const std::string& content);
+    // Returns false if there was no such file.
+    Result<bool> remove(const std::string& path);
+    // Deletes the files whose paths begin with `prefix`, and returns their number.
+    Result<uint64_t> remove_all(const std::string& prefix);
+    // Renames a file, or all files of a folder if both end with a slash, in one step.
+    // AlreadyExists: the target exists.
+    Result<> rename(const std::string& from, const std::string& to, bool replaces = false);
+    // The unfinished uploads whose paths begin with `prefix`.
+    Result<std::vector<UploadInfo>> uploads(const std::string& prefix);
+
+    // As link().ask(), and an error names the path that is the command's first argument.
+    Result<resp::Value> ask(RespClient::Command command);
+    RetryingLink& link() { return link_; }
+
+private:
+    RetryingLink link_;
+};
+
+// Reads a reply that describes a file.
+FileInfo file_info_in(const resp::Value& reply);
+// The exit code for an error of this client.
+int exit_code_of(const Error& error);
+
+}  // namespace asterias::app

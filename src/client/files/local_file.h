@@ -1,0 +1,56 @@
+// client/files/local_file.h: a file of this machine, with errors that name it.
+// Threading: one thread, but any thread may read at an offset.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+
+namespace asterias::app {
+
+class LocalFile {
+public:
+    LocalFile() = default;
+    LocalFile(LocalFile&& other) noexcept { *this = std::move(other); }
+    LocalFile& operator=(LocalFile&& other) noexcept;
+    ~LocalFile();
+
+    // For reading.
+    static Result<LocalFile> open(const std::string& path);
+    // For reading and writing. What the file has already stays.
+    static Result<LocalFile> create(const std::string& path);
+    // A file without a name, which is gone when it is closed.
+    static Result<LocalFile> temporary(const std::string& folder);
+    // The descriptor stays open, and shares its position with the result.
+    static Result<LocalFile> copy_of(int descriptor, std::string name);
+
+    bool is_open() const { return descriptor_ >= 0; }
+    int descriptor() const { return descriptor_; }
+    Result<uint64_t> size() const;
+    // Fills `into` unless the file ends first, and returns the number of bytes.
+    Result<size_t> read(std::span<char> into, std::optional<uint64_t> offset = {}) const;
+    // Returns the bytes that are there now, or 0 at the end.
+    Result<size_t> read_some(std::span<char> into, std::optional<uint64_t> offset = {}) const;
+    Result<> write(std::string_view bytes);
+    Result<> seek(uint64_t offset);
+    Result<> sync();
+
+private:
+    static Result<LocalFile> of(int descriptor, std::string name, const char* action);
+
+    int descriptor_ = -1;
+    std::string name_;
+};
+
+// The error for errno, such as "cannot read NAME: Permission denied". Its code is Io.
+std::unexpected<Error> local_error(const char* action, const std::string& name);
+// The paths of the regular files below a folder, relative to it and sorted. A link to a file
+// counts, and a link to a folder is not followed. `skips` receives the name of each entry.
+Result<std::vector<std::string>> files_below(
+    const std::string& folder, const std::function<bool(std::string_view)>& skips = {});
+
+}  // namespace asterias::app

@@ -1,0 +1,1 @@
+module(COLD DEPS base proto/resp client/console client HEAVY OpenSSL::Crypto)

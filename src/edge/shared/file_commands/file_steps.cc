@@ -1,0 +1,326 @@
+#include "edge/shared/file_commands/file_steps.h"
+
+#include <algorithm>
+
+#include "edge/shared/files/download.h"
+#include "edge/shared/files/upload.h"
+#include "edge/shared/gateway.h"
+#include "edge/shared/topics/steps.h"
+#include "facet/file_commands/requests.h"
+
+namespace asterias::edge {
+namespace {
+
+constexpr const char* kMediaTypeHeader = "content-type";
+
+Fields fields_of(const std::string& bucket, const file::Entry& entry) {
+    return Fields()
+        .add("path", bulk_of(bucket + "/" + entry.key))
+        .add("bytes", count_of(entry.bytes))
+        .add("modified_ms", entry.modified_ms)
+        .add("etag", bulk_of(entry.etag))
+        .add("version", bulk_of(std::to_string(entry.version)));
+}
+
+template <typename Items, typename Make>
+kv::Reply rows_of(const Items& items, Make make) {
+    kv::Reply rows = kv::Reply::list();
+    for (const auto& item : items)
+        rows.items.push_back(make(item));
+    return rows;
+}
+
+// A user sees the buckets of which it may read all files.
+bool may_see(const User& user, const file::Bucket& bucket) {
+    const users::Rights* rights = user.restrictions();
+    return !rights || std::ranges::any_of(rights->grants(), [&](const users::Grant& grant) {
+        return grant.covers(users::Space::Key, users::kRead, bucket.name + "/");
+    });
+}
+
+kv::Reply bucket_row(const file::Bucket& bucket) {
+    const auto rule_row = [&](const file::ArrivalRule& rule) {
+        return Fields()
+            .add("prefix", bulk_of(bucket.name + "/" + rule.prefix))
+            .add("queue", bulk_of(rule.queue))
+            .take();
+    };
+    return Fields()
+        .add("name", bulk_of(bucket.name))
+        .add("files", count_of(bucket.objects))
+        .add("bytes", count_of(bucket.bytes))
+        .add("created_ms", bucket.created_ms)
+        .add("arrivals", rows_of(bucket.arrivals, rule_row))
+        .take();
+}
+
+kv::Reply totals_reply(const file::Surveyed& surveyed) {
+    const file::Totals& totals = surveyed.totals;
+    return Fields()
+        .add("buckets", count_of(totals.buckets))
+        .add("files", count_of(totals.objects))
+        .add("bytes", count_of(totals.bytes))
+        .add("uploads", count_of(totals.multiparts))
+        .add("writing", count_of(totals.open_blobs))
+        .add("garbage", count_of(totals.retired + totals.garbage))
+        .add("arrivals", count_of(totals.arrivals))
+        .take();
+}
+
+kv::Reply parts_reply(const file::Parts& found) {
+    return rows_of(found.parts, [](const file::Part& part) {
+        return Fields()
+            .add("number", part.number)
+            .add("bytes", count_of(part.extent.bytes))
+            .add("etag", bulk_of(part.etag))
+            .take();
+    });
+}
+
+class FileSteps final : public Steps {
+public:
+    FileSteps(Client& client, file_commands::Request request, size_t bytes)
+        : client_(client),
+          gateway_(client.gateway),
+          files_(*gateway_.files),
+          request_(std::move(request)) {
+        charge(bytes);
+    }
+    ~FileSteps() override { gateway_.command_budget.release(charged_); }
+
+    void begin() override;
+    bool take(kv::Reply&, const execute::Listing*) override { return true; }
+
+private:
+    // A callback that gives a value to `next`, or ends the command with the failure. It does
+    // nothing if the client has gone.
+    template <typename Next>
+    auto then(Next next) {
+        return [self = anchor_.weak(), go_on = std::move(next)](auto outcome) mutable {
+            FileSteps* steps = self.get();
+            if (!steps || steps->client_.ended) return;
+            outcome ? go_on(std::move(*outcome)) : steps->on_failure(outcome.error());
+        };
+    }
+    // Ends the command with the reply that `make` makes of the answer.
+    template <typename Question, typename Make>
+    void ask(const Question& question, Make make) {
+        files_.ask(question).then(then([this, make](const auto& answer) { finish(make(answer)); }));
+    }
+    // These two may destroy this object.
+    void finish(kv::Reply reply) { client_.on_outcome(tag, {std::move(reply)}); }
+    void on_failure(const file::Failure& failure);
+    void charge(size_t bytes) {
+        gateway_.command_budget.charge(bytes);
+        charged_ += bytes;
+    }
+
+    std::vector<file::Header> headers() const;
+    std::string key_after() const;
+    void write_value(std::function<void()> commit);
+    void put();
+    void put_part();
+    void complete();
+    void open(const file::Object& object);
+    void read_on();
+    void describe();
+    void list_files();
+    void list_uploads();
+    void list_buckets(const std::string& after);
+
+    Client& client_;
+    Gateway& gateway_;
+    Files& files_;
+    const file_commands::Request request_;
+    size_t charged_ = 0;  // to CommandBudget
+    std::optional<Upload> upload_;
+    std::optional<Download> download_;
+    BytesBuilder content_;
+    kv::Reply buckets_ = kv::Reply::list();
+    Anchor<FileSteps> anchor_{*this};
+};
+
+void FileSteps::begin() {
+    using enum resp::CommandId;
+    const file::Path& path = request_.path;
+    const auto count = [](const file::Count& answer) { return count_of(answer.count); };
+    const auto one = [](const file::Nothing&) { return count_of(1); };
+    switch (request_.command) {
+        case FilePut:
+            return put();
+        case FileGet:
+            return files_.ask(file::Stat{path}).then(then([this](const auto& it) { open(it); }));
+        case FileInfo:
+            return describe();
+        case FileList:
+            return list_files();
+        case FileDelete:
+            if (request_.is_prefix) return ask(file::RemovePrefix{path.bucket, path.key}, count);
+            return ask(file::Remove{path.bucket, {path.key}}, count);
+        case FileRename:
+            return ask(file::Rename{path, request_.target, request_.is_prefix, request_.replaces},
+                       count);
+        case FileCopy:
+            return ask(
+                file::Copy{path, request_.target, {}, {}, {request_.if_absent}},
+                [this](const auto& it) { return fields_of(request_.target.bucket, it).take(); });
+        case FileBegin:
+            return ask(file::BeginMultipart{path, headers()},
+                       [](const file::Count& id) { return bulk_of(std::to_string(id.count)); });
+        case FilePart:
+            return put_part();
+        case FileParts:
+            return ask(file::ListParts{path, request_.upload, 0, file::kPartsMax}, parts_reply);
+        case FileComplete:
+            return complete();
+        case FileAbort:
+            return ask(file::AbortMultipart{path, request_.upload}, one);
+        case FileUploads:
+            return list_uploads();
+        case FileCreate:
+            return ask(file::MakeBucket{path.bucket}, one);
+        case FileDrop:
+            return ask(file::RemoveBucket{path.bucket}, one);
+        case FileBuckets:
+            return list_buckets(request_.after);
+        case FileNotify:
+            return ask(file::SetArrivals{path.bucket, {path.key, request_.queue}}, count);
+        default:
+            return ask(file::Survey{}, totals_reply);
+    }
+}
+
+void FileSteps::on_failure(const file::Failure& failure) {
+    finish(failure.why == file::Refusal::BucketExists ? count_of(0) : error_of(failure.text));
+}
+
+std::vector<file::Header> FileSteps::headers() const {
+    if (request_.type.empty()) return {};
+    return {{kMediaTypeHeader, request_.type}};
+}
+
+std::string FileSteps::key_after() const {
+    return request_.after.substr(request_.after.find('/') + 1);
+}
+
+void FileSteps::write_value(std::function<void()> commit) {
+    upload_.emplace(files_).write(request_.value).then(then([commit](file::Nothing) { commit(); }));
+}
+
+void FileSteps::put() {
+    write_value([this] {
+        upload_->finish(file::Commit{request_.path, request_.etag, headers(), {request_.if_absent}})
+            .then(then([this](const file::Entry& entry) {
+                finish(fields_of(request_.path.bucket, entry).take());
+            }));
+    });
+}
+
+void FileSteps::put_part() {
+    write_value([this] {
+        upload_
+            ->finish(
+                file::CommitPart{request_.path, request_.upload, {request_.part, request_.etag}})
+            .then(then([this](const file::Part& part) { finish(bulk_of(part.etag)); }));
+    });
+}
+
+void FileSteps::complete() {
+    file::CompleteMultipart call{.path = request_.path,
+                                 .id = request_.upload,
+                                 .etag = request_.etag,
+                                 .condition = {request_.if_absent}};
+    for (uint32_t number = 0; const std::string& etag : request_.tags)
+        call.parts.push_back({++number, etag});
+    ask(call, [this](const auto& entry) { return fields_of(request_.path.bucket, entry).take(); });
+}
+
+void FileSteps::open(const file::Object& object) {
+    if (request_.version != 0 && request_.version != object.entry.version)
+        return on_failure(file::failure_of(file::Refusal::Changed));
+    const uint64_t rest = object.entry.bytes - std::min(object.entry.bytes, request_.offset);
+    const uint64_t bytes = std::min(rest, request_.length.value_or(rest));
+    if (bytes > file_commands::kReadBytesMax)
+        return finish(error_of(
+            "ERR a reply has at most 16 MiB of a file (file-read-bytes-max). Read it in ranges "
+            "with OFFSET and LENGTH, or with asterias file get"));
+    if (gateway_.command_budget.refuses()) return finish(error_of(execute::kBusyMemory));
+    charge(bytes);
+    content_ = BytesBuilder(bytes);
+    download_.emplace(files_, object, Download::Range{request_.offset, bytes});
+    read_on();
+}
+
+void FileSteps::read_on() {
+    if (download_->left() == 0) return finish(kv::Reply::bulk(content_.take()));
+    download_->read().then(then([this](const Bytes& piece) {
+        content_.append(piece.view());
+        read_on();
+    }));
+}
+
+void FileSteps::describe() {
+    ask(file::Stat{request_.path}, [this](const file::Object& object) {
+        const auto& all = object.manifest.headers;
+        const auto type = std::ranges::find(all, kMediaTypeHeader, &file::Header::name);
+        return fields_of(request_.path.bucket, object.entry)
+            .add("type", type == all.end() ? kv::Reply::nil() : bulk_of(type->value))
+            .take();
+    });
+}
+
+void FileSteps::list_files() {
+    const file::List question{request_.path.bucket, request_.path.key,
+                              request_.is_recursive ? "" : "/", key_after(), request_.count};
+    ask(question, [&bucket = request_.path.bucket](const file::Listing& page) {
+        const auto path_of = [&](const std::string& key) { return bulk_of(bucket + "/" + key); };
+        const auto row = [&](const file::Entry& entry) { return fields_of(bucket, entry).take(); };
+        return Fields()
+            .add("files", rows_of(page.entries, row))
+            .add("folders", rows_of(page.prefixes, path_of))
+            .add("next", page.has_more ? path_of(page.last) : kv::Reply::nil())
+            .take();
+    });
+}
+
+void FileSteps::list_uploads() {
+    const file::ListMultiparts question{request_.path.bucket, request_.path.key, key_after(),
+                                        request_.upload, request_.count};
+    ask(question, [&bucket = request_.path.bucket](const file::Multiparts& page) {
+        return rows_of(page.uploads, [&](const file::Multipart& upload) {
+            const auto type =
+                std::ranges::find(upload.headers, kMediaTypeHeader, &file::Header::name);
+            return Fields()
+                .add("path", bulk_of(bucket + "/" + upload.key))
+                .add("upload", bulk_of(std::to_string(upload.id)))
+                .add("began_ms", upload.began_ms)
+                .add("type", type == upload.headers.end() ? kv::Reply::nil() : bulk_of(type->value))
+                .add("owner", upload.owner.empty() ? kv::Reply::nil() : bulk_of(upload.owner))
+                .take();
+        });
+    });
+}
+
+void FileSteps::list_buckets(const std::string& after) {
+    files_.ask(file::ListBuckets{after}).then(then([this](const file::Buckets& page) {
+        for (const file::Bucket& bucket : page.buckets)
+            if (buckets_.items.size() < request_.count && may_see(client_.user, bucket))
+                buckets_.items.push_back(bucket_row(bucket));
+        if (page.has_more && !page.buckets.empty() && buckets_.items.size() < request_.count)
+            return list_buckets(page.buckets.back().name);
+        finish(std::move(buckets_));
+    }));
+}
+
+}  // namespace
+
+void start_on_files(Client& client, const resp::CommandSpec& spec, const kv::Command& command) {
+    if (spec.flags & resp::kWrite && (!command.request.client.empty() || !client.may_wait))
+        return client.refuse(
+            "ERR changes of files do not work with ASTERIAS.REQUEST or an Idempotency-Key");
+    client.begin(std::make_unique<FileSteps>(client, file_commands::request_in(command),
+                                             execute::bytes_of(command)),
+                 Show::AsIs);
+}
+
+}  // namespace asterias::edge

@@ -1,0 +1,37 @@
+// facet/file_commands/requests.h: the commands FILE.* as data. They translate to a call that only
+// carries their words. No leader runs that call, because the chunks of a file lie in several groups
+// (edge/shared/file_commands).
+// Threading: pure functions.
+#pragma once
+
+#include <optional>
+#include <span>
+
+#include "facet/file/calls.h"
+#include "proto/resp/command_table.h"
+
+namespace asterias::file_commands {
+
+inline constexpr uint64_t kReadBytesMax = 16 * 1024 * 1024;  // file-read-bytes-max
+
+struct Request {
+    resp::CommandId command{};
+    file::Path path{}, target{};  // the key of a prefix may be empty, and that of a bucket is
+    Bytes value{};
+    std::string after{}, type{}, etag{}, queue{};
+    std::vector<std::string> tags{};
+    uint64_t upload = 0, version = 0, offset = 0, count = file::kListedMax;
+    std::optional<uint64_t> length{};
+    uint32_t part = 0;
+    bool if_absent = false, replaces = false, is_recursive = false;
+    bool is_prefix = false;  // the paths stand for all that begin with them
+};
+// `words` follow the name of the command. Errors: InvalidArgument, with a whole error reply.
+Result<Request> read_request(resp::CommandId command, std::span<const Bytes> words);
+// Requires: the command is the translation of a command FILE.*.
+Request request_in(const kv::Command& command);
+
+// BUCKET/KEY, which is the name that rights judge.
+inline std::string text_of(const file::Path& path) { return path.bucket + "/" + path.key; }
+
+}  // namespace asterias::file_commands
