@@ -1,0 +1,38 @@
+// tool/mapreduce/input.h: divides the inputs of a job into splits, each of which one mapper reads.
+// Threading: any thread may open a split, once.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "tool/mapreduce/job.h"
+#include "tool/mapreduce/lines.h"
+#include "tool/mapreduce/state.h"
+
+namespace asterias::mapreduce {
+
+struct Split {
+    std::string origin;                    // the file, keyspace or topic, as a location
+    std::string part;                      // "bytes 0 to 99" or "partition 3", or empty for all
+    std::optional<uint64_t> bytes;         // if that is known
+    std::function<Result<Source>()> open;  // the source returns whole lines
+};
+
+struct InputContext {
+    const app::RedisDoors* doors;  // null if all inputs are local
+    uint32_t parallel;
+    JobState& state;  // outlives the splits
+};
+
+// Errors: NotFound and InvalidArgument, which name the input, and those of app::FileClient.
+Result<std::vector<Split>> splits_of(const std::vector<Location>& inputs,
+                                     const InputContext& context);
+
+// Several splits that take turns at one source, for an input that cannot be divided beforehand.
+std::vector<Split> shared_splits(const std::string& origin, Source lines, size_t count);
+// These two are in records.cc. A key or a record is the line KEY<TAB>VALUE.
+Result<std::vector<Split>> keyspace_splits(const Location& keyspace, const InputContext& context);
+Result<std::vector<Split>> topic_splits(const Location& topic, const InputContext& context);
+
+}  // namespace asterias::mapreduce

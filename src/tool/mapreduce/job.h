@@ -1,0 +1,46 @@
+// tool/mapreduce/job.h: a job of `asterias mapreduce`, as every engine receives it.
+// Threading: plain data.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "client/access.h"
+
+namespace asterias::mapreduce {
+
+inline constexpr size_t kLineBytesMax = 64 * 1024 * 1024;  // mapreduce-line-bytes-max
+inline constexpr uint32_t kReducersMax = 4096;     // mapreduce-reducers-max
+
+struct Location {
+    enum class Kind : uint8_t { Local, Files, Keyspace, Topic, Standard };
+    Kind kind = Kind::Local;
+    std::string name;  // a local path, BUCKET/PATH, or the name of a keyspace or a topic
+
+    // As the user writes it.
+    std::string text() const;
+};
+// Reads files:BUCKET/PATH, s3://BUCKET/PATH, keyspace:NAME, topic:NAME, `-` or a local path.
+// Errors: InvalidArgument.
+Result<Location> location_of(std::string_view text);
+
+struct Job {
+    std::vector<std::string> inputs;  // see location_of()
+    std::string output = "-";
+    // Commands for /bin/sh. An empty mapper or reducer passes its lines on.
+    std::string mapper, combiner, reducer;
+    std::optional<uint32_t> reducers;      // 0: the lines of the mappers are the output
+    std::vector<std::string> environment;  // NAME=VALUE
+    uint32_t parallel = 0;                 // programs at once, or 0 for one on each core
+    uint64_t memory_bytes = 256 << 20;     // for sorting
+    std::string temporary;                 // the folder for spills, or empty for the usual one
+    app::AccessOptions access;
+    bool quiet = false;
+    bool json = false;
+};
+
+// Runs the job on this machine, and returns the exit code.
+int run_embedded(const Job& job);
+
+}  // namespace asterias::mapreduce
