@@ -36,6 +36,7 @@ import dns_port  # noqa: E402
 import doors  # noqa: E402
 import http_port  # noqa: E402
 import modes  # noqa: E402
+import objects  # noqa: E402
 import pages  # noqa: E402
 import proxy  # noqa: E402
 import queues  # noqa: E402
@@ -305,6 +306,9 @@ class Groups(Bench):
     def group_topics(self):
         topics.topics(self)
 
+    def group_objects(self):
+        objects.objects(self)
+
     def group_flows(self):
         sagas.flows(self)
 
@@ -339,7 +343,7 @@ class Groups(Bench):
 GROUPS = (
     "etcd replicated pipeline hotkey single leader failover idle floor sim build test"
     " tls connections http sizes cold habits types large changes coordination dns queues topics"
-    " proxy flows modes redis-benchmark"
+    " objects proxy flows modes redis-benchmark"
 ).split()
 ON_REQUEST = ["run-tests"]
 

@@ -37,12 +37,12 @@ LIMITS = ROOT / "docs/reference/limits.md"
 SETTINGS = ROOT / "docs/reference/configuration.md"
 COMMAND = {"Asterias-Command": "1"}
 HEAD = "| name | type | labels | meaning |\n|---|---|---|---|\n"
-GROUP = re.compile(r"^## `(asterias_[a-z]+)`\n", re.M)
+GROUP = re.compile(r"^## `(asterias_[a-z0-9]+)`\n", re.M)
 TABLE = re.compile(r"^\| name \|.*\n(?:\|.*\n)*", re.M)
 REGISTERED = re.compile(r'\b(?:counter|gauge|histogram)\(\s*"(asterias_\w+)"')
 ROUTE = re.compile(r'"(/[\w/.]*\w)", "(?:GET|POST)')
 OPERATOR_ROUTE = re.compile(r"^ +ROW\((\w+)\)", re.M)
-LIMIT = re.compile(r"(?<![\w-])(?:[a-z]+-)+(?:max|timeout)(?![\w-])")
+LIMIT = re.compile(r"(?<![\w-])(?:[a-z]+\d?-)+(?:max|timeout)(?![\w-])")
 # Words of AMQP and HTTP, and members of files, which only look like names of limits.
 NO_LIMITS = {"frame-max", "x-consumer-timeout", "asterias-timeout", "backoff-max"}
 FACTORS = r"(?:uint64_t\{\d+\}|seconds\(\d+\)|\d)[\d' *]*"
@@ -217,7 +217,7 @@ def compare_named_limits(_node):
 
 def main():
     claims = Claims()
-    with Cluster(etcd=True, dns=True, amqp=True, kafka=True) as cluster:
+    with Cluster(etcd=True, dns=True, amqp=True, kafka=True, s3=True) as cluster:
         node = cluster.nodes[0]
         if sys.argv[1:] == ["write"]:
             page = METRICS.read_text(encoding="utf-8")

@@ -24,12 +24,16 @@ OWN_CONNECTION = set(
 # Their replies depend on the time, on chance, or on the commands before them.
 VARYING = re.compile(
     r"rand|spop|time|ttl|grant|\.id$|genpass|^info|^latency|^slowlog|^memory\|[sd]|client\|list"
+    r"|^file\.(put|info|copy|begin|create|stats)"
     r"|^queue\.put|^vhost\.[cd]|^flow\.(call|list|signal|cancel)|^proxy\.set"
 )
 RUN = ["k", '{"step": [{"name": "a", "signal": "1"}, {"name": "b", "signal": "2"}]}', "ID", "1"]
 # Where the arguments that COMMAND DOCS suggests would only cause an error.
 ARGUMENTS = {
     "asterias.with": ["age=1s", "SET", "k", "6"],
+    **{f"file.{verb}": ["k/a"] for verb in ("get", "info", "delete", "begin")},
+    **{f"file.{verb}": ["k/a", "k/b"] for verb in ("put", "copy", "rename")},
+    **{f"file.{verb}": ["k/x"] for verb in ("list", "uploads", "notify")},
     "flow.start": RUN,
     "flow.call": ["k", "GET", "/", "PATIENCE", "1"],
     "flow.delete": ["k", "2"],
@@ -43,6 +47,7 @@ ARGUMENTS = {
     "topic.trim": ["k", "latest"],
 }
 FILLED = {
+    "file": ["file.put", "k/a", "5"],
     "flow": ["flow.start", *RUN],
     "hash": ["hset", "k", "1", "2"],
     "list": ["rpush", "k", "1", "2"],
@@ -121,6 +126,9 @@ def every_row(cluster):
                 expect(name not in described, f"OpenAPI has {name}")
                 continue
             clear = ["flushall"] if name == "move" else ["del", "k", "1"]
+            if row["group"] == "file":
+                redis.ask(b"file.create", b"k")
+                clear = ["file.delete", "k/b"]
             if row["group"] in ("queue", "topic"):
                 clear = [f"{row['group']}.delete", "k"]
             fill = [clear, FILLED.get(row["group"], ["set", "k", "5"])]

@@ -21,10 +21,11 @@ from dataclasses import dataclass, field
 HEAVY = {
     "boost/": set(),
     "rocksdb/": {"engine/rocks"},
-    "openssl/": {"runtime/epoll", "client/tls", "tool/archive"},
+    "openssl/": {"runtime/epoll", "client/tls", "client/files", "tool/archive", "proto/s3"},
     "curl/": {"client"},
     "zstd": {"tool/archive", "proto/records"},
-    "zlib.h": {"proto/records"},
+    "pugixml": {"proto/s3"},
+    "zlib.h": {"proto/records", "proto/s3"},
     "lz4frame.h": {"proto/records"},
     "snappy-c.h": {"proto/records"},
     "lua5.1/": {"facet/lua"},
@@ -38,7 +39,7 @@ HEAVY = {
 }
 
 # Modules and layers that may use the machine.
-WORLDLY = {"runtime/epoll", "engine/rocks", "client", "tool", "app"}
+WORLDLY = {"runtime/epoll", "runtime/sandbox", "engine/rocks", "client", "tool", "app"}
 # Modules of those layers that are pure all the same.
 PURE = {"app/config", "tool/archive"}
 

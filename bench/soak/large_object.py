@@ -5,7 +5,8 @@ than the client's is killed.
     large_object.py [MiB]    the size of the object; 2048 unless given
 
 It fails if the content differs, or if the anonymous memory of a node grows by more than 256 MiB
-over what the node had after a small object. The rates are printed, and not judged.
+over what the node had after a small object. The nodes have a cache of 64 MiB, since the default one
+may grow to a quarter of the machine's memory. The rates are printed, and not judged.
 """
 import hashlib
 import http.client
@@ -21,7 +22,8 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests"))
 
 from _cluster import Cluster, Node  # noqa: E402
-from _s3 import MIB, client, make_bucket  # noqa: E402
+from _s3 import MIB, client, endpoint, make_bucket  # noqa: E402
+from _tap import poll  # noqa: E402
 
 EXTRA_MIB_MAX = 256
 BLOCK = os.urandom(MIB)
@@ -29,15 +31,31 @@ BLOCK = os.urandom(MIB)
 
 def memory_mib(node: Node) -> int:
     """0 for a node that does not run."""
-    with suppress(OSError, AttributeError):
-        found = re.search(r"RssAnon:\s*(\d+)", Path(f"/proc/{node.process.pid}/status").read_text())
-        return int(found[1]) // 1024 if found else 0
-    return 0
+    process, found = node.process, None
+    with suppress(OSError):
+        if process:
+            found = re.search(r"RssAnon:\s*(\d+)", Path(f"/proc/{process.pid}/status").read_text())
+    return int(found[1]) // 1024 if found else 0
+
+
+def applied(node: Node) -> dict[int, int]:
+    return {group["group"]: group["applied"] for group in (node.status() or {}).get("groups", [])}
+
+
+def catch_up(node: Node, other: Node) -> None:
+    """Until then, the loss of a further node would leave groups without a majority."""
+    wanted = applied(other)
+
+    def has_all() -> bool:
+        reached = applied(node)
+        return all(reached.get(group, -1) >= index for group, index in wanted.items())
+
+    poll(has_all, 600, f"{node} catching up")
 
 
 def watch(nodes: list[Node], peaks: list[int]) -> None:
     while True:
-        peaks[:] = map(max, peaks, map(memory_mib, nodes))
+        peaks[:] = [max(peak, memory_mib(node)) for peak, node in zip(peaks, nodes)]
         time.sleep(0.02)
 
 
@@ -49,27 +67,33 @@ def blocks(count: int, victim: Node) -> Iterator[bytes]:
         yield number.to_bytes(8, "big") + BLOCK[8:]
 
 
+def connect(node: Node) -> http.client.HTTPConnection:
+    return http.client.HTTPConnection(endpoint(node).removeprefix("http://"), timeout=300)
+
+
 def put(gateway: Node, victim: Node, count: int) -> None:
-    link = http.client.HTTPConnection(*gateway.s3, timeout=300)
-    link.request("PUT", "/large/object", blocks(count, victim), {"Content-Length": str(count * MIB)})
+    link, length = connect(gateway), {"Content-Length": str(count * MIB)}
+    link.request("PUT", "/large/object", blocks(count, victim), length)
     response = link.getresponse()
     assert response.status == 200, response.read()
 
 
 def get(gateway: Node, victim: Node, count: int) -> None:
-    link, md5 = http.client.HTTPConnection(*gateway.s3, timeout=300), hashlib.md5()
+    link, md5 = connect(gateway), hashlib.md5()
     link.request("GET", "/large/object")
     response = link.getresponse()
     assert response.status == 200, response.read()
     for number, block in enumerate(blocks(count, victim)):
-        assert response.read(MIB) == block, f"MiB {number} differs"
+        found = response.read(MIB)
+        assert len(found) == MIB, f"the download was cut in MiB {number}"
+        assert found == block, f"MiB {number} differs"
         md5.update(block)
     assert (response.read(), response.headers["ETag"]) == (b"", f'"{md5.hexdigest()}"')
 
 
 def main() -> None:
     count = int(sys.argv[1]) if sys.argv[1:] else 2048
-    with Cluster(s3=True) as cluster:
+    with Cluster(s3=True, options=["--cache", "64MiB"]) as cluster:
         s3 = client(cluster.nodes[0])
         s3.put_object(Bucket=make_bucket(s3, "large"), Key="small", Body=8 * BLOCK)
         before = [memory_mib(node) for node in cluster.nodes]
@@ -83,9 +107,10 @@ def main() -> None:
             rate = count / (time.monotonic() - begin)
             extra = [peak - start for peak, start in zip(peaks, before)]
             print(f"{transfer.__name__}: {rate:.0f} MiB/s; extra MiB of each node: {extra}")
+            sys.stdout.flush()
             if transfer is put:
-                leader.start()  # it still lacks chunks when the other node dies
-                cluster.wait_ready(120)
+                leader.start()
+                catch_up(leader, gateway)
         cluster.expect_alive()
         assert max(extra) <= EXTRA_MIB_MAX, f"a node has grown by {max(extra)} MiB"
 

@@ -151,6 +151,7 @@ def open_shop(program: str, nodes: list[str]) -> None:
     cluster = Cluster(nodes)
     shop = Shop(cluster, asterias("flow", "check", HERE / "order.toml")["definition"])
     ports = {one.__name__: serve(one) for one in (shop.web, shop.payment, shop.mailer)}
+    cluster.command("TOPIC.CREATE", "sales")
     for item in CENTS:
         cluster.command("SETNX", f"shop:stock:{item}", STOCK)
 

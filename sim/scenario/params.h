@@ -61,6 +61,7 @@ void visit_params(WorldSpec& w, Visitor& v) {
     v.count("etcd", w.etcd, 0, 64);
     v.count("brokers", w.brokers, 0, 64);
     v.count("flows", w.flows, 0, 64);
+    v.count("programs", w.programs, 0, 4);
     v.count("topics", w.topics, 0, 64);
     v.choice("trial", w.trial, kTrials);
 }

@@ -69,6 +69,7 @@ struct WorldSpec {
     Counts brokers{0, 0};   // clients of queues, of each kind (sim/world/broker); per seed
     Counts flows{0, 0};     // merchants, who run sagas (sim/world/flows); per seed
     Counts topics{0, 0};    // clients of Kafka, of each kind (sim/world/topics); per seed
+    Counts programs{0, 0};  // machines that start programs (sim/world/programs); per seed
     // A further keyspace with its own clients (sim/world/modes): ap, bounded, sync or async.
     // The trial `files` has clients of files instead (sim/world/files).
     std::string trial = "none";

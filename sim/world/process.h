@@ -32,6 +32,8 @@ struct KeyspaceChange;
 
 namespace asterias::sim {
 
+struct StartBook;
+
 // What is drawn once per run beside the scenario: sizes small enough that segments change, logs are
 // purged and engines flush within a minute.
 struct Sizes {
@@ -52,6 +54,7 @@ struct Sizes {
     bool serves_names = false;  // the nodes have a DNS port
     bool repairs = false;       // and the scrub runs all the time
     bool has_etcd_port = false, has_amqp_port = false, has_kafka_port = false;
+    std::shared_ptr<StartBook> programs;  // null: the nodes run none
     Duration balance_after = seconds(30), replace_after = seconds(15 * 60);
 };
 

@@ -12,6 +12,7 @@
 #include "facet/ap/copy.h"
 #include "service/cluster/membership/leader_change.h"
 #include "service/replica/apply/state.h"
+#include "sim/world/programs/launcher.h"
 #include "sim/world/talkers/registrar.h"
 
 namespace asterias::sim {
@@ -156,7 +157,22 @@ void RaftProcess::open_door(size_t i) {
         if (name == "kafka" && birth_.sizes.has_kafka_port) return birth_.machine.kafka_door();
         return name == "resp" ? redis : port::Address{redis.host, 0};
     };
-    doors_[i] = std::make_unique<edge::Doors>(*gateways_[i], edge::DoorHost{address});
+    edge::DoorHost host{address};
+    if (birth_.sizes.programs && i == 0) {
+        edge_job::Options& jobs = host.settings.jobs;
+        jobs.memory_bytes = uint64_t{4} << 30;
+        jobs.lease = seconds(2);
+        jobs.launcher = make_launcher(member.shard(), birth_.sizes.programs,
+                                      [&world = birth_.world] { return world.now(); });
+        jobs.membership = [&member] {
+            const auto known = member.known_catalogue();
+            edge_job::Membership now;
+            for (const catalogue::Member& one : known->nodes)
+                now.nodes.push_back(one.node.value);
+            return now;
+        };
+    }
+    doors_[i] = std::make_unique<edge::Doors>(*gateways_[i], std::move(host));
     if (auto listening = doors_[i]->listen(); !listening) return give_up(listening.error().error);
     if (++open_doors_ == doors_.size()) birth_.machine.ready_boot = birth_.machine.boots;
 }

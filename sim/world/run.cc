@@ -14,6 +14,7 @@
 #include "sim/world/flows/subscriber.h"
 #include "sim/world/modes/trial.h"
 #include "sim/world/node_operator.h"
+#include "sim/world/programs/submitter.h"
 #include "sim/world/raft_process.h"
 #include "sim/world/talkers/consumer.h"
 #include "sim/world/talkers/holder.h"
@@ -166,7 +167,7 @@ private:
                 return failed(missing);
         if (!finish_holders(bound) || !finish_etcd_clients(bound) || !finish_brokers(bound) ||
             !finish_services(merchants_, bound) || !finish_services(subscribers_, bound) ||
-            !finish_topics(bound))
+            !finish_services(submitters_, bound) || !finish_topics(bound))
             return false;
         for (const auto& registrar : registrars_) {
             if (!within(bound, [&] { return (missing = registrar.lock()->missing()).empty(); }))
@@ -487,6 +488,8 @@ private:
     void start_services() {
         const std::string keyspace = cluster_.keyspaces().empty() ? "" : cluster_.keyspaces()[0];
         start_services(merchants_, "10.9.2.", profile_.world.flows.low, keyspace);
+        start_services(submitters_, "10.9.4.", profile_.world.programs.low,
+                       cluster_.sizes().programs);
         start_services(subscribers_, "10.9.3.", profile_.world.deliveries.low);
     }
 
@@ -593,6 +596,7 @@ private:
     std::vector<std::weak_ptr<LockHolder>> holders_;
     Holdings holdings_;
     std::vector<std::weak_ptr<Registrar>> registrars_;
+    std::vector<std::weak_ptr<Submitter>> submitters_;
     std::vector<std::weak_ptr<Merchant>> merchants_;
     std::vector<std::weak_ptr<Subscriber>> subscribers_;
     std::shared_ptr<const catalogue::Catalogue> catalogue_ =

@@ -5,6 +5,7 @@
 #include "app/parser/program.h"
 #include "client/console/terminal.h"
 #include "client/console/version.h"
+#include "runtime/sandbox/launcher.h"
 
 namespace asterias::app {
 namespace {
@@ -24,6 +25,8 @@ int told_whole(int code) {
 const char* malloc_conf = "narenas:1,dirty_decay_ms:1000";
 
 int main(int argc, char** argv) {
+    if (argc == 2 && argv[1] == asterias::sandbox::kWorkerWord)
+        return asterias::sandbox::run_worker();
     asterias::app::escape_standard_streams();
     return asterias::app::told_whole(asterias::app::run_program(argc, argv));
 }

@@ -1,1 +1,1 @@
-module(COLD DEPS base client/console app/parser)
+module(COLD DEPS base client/console app/parser runtime/sandbox)

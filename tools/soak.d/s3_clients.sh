@@ -8,7 +8,8 @@ prefix=$(cd bench && /usr/bin/python3 -c "$install")
 # Debian's pytest runs the tests, and sees only these packages of the other Python.
 mkdir -p "$STATE/packages"
 for name in boto3 botocore s3transfer; do
-    ln -sfn "$("$prefix/bin/python" -c "import $name; print($name.__path__[0])")" "$STATE/packages/$name"
+    folder=$("$prefix/bin/python" -c "import $name; print($name.__path__[0])")
+    ln -sfn "$folder" "$STATE/packages/$name"
 done
 export PYTHONPATH="$STATE/packages" ASTERIAS="$ROOT/build/release/asterias"
 /usr/bin/python3 -c 'import boto3; print("boto3", boto3.__version__)'

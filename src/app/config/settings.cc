@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "app/config/nearest.h"
+#include "edge/job/door.h"
 #include "edge/shared/feed/notifications.h"
 #include "facet/names/address.h"
 #include "proto/dns/message.h"
@@ -37,6 +38,11 @@ Result<std::string> checked_broker_address(std::string_view text) {
     return std::string(text);
 }
 
+Result<std::string> checked_job_paths(std::string_view text) {
+    TRY(edge_job::read_paths(text));
+    return std::string(text);
+}
+
 // The time-out must hold three heartbeats. A text that is no time is refused later.
 Result<std::string> checked_election_timeout(std::string_view text) {
     constexpr uint64_t kLeastMillis = 300;
@@ -58,6 +64,7 @@ const Row kRows[] = {
     {"Node", "dns-port", Kind::Number, 0, 65535, "", kStart, "Port for DNS over UDP and TCP, usually 8600, or 0 for none; it tells the names of services to every client, without a login", AT(dns_port)},
     {"Node", "amqp-port", Kind::Number, 0, 65535, "", kStart, "Port for AMQP 0-9-1, which the clients of RabbitMQ speak, usually 5672, or 0 for none", AT(amqp_port)},
     {"Node", "kafka-port", Kind::Number, 0, 65535, "", kStart, "Port for the clients of Kafka, usually 9092, or 0 for none", AT(kafka_port)},
+    {"Node", "s3-port", Kind::Number, 0, 65535, "", kStart, "Port for the clients of S3 and of WebHDFS, usually 9000, or 0 for none", AT(s3_port)},
     {"Node", "proxy-port", Kind::Number, 0, 65535, "", kStart, "Port of the reverse proxy, usually 8000, or 0 for none; without it the node opens no TCP routes either", AT(proxy_port)},
     {"Node", "advertise", Kind::Text, 0, 0, "", kStart, "Host name or address at which other nodes reach this one, if not host; they resolve a name for each new connection", AT(advertise)},
     {"Node", "join", Kind::Text, 0, 0, "", kStart, "Nodes of the cluster to join, or to find again after addresses have changed, separated by commas: HOST, or HOST:PEER_PORT if the port is not 7400", AT(join)},
@@ -131,6 +138,14 @@ const Row kRows[] = {
     {"Kafka port", "kafka-advertise", Kind::Text, 0, 0, "", kStart, "HOST or HOST:PORT at which Kafka's clients reach this node, if not advertise or host with kafka-port", AT(kafka.advertise), checked_broker_address},
     {"Kafka port", "kafka-create-topics", Kind::Choice, 0, 0, "yes|no", kStart, "Whether a topic is created when a client of Kafka first asks for it", AT(kafka.create_topics)},
     {"Kafka port", "kafka-partitions", Kind::Number, 1, 1000, "", kStart, "Partitions of a topic that a client of Kafka creates without choosing their number", AT(kafka.default_partitions)},
+
+    {"Programs", "jobs", Kind::Flag, 0, 0, "", kStart, "Run the programs of asterias run and asterias cron on this node, in a sandbox; needs bubblewrap", AT(jobs.is_on)},
+    {"Programs", "jobs-memory", Kind::Bytes, 0, 65536 * kGiB, "", kStart, "Memory that the programs of this node may ask for together, or 0 for half of what the process may use", AT(jobs.memory_bytes)},
+    {"Programs", "jobs-copies-max", Kind::Number, 1, 512, "", kStart, "Copies of programs that this node runs at the same time", AT(jobs.copies_max)},
+    {"Programs", "jobs-paths", Kind::Text, 0, 0, "", kStart, "Folders of this machine, separated by commas, that a program may ask to read with --read", AT(jobs.paths), checked_job_paths},
+    {"Programs", "jobs-user", Kind::Text, 0, 0, "", kStart, "System user of the programs if the node runs as root; else they keep the user of the node", AT(jobs.user)},
+    {"Programs", "jobs-nice", Kind::Number, 0, 19, "", kStart, "Steps of nice(1) by which programs yield the processor to the node", AT(jobs.nice)},
+    {"Programs", "jobs-lease", Kind::Time, 2000, kHour, "", kStart, "Time without contact to the cluster within which this node kills its programs, and after which they start elsewhere", AT(jobs.lease)},
 
     {"Balancer", "balance", Kind::Choice, 0, 0, "on|repair|off", kLive, "Moves that the balancer makes: all, only those that drains and missing copies need (repair), or none", AT(node.balance.mode)},
     {"Balancer", "balance-after", Kind::Time, 0, 24 * kHour, "", kLive, "Time for which all nodes have to be up before copies and leaders are spread more evenly", AT(node.balance.after)},

@@ -67,6 +67,8 @@ private:
 
 // Takes seconds, or a time with a unit, and leaves seconds.
 CLI::Validator seconds_from(double least, double most);
+// Takes a size with a unit, and leaves bytes.
+CLI::Validator size_between(const char* least, const char* most);
 // The options with which a command logs in; with `nodes`, also --node.
 void declare_door(CLI::App& command, AccessOptions& access, bool nodes = true);
 // The option that names the nodes whose HTTP door is asked; `numbers`: --node is a node's number.

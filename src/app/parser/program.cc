@@ -12,6 +12,9 @@
 #include "app/parser/backup_command.h"
 #include "app/parser/call_commands.h"
 #include "app/parser/command_line.h"
+#include "app/parser/file_commands.h"
+#include "app/parser/job_commands.h"
+#include "app/parser/spark_commands.h"
 #include "app/server/serve.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
@@ -168,6 +171,9 @@ CLI::App* add_dev(CLI::App& app, DevOptions& dev) {
                         "Kafka port of the first node; by default, the nodes have none");
     command->add_option("--proxy-port", dev.proxy_port,
                         "Proxy port of the first node; by default, the nodes have none");
+    command->add_option("--s3-port", dev.s3_port,
+                        "S3 port of the first node; by default, the nodes have none");
+    command->add_flag("--jobs", dev.jobs, "Let the nodes run the programs of asterias run");
     command->add_flag("--all-ports", dev.all_ports,
                       "Also open the optional ports at their usual numbers, if those are free");
     command->add_option("--dashboard-port", dev.dashboard_port,
@@ -325,6 +331,12 @@ int run_program(int argc, char** argv) {
     users.declare(app);
     CallCommands calls;
     calls.declare(app);
+    JobCommands jobs;
+    jobs.declare(app);
+    FileCommands files;
+    files.declare(app);
+    SparkCommands spark;
+    spark.declare(app, files.job());
     // Only listed here: its options are the simulator's own.
     app.add_subcommand("sim", "Run simulated clusters under faults, and check their behaviour");
     const std::string sim = std::string(argv[0]) + " sim";
@@ -357,6 +369,9 @@ int run_program(int argc, char** argv) {
     if (dev_command->parsed()) return run_dev(dev);
     if (const auto code = users.run(app)) return *code;
     if (const auto code = calls.run()) return *code;
+    if (const auto code = jobs.run()) return *code;
+    if (const auto code = spark.run()) return *code;
+    if (const auto code = files.run()) return *code;
     if (!backup.op.empty()) return run_backups(backup);
     return run_demo(demo);
 }

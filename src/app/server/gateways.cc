@@ -1,6 +1,7 @@
 #include "app/server/gateways.h"
 
 #include "app/admin/openapi.h"
+#include "app/server/jobs.h"
 #include "app/server/layout.h"
 #include "app/server/process.h"
 #include "client/console/version.h"
@@ -34,6 +35,15 @@ template <typename Door>
 std::vector<admin::Finding> findings_of(const std::unique_ptr<edge::Doors>& doors) {
     const Door* door = doors ? doors->find<Door>() : nullptr;
     return door ? door->findings() : std::vector<admin::Finding>();
+}
+
+std::vector<KeyspaceId> partitions_of(const catalogue::Catalogue& known, std::string_view name) {
+    std::vector<KeyspaceId> ids;
+    const catalogue::Keyspace* keyspace = known.find(name);
+    if (!keyspace || keyspace->owner || keyspace->is_of_facet()) return ids;
+    for (const catalogue::Keyspace* holder : known.holders_of(keyspace->id))
+        ids.push_back(holder->id);
+    return ids;
 }
 
 }  // namespace
@@ -118,8 +128,9 @@ edge::About Gateways::about(ShardId shard) {
     about.evicted = &parts_.registry.counter("asterias_evicted_keys_total",
                                              "Keys deleted by the leaders on this node because "
                                              "their keyspace had reached its maximum size.");
-    about.replication = [&member, port = parts_.settings.http_port] {
-        std::string out = "asterias_http_port:" + std::to_string(port) + "\r\n";
+    about.replication = [&member, port = parts_.settings.http_port, s3 = parts_.settings.s3_port] {
+        std::string out = "asterias_http_port:" + std::to_string(port) + "\r\n" +
+                          "asterias_s3_port:" + std::to_string(s3) + "\r\n";
         for (const auto& [group, leader] : member.status().leaders)
             out += "asterias_group_" + to_string(group) + "_leader:" + to_string(leader) + "\r\n";
         std::string names;
@@ -133,6 +144,9 @@ edge::About Gateways::about(ShardId shard) {
     about.layout = [&member] { return layout_of(member); };
     about.is_of_default = [&member](std::string_view key) {
         return member.router().catalogue().of(key).id == catalogue::kDefault;
+    };
+    about.partitions_of = [&member](std::string_view name) {
+        return partitions_of(*member.known_catalogue(), name);
     };
     about.is_of_ap = [&member](std::string_view key) {
         return member.router().catalogue().of(key).mode == dial::Mode::Ap;
@@ -195,6 +209,14 @@ edge::DoorHost Gateways::host(ShardId shard) {
         return who == edge_http::Plain::All ||
                (who == edge_http::Plain::Loopback && is_on_loopback);
     };
+    edge_web::Options& s3 = host.settings.s3;
+    s3.request_timeout = proxy.request_timeout;
+    s3.idle_timeout = proxy.idle_timeout;
+    s3.head_bytes_max = host.settings.http.head_bytes_max;
+    s3.names = host.settings.http.names;
+    s3.takes_plain = proxy.takes_plain_password;
+    if (shard == ShardId(0))
+        host.settings.jobs = job_options(parts_.settings, parts_.node.member(shard));
     host.settings.dns.advertised_host = parts_.settings.advertise;
     host.settings.kafka.advertised = broker_address(parts_.settings);
     host.settings.kafka.find_brokers = std::bind_front(&Gateways::find_brokers, this, shard);

@@ -13,7 +13,7 @@ constexpr uint32_t kWrite = 1, kDenyOom = 2, kUnnamedKeys = 4, kWholeStrings = 1
                    kRefusesQuietly = 1u << 21;
 [[maybe_unused]] constexpr uint32_t kReadOnly = 0, kFast = 0, kBlocking = 0, kMovableKeys = 0,
                                     kNoScript = 0, kDangerous = 0, kLoading = 0, kStale = 0,
-                                    kAdmin = 0;
+                                    kAdmin = 0, kSkipSlowlog = 0;
 
 // `words` counts the name of the command, and the number of its keys if there is one.
 constexpr CallSize least_size(int words, int first, int last, int step, int count_at) {

@@ -2,15 +2,18 @@
 
 #include "edge/amqp/door.h"
 #include "edge/capture/door.h"
+#include "edge/collector/door.h"
 #include "edge/delivery/door.h"
 #include "edge/dns/door.h"
 #include "edge/etcd/door.h"
 #include "edge/flow/door.h"
 #include "edge/http/api.h"
+#include "edge/job/door.h"
 #include "edge/kafka/coordinator/finisher.h"
 #include "edge/kafka/door.h"
 #include "edge/proxy/door.h"
 #include "edge/resp/door.h"
+#include "edge/s3/door.h"
 #include "edge/shared/gateway.h"
 
 namespace asterias::edge {
@@ -51,10 +54,13 @@ constexpr Row kDoors[] = {
     {"dns", with<edge_dns::make_door, &DoorSettings::dns>, Port::Optional},
     {"amqp", plain<edge_amqp::make_door>, Port::Optional},
     {"kafka", with<edge_kafka::make_door, &DoorSettings::kafka>, Port::Optional},
+    {"s3", with<edge_s3::make_door, &DoorSettings::s3>, Port::Optional},
     {"delivery", plain<edge_delivery::make_door>, Port::None},
     {"capture", plain<edge_capture::make_door>, Port::None},
+    {"collector", plain<edge_collector::make_door>, Port::None},
     {"flow", plain<edge_flow::make_door>, Port::None},
     {"finisher", plain<edge_kafka::make_finisher>, Port::None},
+    {"job", with<edge_job::make_door, &DoorSettings::jobs>, Port::None},
 };
 
 }  // namespace

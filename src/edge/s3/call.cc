@@ -6,7 +6,7 @@ namespace asterias::edge_s3 {
 namespace {
 
 // A document of up to kSmallDocumentBytes is read even above the limit.
-constexpr size_t kDocumentsBytesMax = size_t{64} * 1024 * 1024;  // s3-documents-bytes-max
+constexpr size_t kDocumentsBytesMax = uint64_t{64} * 1024 * 1024;  // s3-documents-bytes-max
 constexpr size_t kSmallDocumentBytes = size_t{16} * 1024;
 
 const resp::CommandSpec& command_of(Right right) {

@@ -8,7 +8,7 @@
 namespace asterias::edge_s3 {
 namespace {
 
-constexpr uint64_t kPartBytesMin = uint64_t{5} * 1024 * 1024;  // s3-part-bytes-min
+constexpr uint64_t kS3PartBytesMin = uint64_t{5} * 1024 * 1024;  // s3-part-bytes-min
 
 bool is_crc(s3::Algorithm algorithm) { return algorithm < s3::Algorithm::Sha1; }
 
@@ -199,7 +199,7 @@ Served upload_part_copy(Call& call) {
 }
 
 Served complete_upload(Call& call) {
-    file::CompleteMultipart question{.path = call.path(), .part_bytes_least = kPartBytesMin};
+    file::CompleteMultipart question{.path = call.path(), .part_bytes_least = kS3PartBytesMin};
     question.id = CO_TRY(upload_id_of(call));
     question.condition = CO_TRY(condition_of(call.request));
     const std::string text = CO_TRY(co_await call.read_document({.has_foreign_checksum = true}));

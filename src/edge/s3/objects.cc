@@ -37,7 +37,7 @@ Served put_object(Call& call) {
     file::Commit commit{.path = call.path(), .headers = headers_to_store(call.request)};
     commit.condition = CO_TRY(condition_of(call.request));
     s3::Payload payload = CO_TRY(call.payload());
-    if (payload.length().value_or(UINT64_MAX) > file::kInlineBytesMax)
+    if (payload.length().value_or(UINT64_MAX) > file::kUnchunkedBytesMax)
         CO_TRY(checked(co_await call.files.ask(file::FindBucket{commit.path.bucket})));
     edge::Upload upload(call.files);
     const s3::Payload::Summary summary = CO_TRY(co_await receive(call, payload, upload));

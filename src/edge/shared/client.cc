@@ -3,10 +3,12 @@
 #include <algorithm>
 
 #include "core/store/fence.h"
+#include "edge/shared/bulk/commands.h"
 #include "edge/shared/commands/client_search.h"
 #include "edge/shared/commands/services.h"
 #include "edge/shared/feed/feed_command.h"
 #include "edge/shared/feed/lock_wait.h"
+#include "edge/shared/file_commands/file_steps.h"
 #include "edge/shared/gateway.h"
 #include "edge/shared/topics/routes.h"
 #include "edge/shared/topics/steps.h"
@@ -109,6 +111,10 @@ bool Client::start(const resp::CommandSpec& spec, const resp::Request& request) 
         tell_evidence(*this);
     else if (spec.id == resp::CommandId::AsteriasFeed)
         read_feed(*this, request);
+    else if (spec.id == resp::CommandId::AsteriasKeys)
+        list_partition(*this, request);
+    else if (spec.id == resp::CommandId::AsteriasApply)
+        apply_staged(*this, request);
     else if (awaits_users(spec))
         run_acl_change(*this, spec, request);
     else if (visits_shards(gateway, spec))
@@ -140,6 +146,8 @@ void Client::start_on_keys(const resp::CommandSpec& spec, const resp::Request& r
         return start_on_names(*this, std::move(command), show);
     if (topic_commands::takes_steps(spec)) [[unlikely]]
         return start_on_topics(*this, command);
+    if (spec.group == resp::CommandGroup::File) [[unlikely]]
+        return start_on_files(*this, spec, command);
     if (!identity && spec.flags & resp::kBlocking && may_wait) {
         if (command.facet == kv::Facet::Locks) return wait_for_lock(*this, std::move(command));
         if (!spec.lists_streams() || kv::stream_timeout(command))

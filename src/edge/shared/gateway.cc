@@ -1,6 +1,7 @@
 #include "edge/shared/gateway.h"
 
 #include "edge/shared/caller.h"
+#include "edge/shared/files/files.h"
 #include "edge/shared/topics/routes.h"
 #include "edge/shared/users/permits.h"
 #include "proto/resp/errors.h"
@@ -54,7 +55,8 @@ Gateway::Gateway(port::Shard& home, execute::Strategy& store, About node, Option
                  Registry& figures, const Log& parent)
     : Context{*this, home, store, std::move(node), settings, figures, parent},
       topics(std::make_unique<Topics>(*this)),
-      topic_routes(std::make_unique<TopicRoutes>(*this)) {
+      topic_routes(std::make_unique<TopicRoutes>(*this)),
+      files(std::make_unique<Files>(*this)) {
     shard.add_turn_hook(port::TurnPhase::Work, *this);
     recorder.tune();
     notifications.tune();

@@ -23,6 +23,7 @@
 namespace asterias::edge {
 
 class Caller;
+class Files;
 class Topics;
 class TopicRoutes;
 
@@ -63,6 +64,7 @@ public:
     Cursors cursors{about.node, shard.id(), options.cursors_max, options.cursors_bytes_max};
     const std::unique_ptr<Topics> topics;  // never null; see topics/topics.h
     const std::unique_ptr<TopicRoutes> topic_routes;
+    const std::unique_ptr<Files> files;   // never null; see files/files.h
     std::map<uint64_t, Client*> clients;  // by id
 
 private:

@@ -91,6 +91,8 @@ struct About {
     std::function<bool(std::string_view key)> is_of_default;
     // Whether the keyspace of the key has the mode `ap`. Empty: none has.
     std::function<bool(std::string_view key)> is_of_ap;
+    // The groups with the keys of a keyspace; none if users have no keyspace of this name.
+    std::function<std::vector<KeyspaceId>(std::string_view name)> partitions_of;
     // The rest is empty if the node has no other gateway.
     // Takes `visitor` to each shard of the route in turn, and runs it there if that gateway is
     // open. Visitors with the same route keep their order. Never calls it inside.

@@ -48,6 +48,7 @@ bool needs_connection(const resp::CommandSpec& spec) {
     if (spec.id == CommandId::Select || spec.id == CommandId::Monitor) return true;
     const bool stored = spec.by == resp::CommandClass::Keyed || spec.by == resp::CommandClass::Span;
     if (stored || spec.wraps_command() || spec.id == CommandId::AsteriasFeed ||
+        spec.id == CommandId::AsteriasApply || spec.id == CommandId::AsteriasKeys ||
         spec.id == CommandId::AsteriasId || spec.id == CommandId::AsteriasTime ||
         spec.container == CommandId::Acl)
         return false;
@@ -57,6 +58,7 @@ bool needs_connection(const resp::CommandSpec& spec) {
 bool takes_fence(const resp::CommandSpec& spec) {
     return spec.by == resp::CommandClass::Keyed && spec.group != resp::CommandGroup::Lock &&
            spec.group != resp::CommandGroup::Service && !topic_commands::takes_steps(spec) &&
+           spec.group != resp::CommandGroup::File && spec.group != resp::CommandGroup::Job &&
            (spec.group != resp::CommandGroup::Scripting || spec.runs_script());
 }
 

@@ -4,6 +4,8 @@
 #include <tuple>
 
 #include "base/text.h"
+#include "facet/file_commands/requests.h"
+#include "facet/job/requests.h"
 #include "facet/names/requests.h"
 #include "facet/queue/requests.h"
 #include "facet/rights/needs.h"
@@ -116,6 +118,13 @@ Verdict check_flow_list(const Grant& grant, const Request& request) {
                                                   : Denial{Reason::AllKeys, "flow.list"};
 }
 
+// Words that cannot be read are refused later.
+Verdict check_job_list(const Grant& grant, const Request& request) {
+    const auto read = job::read_request(CommandId::JobList, request.arguments().subspan(1));
+    if (!read || grant.covers(Space::Key, users::kRead, read->name)) return {};
+    return Denial{Reason::AllKeys, "job.list"};
+}
+
 // Words that cannot be read are refused later. A search leaves out what may_find() refuses.
 Verdict check_service(const Grant& grant, const CommandSpec& spec, const Request& request) {
     const auto words = request.arguments().subspan(1);
@@ -198,11 +207,37 @@ Verdict check_topic(const Grant& grant, const CommandSpec& spec, const Request& 
     return Denial{Reason::Key, request[at].view(), at};
 }
 
+// A bucket needs the right to all its paths. Words that cannot be read are refused later, if the
+// user has the right to the first of them. FILE.BUCKETS leaves out the other buckets.
+Verdict check_file(const Grant& grant, const CommandSpec& spec, const Request& request) {
+    if (spec.id == CommandId::FileBuckets) return {};
+    if (spec.id == CommandId::FileStats)
+        return grant.covers(Space::Key, users::kRead) ? Verdict()
+                                                      : Denial{Reason::AllKeys, spec.name};
+    const Needs needs = needs_of(spec);
+    const auto read = file_commands::read_request(spec.id, request.arguments().subspan(1));
+    if (!read)
+        return grant.allows(Space::Key, needs.first, request[1].view())
+                   ? Verdict()
+                   : Denial{Reason::Key, request[1].view(), 1};
+    const auto lacks = [&](const file::Path& path, users::Access access) {
+        const std::string name = file_commands::text_of(path);
+        return !path.bucket.empty() && !(read->is_prefix ? grant.covers(Space::Key, access, name)
+                                                         : grant.allows(Space::Key, access, name));
+    };
+    if (lacks(read->path, needs.first)) return Denial{Reason::Key, request[1].view(), 1};
+    if (lacks(read->target, needs.others)) return Denial{Reason::Key, request[2].view(), 2};
+    if (read->queue.empty() || grant.allows(Space::Key, users::kWrite, read->queue)) return {};
+    return Denial{Reason::Key, request[3].view(), 3};
+}
+
 Verdict check_arguments(const Grant& grant, const CommandSpec& spec, const Request& request) {
+    if (spec.group == resp::CommandGroup::File) return check_file(grant, spec, request);
     if (spec.group == resp::CommandGroup::Queue) return check_queue(grant, spec, request);
     if (spec.group == resp::CommandGroup::Topic) return check_topic(grant, spec, request);
     if (spec.group == resp::CommandGroup::Service) return check_service(grant, spec, request);
     if (spec.id == CommandId::LockList) return check_lock_list(grant, request);
+    if (spec.id == CommandId::JobList) return check_job_list(grant, request);
     if (spec.id == CommandId::FlowList) return check_flow_list(grant, request);
     if (spec.by == resp::CommandClass::Keyed) return check_keys(grant, spec, request);
     const auto on_all_keys = [&](users::Access access) {
@@ -220,6 +255,10 @@ Verdict check_arguments(const Grant& grant, const CommandSpec& spec, const Reque
             return check_channels(grant, request, request.size(), spec.id == CommandId::PSubscribe);
         case CommandId::AsteriasFeed:
             return check_feed(grant, request);
+        case CommandId::AsteriasKeys:
+            if (request.size() < 4 || grant.covers(Space::Key, users::kRead, request[3].view()))
+                return {};
+            return Denial{Reason::Key, request[3].view(), 3};
         case CommandId::AsteriasFence:  // it can shut the holder of the lock out
             if (grant.allows(Space::Key, users::kWrite, request[1].view())) return {};
             return Denial{Reason::Key, request[1].view(), 1};

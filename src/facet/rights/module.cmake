@@ -1,1 +1,2 @@
-module(DEPS base core/users proto/resp facet/names facet/queue facet/topic_commands)
+module(DEPS base core/users proto/resp facet/job facet/names facet/queue facet/topic_commands
+            facet/file_commands)

@@ -39,6 +39,10 @@ constexpr Exception kExceptions[] = {
     {{kWrite, kWrite},
      "queue.put queue.create queue.delete queue.purge exchange.create exchange.delete"},
     {{kWrite, kWrite}, "topic.append topic.create topic.alter topic.delete topic.trim"},
+    {{kWrite, kWrite},
+     "file.put file.delete file.begin file.part file.complete file.abort file.create file.drop"},
+    {{kReadWrite, kWrite}, "file.rename"},
+    {{kRead, kWrite}, "file.copy"},
     {{kRead, kRead}, "exchange.bind exchange.unbind topic.commit topic.reset topic.forget"},
 };
 

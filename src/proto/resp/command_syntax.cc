@@ -23,6 +23,8 @@ constexpr Syntax kSyntaxes[] = {
     {CommandId::AclGetUser, "username"},
     {CommandId::AclLog, "[count-or-reset]"},
     {CommandId::AclSetUser, "username [rule...]"},
+    {CommandId::AsteriasApply, "staged prefix"},
+    {CommandId::AsteriasKeys, "keyspace [{partition prefix from}]"},
     {CommandId::AsteriasBackup, "keyspace generation step view [cursor...]"},
     {CommandId::AsteriasConsistency, "[choice...]"},
     {CommandId::AsteriasFeed,

@@ -119,7 +119,7 @@ def test_objects_have_the_rights_of_keys(node, s3, bucket):
     assert ann.delete_objects(Bucket=bucket, Delete=both)["Deleted"] == [{"Key": "ann/k"}]
     assert content(viewer, bucket, "bob/k") == b"v"
     events = order(node, "audit")["events"]
-    assert any((e["user"], e["door"], e["what"]) == ("ann", "s3", f"{bucket}/bob/k") for e in events)
+    assert ("ann", "s3", f"{bucket}/bob/k") in [(e["user"], e["door"], e["what"]) for e in events]
 
 
 def test_a_key_ends_with_its_revocation_or_its_user_and_opens_no_other_port(node, s3, bucket):

@@ -17,7 +17,8 @@ def test_one_request_outlives_the_leader_and_a_lone_node_says_that_it_cannot_ser
     gateway, other = [node for node in cluster.nodes if node is not leader]
     with contextlib.closing(http.client.HTTPConnection(*gateway.s3, timeout=PATIENCE)) as link:
         link.request("PUT", "/big/k", data[: 6 * MIB], {"Content-Length": len(data)})
-        poll(lambda: gateway.metric("asterias_s3_received_bytes_total") >= 6 * MIB, PATIENCE, "half")
+        received = "asterias_s3_received_bytes_total"
+        poll(lambda: gateway.metric(received) >= 6 * MIB, PATIENCE, "half of the body")
         assert send(other, "HEAD", "/big/k")[0] != 200
         leader.kill()
         link.send(data[6 * MIB :])

@@ -87,7 +87,7 @@ def test_listings_have_each_key_once_and_in_order(s3, bucket, listing):
         pages = s3.get_paginator(listing).paginate(
             Bucket=bucket, PaginationConfig={"PageSize": size}, **more
         )
-        return [item for item in pages.search("[Contents[].Key, CommonPrefixes[].Prefix][]") if item]
+        return list(filter(None, pages.search("[Contents[].Key, CommonPrefixes[].Prefix][]")))
 
     folded = sorted({"".join(key.partition("/")[:2]) for key in keys}, key=str.encode)
     assert items(1) == items(5) == items(1000) == keys

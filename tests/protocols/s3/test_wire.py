@@ -45,8 +45,9 @@ def test_chunks_inside_chunks_are_unwrapped_and_their_trailer_is_checked(node, s
     }
 
     def put(sent):
-        inner = in_chunks(sent, 65_536) + f"x-amz-checksum-crc32:{crc32_text(data)}\r\n\r\n".encode()
-        return send(node, "PUT", f"/{bucket}/k?x-id=PutObject", in_chunks(inner, 999) + b"\r\n", headers)
+        trailer = f"x-amz-checksum-crc32:{crc32_text(data)}\r\n\r\n".encode()
+        body = in_chunks(in_chunks(sent, 65_536) + trailer, 999) + b"\r\n"
+        return send(node, "PUT", f"/{bucket}/k?x-id=PutObject", body, headers)
 
     assert put(data)[0] == 200
     assert fault(put(data[::-1])) == (400, "BadDigest")
@@ -175,7 +176,8 @@ def test_a_web_page_gets_no_rights_of_a_guest_and_text_stays_text(node, s3, buck
     assert send(node, "POST", f"/{bucket}?delete", deletion, {"Origin": "http://a.test"})[0] == 403
     assert b"http-names" in send(node, "GET", f"/{bucket}/k", headers={"Host": "a.test"})[2]
     status, headers, _ = send(node, "GET", f"/{bucket}/k?response-expires=a%0D%0AInjected:%20b")
-    assert (status, headers["Content-Security-Policy"], headers["Injected"]) == (200, "sandbox", None)
+    assert (status, headers["Injected"]) == (200, None)
+    assert headers["Content-Security-Policy"] == "sandbox"
 
 
 @pytest.mark.cluster(nodes=1, s3=True, options=["--http-idle-timeout", "1s"])

@@ -34,7 +34,7 @@ COMMANDS = [
         pubsub|shardnumsub punsubscribe scan script|exists script|help script|kill script|load
         script|show select slowlog|help sunsubscribe time unsubscribe unwatch xgroup|help
         xinfo|help asterias.id asterias.time lease.ttl service.list service.find service.watch
-        vhost.list asterias.consistency asterias.evidence"""),
+        file.buckets vhost.list asterias.keys asterias.consistency asterias.evidence"""),
     (WRITERS, "lease.grant lease.renew lease.revoke"),
     # They read the keys or channels that they name, or all keys.
     (READERS, """
@@ -51,10 +51,12 @@ COMMANDS = [
         zrevrangebyscore zrevrank zscan zscore zunion election.leader group.members group.read
         lock.describe lock.list lock.token queue.peek queue.info queue.list exchange.list
         exchange.bindings asterias.siblings asterias.with
+        job.show job.logs job.list
+        file.get file.info file.list file.parts file.uploads file.stats
         topic.read topic.list topic.info topic.groups flow.show flow.wait flow.result flow.list"""),
     # They change the keys that they name, or publish.
     (ADMIN, WRITES := """
-        append asterias.request asterias.xmerge bitfield bitop blmove blmpop blpop brpop
+        append asterias.apply asterias.request asterias.xmerge bitfield bitop blmove blmpop blpop brpop
         brpoplpush bzmpop bzpopmax bzpopmin copy decr decrby del eval evalsha expire expireat
         fcall geoadd georadius georadiusbymember geosearchstore getdel getex getset hdel
         hexpire hexpireat hgetdel hgetex hincrby hincrbyfloat hmset hpersist hpexpire
@@ -69,6 +71,8 @@ COMMANDS = [
         group.ack group.join group.leave group.send lock.acquire lock.release service.register
         service.deregister service.renew service.link service.unlink queue.put queue.take
         queue.ack queue.nack queue.extend queue.create queue.delete queue.purge queue.retry
+        file.put file.delete file.rename file.copy file.begin file.part file.complete file.abort
+        file.create file.drop file.notify job.seen
         topic.append topic.commit topic.create topic.alter topic.delete topic.trim topic.reset
         topic.forget flow.start flow.call flow.signal flow.cancel flow.delete service.call
         exchange.create exchange.delete exchange.bind exchange.unbind exchange.publish"""),
@@ -78,6 +82,7 @@ COMMANDS = [
         client|unblock client|unpause config|resetstat config|set debug flushall
         flushdb function|delete function|flush function|load function|restore latency|doctor
         latency|graph latency|histogram latency|history latency|latest latency|reset monitor
+        job.run job.cron job.kill job.delete
         flow.retry flow.skip proxy.set proxy.delete proxy.list proxy.stats
         pfdebug script|flush slowlog|get slowlog|len slowlog|reset vhost.create vhost.delete"""),
 ]
@@ -90,6 +95,7 @@ ARGUMENTS = {
     "asterias.fence": "K 1 SET K v",
     **dict.fromkeys(["lock.list", "queue.list", "exchange.list", "topic.list"], "PREFIX K"),
     "flow.list": "NAME K",
+    "job.list": "PREFIX K",
     "asterias.request": "client 1 SET K v",
     "asterias.with": "age=1s GET K",
     "blmpop": "0.01 1 K LEFT",
@@ -226,7 +232,7 @@ def test_the_writer_of_other_keys_was_refused_only_for_the_keys(node, rows):
     on_keys = [name for name in rows if WHO_MAY[name] is READERS or name in WRITES.split()]
     words = {name: words_of(name, rows[name], "other:*") for name in on_keys}
     refused = {name for name in on_keys if not is_allowed(node, "other", words[name])}
-    assert refused == {"asterias.backup", "dbsize", "randomkey"}
+    assert refused == {"asterias.backup", "dbsize", "file.stats", "randomkey"}
 
 
 @pytest.mark.parametrize("user", ["reader", "other"])

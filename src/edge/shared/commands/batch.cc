@@ -93,10 +93,12 @@ std::optional<std::string> Queue::refusal(const resp::CommandSpec& spec,
     }
     const bool reads_all = spec.by == CommandClass::Span && !(spec.flags & resp::kWrite);
     if (reads_all || awaits_users(spec) || topic_commands::takes_steps(spec) ||
-        spec.group == resp::CommandGroup::Lock ||
+        spec.group == resp::CommandGroup::Lock || spec.group == resp::CommandGroup::File ||
+        spec.group == resp::CommandGroup::Job ||
         (spec.group == resp::CommandGroup::Service && !changes_rule(spec)) ||
         spec.wraps_command() || spec.id == CommandId::AsteriasConsistency ||
         spec.id == CommandId::AsteriasEvidence || spec.id == CommandId::AsteriasRestore ||
+        spec.id == CommandId::AsteriasApply || spec.id == CommandId::AsteriasKeys ||
         spec.id == CommandId::AsteriasFeed || spec.id == CommandId::ClientReply ||
         spec.id == CommandId::ClientTracking)
         return "ERR '" + std::string(spec.name) + "' cannot be used inside MULTI";

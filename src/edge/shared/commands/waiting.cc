@@ -6,6 +6,7 @@
 
 #include "edge/shared/gateway.h"
 #include "facet/flow/requests.h"
+#include "facet/job/requests.h"
 #include "facet/queue/requests.h"
 #include "facet/stream/blocking.h"
 #include "proto/resp/errors.h"
@@ -32,14 +33,17 @@ bool is_wrong_type(const kv::Reply& reply) {
     return reply.kind == kv::Reply::Kind::Error && reply.text.view() == resp::kWrongType;
 }
 
-// Requires: the command is of the queues or the flows. Nothing if it does not wait.
+// Requires: the command is of queues, flows or programs. Nothing if it does not wait.
 std::optional<uint64_t> wait_ms_of(const kv::Command& command) {
+    if (command.facet == kv::Facet::Jobs) return job::request_in(command).wait_ms;
     return command.facet == kv::Facet::Flows ? flow::request_in(command).wait_ms
                                              : queue::read_request(command)->wait_ms;
 }
 
 std::string bell_for(const kv::Command& command) {
     if (command.facet == kv::Facet::Queues) return queue::bell_of_queue(command.values[0].view());
+    if (command.facet == kv::Facet::Jobs)
+        return job::bell_of_program(job::request_in(command).name);
     const flow::Request request = flow::request_in(command);
     return flow::bell_of(request.name, request.id);
 }

@@ -54,7 +54,8 @@ Secrets::Secrets(const resp::CommandSpec& spec, const resp::Request& request) {
     using resp::CommandId;
     if (spec.id == CommandId::Auth) {
         from_ = 1;
-    } else if (spec.id == CommandId::AclSetUser || spec.id == CommandId::AclDryRun) {
+    } else if (spec.id == CommandId::AclSetUser || spec.id == CommandId::AclDryRun ||
+               spec.id == CommandId::JobRun || spec.id == CommandId::JobCron) {
         from_ = 2;
     } else if (spec.id == CommandId::Hello) {
         look_at_hello(request);
@@ -65,7 +66,7 @@ Secrets::Secrets(const resp::CommandSpec& spec, const resp::Request& request) {
             if (at >= request.size()) return;
             one = resp::find_command(request[at].view());
         }
-        for (const char* name : {"auth", "hello", "acl"})
+        for (const char* name : {"auth", "hello", "acl", "job.run", "job.cron"})
             if (resp::equals_ignoring_case(name, request[at].view())) from_ = at + 1;
     }
 }

@@ -6,7 +6,9 @@
 #include "service/cluster/calls.h"
 #include "service/cluster/health/causes.h"
 #include "service/cluster/health/etcd.h"
+#include "service/cluster/health/files/survey.h"
 #include "service/cluster/health/flows.h"
+#include "service/cluster/health/jobs/programs.h"
 #include "service/cluster/health/modes.h"
 #include "service/cluster/home_shard.h"
 #include "service/cluster/keyspaces/locks.h"
@@ -159,6 +161,8 @@ port::Task<Result<admin::Diagnosis>> Diagnoser::diagnose(std::string keyspace) {
     if (is_asked(kv::Facet::Etcd)) add(co_await find_etcd_troubles(access_));
     if (is_asked(kv::Facet::Queues)) add(co_await queue_troubles_.find(access_));
     if (is_asked(kv::Facet::Consumers)) add(co_await topic_troubles_.find(access_));
+    if (is_asked(kv::Facet::Files)) add(co_await find_file_troubles(access_));
+    if (is_asked(kv::Facet::Jobs)) add(co_await find_troubled_programs(access_));
     if (is_asked(kv::Facet::Flows)) add(co_await find_stuck_flows(access_));
     for (Finding& finding : out.findings)
         finding.absence.reset();

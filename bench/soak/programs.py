@@ -1,0 +1,68 @@
+#!/usr/bin/python3
+"""Short programs come and go beside programs that spin, fork, fill memory and write without a pause.
+
+    programs.py [SECONDS]
+
+No group may hold an election, SET must stay quick, and the last fifth of the short programs may take
+at most 1.5 times as long as the first.
+"""
+import json
+import pathlib
+import statistics
+import sys
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests"))
+from _cluster import Cluster, Node  # noqa: E402
+from _locks import surely  # noqa: E402
+
+# Each has a bound of its own, in case its limit fails.
+NEIGHBOURS = {
+    "spins": "for n in 1 2 3 4; do timeout 20 sh -c 'while :; do :; done' & done; wait",
+    "forks": "for n in $(seq 200); do sleep 1 & done; wait",
+    "fills": "python3 -c \"import time; kept = b'x' * (200 << 20); time.sleep(5)\"",
+    "writes": "yes | head -c 50M",
+}
+
+
+def start(node: Node, name: str, script: str, restarts: bool = False) -> None:
+    limits = {"memory_bytes": 64 << 20, "processes": 64, "restart": restarts}
+    reply = surely(node, "JOB.RUN", name, json.dumps({"command": ["sh", "-c", script], **limits}))
+    assert reply == "OK", reply
+
+
+def main(seconds: float) -> None:
+    runs: list[float] = []
+    sets: list[float] = []
+    with Cluster(options=["--jobs", "--balance", "off"]) as cluster:
+        node = cluster.nodes[0]
+        start(node, "first", "true")
+        cluster.leader("@jobs")
+        groups = cluster.groups()
+        for name, script in NEIGHBOURS.items():
+            start(node, name, script, restarts=True)
+        end = time.monotonic() + seconds
+        with node.resp_client() as client:
+            while (began := time.monotonic()) < end:
+                name = f"short-{len(runs)}"
+                start(node, name, "echo done")
+                while (program := json.loads(client.call("JOB.SHOW", name)))["state"] != "ended":
+                    sent = time.monotonic()
+                    assert client.call("SET", "k", name) == "OK"
+                    sets.append(time.monotonic() - sent)
+                    time.sleep(0.005)
+                assert program["exit_code"] == 0, program
+                runs.append(time.monotonic() - began)
+        assert cluster.groups() == groups, "a group has held an election"
+    fifth = len(runs) // 5
+    first, last = statistics.median(runs[:fifth]), statistics.median(runs[-fifth:])
+    slow = statistics.quantiles(sets, n=100)[98]
+    print(
+        f"figure: {len(runs)} programs, of {first * 1e3:.0f} ms at first and {last * 1e3:.0f} ms "
+        f"at last; 99% of SET within {slow * 1e3:.1f} ms; no election"
+    )
+    assert last <= 1.5 * first and slow <= 0.05
+
+
+if __name__ == "__main__":
+    main(float(sys.argv[1]) if len(sys.argv) > 1 else 300)

@@ -1,0 +1,204 @@
+#!/usr/bin/python3
+"""Runs Spark from conda-forge on three nodes with TLS and users. Arguments choose among CHECKS."""
+import collections
+import json
+import os
+import pathlib
+import random
+import signal
+import subprocess
+import sys
+import time
+from typing import Any
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path[:0] = [str(HERE.parents[1] / "tests"), str(HERE.parent), str(HERE.parents[1] / "python")]
+from _cluster import ASTERIAS, free_ports  # noqa: E402
+from _secure import SecureCluster  # noqa: E402
+from _tap import poll  # noqa: E402
+from conda import installed_prefix  # noqa: E402
+from pyspark_asterias.connection import Access, Connection, fields  # noqa: E402
+
+SECONDS_MAX = 3600
+SMALL = ("--conf", "spark.sql.shuffle.partitions=2", "--conf", "spark.executor.memory=512m")
+NOON_MS = 1_772_366_400_000  # 2026-03-01T12:00Z
+
+
+class Site:
+    def __init__(self, cluster: SecureCluster) -> None:
+        self.cluster = cluster
+        nodes = ",".join("%s:%d" % node.resp for node in cluster.nodes)
+        authority = cluster.operator.does("profile", "authority")
+        self.store = Connection(Access(nodes, "admin", cluster.login.password, True, authority))
+        self.nodes = ("--node", nodes, "--profile", cluster.operator.profile)
+
+    def start(self, *words: object, **more: Any) -> "subprocess.Popen[str]":
+        line = [ASTERIAS, *map(str, words), *self.nodes]
+        return subprocess.Popen(line, env=self.cluster.operator.environment, text=True, **more)
+
+    def run(self, *words: object) -> str:
+        process = self.start(*words, stdout=subprocess.PIPE)
+        output = process.communicate()[0]
+        assert process.returncode == 0, (words, output)
+        return output
+
+    def processes(self, words: str) -> list[int]:
+        """The descendants of our nodes whose command has these words."""
+        listed = subprocess.check_output(["ps", "-e", "-ww", "-o", "pid=,ppid=,args="], text=True)
+        rows = [line.split(None, 2) for line in listed.splitlines()]
+        ours = {node.process.pid for node in self.cluster.running()}
+        while more := {int(row[0]) for row in rows if int(row[1]) in ours} - ours:
+            ours |= more
+        return [int(row[0]) for row in rows if int(row[0]) in ours and words in row[2]]
+
+    def kill(self, words: str) -> None:
+        os.kill(poll(lambda: self.processes(words), 300, words)[0], signal.SIGKILL)
+
+    def kill_busy_worker(self, words: str) -> None:
+        """Kills the worker above a process with these words."""
+        pid = poll(lambda: self.processes(words), 300, words)[0]
+        workers = self.processes("deploy.worker.Worker")
+        while pid not in workers:
+            status = pathlib.Path(f"/proc/{pid}/stat").read_text()
+            pid = int(status.rpartition(")")[2].split()[1])
+        os.kill(pid, signal.SIGKILL)
+
+
+def formats(site: Site) -> None:
+    site.run("keyspace", "create", "squares", "--partitions", 2)
+    site.run("keyspace", "create", "live")
+    site.run("keyspace", "set", "live", "--history", "on")
+    site.run("topic", "create", "live-changes", "--from-keyspace", "live")
+    for name in ("in", "out", "changed"):
+        site.store.call("TOPIC.CREATE", name, "PARTITIONS", 2)
+    site.store.pipeline([("SET", "live:a", 1), ("DEL", "live:a")])
+    assert site.start("spark", "submit", *SMALL, HERE / "spark/formats.py").wait() == 0
+
+
+def word_count(site: Site) -> None:
+    """Both engines give the same result, although a worker dies in the middle of a mapper."""
+    words = [b"w%d\xff" % i for i in range(500)]
+    for name in "ab":
+        lines = (b" ".join(random.choices(words, k=10)) + b"\r\n" for _ in range(20_000))
+        site.store.call("FILE.PUT", f"data/books/{name}", b"".join(lines))
+    job = ["mapreduce", "--input", "files:data/books", "--reducers", 2, "--env", "LC_ALL=C"]
+    counting = [*job, "--reducer", "uniq -c", "--mapper", "sleep 3.21; tr -s ' ' '\\n'"]
+    site.run(*counting, "--output", "files:data/embedded", "--quiet")
+    spark = site.start(*counting, "--output", "files:data/spark", "--engine", "spark", *SMALL)
+    site.kill_busy_worker("sleep 3.21")
+    assert spark.wait() == 0
+
+    def result(folder: str) -> list[bytes]:
+        site.store.call("FILE.INFO", f"data/{folder}/_SUCCESS")
+        parts = (site.store.call("FILE.GET", f"data/{folder}/part-0000{i}") for i in (0, 1))
+        return sorted(b"".join(parts).splitlines())
+
+    assert result("spark") == result("embedded") and len(result("spark")) == len(words)
+    failing = [*job, "--mapper", "echo no luck >&2; exit 3", "--output", "files:data/failed"]
+    spark = site.start(*failing, "--engine", "spark", *SMALL, stderr=subprocess.PIPE)
+    error = spark.communicate()[1]
+    assert spark.returncode == 1 and "files:data/books/" in error and "no luck" in error, error
+    listed = site.run("file", "ls", "data", "--recursive")
+    assert "failed" not in listed and "_mapreduce" not in listed, listed
+
+
+def sales(site: Site) -> None:
+    """examples/spark."""
+    site.store.call("TOPIC.CREATE", "sales", "PARTITIONS", 2)
+    books: dict[int, list[int]] = collections.defaultdict(list)
+
+    def sell(minute: int, counts: bool = True) -> None:
+        cents, when = random.randrange(1, 2000), NOON_MS + minute * 60_000 + random.randrange(60_000)
+        once = ("ASTERIAS.REQUEST", random.randbytes(8).hex(), 1)
+        site.store.call(*once, "TOPIC.APPEND", "sales", cents, "TIME", when)
+        books[minute] += [cents] if counts else []
+        if not counts:
+            too_late.append((minute, cents))
+
+    def await_sums(keyspace: str) -> None:
+        def are_right() -> bool:
+            key = lambda minute: f"{keyspace}:2026-03-01T12:{minute:02}"  # noqa: E731
+            return all(
+                fields(site.store.call("HGETALL", key(minute)))
+                == {"sales": b"%d" % len(prices), "cents": b"%d" % sum(prices)}
+                for minute, prices in books.items()
+            )
+
+        poll(are_right, 600, f"the sums in {keyspace}")
+
+    def start(keyspace: str) -> None:
+        site.run("keyspace", "create", keyspace)
+        options = ("--name", keyspace, "--restart", "--conf", "spark.cores.max=1", *SMALL)
+        site.run("spark", "submit", *options, HERE.parents[1] / "examples/spark/sales.py", keyspace)
+        poll(lambda: site.store.call("GET", "sales-view") == keyspace.encode(), 600, "the swap")
+        await_sums(keyspace)
+
+    def kill_leader() -> None:
+        groups = json.loads(site.run("keyspace", "describe", "minutes1", "--json"))
+        victim = site.cluster.nodes[0]
+        leader = groups["keyspaces"][0]["now"]["leader"]
+        for member in json.loads(site.run("status", "--json"))["members"]:
+            if member["node"] == leader:
+                victim = next(n for n in site.cluster.nodes if member["door"] == "%s:%d" % n.resp)
+        victim.kill()
+        stopped.append(victim)
+
+    too_late: list[tuple[int, int]] = []
+    stopped: list[Any] = []
+    for minute in (0, 1, 20):
+        sell(minute)
+    start("minutes1")
+    faults = {
+        "the driver": lambda: site.kill("deploy.SparkSubmit"),
+        "a worker": lambda: site.kill_busy_worker("CoarseGrainedExecutorBackend"),
+        "the master": lambda: site.kill("deploy.master.Master"),
+        "the leader": kill_leader,
+    }
+    for name, fault in faults.items():
+        for step in range(100):
+            sell(random.randrange(15, 23))
+            time.sleep(0.03)
+            if step == 70:
+                fault()
+        began = time.monotonic()
+        await_sums("minutes1")
+        print(f"ok exact {time.monotonic() - began:.0f} s after {name} was killed", flush=True)
+    stopped[0].start()
+    sell(1, counts=False)
+    sell(22)
+    await_sums("minutes1")
+    for minute, cents in too_late:
+        books[minute].append(cents)
+    start("minutes2")
+    site.run("kill", "spark/driver/minutes1")
+    site.run("keyspace", "drop", "minutes1", "--force")
+    sell(22)
+    await_sums("minutes2")
+
+
+CHECKS = {check.__name__: check for check in (formats, word_count, sales)}
+
+
+def main(names: list[str]) -> int:
+    for number in (signal.SIGALRM, signal.SIGTERM):
+        signal.signal(number, signal.default_int_handler)
+    signal.alarm(SECONDS_MAX)
+    home = installed_prefix("spark", "pyspark>=4.1", "spark-submit")
+    options = ("--jobs", "--jobs-paths", str(home), "--jobs-memory", "8GiB")
+    with SecureCluster(s3=True, options=options) as cluster:
+        site = Site(cluster)
+        for bucket in ("data", "checkpoints"):
+            site.run("file", "bucket", "create", bucket)
+        size = ("--workers", 2, "--cores", 1, "--port", free_ports(1)[0])
+        print(site.run("spark", "up", "--home", home, *size), end="", flush=True)
+        for name in names or CHECKS:
+            began = time.monotonic()
+            CHECKS[name](site)
+            print(f"ok {name} ({time.monotonic() - began:.0f} s)", flush=True)
+        site.run("spark", "down")
+        assert not site.processes("java")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

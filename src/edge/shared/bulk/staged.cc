@@ -1,0 +1,109 @@
+// ASTERIAS.APPLY.
+#include "edge/shared/bulk/commands.h"
+#include "edge/shared/gateway.h"
+#include "proto/resp/parser.h"
+
+namespace asterias::edge {
+namespace {
+
+constexpr size_t kStagedCommandsMax = 5000;  // staged-commands-max
+
+resp::Request staged_request(std::initializer_list<Bytes> words) {
+    resp::Request request;
+    for (const Bytes& word : words)
+        request.push_back(word);
+    return request;
+}
+
+bool may_be_staged(const resp::Request& request, std::string_view prefix) {
+    const auto resolved = resp::resolve_command(request);
+    const auto* spec = std::get_if<const resp::CommandSpec*>(&resolved);
+    if (!spec) return false;
+    using enum resp::CommandId;
+    const resp::CommandId id = (*spec)->id;
+    return (id == Set || id == HSet || id == TopicAppend || (id == Del && request.size() == 2)) &&
+           request[1].view().starts_with(prefix);
+}
+
+Result<std::vector<resp::Request>> read_staged(const Bytes& text, std::string_view prefix) {
+    std::vector<resp::Request> commands;
+    resp::Parser parser;
+    for (size_t at = 0; at < text.size();) {
+        auto outcome = parser.next(text, at);
+        auto* request = std::get_if<resp::Request>(&outcome);
+        if (!request)
+            return fail(Errc::InvalidArgument, "ERR the key does not hold whole requests");
+        if (!may_be_staged(*request, prefix))
+            return fail(Errc::InvalidArgument,
+                        "ERR the key may hold only SET, HSET, TOPIC.APPEND and DEL, each of one "
+                        "name with the given prefix");
+        if (commands.size() == kStagedCommandsMax)
+            return fail(Errc::InvalidArgument,
+                        "ERR the key holds more than 5000 commands (staged-commands-max)");
+        commands.push_back(std::move(*request));
+    }
+    return commands;
+}
+
+class StagedCommands final : public Steps {
+public:
+    StagedCommands(Client& client, const resp::Request& request)
+        : client_(client), key_(request[1].compact()), prefix_(request[2].compact()) {}
+
+    void begin() override {
+        Call call;
+        call.commands.push_back(staged_request({Bytes::literal("GET"), key_}));
+        run(std::move(call), [this](Answer found) { apply(std::move(found.reply)); });
+    }
+    bool take(kv::Reply&, const execute::Listing*) override { return true; }
+
+private:
+    // The answer comes in a later turn, so `then` may destroy this object.
+    void run(Call call, std::function<void(Answer)> then) {
+        call.database = client_.database;
+        call.peer = client_.peer();
+        call.door = client_.door_name();
+        call.user = client_.user;
+        auto alive = [self = anchor_.weak(), then = std::move(then)](Answer answer) {
+            if (self.get() && !self.get()->client_.ended) then(std::move(answer));
+        };
+        port::Shard& shard = client_.gateway.shard;
+        client_.gateway.run(std::move(call), [&shard, alive](Answer answer) {
+            shard.post([alive, answer = std::move(answer)]() mutable { alive(std::move(answer)); });
+        });
+    }
+
+    void apply(kv::Reply stored) {
+        if (stored.kind == kv::Reply::Kind::Error) return finish(std::move(stored));
+        if (stored.kind != kv::Reply::Kind::Bulk) return finish(error_of("ERR no such key"));
+        auto commands = read_staged(stored.text, prefix_.view());
+        if (!commands) return finish(error_of(commands.error().context));
+        const auto count = static_cast<int64_t>(commands->size());
+        if (count == 0) return finish(kv::Reply::number(0));
+        Call call;
+        call.transaction = true;
+        call.commands.push_back(
+            staged_request({Bytes::literal("ASTERIAS.EXPECT"), key_, stored.text}));
+        call.commands.push_back(
+            staged_request({Bytes::literal("SET"), key_, Bytes(), Bytes::literal("KEEPTTL")}));
+        std::ranges::move(*commands, std::back_inserter(call.commands));
+        run(std::move(call), [this, count](Answer done) {
+            finish(done.failed() ? std::move(done.reply) : kv::Reply::number(count));
+        });
+    }
+
+    void finish(kv::Reply reply) { client_.on_outcome(tag, {std::move(reply)}); }
+
+    Client& client_;
+    const Bytes key_, prefix_;
+    Anchor<StagedCommands> anchor_{*this};
+};
+
+}  // namespace
+
+void apply_staged(Client& client, const resp::Request& request) {
+    if (client.gateway.command_budget.refuses()) return client.refuse_busy();
+    client.begin(std::make_unique<StagedCommands>(client, request), Show::AsIs);
+}
+
+}  // namespace asterias::edge

@@ -1,0 +1,208 @@
+#include "edge/webhdfs/handler.h"
+
+#include <algorithm>
+
+#include "edge/webhdfs/login.h"
+#include "edge/webhdfs/transfer.h"
+#include "wire/json/writer.h"
+
+namespace asterias::edge_webhdfs {
+namespace {
+
+// Hadoop divides a file among its tasks by this size.
+constexpr uint64_t kBlockBytes = uint64_t{128} << 20;
+
+json::Object json_of(const Status& status) {
+    const int64_t modified = status.file ? status.file->modified_ms : 0;
+    return json::Object()
+        .add("pathSuffix", status.suffix)
+        .add("type", status.file ? "FILE" : "DIRECTORY")
+        .add("length", status.file ? status.file->bytes : 0)
+        .add("modificationTime", modified)
+        .add("accessTime", modified)
+        .add("blockSize", status.file ? kBlockBytes : 0)
+        .add("replication", status.file ? 1 : 0)
+        .add("owner", "asterias")
+        .add("group", "asterias")
+        .add("permission", status.file ? "666" : "777");
+}
+
+// The operations that answer with a boolean say `false` where HDFS does.
+Answered<> respond_whether(const Visit& visit, const Answered<>& done) {
+    const bool is_false =
+        !done && (done.error().kind == Trouble::NotFound || done.error().kind == Trouble::Exists);
+    if (!done && !is_false) return done;
+    visit.respond(json::Object().add("boolean", !is_false).text());
+    return {};
+}
+
+port::Task<Answered<>> get_status(const Visit& visit) {
+    const Status status = CO_TRY(co_await visit.tree.status(visit.request.place));
+    visit.respond(json::Object().add("FileStatus", json_of(status)).text());
+    co_return Answered<>();
+}
+
+port::Task<Answered<>> list_status(const Visit& visit) {
+    json::Array all;
+    const auto take = [&all](const Status& status) { all.add(json_of(status)); };
+    CO_TRY(co_await visit.tree.list(visit.request.place, take));
+    visit.respond(json::Object().add("FileStatuses", json::Object().add("FileStatus", all)).text());
+    co_return Answered<>();
+}
+
+// No node is nearer to a file than another one, so a file is one block without hosts.
+port::Task<Answered<>> get_blocks(const Visit& visit) {
+    const Status status = CO_TRY(co_await visit.tree.status(visit.request.place));
+    if (!status.file)
+        co_return problem(Trouble::NotFound, visit.request.place.shown() + " is not a file");
+    json::Object block;
+    block.add("offset", 0).add("length", status.file->bytes).add("corrupt", false);
+    for (const char* list : {"hosts", "names", "cachedHosts", "topologyPaths", "storageTypes"})
+        block.add(list, json::Array());
+    json::Array blocks;
+    if (status.file->bytes > 0) blocks.add(block);
+    visit.respond(
+        json::Object().add("BlockLocations", json::Object().add("BlockLocation", blocks)).text());
+    co_return Answered<>();
+}
+
+port::Task<Answered<>> get_home(const Visit& visit) {
+    visit.respond(R"({"Path":"/"})");
+    co_return Answered<>();
+}
+
+port::Task<Answered<>> get_defaults(const Visit& visit) {
+    const auto defaults = json::Object()
+                              .add("blockSize", kBlockBytes)
+                              .add("bytesPerChecksum", 512)
+                              .add("writePacketSize", 65536)
+                              .add("replication", 1)
+                              .add("fileBufferSize", 65536)
+                              .add("encryptDataTransfer", false)
+                              .add("trashInterval", 0)
+                              .add("checksumType", 2)
+                              .add("keyProviderUri", "")
+                              .add("defaultStoragePolicyId", 0);
+    visit.respond(json::Object().add("FsServerDefaults", defaults).text());
+    co_return Answered<>();
+}
+
+port::Task<Answered<>> make_folders(const Visit& visit) {
+    CO_TRY(co_await visit.tree.make_folder(visit.request.place));
+    co_return respond_whether(visit, {});
+}
+
+port::Task<Answered<>> remove_path(const Visit& visit) {
+    const bool is_recursive = CO_TRY(visit.request.flag("recursive"));
+    const auto done = co_await visit.tree.remove(visit.request.place, is_recursive);
+    co_return respond_whether(visit, done);
+}
+
+// With renameoptions, the target is exact and a failure is an error. Without them, an existing
+// folder takes the source in.
+port::Task<Answered<>> rename_path(const Visit& visit) {
+    const Place& from = visit.request.place;
+    Place to = CO_TRY(Place::parse(visit.request.text("destination")));
+    if (to.bucket.empty())
+        co_return problem(Trouble::Invalid, "RENAME needs destination=/BUCKET/KEY");
+    const std::string options = http::lower(visit.request.text("renameoptions"));
+    if (!options.empty()) {
+        if (options != "none" && options != "overwrite")
+            co_return problem(Trouble::Unsupported, "renameoptions is NONE or OVERWRITE");
+        CO_TRY(co_await visit.tree.rename(from, to, options == "overwrite"));
+        visit.exchange.respond(200, {});
+        co_return Answered<>();
+    }
+    const auto target = co_await visit.tree.status(to);
+    if (!target && target.error().kind != Trouble::NotFound)
+        co_return std::unexpected(target.error());
+    if (target && !target->file && to != from) to = to.child(from.last());
+    const auto done = co_await visit.tree.rename(from, to, false);
+    co_return respond_whether(visit, done);
+}
+
+struct Operation {
+    std::string_view name, method;
+    port::Task<Answered<>> (*run)(const Visit&);
+};
+constexpr Operation kOperations[] = {
+    {"OPEN", "GET", open_file},
+    {"CREATE", "PUT", create_file},
+    {"MKDIRS", "PUT", make_folders},
+    {"RENAME", "PUT", rename_path},
+    {"DELETE", "DELETE", remove_path},
+    {"LISTSTATUS", "GET", list_status},
+    {"GETFILESTATUS", "GET", get_status},
+    {"GETFILELINKSTATUS", "GET", get_status},
+    {"GETFILEBLOCKLOCATIONS", "GET", get_blocks},
+    {"GETHOMEDIRECTORY", "GET", get_home},
+    {"GETSERVERDEFAULTS", "GET", get_defaults},
+};
+
+Answered<const Operation*> operation_of(const Request& request, std::string_view method) {
+    std::string names;
+    for (const Operation& operation : kOperations) {
+        const std::string name(operation.name);
+        names += (names.empty() ? "" : ", ") + name;
+        if (http::lower(name) != request.operation) continue;
+        if (operation.method == method) return &operation;
+        return problem(Trouble::Invalid,
+                       name + " needs the method " + std::string(operation.method));
+    }
+    return problem(Trouble::Unsupported, "the operation " + request.text("op").substr(0, 64) +
+                                             " is not supported; these are: " + names);
+}
+
+class WebHdfs final : public edge_web::Handler {
+public:
+    explicit WebHdfs(edge::Gateway& gateway) : gateway_(gateway), login_(gateway) {}
+
+    port::Task<> serve(edge_web::Exchange& exchange) override {
+        const auto done = co_await answer(exchange);
+        if (!done) report(exchange, done.error().status(), done.error());
+    }
+    void refuse(edge_web::Exchange& exchange, int status, std::string_view why) override {
+        const Trouble kind = status == 403   ? Trouble::Denied
+                             : status == 503 ? Trouble::Standby
+                                             : Trouble::Failed;
+        report(exchange, status, {kind, std::string(why)});
+    }
+
+private:
+    static void report(edge_web::Exchange& exchange, int status, const Problem& what) {
+        http::Pairs fields{{"Content-Type", "application/json"}};
+        if (status == 401) fields.emplace_back("WWW-Authenticate", "Basic realm=\"asterias\"");
+        exchange.respond(status, fields, what.json());
+    }
+
+    port::Task<Answered<>> answer(edge_web::Exchange& exchange) {
+        const http::Head& head = exchange.head();
+        const std::string_view path = std::string_view(head.path).substr(kPathPrefix.size());
+        const Request request = CO_TRY(Request::parse(path, head.query_text));
+        if (request.operation == "token" && head.method == "POST") {
+            const std::string token = CO_TRY(co_await login_.grant_token(exchange));
+            exchange.respond(
+                200, {{"Content-Type", "application/json"}, {"Cache-Control", "no-store"}}, token);
+            co_return Answered<>();
+        }
+        edge::User user = CO_TRY(co_await login_.user_of(exchange));
+        if (!exchange.admit(user))
+            co_return problem(Trouble::Standby,
+                              "the user is at its connections-max or commands-per-second");
+        const Operation* operation = CO_TRY(operation_of(request, head.method));
+        Tree tree(gateway_, std::move(user), exchange.peer());
+        const Visit visit{exchange, request, tree};
+        co_return co_await operation->run(visit);
+    }
+
+    edge::Gateway& gateway_;
+    Login login_;
+};
+
+}  // namespace
+
+std::unique_ptr<edge_web::Handler> make_handler(edge::Gateway& gateway) {
+    return std::make_unique<WebHdfs>(gateway);
+}
+
+}  // namespace asterias::edge_webhdfs

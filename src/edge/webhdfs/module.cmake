@@ -1,0 +1,1 @@
+module(DEPS base port wire/json core/users proto/http proto/resp facet/file edge/shared edge/web)

@@ -1,0 +1,92 @@
+#include "edge/webhdfs/transfer.h"
+
+#include "edge/shared/files/download.h"
+#include "edge/shared/files/upload.h"
+#include "proto/http/percent.h"
+#include "wire/json/writer.h"
+
+namespace asterias::edge_webhdfs {
+namespace {
+
+// A task opens its file, and may then compute for a long time before it needs the next byte.
+constexpr Duration kTransferPatience = seconds(3600);  // webhdfs-stall-max
+
+Answered<> redirect(const Visit& visit, const std::string& added) {
+    const http::Head& head = visit.exchange.head();
+    const auto host = head.header("host");
+    if (!host) return problem(Trouble::Invalid, "the request needs the header Host");
+    std::string url = (visit.exchange.is_encrypted() ? "https://" : "http://") +
+                      std::string(*host) + head.path + "?" + added;
+    for (const auto& [name, value] : visit.request.parameters)
+        if (name != "noredirect" && name != "data")
+            url += "&" + http::percent_encoded(name) + "=" + http::percent_encoded(value);
+    if (TRY(visit.request.flag("noredirect")))
+        visit.respond(json::Object().add("Location", url).text());
+    else
+        visit.exchange.respond(307, {{"Location", url}});
+    return {};
+}
+
+}  // namespace
+
+// The second URL names the version. The client uses it again for each seek, and so never reads
+// parts of two versions.
+port::Task<Answered<>> open_file(const Visit& visit) {
+    const Place& place = visit.request.place;
+    const uint64_t version = CO_TRY(visit.request.number("version", 0));
+    const edge::Download::Range range{.offset = CO_TRY(visit.request.number("offset", 0)),
+                                      .bytes = CO_TRY(visit.request.number("length", UINT64_MAX))};
+    if (place.key.empty()) co_return problem(Trouble::NotFound, place.shown() + " is not a file");
+    CO_TRY(visit.tree.require(Tree::Use::Read, place, Tree::Extent::File));
+    const file::Stat stat{place.file()};
+    const auto object = co_await visit.tree.files().ask(stat);
+    if (!object) co_return problem_of(object.error(), place);
+    if (range.offset > object->entry.bytes)
+        co_return problem(Trouble::Invalid, "the offset is behind the end of " + place.shown());
+    if (!visit.request.parameters.contains("version"))
+        co_return redirect(visit, "version=" + std::to_string(object->entry.version));
+    if (version != object->entry.version)
+        co_return problem(Trouble::Failed, place.shown() + " was replaced while it was read");
+
+    edge::Download download(visit.tree.files(), *object, range);
+    const uint64_t length = download.left();
+    auto piece = co_await download.read();
+    if (!piece) co_return problem_of(piece.error(), place);
+    visit.exchange.be_patient(kTransferPatience);
+    visit.exchange.begin(
+        200, {{"Content-Type", "application/octet-stream"}, {"X-Content-Type-Options", "nosniff"}},
+        length);
+    while (piece && !piece->empty()) {
+        const bool is_wanted = co_await visit.exchange.write(std::move(*piece));
+        if (!is_wanted) break;
+        piece = co_await download.read();
+    }
+    co_return Answered<>();
+}
+
+port::Task<Answered<>> create_file(const Visit& visit) {
+    const Place& place = visit.request.place;
+    const bool replaces = CO_TRY(visit.request.flag("overwrite")) ||
+                          http::lower(visit.request.text("createflag")).contains("overwrite");
+    const bool has_data = CO_TRY(visit.request.flag("data"));
+    CO_TRY(visit.tree.require(Tree::Use::Write, place, Tree::Extent::File));
+    CO_TRY(co_await visit.tree.expect_room(place, replaces));
+    if (!has_data) co_return redirect(visit, "data=true");
+
+    visit.exchange.be_patient(kTransferPatience);
+    edge::Upload upload(visit.tree.files());
+    for (;;) {
+        auto piece = co_await visit.exchange.read();
+        if (!piece) co_return problem(Trouble::Failed, piece.error().context);
+        if (piece->empty()) break;
+        const auto written = co_await upload.write(std::move(*piece));
+        if (!written) co_return problem_of(written.error(), place);
+    }
+    file::Commit commit{.path = place.file(), .condition = {.is_absent = !replaces}};
+    const auto entry = co_await upload.finish(std::move(commit));
+    if (!entry) co_return problem_of(entry.error(), place);
+    visit.exchange.respond(201, {});
+    co_return Answered<>();
+}
+
+}  // namespace asterias::edge_webhdfs

@@ -1,0 +1,6 @@
+#!/usr/bin/env bash
+# shows: Spark reads and writes our data, and counts exactly while its driver, a worker and a leader die
+set -euo pipefail
+source tools/soak.d/shared.bash
+./dev build release asterias
+ASTERIAS="$ROOT/build/release/asterias" /usr/bin/python3 bench/soak/spark_jobs.py "$@"
