@@ -225,7 +225,7 @@ void Cluster::boot_later(Machine& m, Duration delay) {
 }
 
 void Cluster::power_lost(Machine& m, CrashKind kind) {
-    m.engine.crash(m.prng);
+    m.engines.crash(m.prng);
     if (kind == CrashKind::Kill) return m.image.kill();
     const CrashLoss loss = m.image.crash(m.prng);
     if (loss.bytes == 0 && loss.directory_operations == 0) return;
@@ -451,10 +451,11 @@ void Cluster::add_stats(SeedStats& stats) const {
         disks.add(m->disk_counts);
         for (const auto& [site, hits] : m->counted)
             stats.sites[site] += hits;
-        const engine::MemCounts& e = m->engine.counts();
-        engines.stalls += e.stalls, engines.flush_failures += e.flush_failures;
-        engines.damaged_reads += e.damaged_reads, engines.would_block += e.would_block;
-        engines.full += e.full;
+        for (const engine::MemCounts& e : {m->engines.main.counts(), m->engines.bulk.counts()}) {
+            engines.stalls += e.stalls, engines.flush_failures += e.flush_failures;
+            engines.damaged_reads += e.damaged_reads, engines.would_block += e.would_block;
+            engines.full += e.full;
+        }
     }
     for (const auto& [site, hits] : world_.faults().report())
         if (hits > 0) stats.sites[site] += hits;

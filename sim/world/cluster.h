@@ -160,12 +160,12 @@ private:
         bool damaged_blocks = false;  // of its engine
         uint64_t slow = 1;            // its disk is so much slower
         bool no_files = false;
-        std::optional<uint64_t> disk_room, engine_room;  // bytes; full then
-        Harm next = Harm::None;                          // to its directory when it is down
+        std::optional<uint64_t> disk_room, engine_room, bulk_room;  // bytes; full then
+        Harm next = Harm::None;  // to its directory when it is down
     };
     struct Backup {
         DiskImage image;
-        engine::MemImage engine;
+        EngineImages engines;
     };
 
     void begin(FaultEvent event);

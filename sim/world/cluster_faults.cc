@@ -75,7 +75,9 @@ void Cluster::apply_disk(uint32_t i) {
         mem.stall_begins = std::max(mem.stall_begins, engine->stall.low);
         mem.flush_fails = engine->flush.low;
     }
-    m.engine.set_faults(mem);
+    m.engines.main.set_faults(mem);
+    if (t.bulk_room) mem.capacity_bytes = *t.bulk_room;
+    m.engines.bulk.set_faults(mem);
 }
 
 void Cluster::begin_faults(const Schedule& schedule) {
@@ -190,9 +192,11 @@ void Cluster::set_full(uint32_t i, bool full) {
     Trouble& t = troubles_[i];
     t.disk_room.reset();
     t.engine_room.reset();
+    t.bulk_room.reset();
     if (full) {
         t.disk_room = machines_[i]->image.used_bytes();
-        t.engine_room = machines_[i]->engine.bytes();
+        t.engine_room = machines_[i]->engines.main.bytes();
+        t.bulk_room = machines_[i]->engines.bulk.bytes();
     }
     apply_disk(i);
 }

@@ -38,6 +38,10 @@ engine::MemImage copy_of(engine::MemImage& image) {
     return copy;
 }
 
+EngineImages copy_of(EngineImages& images) {
+    return {copy_of(images.main), copy_of(images.bulk), images.has_bulk};
+}
+
 }  // namespace
 
 // --- disks that lie ----------------------------------------------------------------------------
@@ -151,21 +155,21 @@ void Cluster::do_harm(uint32_t i) {
         case Harm::TakeBackup:
             backup_ = std::make_unique<Backup>();
             backup_->image.assign(m.image);
-            backup_->engine = copy_of(m.engine);
+            backup_->engines = copy_of(m.engines);
             return say("a backup is made of " + m.name);
         case Harm::Lost:
             m.image.assign(DiskImage());
-            m.engine = engine::MemImage();
+            m.engines = EngineImages();
             world_.faults().hit("directory.lost");
             return say("the directory of " + m.name + " is lost");
         case Harm::Old:
             m.image.assign(backup_->image);
-            m.engine = copy_of(backup_->engine);
+            m.engines = copy_of(backup_->engines);
             world_.faults().hit("directory.old");
             return say("the directory of " + m.name + " is as it was in the backup");
         case Harm::Copied:
             twin_->image.assign(backup_->image);
-            twin_->engine = copy_of(backup_->engine);
+            twin_->engines = copy_of(backup_->engines);
             return start_twin(i, twin_->image);
     }
 }
@@ -182,7 +186,7 @@ void Cluster::make_twin() {
         return std::make_unique<SimDisk>(*twin_image_, shard, twin_->disk_faults, prng);
     };
     options.after_crash = [this](CrashKind) {
-        twin_->engine.crash(twin_->prng);
+        twin_->engines.crash(twin_->prng);
         if (twin_image_ == &twin_->image) twin_->image.kill();
     };
     twin_->index = world_.add_node(twin_->name, std::move(options));

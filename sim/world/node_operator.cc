@@ -80,7 +80,7 @@ void NodeOperator::plan_lost_disk(uint32_t i) {
         cluster_.switch_off(i);
         cluster_.say("operator: " + at(i).name + " gets an empty disk, and --replace");
         at(i).image.assign(DiskImage());
-        at(i).engine = engine::MemImage();
+        at(i).engines = EngineImages();
         at(i).founder = false;
         at(i).replace = cluster_.node_of(i);
         start(i);

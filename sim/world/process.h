@@ -54,6 +54,17 @@ struct Sizes {
 struct ReplicaView;
 
 // One machine: what lies on its disk, and how its disk behaves now.
+// The two engines of a node (service/node/engines.h).
+struct EngineImages {
+    engine::MemImage main, bulk;
+    bool has_bulk = false;
+
+    void crash(Prng& prng) {
+        main.crash(prng);
+        if (has_bulk) bulk.crash(prng);
+    }
+};
+
 struct Machine {
     NodeIndex index{};
     std::string name;
@@ -64,7 +75,7 @@ struct Machine {
     bool founder = false;
     bool founded = false;  // the founder's `init` has succeeded once
     DiskImage image;
-    engine::MemImage engine;
+    EngineImages engines;
     DiskFaults disk_faults;       // in force
     FrameFault frame_faults;      // in force; all zero: none
     SimDisk::Counts disk_counts;  // of all boots

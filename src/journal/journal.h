@@ -147,6 +147,8 @@ public:
         // records included. An eighth of a segment is left out of it, for what never waits: votes,
         // purges, installs, resets. The node ends (Shard::fatal) only when that is used up, too.
         uint64_t bytes_left = 0;
+        // The next segment is late: soon every write waits for it. Bulk writers hold back.
+        bool awaits_segment = false;
         bool over_retained = false;  // bytes > Options::retained_bytes_max
     };
     virtual Usage usage() const = 0;

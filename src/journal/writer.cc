@@ -377,6 +377,7 @@ Journal::Usage Writer::usage() const {
     usage.last_sync = last_sync_;
     usage.no_space = no_space();
     usage.bytes_left = bytes_left();
+    usage.awaits_segment = preparing_ && ready_.empty() && usage.bytes_left < current_.bytes / 2;
     usage.over_retained = usage.bytes > options_.retained_bytes_max;
     return usage;
 }

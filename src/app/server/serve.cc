@@ -105,7 +105,12 @@ public:
             fit_to_disk(node_options, *capacity, options.shards);
         const uint64_t cache = options.cache > 0 ? options.cache : default_cache(memory_allowed());
         node_options.leader_cache_bytes = cache / 2;
-        auto engine = [this, cache](std::string directory) {
+        auto engine = [this, cache](std::string directory, node::EngineWanted wanted) {
+            Result<std::unique_ptr<port::Engine>> opened;
+            std::error_code error;
+            if (wanted == node::EngineWanted::BulkIfThere &&
+                !std::filesystem::exists(directory, error) && !error)
+                return opened;
             engine::RocksOptions rocks;
             rocks.directory = std::move(directory);
             rocks.log = log_;
@@ -113,7 +118,8 @@ public:
             rocks.block_cache_bytes = cache - cache / 2;
             rocks.compacts = !options_.salvage;
             rocks.on_damage = [this](const Error& error) { end_damaged(error); };
-            Result<std::unique_ptr<port::Engine>> opened;
+            if (wanted != node::EngineWanted::Main) rocks = engine::for_bulk(std::move(rocks));
+            if (wanted == node::EngineWanted::Bulk) return engine::open_rocks(rocks);
             runtime_.unwatched(ShardId(0), [&] { opened = engine::open_rocks(rocks); });
             return opened;
         };

@@ -35,12 +35,17 @@ struct RocksOptions {
     // Without compactions a damaged table hurts nobody but who reads it; but tables become more and
     // more, and reads slower.
     bool compacts = true;
+    bool is_bulk = false;    // see for_bulk()
     std::optional<Log> log;  // warnings and errors of RocksDB; its sink is thread-safe
     // A compaction read a damaged table (Corrupt, naming the file): writes fail from now on, and
     // would again after a restart. Called from a thread of the engine, which waits for it; it ends
     // the process, or must not call the engine.
     std::function<void(const Error&)> on_damage{};
 };
+
+// The options of a second engine beside one with `options`. It is for large values whose keys ascend
+// in a few places, and that are read about once.
+RocksOptions for_bulk(RocksOptions options);
 
 // Errors: Conflict (another process or engine has the directory), Corrupt, NoSpace, Io.
 Result<std::unique_ptr<port::Engine>> open_rocks(const RocksOptions& options);

@@ -117,6 +117,13 @@ std::shared_ptr<rocksdb::Cache> make_cache(uint64_t bytes) {
     return rocksdb::NewLRUCache(bytes, std::clamp(parts_log2, 0, kPartsMostLog2));
 }
 
+RocksOptions for_bulk(RocksOptions options) {
+    constexpr uint64_t kCacheBytesMax = uint64_t{64} * 1024 * 1024;
+    options.is_bulk = true;
+    options.block_cache_bytes = std::min(options.block_cache_bytes, kCacheBytesMax);
+    return options;
+}
+
 rocksdb::Options make_options(const RocksOptions& options, rocksdb::Env* env,
                               std::shared_ptr<rocksdb::Cache> cache) {
     rocksdb::Options o;
@@ -161,6 +168,13 @@ rocksdb::Options make_options(const RocksOptions& options, rocksdb::Env* env,
                                rocksdb::kLZ4Compression, rocksdb::kLZ4Compression,
                                rocksdb::kLZ4Compression, rocksdb::kLZ4Compression,
                                rocksdb::kLZ4Compression};
+    if (options.is_bulk) {
+        o.compression = rocksdb::kNoCompression;
+        o.compression_per_level.clear();
+        // The threads of an Env serve all databases of the process.
+        for (const auto pool : {rocksdb::Env::LOW, rocksdb::Env::HIGH})
+            env->IncBackgroundThreadsIfNeeded(o.max_background_jobs, pool);
+    }
     o.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table_options(std::move(cache))));
     return o;
 }

@@ -3,9 +3,18 @@
 #include <algorithm>
 
 #include "core/recovery/record.h"
+#include "service/cluster/home_shard.h"
 #include "service/node/identity/keyspaces.h"
 
 namespace asterias::node {
+namespace {
+
+// `home` outlives the task.
+port::Task<port::Engine*> engine_at(NodeShard& home, GroupId group) {
+    co_return &home.replicas().engine_of(group);
+}
+
+}  // namespace
 namespace {
 
 constexpr Duration kAccessPause = milliseconds(50);
@@ -70,6 +79,11 @@ port::Task<> ClusterAccess::pause(Duration most, uint64_t generation) {
         co_await waiter->changed.wait();
     shard_.timers().cancel(timer);
     waiters_.erase(entry);
+}
+
+port::Task<port::Engine*> ClusterAccess::engine_of(GroupId group) {
+    co_return co_await on_home_shard<port::Engine*>(
+        first(), group, [group](NodeShard& home) { return engine_at(home, group); });
 }
 
 port::Task<std::vector<ShardStatus>> ClusterAccess::status(Listed listed) {

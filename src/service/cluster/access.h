@@ -30,6 +30,7 @@ public:
     NodeEvents& events() const { return own_; }
     const Options& options() const { return first().context().options; }
     port::Engine& engine() const { return first().context().engine; }
+    port::Task<port::Engine*> engine_of(GroupId group);  // never null
     Instant now() const { return shard_.clock().now(); }
     // As this node knows it. Keep the pointer across a suspension, not a reference into it.
     CataloguePtr catalogue() const { return first().known_catalogue(); }

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/hash.h"
-#include "port/engine_owner.h"
 #include "service/cluster/repair/renewal.h"
 #include "service/cluster/services.h"
 #include "service/names/keeper.h"
@@ -31,7 +30,6 @@ Node::Node(std::vector<port::Shard*> shards, Options options, EngineFactory engi
            Registry& registry, Log log)
     : shards_(std::move(shards)),
       options_(std::move(options)),
-      make_engine_(std::move(engine)),
       registry_(registry),
       log_(log.named("node")),
       members_(shards_.size()),
@@ -44,6 +42,8 @@ Node::Node(std::vector<port::Shard*> shards, Options options, EngineFactory engi
       cluster_(std::make_unique<ClusterServices>(access_, identity_, options_.balance, calls_,
                                                  registry, log_)),
       steps_changed_(*shards_[0]) {
+    engines_ =
+        std::make_unique<Engines>(*shards_[0], *scopes_[0], options_.directory, std::move(engine));
     options_.follow_election_timeout();
     cluster_->repairs().tune(options_.repair);
     calls_.add(kCursor, std::bind_front(&Node::answer_cursor, this));
@@ -101,18 +101,13 @@ port::Task<Result<void>> Node::start() {
     if (own.earlier.size() > kEarlierStarts) own.earlier.erase(own.earlier.begin());
     own.incarnation = next_start(own.incarnation, draw_nonzero(*shards_[0]));
 
-    auto engine = make_engine_(options_.directory + "/engine");
-    if (!engine) co_return std::unexpected(engine.error());
-    engine_ = std::move(*engine);
-    auto owned =
-        co_await port::claim(*engine_, *shards_[0], {own.founding.cluster, own.node, own.nonce});
-    if (!owned)
-        co_return fail(owned.error().code,
-                       options_.directory + "/engine: " + owned.error().context);
+    const port::EngineOwner owner{own.founding.cluster, own.node, own.nonce};
+    if (auto opened = co_await engines_->open(owner); !opened) co_return opened;
     if (auto indexed = co_await check_indexes(); !indexed) co_return indexed;
     for (size_t i = 0; i < shards_.size(); ++i)
-        members_[i] = std::make_unique<NodeShard>(*shards_[i], own, *known, options_, *engine_,
-                                                  members_, *this, registry_, log_);
+        members_[i] =
+            std::make_unique<NodeShard>(*shards_[i], own, *known, options_, *engines_->main(),
+                                        engines_->bulk(), members_, *this, registry_, log_);
     if (auto opened = co_await on_every_shard(Step::Open); !opened) co_return opened;
     // Here, and not before: a start that fails is seen by nobody, and many of them must not push
     // those that were seen out of `earlier`, or an old copy could pass for one that was long away.
@@ -149,7 +144,7 @@ port::Task<Result<void>> Node::fit_journals(kv::Level level) {
 // know them: if it ran here since, they are outdated, and a walk over all keys makes them anew.
 port::Task<Result<void>> Node::check_indexes() {
     if (identity().founding.level > kv::Level::Strings) co_return Result<void>{};
-    const auto last = co_await engine_->get(*shards_[0], indexed_key());
+    const auto last = co_await engines_->main()->get(*shards_[0], indexed_key());
     if (!last) co_return std::unexpected(last.error());
     wire::Writer before, now;
     before.u64(identity().earlier.empty() ? 0 : identity().earlier.back().value);
@@ -161,7 +156,7 @@ port::Task<Result<void>> Node::check_indexes() {
     }
     batch.put(indexed_key(), now.take());
     // On a full disk the next start does it.
-    if (const auto written = engine_->write(batch);
+    if (const auto written = engines_->main()->write(batch);
         !written && written.error().code != Errc::NoSpace)
         co_return std::unexpected(written.error());
     co_return Result<void>{};
@@ -171,7 +166,7 @@ void Node::give_up_orders() { access_.close(); }
 
 port::Task<> Node::close() {
     give_up_orders();
-    if (!engine_) co_return;
+    if (!engines_->main()) co_return;
     if (names_) names_->close();
     co_await on_every_shard(Step::Close);
     for (auto& scope : scopes_)
@@ -180,7 +175,7 @@ port::Task<> Node::close() {
 
 port::CacheUse Node::cache_use() const {
     const replica::OverlayMemory::Figures leaders(registry_);
-    port::CacheUse use = engine_->cache_use();
+    port::CacheUse use = engines_->main()->cache_use();
     use.bytes += static_cast<uint64_t>(leaders.bytes.value());
     use.bytes_max += options_.leader_cache_bytes;
     const uint64_t engine_reads = std::exchange(use.reads, use.reads + leaders.hits.value());
@@ -308,6 +303,8 @@ void Node::on_held(GroupId group, ReplicaId replica, std::function<void(Result<v
     held = std::max(held, replica);
     identity_.save(std::move(noted));
 }
+
+void Node::open_bulk_engine(Engines::Opened opened) { engines_->open_bulk(std::move(opened)); }
 
 void Node::on_peer_start(NodeId node, Incarnation start) {
     if (access_.closing()) return;

@@ -11,6 +11,7 @@
 #include "service/cluster/access.h"
 #include "service/cluster/calls.h"
 #include "service/node/bootstrap.h"
+#include "service/node/engines.h"
 
 namespace asterias::names {
 class Keeper;
@@ -21,9 +22,6 @@ namespace asterias::node {
 
 class ClusterServices;
 struct Certificate;
-
-// Makes the engine once the node knows who it is (the directory is there by then).
-using EngineFactory = std::function<Result<std::unique_ptr<port::Engine>>(std::string directory)>;
 
 class Node final : public NodeEvents {
 public:
@@ -93,6 +91,7 @@ private:
     void on_held(GroupId group, ReplicaId replica,
                  std::function<void(Result<void>)> noted) override;
     void keep_catalogue(Bytes catalogue, std::function<void(Result<void>)> noted) override;
+    void open_bulk_engine(Engines::Opened opened) override;
     void on_catalogue() override;
     void on_claim(GroupId group) override;
     void on_keyspace_wanted(kv::Facet facet) override;
@@ -109,11 +108,10 @@ private:
 
     std::vector<port::Shard*> shards_;
     Options options_;
-    EngineFactory make_engine_;
     Registry& registry_;
     Log log_;
     std::unique_ptr<port::FileLock> lock_;
-    std::unique_ptr<port::Engine> engine_;
+    std::unique_ptr<Engines> engines_;
     NodeShards members_;
     std::vector<std::unique_ptr<port::Scope>> scopes_;  // one per shard
     IdentityStore identity_;

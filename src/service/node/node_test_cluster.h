@@ -36,8 +36,10 @@ struct Process {
         : shards(all), options(std::move(o)), scope(*all[0]) {
         node = std::make_unique<Node>(
             shards, options,
-            [&image, seed, refuse_engine,
-             read_delay](std::string) -> Result<std::unique_ptr<port::Engine>> {
+            [&image, seed, refuse_engine, read_delay](
+                std::string, EngineWanted wanted) -> Result<std::unique_ptr<port::Engine>> {
+                if (wanted == EngineWanted::BulkIfThere) return nullptr;
+                if (wanted == EngineWanted::Bulk) return fail(Errc::Io, "no bulk engine");
                 if (refuse_engine && *refuse_engine) return fail(Errc::Io, "no engine");
                 engine::MemOptions how{.prng = Prng(seed)};
                 if (read_delay > Duration(0)) how.read_delay_min = how.read_delay_max = read_delay;

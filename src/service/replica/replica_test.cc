@@ -565,10 +565,10 @@ TEST(Replica, AnEngineThatStallsHoldsBackCommandsAndLosesNothing) {
     EXPECT_EQ(b.await(2).reply, kv::Reply::number(2));
 }
 
-TEST(Replica, OnlyAGroupOfTopicsSlowsDownForAnEngineThatIsBehind) {
-    for (const std::string name : {"orders", "@topics.3"}) {
+TEST(Replica, OnlyABulkGroupSlowsDownForAnEngineThatIsBehind) {
+    for (const bool is_bulk : {false, true}) {
         Bench b(1);
-        b.name_keyspace(name);
+        if (is_bulk) b.become_bulk();
         b.elect();
         b.engine->behind = true;
         kv::Command large = on_key(kv::Op::Set, "k");
@@ -577,7 +577,7 @@ TEST(Replica, OnlyAGroupOfTopicsSlowsDownForAnEngineThatIsBehind) {
             b.submit(number, number, large);
             b.run_for(milliseconds(100));
         }
-        EXPECT_EQ(b.answered(4), name == "orders" ? 1u : 0u);
+        EXPECT_EQ(b.answered(4), is_bulk ? 0u : 1u);
         EXPECT_EQ(b.await(4).reply, kv::Reply::ok()) << "it never stops";
         b.engine->behind = false;
         b.submit(5, 5, large);

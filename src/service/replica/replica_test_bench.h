@@ -18,6 +18,7 @@
 #include "runtime/sim/tiny_shard.h"
 #include "service/execute/execute.h"
 #include "service/replica/cache/overlay.h"
+#include "service/replica/driver/bulk_window.h"
 #include "service/replica/driver/poison.h"
 #include "service/replica/driver/replica.h"
 
@@ -165,11 +166,11 @@ public:
     SnapshotSlots* sending = nullptr;                    // likewise
     size_t cache_bytes = 0;                              // likewise
     catalogue::Settings chosen;                          // for the keyspace
-    std::shared_ptr<catalogue::Catalogue> known;
-    void name_keyspace(const std::string& name) {
-        known = std::make_shared<catalogue::Catalogue>();
-        known->keyspaces.emplace_back().id = kKeyspace;
-        known->keyspaces.back().name = name;
+    std::optional<BulkWindow> bulk_window;
+    void become_bulk() {
+        bulk_window.emplace(1024 * 1024);
+        kill();
+        boot();
     }
     kv::Level allowed = kv::kNewestLevel;
 
@@ -212,6 +213,7 @@ public:
         parts.snapshot_pace.piece_bytes = 1024;
         parts.stall_patience = stall_patience;
         parts.sending = sending;
+        parts.bulk_window = bulk_window ? &*bulk_window : nullptr;
         parts.unwritten_bytes_max = unwritten_bytes_max;
         parts.directory = "node";
         auto replica_made =
@@ -347,7 +349,6 @@ private:
     void wake(GroupId) override { awake_ = true; }
     kv::Level level() const override { return allowed; }
     catalogue::Settings settings(GroupId) const override { return chosen; }
-    std::shared_ptr<const catalogue::Catalogue> known_catalogue() const override { return known; }
     bool has_room(const Origin& origin) const override { return !full_links.contains(origin.link); }
     NodeId self() const override { return NodeId(config_.self.value); }
     void on_persisted(journal::BatchId through) override {

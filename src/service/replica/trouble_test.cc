@@ -209,9 +209,9 @@ TEST(Trouble, AFollowerTakesNoMoreThanItMayHoldWhileItsEngineIsFull) {
     EXPECT_EQ(last(), taken + 1);
 }
 
-TEST(Trouble, AFollowerOfTopicsHoldsLittleWhileItsEngineIsBehind) {
+TEST(Trouble, ABulkFollowerHoldsLittleWhileItsEngineIsBehind) {
     Bench b(3);
-    b.name_keyspace("@topics.1");
+    b.become_bulk();
     b.engine->behind = true;
     const auto is_taken = [&](uint64_t index) {
         append(b, index - 1, {entry(index, effect("k", std::string(900'000, 'x')))}, index - 1);

@@ -85,11 +85,12 @@ port::Task<> Surveyor::weigh(std::vector<ShardStatus> shards) {
         if (access_.closing()) break;
         if (began + kSurveyorInterval < next_weighing_ && !is_urgent(*g)) continue;
         const auto found = std::make_shared<Result<replica::Estimate>>();
-        co_await access_.engine().visit(access_.shard(), access_.engine().snapshot(),
-                                        [found, group = g->group](port::EngineSnapshot& view) {
-                                            *found = replica::estimate_bytes(
-                                                view, group, catalogue::keyspace_of(group));
-                                        });
+        port::Engine* const engine = co_await access_.engine_of(g->group);
+        co_await engine->visit(access_.shard(), engine->snapshot(),
+                               [found, group = g->group](port::EngineSnapshot& view) {
+                                   *found = replica::estimate_bytes(view, group,
+                                                                    catalogue::keyspace_of(group));
+                               });
         const Duration rest = (access_.now() - began) * kWeighingPart;
         next_weighing_ =
             std::min<Instant>(std::max(next_weighing_, began) + rest, began + kRestMax);

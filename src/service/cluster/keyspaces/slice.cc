@@ -56,11 +56,12 @@ port::Task<Result<Slice>> slice_here(NodeShard& home, SliceOf what) {
     if (status.stopped || !self || self->witness || status.in_engine < what.index)
         co_return std::unexpected(elsewhere);
     const KeyspaceId keyspace = catalogue::keyspace_of(what.group);
-    const std::shared_ptr<port::EngineSnapshot> view = context.engine.snapshot();
+    port::Engine& engine = home.replicas().engine_of(what.group);
+    const std::shared_ptr<port::EngineSnapshot> view = engine.snapshot();
     if (what.part >= SliceOf::Part::Records)
-        co_return co_await slice_of_move(context.engine, context.shard, view, std::move(what));
+        co_return co_await slice_of_move(engine, context.shard, view, std::move(what));
     if (what.part == SliceOf::Part::Results)
-        co_return co_await slice_of_results(context.engine, context.shard, view, std::move(what));
+        co_return co_await slice_of_results(engine, context.shard, view, std::move(what));
     Slice slice;
     if (!what.collection.empty()) {
         // Behind a data key that may be of any length.
@@ -70,8 +71,8 @@ port::Task<Result<Slice>> slice_here(NodeShard& home, SliceOf what) {
             const Bytes prefix = kv::element_prefix(space, what.collection, id);
             const Bytes behind = kv::after_prefix(prefix);
             if (what.from >= behind) continue;
-            auto found = co_await context.engine.scan_view(
-                context.shard, view, std::max(what.from, prefix), behind, kSliceLimit);
+            auto found = co_await engine.scan_view(context.shard, view, std::max(what.from, prefix),
+                                                   behind, kSliceLimit);
             if (!found) co_return std::unexpected(found.error());
             const bool more = kSliceLimit.reached_by(*found);
             if (more) slice.next = replica::key_behind(found->back().key);
@@ -86,7 +87,7 @@ port::Task<Result<Slice>> slice_here(NodeShard& home, SliceOf what) {
         all ? (what.from.empty() ? kv::data_prefix(keyspace) : replica::key_behind(what.from))
             : catalogue::seek(keyspace, what.name, what.from);
     if (!from) co_return slice;
-    auto found = co_await context.engine.scan_view(context.shard, view, *from, end, kSliceLimit);
+    auto found = co_await engine.scan_view(context.shard, view, *from, end, kSliceLimit);
     if (!found) co_return std::unexpected(found.error());
     // The walk goes on behind the last key of the name, or where the first that is none leads it.
     for (auto& pair : *found) {

@@ -108,15 +108,18 @@ Result<Bytes> slice_as_text(port::EngineSnapshot& view, const ScrubRequest& requ
     return Bytes::copy(text);
 }
 
-// `access` outlives the task.
+// Without a `view` it reads the group as it is now. `access` outlives the task.
 template <typename T>
-port::Task<Result<T>> read_view(ClusterAccess& access, std::shared_ptr<port::EngineSnapshot> view,
+port::Task<Result<T>> read_view(ClusterAccess& access, GroupId group,
+                                std::shared_ptr<port::EngineSnapshot> view,
                                 std::function<Result<T>(port::EngineSnapshot&)> read) {
     const auto result = std::make_shared<Result<T>>();
     port::Engine::Work work = [result, read = std::move(read)](port::EngineSnapshot& frozen) {
         *result = read(frozen);
     };
-    co_await access.engine().visit(access.shard(), std::move(view), std::move(work));
+    port::Engine* const engine = co_await access.engine_of(group);
+    if (!view) view = engine->snapshot();
+    co_await engine->visit(access.shard(), std::move(view), std::move(work));
     co_return std::move(*result);
 }
 
@@ -184,7 +187,7 @@ port::Task<Result<ScrubReply>> CopyReader::serve(ScrubRequest request) {
 port::Task<Result<ScrubReply>> CopyReader::digest(ScrubRequest request,
                                                   std::shared_ptr<port::EngineSnapshot> view) {
     auto made = co_await read_view<replica::Digest>(
-        access_, std::move(view),
+        access_, request.group, std::move(view),
         [request](port::EngineSnapshot& frozen) { return digest_at(frozen, request); });
     if (made) {
         bytes_read_.add(made->bytes);
@@ -203,7 +206,7 @@ port::Task<Result<ScrubReply>> CopyReader::keep(ScrubRequest request) {
     if (request.index.value >= kKeptSlicesMax)
         co_return fail(Errc::InvalidArgument, "so many slices are not kept");
     auto text = co_await read_view<Bytes>(
-        access_, access_.engine().snapshot(),
+        access_, request.group, nullptr,
         [request](port::EngineSnapshot& frozen) { return slice_as_text(frozen, request); });
     if (!text) co_return std::unexpected(text.error());
     const std::string name =
@@ -217,7 +220,7 @@ port::Task<Result<ScrubReply>> CopyReader::keep(ScrubRequest request) {
 port::Task<Result<void>> CopyReader::read_whole(GroupId group, uint64_t rate) {
     for (replica::SliceBounds slice{{}, kSliceBytesMax}; !access_.closing();) {
         const Instant began = access_.now();
-        auto next = co_await read_view<Bytes>(access_, access_.engine().snapshot(),
+        auto next = co_await read_view<Bytes>(access_, group, nullptr,
                                               [group, slice](port::EngineSnapshot& frozen) {
                                                   return read_through(frozen, group, slice);
                                               });

@@ -33,6 +33,8 @@ public:
                          std::function<void(Result<void>)> noted) = 0;
     // The same for Identity::catalogue.
     virtual void keep_catalogue(Bytes catalogue, std::function<void(Result<void>)> noted) = 0;
+    // Makes the bulk engine unless it is open, and calls `opened` once, there.
+    virtual void open_bulk_engine(std::function<void(Result<port::Engine*>)> opened) = 0;
     // Shard 0 knows a newer catalogue.
     virtual void on_catalogue() = 0;
     // A partition that this node leads claims more of the size limit of its keyspace.
@@ -48,7 +50,8 @@ struct ShardContext {
     const Identity& identity;
     const Options& options;
     port::Engine& engine;
-    const NodeShards& shards;  // all of the node, filled before the first message
+    port::Engine* bulk_engine;  // null until this shard knows of one
+    const NodeShards& shards;   // all of the node, filled before the first message
     NodeEvents& node;
     Registry& registry;
     Log log;

@@ -24,13 +24,14 @@ pubsub::Options pubsub_options(const Identity& identity) {
 }  // namespace
 
 NodeShard::NodeShard(port::Shard& shard, const Identity& identity, CataloguePtr catalogue,
-                     const Options& options, port::Engine& engine, const NodeShards& shards,
-                     NodeEvents& node, Registry& registry, Log log)
+                     const Options& options, port::Engine& engine, port::Engine* bulk_engine,
+                     const NodeShards& shards, NodeEvents& node, Registry& registry, Log log)
     : shard_(shard),
       context_{shard,
                identity,
                options,
                engine,
+               bulk_engine,
                shards,
                node,
                registry,

@@ -14,8 +14,8 @@ class NodeShard final : public rpc::Receiver, public pubsub::Outlet, public port
 public:
     // The references outlive the shard. See ShardContext.
     NodeShard(port::Shard& shard, const Identity& identity, CataloguePtr catalogue,
-              const Options& options, port::Engine& engine, const NodeShards& shards,
-              NodeEvents& node, Registry& registry, Log log);
+              const Options& options, port::Engine& engine, port::Engine* bulk_engine,
+              const NodeShards& shards, NodeEvents& node, Registry& registry, Log log);
     ~NodeShard() override;
 
     // Replays the journal and opens the replicas of this shard.

@@ -3,8 +3,10 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "core/store/facet.h"
 #include "service/node/shard/node_shard.h"
 #include "service/node/shard/reshard.h"
+#include "service/replica/apply/state.h"
 
 namespace asterias::node {
 namespace {
@@ -13,6 +15,13 @@ constexpr Duration kSoon = milliseconds(2);
 constexpr int kFirstElections = 20;  // with pauses that grow by kSoon
 // A look at all replicas takes a microsecond or two for each, which is a hundredth of this.
 constexpr Duration kLookPauseEach = microseconds(200);
+
+constexpr size_t kBulkWindowBytes = size_t{1024} * 1024;
+// Their entries are large. The journal recycles its segments only if they are purged soon.
+constexpr uint64_t kBulkCompactEntries = 8;
+// Bulk groups are many, and wait for their engine as a matter of course.
+constexpr size_t kBulkUnwrittenBytesMax = size_t{8} * 1024 * 1024;
+constexpr Duration kBulkStallPatience = seconds(10);
 
 // The low bits of a high replica number are a life, so high node numbers stand above them.
 ReplicaId first_replica(NodeId node) {
@@ -34,6 +43,7 @@ ReplicaSet::ReplicaSet(ShardContext& context, const CatalogueFollower& catalogue
       sending_(context.options.snapshots_sending_max),
       receiving_(context.options.snapshots_receiving_max),
       leader_cache_(context.options.leader_cache_bytes / shard_.shard_count(), context.registry),
+      bulk_window_(kBulkWindowBytes),
       held_(context.identity.held),
       persisted_changed_(shard_),
       flush_pace_(context.options.journal_flush_bytes, context.options.compact_entries) {}
@@ -122,7 +132,7 @@ raft::Config ReplicaSet::config_of(GroupId group, ReplicaId self) const {
 }
 
 replica::Parts ReplicaSet::parts(GroupId group) {
-    replica::Parts parts{shard_,       context_.engine, *journal_, host_, context_.registry,
+    replica::Parts parts{shard_,       engine_of(group), *journal_, host_, context_.registry,
                          context_.log, leader_cache_};
     parts.compact_entries = context_.options.compact_entries;
     parts.queue_max = context_.options.replica_queue_max;
@@ -137,13 +147,60 @@ replica::Parts ReplicaSet::parts(GroupId group) {
     parts.receiving = &receiving_;
     parts.directory = context_.options.directory;
     if (group == kSystemGroup) parts.watched = catalogue::record_key();
+    if (in_bulk_.contains(group)) {
+        parts.bulk_window = &bulk_window_;
+        parts.unwritten_bytes_max = std::min(parts.unwritten_bytes_max, kBulkUnwrittenBytesMax);
+        parts.compact_entries = std::min(parts.compact_entries, kBulkCompactEntries);
+        parts.stall_patience = kBulkStallPatience;
+    }
     return parts;
+}
+
+template <typename T>
+port::Task<T> ReplicaSet::ask_node(std::function<void(std::function<void(T)>)> ask) {
+    port::OneShot<T> done(shard_);
+    shard_.submit(ShardId(0), [this, ask = std::move(ask), out = &done] {
+        ask([this, out](T result) {
+            context_.sibling(ShardId(0))
+                .shard()
+                .submit(shard_.id(),
+                        [out, r = std::move(result)]() mutable { out->set(std::move(r)); });
+        });
+    });
+    co_return co_await done;
+}
+
+// A group stays in the engine that has its state. Only one without state goes by its keyspace.
+port::Task<Result<void>> ReplicaSet::choose_engine(GroupId group) {
+    const catalogue::Keyspace* keyspace = catalogue_.durable().of(group);
+    if (!keyspace || !kv::is_log(keyspace->facet())) co_return Result<void>{};
+    const auto in_main = co_await context_.engine.get(shard_, replica::applied_key(group));
+    // Damage that hides the key is no reason to leave a bulk engine that exists.
+    if (in_main ? in_main->has_value() : !context_.bulk_engine) co_return Result<void>{};
+    if (!context_.bulk_engine) {
+        const auto opened = co_await ask_node<Result<port::Engine*>>(
+            [this](auto answer) { context_.node.open_bulk_engine(std::move(answer)); });
+        if (!opened) co_return std::unexpected(opened.error());
+        context_.bulk_engine = *opened;
+    }
+    in_bulk_.insert(group);
+    co_return Result<void>{};
+}
+
+// erase() marks the bulk engine first, so a crash may have left only that mark.
+port::Task<Result<ReplicaId>> ReplicaSet::load_removed(GroupId group) {
+    const auto in_main = co_await replica::load_removed(context_.engine, shard_, group);
+    if (!in_main || !in_bulk_.contains(group)) co_return in_main;
+    const auto in_bulk = co_await replica::load_removed(*context_.bulk_engine, shard_, group);
+    if (!in_bulk) co_return in_bulk;
+    co_return std::max(*in_main, *in_bulk);
 }
 
 port::Task<Result<void>> ReplicaSet::open_group(GroupId group, journal::RecoveredGroup recovered) {
     const ReplicaId self = recovered.vote.self ? recovered.vote.self : founding_replica(group);
     if (!self) co_return Result<void>{};
-    const auto removed = co_await replica::load_removed(context_.engine, shard_, group);
+    if (auto chosen = co_await choose_engine(group); !chosen) co_return chosen;
+    const auto removed = co_await load_removed(group);
     if (!removed && removed.error().code != Errc::Corrupt)
         co_return std::unexpected(removed.error());
     // The catalogue names it, and its birth was not finished: it is begun again (follow_catalogue).
@@ -212,6 +269,8 @@ port::Task<Result<void>> ReplicaSet::erase_dropped(journal::Recovered& left) {
             if (!recovered.entries.empty()) journal_->remove(group);
             continue;
         }
+        // Nothing tells any more which engine had it.
+        if (context_.bulk_engine) in_bulk_.insert(group);
         if (auto erased = co_await erase(group, self); !erased) co_return erased;
     }
     co_return Result<void>{};
@@ -286,7 +345,9 @@ void ReplicaSet::pace_flushes() {
     std::vector<replica::Status> groups;
     for (const auto& [group, replica] : replicas_)
         groups.push_back(replica->status());
-    if (flush_pace_.due(bytes, groups)) context_.engine.request_flush();
+    if (!flush_pace_.due(bytes, groups)) return;
+    for (const replica::Status& group : groups)
+        if (flush_pace_.helps(group)) engine_of(group.group).request_flush();
 }
 
 void ReplicaSet::on_persisted(journal::BatchId through) {
@@ -461,9 +522,9 @@ port::Task<Result<void>> ReplicaSet::record_and_open(GroupId group, ReplicaId se
         unopened_.erase(group);
     }
     // Who was erased may have left them, if the node ended in between.
-    if (auto done =
-            co_await replica::Replica::forget(shard_.disk(), context_.options.directory, group);
-        !done) {
+    auto done = co_await replica::Replica::forget(shard_.disk(), context_.options.directory, group);
+    if (done) done = co_await choose_engine(group);
+    if (!done) {
         co_await port::sleep(shard_,
                              context_.options.election_timeout_max);  // the leader asks again
         co_return done;
@@ -518,16 +579,9 @@ port::Task<Result<void>> ReplicaSet::note_held(GroupId group, ReplicaId self) {
     if (known) co_return Result<void>{};
     if (const auto it = held_.find(group); it != held_.end() && it->second >= self)
         co_return Result<void>{};
-    port::OneShot<Result<void>> done(shard_);
-    shard_.submit(ShardId(0), [this, group, self, out = &done] {
-        context_.node.on_held(group, self, [this, out](Result<void> result) {
-            context_.sibling(ShardId(0))
-                .shard()
-                .submit(shard_.id(),
-                        [out, r = std::move(result)]() mutable { out->set(std::move(r)); });
-        });
+    auto noted = co_await ask_node<Result<void>>([this, group, self](auto answer) {
+        context_.node.on_held(group, self, std::move(answer));
     });
-    auto noted = co_await done;
     if (noted) held_[group] = self;
     co_return noted;
 }
@@ -564,8 +618,17 @@ port::Task<> ReplicaSet::destroy_unopened(GroupId group) {
 }
 
 port::Task<Result<void>> ReplicaSet::erase(GroupId group, ReplicaId self) {
-    auto erased = co_await replica::Replica::erase(
-        parts(group), group, catalogue::keyspace_of(group), self, context_.scope);
+    const KeyspaceId keyspace = catalogue::keyspace_of(group);
+    Result<void> erased;
+    // The main engine comes last: a start looks only there for the mark of a dropped keyspace.
+    if (in_bulk_.contains(group))
+        erased = co_await replica::erase_state(*context_.bulk_engine, shard_, group, keyspace, self,
+                                               context_.scope);
+    if (erased) {
+        in_bulk_.erase(group);
+        erased =
+            co_await replica::Replica::erase(parts(group), group, keyspace, self, context_.scope);
+    }
     if (!erased && erased.error().code != Errc::Closed) {
         context_.log.error("engine: " + erased.error().describe());
         shard_.fatal("the engine failed to delete the state of a removed replica");

@@ -19,6 +19,7 @@
 #include "service/node/shard/status.h"
 #include "service/node/shard/tick_plan.h"
 #include "service/replica/cache/overlay.h"
+#include "service/replica/driver/bulk_window.h"
 
 namespace asterias::node {
 
@@ -39,6 +40,10 @@ public:
     replica::Replica* find(GroupId group) const {
         const auto it = replicas_.find(group);
         return it == replicas_.end() ? nullptr : it->second.get();
+    }
+    // The engine that holds the group's state on this node.
+    port::Engine& engine_of(GroupId group) const {
+        return in_bulk_.contains(group) ? *context_.bulk_engine : context_.engine;
     }
     // Whether the replica of that group is being created or destroyed.
     bool changing(GroupId group) const { return changing_.contains(group); }
@@ -81,6 +86,11 @@ private:
     ReplicaId founding_replica(GroupId group) const;
     raft::Config config_of(GroupId group, ReplicaId self) const;
     replica::Parts parts(GroupId group);
+    port::Task<Result<void>> choose_engine(GroupId group);
+    port::Task<Result<ReplicaId>> load_removed(GroupId group);
+    // `ask` runs on shard 0, and calls its argument once with the result.
+    template <typename T>
+    port::Task<T> ask_node(std::function<void(std::function<void(T)>)> ask);
 
     // As the durable catalogue has them. The result is valid until the next suspension.
     const recovery::Record& recoveries();
@@ -106,6 +116,8 @@ private:
     std::unique_ptr<journal::Journal> journal_;
     replica::SnapshotSlots sending_, receiving_;
     replica::OverlayMemory leader_cache_;
+    replica::BulkWindow bulk_window_;
+    std::set<GroupId> in_bulk_;  // the groups of the bulk engine
     Replicas replicas_;
     std::map<GroupId, ReplicaId> held_;        // as the identity file has it durably
     std::map<GroupId, ReplicaId> highest_;     // replica that was ever here

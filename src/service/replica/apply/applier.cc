@@ -5,7 +5,6 @@
 
 #include "base/mutant.h"
 #include "core/catalogue/changes.h"
-#include "core/store/facet.h"
 #include "port/sync.h"
 
 namespace asterias::replica {
@@ -196,14 +195,12 @@ void Applier::apply_committed() {
     group_.core->step({group_.now(), raft::Applied{applied_.index}});
 }
 
-// A stalled engine stops every keyspace of the node. So the groups of topics slow down before that,
-// and their leaders pass the delay on to the producers. They never stop, because the engine may
+// A stalled engine stops its groups for seconds. So bulk groups slow down before that,
+// and their leaders pass the delay on to the writers. They never stop, because the engine may
 // need their deletions to recover.
 void Applier::yield_to_others(size_t applied_bytes) {
     if (!group_.parts.engine.is_behind()) return yields_since_.reset();
-    const auto known = group_.parts.host.known_catalogue();
-    const catalogue::Keyspace* own = known ? known->find(group_.keyspace) : nullptr;
-    if (!own || !kv::is_log(own->facet())) return;
+    if (!group_.parts.bulk_window) return;
     const Instant now = group_.now();
     if (!yields_since_) yields_since_ = now;
     const int64_t halvings =

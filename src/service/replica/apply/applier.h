@@ -100,7 +100,7 @@ public:
         return engine_stalled_ && unwritten_.bytes >= group_.parts.unwritten_bytes_max;
     }
 
-    // It holds topics, and waits because the engine is behind.
+    // It is a bulk group, and waits because the engine is behind.
     bool is_yielding() const;
 
     // In between nothing is applied or written.
@@ -157,7 +157,7 @@ private:
     } unwritten_, handed_;
     std::unique_ptr<port::PendingWrite> writing_;  // of handed_, which comes before unwritten_
     std::optional<Instant> yields_since_;
-    Instant yields_until_;  // a group of logs applies nothing before, while the engine is behind
+    Instant yields_until_;  // a bulk group applies nothing before, while the engine is behind
     bool engine_stalled_ = false;  // it refused the last write for want of space
     Instant stalled_since_, next_engine_try_;
     Instant next_engine_write_;            // by a tick

@@ -26,7 +26,9 @@ void DiskSpace::look_at_space() {
         // What the engine holds durably the journal can forget, and gives back its segments.
         if (full) group_.parts.engine.request_flush();
     }
-    const bool stalled = full || applier_.is_stalled();
+    // A bulk engine stalls whenever its writers outrun the disk. That is no reason for an election.
+    const bool stalled =
+        full || (group_.parts.bulk_window ? is_engine_full() : applier_.is_stalled());
     if (std::exchange(told_stalled_, stalled) == stalled) return;
     if (!full)
         group_.log.warn(
@@ -36,7 +38,10 @@ void DiskSpace::look_at_space() {
 }
 
 bool DiskSpace::full() const {
-    if (journal_full_ || group_.core->quorum_stalls()) return true;
+    return journal_full_ || group_.core->quorum_stalls() || is_engine_full();
+}
+
+bool DiskSpace::is_engine_full() const {
     return applier_.is_stalled() &&
            group_.now() - applier_.stalled_since() >= group_.parts.stall_patience;
 }
@@ -78,6 +83,7 @@ bool DiskSpace::follower_has_space(const raft::Message& message, const LogSizes&
     const bool waits = applier_.is_blocked() && log.bytes_behind(applier_.applied().index) >
                                                     group_.parts.unwritten_bytes_max;
     if (waits) return false;
+    if (group_.parts.bulk_window && group_.parts.journal.usage().awaits_segment) return false;
     // Else only the leader's own engine would slow the producers down.
     if (applier_.is_yielding() && log.bytes_behind(applier_.applied().index) > kYieldingBytesMax)
         return false;

@@ -26,6 +26,8 @@ public:
     bool follower_has_space(const raft::Message& message, const LogSizes& log) const;
 
 private:
+    bool is_engine_full() const;
+
     Group& group_;
     const Applier& applier_;
     Instant quorum_well_at_;

@@ -20,6 +20,7 @@
 
 namespace asterias::replica {
 
+class BulkWindow;
 class OverlayMemory;
 class Replica;
 struct Lane;
@@ -151,6 +152,8 @@ struct Parts {
     // no limit.
     SnapshotSlots* sending = nullptr;
     SnapshotSlots* receiving = nullptr;
+    // Shared by the groups of a shard that lie in the bulk engine; nullptr for any other group.
+    BulkWindow* bulk_window = nullptr;
     // The engine that takes no writes for so long is full, not busy.
     Duration stall_patience = milliseconds(1000);
     std::string directory{};  // for Poison; empty: nothing is remembered over restarts

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "service/replica/driver/bulk_window.h"
 #include "service/replica/leader/evaluator.h"
 #include "service/replica/modes/near_reader.h"
 #include "service/replica/snapshot/new_copies.h"
@@ -41,7 +42,9 @@ Replica::Replica(const Parts& parts, KeyspaceId keyspace, raft::Config config, A
                           "or the state of this node.")),
       scope_(parts.shard) {}
 
-Replica::~Replica() = default;
+Replica::~Replica() {
+    if (BulkWindow* const window = group_->parts.bulk_window) window->forget(group());
+}
 
 GroupId Replica::group() const { return group_->id(); }
 ReplicaId Replica::self() const { return group_->config.self; }
@@ -184,6 +187,7 @@ void Replica::run() {
         failovers_.on_lead(applier_->applied().commit_time);
     if (!new_copies_->holds_writers()) evaluator_->evaluate_queue();
     drain();
+    evaluator_->share_window();
     evaluator_->spans().start();
     if (group_->stopped()) return;
     if (group_->mode == dial::Mode::Async) evaluator_->answers().answer_alone();

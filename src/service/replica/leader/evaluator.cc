@@ -10,6 +10,7 @@
 #include "facet/all/evaluate.h"
 #include "facet/script/call.h"
 #include "service/execute/execute.h"
+#include "service/replica/driver/bulk_window.h"
 #include "service/replica/leader/costs.h"
 #include "service/replica/leader/deadline_index.h"
 #include "service/replica/leader/named.h"
@@ -18,8 +19,6 @@ namespace asterias::replica {
 namespace {
 constexpr size_t kEntryBytesMax = 512 * 1024;  // soft: one command may exceed it
 constexpr size_t kEntryHeadBytes = 64;         // of an entry without commands
-// A group of topics that gives way in the engine proposes so much more than it has applied.
-constexpr size_t kYieldingProposedMax = 2 * 1024 * 1024;
 // Removals in one round: some 0.3 ms.
 constexpr size_t kRemovalsMax = 256, kRemovalBytesMax = 64 * 1024;
 constexpr size_t kIntentBytesMax = 4 * 1024 * 1024;  // beside the effects in it
@@ -208,6 +207,8 @@ void Evaluator::lose_leadership() {
     next_revision_ = {};
     full_at_ = 0;
     bounds_since_ = {};
+    waits_for_window_ = false;
+    share_window();
 }
 
 // The commands of lanes come before those of the queue.
@@ -228,14 +229,26 @@ bool Evaluator::is_drained(const Incoming& request) const {
 // its deadline there is dropped.
 bool Evaluator::may_evaluate() {
     if (answers_.proposed_bytes() > group_.config.uncommitted_bytes_max / 2) return false;
-    if (answers_.proposed_bytes() > kYieldingProposedMax && applier_.is_yielding()) return false;
     if (answers_.reply_bytes() > group_.parts.held_replies_max) return false;
     if (full_at_ && answers_.proposed_bytes() >= full_at_) return false;
     if ((applier_.is_stalled() || applier_.is_uncovered()) && !applier_.catch_up()) {
         if (!space_.full() || applier_.is_writing()) return false;
         applier_.cover_unwritten();
     }
-    return true;
+    BulkWindow* const window = group_.parts.bulk_window;
+    if (!window) return true;
+    if (group_.parts.journal.usage().awaits_segment) return false;
+    window->note(group_.id(), answers_.proposed_bytes(), group_.now());
+    waits_for_window_ = !window->admits(group_.id(), group_.now());
+    return !waits_for_window_;
+}
+
+void Evaluator::share_window() {
+    BulkWindow* const window = group_.parts.bulk_window;
+    if (!window) return;
+    window->note(group_.id(), answers_.proposed_bytes(), group_.now());
+    if (!std::exchange(waits_for_window_, false)) window->leave(group_.id());
+    if (const GroupId next = window->next(group_.now())) group_.parts.host.wake(next);
 }
 
 Round Evaluator::begin_round() {

@@ -31,6 +31,8 @@ public:
 
     void submit(Incoming&& request);
     void evaluate_queue();
+    // At the end of each run: tells the window of bulk groups, and wakes the group that is next.
+    void share_window();
     bool has_work() { return !queue_.empty() || !removals_.empty() || quota_.has_news(); }
     // Sends the answers that this output of the core allows. Its entries were applied before.
     void answer(const raft::Output& output);
@@ -110,10 +112,11 @@ private:
     // key is removed, or it could write back a record whose elements have become garbage.
     std::weak_ptr<Work> unnamed_writer_;
     kv::Deletions deletions_;
-    Term deletions_of_;         // the leadership that they were begun in
-    size_t full_at_ = 0;        // if not 0, the head waits until fewer bytes are proposed
-    HybridTime last_label_;     // of this leadership
-    uint64_t noticed_era_ = 0;  // this leadership has ordered the earlier marks to be deleted
+    Term deletions_of_;              // the leadership that they were begun in
+    bool waits_for_window_ = false;  // in this run
+    size_t full_at_ = 0;             // if not 0, the head waits until fewer bytes are proposed
+    HybridTime last_label_;          // of this leadership
+    uint64_t noticed_era_ = 0;       // this leadership has ordered the earlier marks to be deleted
     // Evaluations on other threads have taken the revisions before this one, which no entry shows.
     kv::Revision next_revision_;
     Counter& evaluated_ = group_.counter("asterias_group_commands_total",
