@@ -59,9 +59,14 @@ std::array<uint8_t, 32> derive(const PasswordHash& hash, std::string_view passwo
         SHA256(reinterpret_cast<const uint8_t*>(password.data()), password.size(), key.data());
         return key;
     }
-    const int done = EVP_PBE_scrypt(password.data(), password.size(), hash.salt.data(),
-                                    hash.salt.size(), uint64_t{1} << hash.log_n, hash.r, hash.p,
-                                    2 * kMemoryMax, key.data(), key.size());
+    // scrypt makes the password a key of HMAC, which fills a short key up with zero bytes. So "p"
+    // and "p\0" would have one hash, unless the salt tells them apart.
+    std::vector<uint8_t> salt(hash.salt.begin(), hash.salt.end());
+    if (password.ends_with('\0') && password.size() <= SHA256_CBLOCK)
+        salt.push_back(static_cast<uint8_t>(password.size()));
+    const int done = EVP_PBE_scrypt(password.data(), password.size(), salt.data(), salt.size(),
+                                    uint64_t{1} << hash.log_n, hash.r, hash.p, 2 * kMemoryMax,
+                                    key.data(), key.size());
     CHECK(done == 1, "scrypt takes the parameters that were checked");
     return key;
 }

@@ -37,6 +37,16 @@ TEST(Password, AHashIsWhatAnotherImplementationOfScryptMakes) {
     EXPECT_EQ(describe(cheap(kSecret)), kSecret);
 }
 
+TEST(Password, ZeroBytesAtTheEndMakeAnotherPassword) {
+    const std::string one("secret\0", 7);
+    for (size_t zeros = 1; zeros <= 60; ++zeros)
+        EXPECT_FALSE(matches(cheap(kSecret), "secret" + std::string(zeros, '\0'))) << zeros;
+    const PasswordHash hash = hash_password(one).value();
+    EXPECT_TRUE(matches(hash, one));
+    EXPECT_FALSE(matches(hash, "secret"));
+    EXPECT_FALSE(matches(hash, one + '\0'));
+}
+
 TEST(Password, TwoHashesOfOnePasswordDiffer) {
     const auto a = hash_password("p"), b = hash_password("p");
     ASSERT_TRUE(a && b);
