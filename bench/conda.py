@@ -8,8 +8,9 @@ import sys
 BUILD = pathlib.Path(__file__).resolve().parent.parent / "build"
 
 
-def installed_prefix(name: str, package: str, program: str) -> pathlib.Path:
-    """The variable NAME_PREFIX may name another directory, which has bin/PROGRAM."""
+def installed_prefix(name: str, packages: str, program: str) -> pathlib.Path:
+    """Spaces separate the packages. The variable NAME_PREFIX may name another directory, which has
+    bin/PROGRAM."""
     variable = name.upper() + "_PREFIX"
     given = os.environ.get(variable)
     prefix = pathlib.Path(given or BUILD / name).absolute()
@@ -20,5 +21,5 @@ def installed_prefix(name: str, package: str, program: str) -> pathlib.Path:
     if not shutil.which("micromamba"):
         raise RuntimeError(f"{name} needs micromamba, or an installation in {variable}")
     command = ["micromamba", "create", "-y", "-p", str(prefix), "--override-channels"]
-    subprocess.run([*command, "-c", "conda-forge", package], check=True, stdout=sys.stderr)
+    subprocess.run([*command, "-c", "conda-forge", *packages.split()], check=True, stdout=sys.stderr)
     return prefix

@@ -38,12 +38,17 @@ RaftProcess::RaftProcess(Birth birth)
     : birth_(std::move(birth)),
       log_(birth_.world.log(birth_.machine.index), "sim"),
       frame_faults_(birth_.world, birth_.machine) {
-    auto engine = [this](std::string) {
+    auto engine = [this](const std::string&,
+                         node::EngineWanted wanted) -> Result<std::unique_ptr<port::Engine>> {
+        EngineImages& images = birth_.machine.engines;
+        if (wanted == node::EngineWanted::BulkIfThere && !images.has_bulk) return nullptr;
+        const bool is_main = wanted == node::EngineWanted::Main;
+        images.has_bulk |= !is_main;
         engine::MemOptions mem;
         mem.prng = birth_.machine.prng.split();
         mem.flush_begins = birth_.sizes.engine_flush_begins;
-        auto opened = engine::open_mem(birth_.machine.engine, mem);
-        if (opened) engine_ = opened->get();
+        auto opened = engine::open_mem(is_main ? images.main : images.bulk, mem);
+        if (opened && is_main) engine_ = opened->get();
         return opened;
     };
     node_ = std::make_unique<node::Node>(birth_.shards, options(), engine, registry_, log_);
@@ -276,6 +281,14 @@ bool tells_of_own_walk(const port::KeyValue& row, GroupId group) {
     return row.key == prefix || (is_of_database && row.value.view().ends_with('\0'));
 }
 
+node::NodeShard& RaftProcess::home_of(GroupId group) const {
+    return node_->member(node_->member(ShardId(0)).context().home_of(group));
+}
+
+port::Engine& RaftProcess::engine_of(GroupId group) const {
+    return home_of(group).replicas().engine_of(group);
+}
+
 // Its keys, but for the word of who was removed here.
 ContentView RaftProcess::content_of(port::EngineSnapshot& snapshot, GroupId group) const {
     ContentView view{group, {}};
@@ -308,9 +321,8 @@ ContentView RaftProcess::content_of(port::EngineSnapshot& snapshot, GroupId grou
 
 std::vector<ContentView> RaftProcess::contents() const {
     std::vector<ContentView> views;
-    const auto snapshot = engine_->snapshot();
     for (const ReplicaView& replica : replicas()) {
-        views.push_back(content_of(*snapshot, replica.group));
+        views.push_back(content_of(*engine_of(replica.group).snapshot(), replica.group));
         views.back().applied = replica.applied;
         views.back().self = replica.self;
         views.back().witness = replica.witness();
@@ -345,8 +357,11 @@ std::vector<GroupId> RaftProcess::leftovers() const {
         groups.push_back(GroupId(id.value + 1));
     for (const ReplicaView& replica : replicas())
         std::erase(groups, replica.group);
-    const auto snapshot = engine_->snapshot();
-    std::erase_if(groups, [&](GroupId group) { return content_of(*snapshot, group).keys == 0; });
+    std::erase_if(groups, [&](GroupId group) {
+        port::Engine* const bulk = home_of(group).context().bulk_engine;
+        return content_of(*engine_->snapshot(), group).keys == 0 &&
+               (!bulk || content_of(*bulk->snapshot(), group).keys == 0);
+    });
     return groups;
 }
 
@@ -519,12 +534,12 @@ port::Task<> RaftProcess::compare_task(std::function<void(std::string)> differ) 
 bool RaftProcess::spoil(GroupId group) {
     port::EngineBatch batch;
     batch.put(spoiled_key(group), kv::kPresent);
-    return engine_->write(batch).has_value();
+    return engine_of(group).write(batch).has_value();
 }
 
 bool RaftProcess::is_spoiled() const {
-    const auto snapshot = engine_->snapshot();
     return std::ranges::any_of(replicas(), [&](const ReplicaView& replica) {
+        const auto snapshot = engine_of(replica.group).snapshot();
         return snapshot->get(spoiled_key(replica.group).view()).value_or(std::nullopt).has_value();
     });
 }

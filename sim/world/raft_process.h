@@ -57,6 +57,8 @@ private:
     port::Task<> compare_task(std::function<void(std::string)> differ);
     port::Task<> recover_task(node::RecoveryOrder order, std::function<void(std::string)> done);
     ReplicaView view_of(const replica::Status& status) const;
+    node::NodeShard& home_of(GroupId group) const;
+    port::Engine& engine_of(GroupId group) const;
     ContentView content_of(port::EngineSnapshot& snapshot, GroupId group) const;
     node::Options options() const;
 
@@ -64,7 +66,7 @@ private:
     Log log_;
     mutable Registry registry_;  // asked by name
     FrameFaults frame_faults_;
-    port::Engine* engine_ = nullptr;  // the node's
+    port::Engine* engine_ = nullptr;  // the node's main engine
     std::unique_ptr<node::Node> node_;
     std::vector<std::unique_ptr<edge::Gateway>> gateways_;
     std::vector<std::unique_ptr<edge::Doors>> doors_;

@@ -19,6 +19,7 @@
 #include "sim/world/talkers/holder.h"
 #include "sim/world/talkers/registrar.h"
 #include "sim/world/topics/clients.h"
+#include "sim/world/topics/copier.h"
 
 namespace asterias::sim {
 namespace {
@@ -166,7 +167,7 @@ private:
                 return failed(missing);
         if (!finish_holders(bound) || !finish_etcd_clients(bound) || !finish_brokers(bound) ||
             !finish_services(merchants_, bound) || !finish_services(subscribers_, bound) ||
-            !finish_topics(bound))
+            !finish_services(copiers_, bound) || !finish_topics(bound))
             return false;
         for (const auto& registrar : registrars_) {
             if (!within(bound, [&] { return (missing = registrar.lock()->missing()).empty(); }))
@@ -488,6 +489,9 @@ private:
         const std::string keyspace = cluster_.keyspaces().empty() ? "" : cluster_.keyspaces()[0];
         start_services(merchants_, "10.9.2.", profile_.world.flows.low, keyspace);
         start_services(subscribers_, "10.9.3.", profile_.world.deliveries.low);
+        // Histories are kept only for consumers.
+        if (profile_.world.consumers.low > 0)
+            start_services(copiers_, "10.9.4.", profile_.world.topics.low);
     }
 
     template <typename Service>
@@ -595,6 +599,7 @@ private:
     std::vector<std::weak_ptr<Registrar>> registrars_;
     std::vector<std::weak_ptr<Merchant>> merchants_;
     std::vector<std::weak_ptr<Subscriber>> subscribers_;
+    std::vector<std::weak_ptr<Copier>> copiers_;
     std::shared_ptr<const catalogue::Catalogue> catalogue_ =
         std::make_shared<catalogue::Catalogue>();
     std::vector<std::weak_ptr<EtcdWriter>> etcd_writers_;

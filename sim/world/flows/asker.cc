@@ -3,18 +3,26 @@
 namespace asterias::sim {
 
 void Asker::step() {
-    if (is_asking_) return;
+    if (owed_ > 0) return;
     if (questions_.empty()) think();
     if (questions_.empty()) return;
-    is_asking_ = true;
-    std::string request = "*" + std::to_string(questions_.front().words.size()) + "\r\n";
-    for (const std::string& word : questions_.front().words)
-        request += "$" + std::to_string(word.size()) + "\r\n" + word + "\r\n";
+    std::string request;
+    const auto add = [&](const std::vector<std::string>& words) {
+        ++owed_;
+        request += "*" + std::to_string(words.size()) + "\r\n";
+        for (const std::string& word : words)
+            request += "$" + std::to_string(word.size()) + "\r\n" + word + "\r\n";
+    };
+    const Question& question = questions_.front();
+    if (!question.together.empty()) add({"MULTI"});
+    std::ranges::for_each(question.together, add);
+    add(question.words);
+    if (!question.together.empty()) add({"EXEC"});
     say(request);
 }
 
 void Asker::take(const resp::Value& reply) {
-    is_asking_ = false;
+    if (--owed_ > 0) return;
     const std::string_view error = reply.is_error() ? reply.text.view() : "";
     const std::string_view code = error.substr(0, error.find(' '));
     if (code == "TRYAGAIN" || code == "CLUSTERDOWN" || code == "UNKNOWN") return;

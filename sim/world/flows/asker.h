@@ -18,6 +18,8 @@ protected:
         std::vector<std::string> words;
         std::function<void(const resp::Value&)> take{};
         std::string_view harmless{};  // the code of an error that is no breach
+        // If there are any, these and `words` are sent in MULTI, and the reply is that of EXEC.
+        std::vector<std::vector<std::string>> together{};
     };
 
     // It has no question left, and may add some.
@@ -27,10 +29,10 @@ protected:
     std::deque<Question> questions_;
 
 private:
-    void begin() final { is_asking_ = false; }
+    void begin() final { owed_ = 0; }
     void take(const resp::Value& reply) final;
 
-    bool is_asking_ = false;
+    size_t owed_ = 0;  // replies
 };
 
 }  // namespace asterias::sim

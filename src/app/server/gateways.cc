@@ -6,6 +6,7 @@
 #include "client/console/version.h"
 #include "edge/capture/door.h"
 #include "edge/delivery/door.h"
+#include "edge/kafka/coordinator/finisher.h"
 #include "edge/proxy/node/board.h"
 #include "service/cluster/services.h"
 
@@ -80,6 +81,8 @@ edge::Doors& Gateways::open(ShardId shard) {
     auto& diagnoser = parts_.node.cluster().diagnoser();
     diagnoser.add_source([this] { return findings_of<edge_delivery::Door>(opened_[0].doors); });
     diagnoser.add_source([this] { return findings_of<edge_capture::Door>(opened_[0].doors); });
+    diagnoser.add_source(
+        [this] { return findings_of<edge_kafka::FinisherDoor>(opened_[0].doors); });
     return *doors;
 }
 

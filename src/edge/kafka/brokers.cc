@@ -10,6 +10,7 @@ constexpr Duration kFreshTime = seconds(1);
 // With a list as old as this, a caller waits for the new one.
 constexpr Duration kStaleTime = seconds(10);
 constexpr Duration kAnswerTime = seconds(2), kAnswerLook = milliseconds(2);
+constexpr Duration kLostNamedTime = seconds(9);  // the session of a broker in Kafka
 
 }  // namespace
 
@@ -55,6 +56,18 @@ std::vector<Broker> Brokers::beyond_reach() const {
         if (2 * reached < std::ssize(nodes) && !node.is_connected && known_.contains(node.id))
             all.push_back({static_cast<int32_t>(node.id.value), known_.at(node.id)});
     std::ranges::sort(all, {}, &Broker::id);
+    return all;
+}
+
+std::vector<Broker> Brokers::just_lost() {
+    std::vector<Broker> all;
+    if (!gateway_.about.layout) return all;
+    const Instant now = gateway_.now();
+    for (const edge::Layout::Node& node : gateway_.about.layout().nodes)
+        if (node.is_connected || node.id.value == gateway_.about.node || !known_.contains(node.id))
+            missed_since_.erase(node.id);
+        else if (now - missed_since_.try_emplace(node.id, now).first->second < kLostNamedTime)
+            all.push_back({static_cast<int32_t>(node.id.value), known_.at(node.id)});
     return all;
 }
 

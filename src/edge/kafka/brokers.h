@@ -22,6 +22,9 @@ public:
     port::Task<std::vector<Broker>> list();
     // If this node is in a minority, the brokers that it cannot reach, as far as it knows them.
     std::vector<Broker> beyond_reach() const;
+    // The brokers that this node has lost a moment ago. Metadata still names them, as Kafka does.
+    // librdkafka 2.14 hangs in a transaction if its coordinator vanishes before it knows the next.
+    std::vector<Broker> just_lost();
     int32_t own_id() const;
     // The broker of `node` if `all` has it. Otherwise the first one, since any node serves any
     // partition and any group.
@@ -36,6 +39,7 @@ private:
     const Options& options_;
     Bells& bells_;
     std::map<NodeId, port::Address> known_;
+    std::map<NodeId, Instant> missed_since_;
     std::optional<Instant> answered_;
     bool is_asking_ = false;
     edge::Anchor<Brokers> anchor_{*this};

@@ -37,8 +37,8 @@ Connection::Connection(Parts& parts, std::unique_ptr<port::Connection> socket,
       destroy_(std::move(destroy)),
       line_(std::make_shared<Line>()),
       began_(parts.gateway.now()),
-      last_received_(began_),
-      last_read_(began_),
+      holds_input_since_(began_),
+      holds_output_since_(began_),
       timer_(parts.gateway.shard) {
     line_->id = parts.store.new_stream().value;
     line_->peer = socket_->peer();
@@ -59,7 +59,6 @@ Connection::~Connection() {
 // --- requests ------------------------------------------------------------------------------------
 
 port::Consumed Connection::on_data(const Bytes& available) {
-    last_received_ = parts_.gateway.now();
     is_parsing_ = true;
     has_backlog_ = false;
     size_t at = 0, wanted = 0;
@@ -80,6 +79,7 @@ port::Consumed Connection::on_data(const Bytes& available) {
         if ((has_backlog_ = !may_begin(request))) break;
         at += kafka::kLengthBytes + length;
         has_room_ = false;
+        holds_input_since_ = parts_.gateway.now();
         begin(request);
     }
     // If their first bytes counted, the requests that wait for room could keep each other out.
@@ -191,7 +191,8 @@ void Connection::count_buffered(size_t bytes) {
 
 void Connection::count_unread() {
     const size_t unread = socket_->unsent();
-    if (unread < unread_bytes_ || unread_bytes_ <= kSmallBytes) last_read_ = parts_.gateway.now();
+    if (unread_bytes_ <= kSmallBytes || parts_.response_bytes <= kBuffersBytesMax)
+        holds_output_since_ = parts_.gateway.now();
     parts_.response_bytes += unread - std::exchange(unread_bytes_, unread);
     if (unread > kSmallBytes) socket_->drain_to(kSmallBytes);
 }
@@ -211,11 +212,10 @@ void Connection::tick() {
     if (has_ended_) return;
     count_unread();
     const Instant now = parts_.gateway.now();
-    const bool stalls_input = parts_.request_bytes > kBuffersBytesMax && !has_backlog_ &&
-                              buffered_bytes_ > kSmallBytes && now - last_received_ > kStallTime;
-    const bool stalls_output =
-        parts_.response_bytes > kBuffersBytesMax && now - last_read_ > kStallTime;
-    if (stalls_input || stalls_output)
+    // Progress does not count, because a byte now and then would keep the memory for ever.
+    if (parts_.request_bytes <= kBuffersBytesMax || has_backlog_ || buffered_bytes_ <= kSmallBytes)
+        holds_input_since_ = now;
+    if (now - std::min(holds_input_since_, holds_output_since_) > kStallTime)
         parts_.report_closed(line_->peer, "it holds memory that others need (kafka-stall-timeout)");
     else if (!was_admitted() && now - began_ > kLoginTime &&
              !parts_.logins.without_password(line_->peer))

@@ -51,7 +51,8 @@ private:
     const std::shared_ptr<Line> line_;
     std::deque<std::shared_ptr<Exchange>> exchanges_;
     const Instant began_;
-    Instant last_received_, last_read_;
+    // Since when the present request, and unread responses, hold memory that others wait for.
+    Instant holds_input_since_, holds_output_since_;
     size_t buffered_bytes_ = 0, running_bytes_ = 0, unread_bytes_ = 0;
     bool has_room_ = false;     // for the request that is being received
     bool has_backlog_ = false;  // the socket will show bytes again that were left for later

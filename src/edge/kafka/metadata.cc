@@ -174,9 +174,13 @@ port::Task<> serve_metadata(Exchange& exchange) {
     std::vector<Broker> brokers;
     if (std::ranges::any_of(all, &Described::is_doubtful))
         brokers = exchange.parts.brokers.beyond_reach();
-    if (brokers.empty()) brokers = co_await exchange.parts.brokers.list();
+    std::vector<Broker> named = brokers;
+    if (brokers.empty()) {
+        named = brokers = co_await exchange.parts.brokers.list();
+        std::ranges::copy(exchange.parts.brokers.just_lost(), std::back_inserter(named));
+    }
     if (exchange.version >= 3) exchange.out.i32(0);
-    write_brokers(exchange, brokers);
+    write_brokers(exchange, named);
     write_topics(exchange, brokers, all, of_topics);
     if (exchange.version >= 8)
         exchange.out.i32(of_cluster ? operations_on_cluster(exchange) : kafka::kOperationsOmitted);

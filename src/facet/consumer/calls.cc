@@ -55,6 +55,11 @@ kv::Command command_of(Call call, Bytes argument) {
     return kv::facet_call(kv::Facet::Consumers, std::to_underlying(call), {std::move(argument)});
 }
 
+kv::Command deletion_of_offsets(std::string_view topic, uint64_t topic_id) {
+    return command_of(Call::Timer,
+                      Bytes::copy(key_of(Table::DeletedTopic, topic, std::to_string(topic_id))));
+}
+
 kv::Command renewal_of(const Sender& sender) {
     return kv::lease_command(kv::Facet::Consumers, kv::LeaseStep::Renew,
                              Bytes::copy(key_of(Table::Member, sender.group, sender.member)));

@@ -424,8 +424,13 @@ struct Decision {
 };
 struct Decisions {
     std::vector<Decision> decisions;
+    // The transaction of the one ID that is open or decided, if there is one.
+    int64_t unfinished_producer = -1;
+    uint64_t unfinished_number = 0;
 
-    auto fields(this auto& self) { return std::tie(self.decisions); }
+    auto fields(this auto& self) {
+        return std::tie(self.decisions, self.unfinished_producer, self.unfinished_number);
+    }
 };
 // The transactions that are decided and not complete: that of one ID, or some of those behind it.
 struct ReadDecided {
@@ -465,6 +470,9 @@ std::expected<typename Request::Result, Refusal> result_of(const kv::Reply& repl
     if (!result) return std::unexpected(Refusal::Other);
     return std::move(*result);
 }
+
+// Begins to delete the offsets that all groups have of a deleted topic. A timer does the rest.
+kv::Command deletion_of_offsets(std::string_view topic, uint64_t topic_id);
 
 // Starts the session of a member anew. The reply is nil if the session has ended.
 kv::Command renewal_of(const Sender& sender);

@@ -53,14 +53,14 @@ Answer<Groups> list_groups(Store& store, const List& request) {
     const std::string from = key_of(Table::Group, request.after) + '\0';
     const std::string prefix =
         request.name.empty() ? key_of(Table::Group) : key_of(Table::Group, request.name);
-    auto found = store.scan(prefix, from, kPageItems + 1);
+    auto found = store.with_prefix(prefix, kPageItems + 1, from);
     result.has_more = found.size() > kPageItems;
     if (result.has_more) found.pop_back();
     for (const kv::Pair& pair : found) {
         std::string_view rest = pair.key.view().substr(1);
         result.last = take_name(rest);
         if (request.topic.empty() ||
-            !store.scan(key_of(Table::Offset, result.last, request.topic), {}, 1).empty())
+            !store.with_prefix(key_of(Table::Offset, result.last, request.topic), 1).empty())
             result.groups.push_back(Group(store, result.last).summary());
     }
     return result;
@@ -81,6 +81,8 @@ kv::Reply on_lease_end(kv::Run& run) {
         Group(store, name).on_round_end();
     else if (table == Table::Transaction)
         on_transaction_timer(store, name);
+    else if (table == Table::DeletedTopic)
+        delete_offsets_of_topic(store, name, take_name(rest));
     else
         kv::end_lease(run, run.c.values[0].view());
     store.finish();

@@ -167,6 +167,19 @@ TEST_F(Consumers, AProducerIdIsNotGivenAgainAfterTheStoreIsLost) {
     EXPECT_GT(call(InitProducer()).value().producer.id, second);
 }
 
+TEST_F(Consumers, TheOffsetsOfADeletedTopicGoInStepsAndThoseOfOthersStay) {
+    for (int i = 0; i < 600; ++i)
+        call(Commit{{std::to_string(i)}, {{{"t", 0, 7}, 1}, {{"t", 1, 7}, 1}}}).value();
+    call(Commit{{"5"}, {{{"t", 0, 8}, 2}, {{"u", 0, 7}, 3}}}).value();
+    store.run(deletion_of_offsets("t", 7));
+    int steps = 1;
+    while (expire(key_of(Table::DeletedTopic, "t", "7")))
+        ++steps;
+    EXPECT_EQ(steps, 3);
+    EXPECT_EQ(tables(), "goo");
+    EXPECT_EQ(offset("5", {"t", 0}).offset, 2);
+}
+
 TEST_F(Consumers, BytesThatAreNoCallChangeNothing) {
     settle(join_of({"g"}));
     const Bytes whole = members::encode(join_of({"g"}));

@@ -120,7 +120,7 @@ Answer<Member> Group::current_member(const Sender& sender) {
 
 std::vector<Member> Group::all_members() {
     std::vector<Member> all;
-    for (const kv::Pair& pair : store_.scan(key_of(Table::Member, name_), {}, record.members))
+    for (const kv::Pair& pair : store_.with_prefix(key_of(Table::Member, name_), record.members))
         all.push_back(members::decode<Member>(pair.value).value());
     return all;
 }
@@ -211,7 +211,7 @@ Answer<Admission> Group::join(const Join& request) {
     if (const auto fits = check_fit(*member, request.protocol_type); !fits)
         return refuse(fits.error());
 
-    kv::Run& run = store_.evaluation();
+    kv::Run& run = store_.run();
     if (member->id.empty()) member->id = new_member_id(request, run.context);
     const std::string own_key = key(Table::Member, member->id);
     Admission admission{member->id};
@@ -248,7 +248,7 @@ Answer<Admission> Group::join(const Join& request) {
 
 void Group::set_phase(Phase phase) {
     record.phase = phase;
-    kv::Run& run = store_.evaluation();
+    kv::Run& run = store_.run();
     kv::ring(run, bell_of(name_));
     if (phase == Phase::Joining || phase == Phase::Assigning)
         kv::begin_lease(run, key_of(Table::Group, name_), record.rebalance_ms);
@@ -302,8 +302,8 @@ void Group::erase(const Member& member) {
     store_.remove(key(Table::Member, member.id));
     store_.remove(key(Table::Share, member.id));
     if (!member.instance.empty()) store_.remove(key(Table::Instance, member.instance));
-    kv::end_lease(store_.evaluation(), key(Table::Member, member.id));
-    if (has_joined(member)) kv::ring(store_.evaluation(), bell_of(name_));
+    kv::end_lease(store_.run(), key(Table::Member, member.id));
+    if (has_joined(member)) kv::ring(store_.run(), bell_of(name_));
 }
 
 void Group::expel(const Member& member) {
@@ -377,7 +377,7 @@ Answer<Done> Group::leave(const Sender& sender) {
 void Group::on_session_end(std::string_view member) {
     if (const auto found = store_.get_as<Member>(key(Table::Member, member))) return expel(*found);
     store_.remove(key(Table::Newcomer, member));
-    kv::end_lease(store_.evaluation(), key(Table::Member, member));
+    kv::end_lease(store_.run(), key(Table::Member, member));
 }
 
 // A leader that sends heartbeats but no shares would stall the group for ever.
@@ -385,7 +385,7 @@ void Group::on_round_end() {
     if (record.phase == Phase::Assigning)
         return expel(store_.get_as<Member>(key(Table::Member, record.leader)).value());
     if (record.phase != Phase::Joining)
-        return kv::end_lease(store_.evaluation(), key_of(Table::Group, name_));
+        return kv::end_lease(store_.run(), key_of(Table::Group, name_));
     end_round();
     save();
 }

@@ -8,6 +8,7 @@ namespace asterias::consumer {
 namespace {
 
 constexpr size_t kHeldBytesMost = 1024 * 1024;
+constexpr size_t kGroupsOfStep = 256;
 
 bool is_outside(const Sender& sender) {
     return sender.generation < 0 && sender.member.empty() && sender.instance.empty();
@@ -102,7 +103,8 @@ Answer<Offsets> read_offsets(Store& store, const ReadOffsets& request) {
     const std::string prefix = request.topic.empty()
                                    ? key_of(Table::Offset, request.group)
                                    : key_of(Table::Offset, request.group, request.topic);
-    for (const auto& [key, value] : store.scan(prefix, request.from.view(), kPageItems + 1)) {
+    for (const auto& [key, value] :
+         store.with_prefix(prefix, kPageItems + 1, request.from.view())) {
         if (result.offsets.size() == kPageItems)
             result.next = key;
         else
@@ -119,6 +121,37 @@ Answer<Done> delete_group(Store& store, const Delete& request) {
     store.remove_all(key_of(Table::Offset, request.group), std::exchange(group.record.offsets, 0));
     group.save();
     return Done{true};
+}
+
+void delete_offsets_of_topic(Store& store, const std::string& topic, const std::string& topic_id) {
+    const std::string own = key_of(Table::DeletedTopic, topic, topic_id);
+    const Bytes from = store.get(own).value_or(Bytes());
+    size_t groups = 0, offsets = 0;
+    for (const kv::Pair& pair :
+         store.with_prefix(key_of(Table::Group), kGroupsOfStep + 1, from.view())) {
+        if (++groups > kGroupsOfStep || offsets >= kOffsetsMax) {
+            store.put(own, pair.key);
+            return kv::begin_lease(store.run(), own, 1);
+        }
+        std::string_view rest = pair.key.view().substr(1);
+        const std::string name = take_name(rest);
+        // A topic has no more partitions than one commit has offsets.
+        const auto found = store.with_prefix(key_of(Table::Offset, name, topic), kOffsetsMax);
+        if (found.empty()) continue;
+        offsets += found.size();
+        Group group(store, name);
+        for (const auto& [key, value] : found) {
+            OffsetRecord record = members::decode<OffsetRecord>(value).value();
+            if (!record.committed || std::to_string(record.committed->topic_id) != topic_id)
+                continue;
+            record.committed.reset();
+            write_record(store, group, key.view(), std::move(record));
+        }
+        group.save();
+    }
+    if (from.empty()) return;
+    store.remove(own);
+    kv::end_lease(store.run(), own);
 }
 
 // Early clients do not say which member has read the records, so only the epoch fences them.

@@ -9,14 +9,15 @@ namespace asterias::consumer {
 
 // The first byte of an element's own key.
 enum class Table : char {
-    Share = 'a',        // by group and member: the assignment
-    Decided = 'd',      // by transactional ID: nothing
-    Group = 'g',        // by name
-    Instance = 'i',     // by group and instance: the ID of the member
-    Member = 'm',       // by group and member
-    Newcomer = 'n',     // by group and member: nothing
-    Offset = 'o',       // by group, topic and partition
-    Transaction = 't',  // by transactional ID
+    Share = 'a',         // by group and member: the assignment
+    Decided = 'd',       // by transactional ID: nothing
+    Group = 'g',         // by name
+    Instance = 'i',      // by group and instance: the ID of the member
+    Member = 'm',        // by group and member
+    Newcomer = 'n',      // by group and member: nothing
+    Offset = 'o',        // by group, topic and partition
+    Transaction = 't',   // by transactional ID
+    DeletedTopic = 'x',  // by topic and its ID in digits: the group at which the deletion goes on
 };
 
 inline bool is_name(std::string_view name) {

@@ -25,7 +25,7 @@ public:
         if (stored) record = std::move(*stored);
     }
     void save() { store_.put_as(key_, record); }
-    void start_timer(int64_t ms) { kv::begin_lease(store_.evaluation(), key_, ms); }
+    void start_timer(int64_t ms) { kv::begin_lease(store_.run(), key_, ms); }
 
     Answer<Done> admit(const Writer& writer) {
         if (!exists) return refuse(Refusal::UnknownProducer);
@@ -72,7 +72,7 @@ public:
     void forget() {
         store_.remove(key_);
         store_.head.transactional_ids -= exists;
-        kv::end_lease(store_.evaluation(), key_);
+        kv::end_lease(store_.run(), key_);
     }
 
     bool exists = false;
@@ -178,15 +178,19 @@ Answer<Decisions> read_decided(Store& store, const ReadDecided& request) {
     Decisions result;
     const auto add = [&](const std::string& id) {
         Transaction transaction(store, id);
-        if (transaction.record.marking)
-            result.decisions.push_back(decision_of(id, std::move(transaction.record)));
+        TransactionRecord& record = transaction.record;
+        if (!request.is_behind && (record.marking || record.stage == Stage::Open)) {
+            result.unfinished_producer = record.marking.value_or(record.producer).id;
+            result.unfinished_number = record.number;
+        }
+        if (record.marking) result.decisions.push_back(decision_of(id, std::move(record)));
     };
     if (!request.is_behind) {
         add(request.transactional_id);
         return result;
     }
     const std::string from = key_of(Table::Decided, request.transactional_id) + '\0';
-    for (const kv::Pair& pair : store.scan(key_of(Table::Decided), from, kDecisionsOfRead)) {
+    for (const kv::Pair& pair : store.with_prefix(key_of(Table::Decided), kDecisionsOfRead, from)) {
         std::string_view rest = pair.key.view().substr(1);
         add(take_name(rest));
     }
@@ -218,7 +222,7 @@ void on_transaction_timer(Store& store, const std::string& transactional_id) {
     } else {
         transaction.forget();
     }
-    if (record.marking) kv::ring(store.evaluation(), kDecidedBell);
+    if (record.marking) kv::ring(store.run(), kDecidedBell);
 }
 
 }  // namespace asterias::consumer

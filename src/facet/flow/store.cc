@@ -8,8 +8,7 @@
 namespace asterias::flow {
 namespace {
 
-// A command with many writes leaves the event loop, like one with many reads.
-constexpr uint64_t kWorkOfWrite = 256, kWorkOfParsedByte = 16;
+constexpr uint64_t kWorkOfParsedByte = 16;
 // A search for timers passes over those that were deleted, so a busy store does not look far.
 constexpr int64_t kLookAheadMsLeast = 1000, kLookAheadMsMost = 8000;
 constexpr size_t kTimerSubjectAt = 9;
@@ -24,19 +23,15 @@ std::string state_key(const Run& run) {
 
 }  // namespace
 
-Store::Store(kv::Run& evaluation)
-    : evaluation_(evaluation), collection_(evaluation, 0, kv::Type::Internal) {
-    CHECK(!collection_.is_other_type(), "nothing else is stored at the key of the flows");
+Store::Store(kv::Run& evaluation) : FacetStore(evaluation) {
     const int64_t wall_ms = evaluation.context.now_ms;
     head.now_ms = head.wall_ms = wall_ms;
-    if (collection_.is_spread()) {
-        prefix_ = collection_.prefix(kv::Space::Elements);
-        wire::Reader content = collection_.content();
-        head = members::decode<Head>(content.raw(content.remaining())).value();
+    if (exists()) {
+        head = members::decode<Head>(stored_head()).value();
         head.now_ms += std::max<int64_t>(0, wall_ms - std::exchange(head.wall_ms, wall_ms));
     }
     head.runs.resize(std::size(kStateNames));
-    stored_head_ = members::encode(head);
+    head_before_ = members::encode(head);
     had_turns_ = has_turns();
     were_stuck_ = runs_in(State::Stuck);
 }
@@ -52,10 +47,10 @@ void Store::finish() {
                    is_used ? members::encode(now) : Bytes());
     }
     if ((has_turns() && !had_turns_) || runs_in(State::Stuck) != were_stuck_)
-        kv::ring(evaluation_, kWorkBell);
+        kv::ring(evaluation(), kWorkBell);
     arm_timer();
     const Bytes content = members::encode(head);
-    if (is_changed_ || content != stored_head_) collection_.store(content.view());
+    if (writes() > 0 || content != head_before_) store_head(content);
 }
 
 void Store::write_back(std::string_view key, const Bytes& stored, Bytes now) {
@@ -68,38 +63,7 @@ void Store::arm_timer() {
     if (has_turns()) wanted_ms = std::min(wanted_ms, now() + kLookAheadMsLeast);
     if (wanted_ms == INT64_MAX || (head.armed_ms != 0 && head.armed_ms <= wanted_ms)) return;
     head.armed_ms = wanted_ms;
-    kv::begin_lease(evaluation_, kTimerLease, std::max<int64_t>(1, wanted_ms - now()));
-}
-
-std::optional<Bytes> Store::get(std::string_view key) {
-    if (prefix_.empty()) return std::nullopt;
-    return evaluation_.elements.get(kv::element_key(prefix_, key));
-}
-
-std::vector<kv::Pair> Store::range(std::string_view from, std::string_view to, size_t limit,
-                                   kv::Direction direction) {
-    if (prefix_.empty() || from >= to || limit == 0) return {};
-    auto found = evaluation_.elements.range(kv::element_key(prefix_, from),
-                                            kv::element_key(prefix_, to), limit, direction);
-    for (kv::Pair& pair : found)
-        pair.key = pair.key.suffix(prefix_.size());
-    return found;
-}
-
-void Store::put(std::string_view key, Bytes value) {
-    if (prefix_.empty()) {
-        collection_.spread();
-        prefix_ = collection_.prefix(kv::Space::Elements);
-    }
-    is_changed_ = true;
-    evaluation_.elements.expect(kWorkOfWrite);
-    evaluation_.elements.put(kv::element_key(prefix_, key), std::move(value));
-}
-
-void Store::remove(std::string_view key) {
-    is_changed_ = true;
-    evaluation_.elements.expect(kWorkOfWrite);
-    evaluation_.elements.remove(kv::element_key(prefix_, key));
+    kv::begin_lease(evaluation(), kTimerLease, std::max<int64_t>(1, wanted_ms - now()));
 }
 
 template <typename Record>
@@ -155,7 +119,7 @@ void Store::set_state(Run& run, State state) {
     --runs_in(std::exchange(run.state, state));
     ++runs_in(state);
     put(state_key(run), kv::kPresent);
-    if (state >= State::Stuck) kv::ring(evaluation_, bell_of(run.name, run.id));
+    if (state >= State::Stuck) kv::ring(evaluation(), bell_of(run.name, run.id));
 }
 
 const Outline& Store::outline_of(const Run& run) {
@@ -176,10 +140,10 @@ Lane& Store::lane(const std::string& name) {
 Result<uint64_t> Store::use_definition(const Bytes& text) {
     uint64_t digest = stable_hash(text.view());
     auto stored = get(key_of(Table::Definition, digest));
-    for (uint64_t other = evaluation_.context.random; stored && *stored != text; ++other)
+    for (uint64_t other = evaluation().context.random; stored && *stored != text; ++other)
         stored = get(key_of(Table::Definition, digest = other));
     if (!stored) {
-        evaluation_.elements.expect(kWorkOfParsedByte * text.size());
+        expect(kWorkOfParsedByte * text.size());
         const auto definition = read_definition(text);
         if (!definition) return fail(Errc::InvalidArgument, error_text(definition.error()));
         put(key_of(Table::Definition, digest), text);

@@ -7,36 +7,24 @@
 #include <map>
 #include <set>
 
-#include "core/collection/collection.h"
+#include "core/collection/facet_store.h"
 #include "facet/flow/records.h"
 
 namespace asterias::flow {
 
 inline constexpr std::string_view kTimerLease = "timer";
 
-class Store {
+class Store : public kv::FacetStore {
 public:
     explicit Store(kv::Run& evaluation);
     // Behind the last change. A command that has changed nothing writes nothing.
     void finish();
 
-    kv::Run& evaluation() const { return evaluation_; }
+    kv::Run& evaluation() const { return FacetStore::run(); }
     int64_t now() const { return head.now_ms; }
     int64_t wall_ms() const { return head.wall_ms; }
     bool has_turns() const { return head.first_turn < head.next_turn; }
     uint64_t& runs_in(State state) { return head.runs[std::to_underlying(state)]; }
-
-    std::optional<Bytes> get(std::string_view key);
-    template <typename Record>
-    std::optional<Record> get_as(std::string_view key) {
-        return get(key).transform(
-            [](const Bytes& bytes) { return members::decode<Record>(bytes).value(); });
-    }
-    // The keys lack the prefix of the collection.
-    std::vector<kv::Pair> range(std::string_view from, std::string_view to, size_t limit,
-                                kv::Direction direction);
-    void put(std::string_view key, Bytes value);
-    void remove(std::string_view key);
 
     // Null if there is none. All of these last as long as the store.
     Run* run(uint64_t serial);
@@ -44,6 +32,7 @@ public:
     Run& add(Run run, const Bytes& input);
     // Requires: it has no timer. The run may not be used afterwards.
     void remove(const Run& run);
+    using FacetStore::remove;
     void set_state(Run& run, State state);
     const Outline& outline_of(const Run& run);
     // A lane that does not exist is empty.
@@ -70,11 +59,8 @@ private:
     void write_back(std::string_view key, const Bytes& stored, Bytes now);
     void arm_timer();
 
-    kv::Run& evaluation_;
-    kv::Collection collection_;
-    Bytes prefix_;  // empty until there are elements
-    Bytes stored_head_;
-    bool had_turns_ = false, is_changed_ = false;
+    Bytes head_before_;
+    bool had_turns_ = false;
     uint64_t were_stuck_ = 0;
     std::map<uint64_t, Cached<Run>> runs_;
     std::map<std::string, Cached<Lane>> lanes_;

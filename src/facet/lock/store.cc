@@ -19,71 +19,29 @@ std::string owned_key(const Bytes& lease, Kind what, const Bytes& name) {
     return key_of(Kind::Owned, lease) + key_of(what, name);
 }
 
-Store::Store(kv::Run& run) : run_(run) {
+Store::Store(kv::Run& run) : FacetStore(run) {
     CHECK(run.keys.size() == 1, "a command on locks names their collection");
-    const kv::Collection& stored = collection_.emplace(run, 0, kv::Type::Internal);
-    CHECK(!stored.is_other_type(), "nothing else is stored at the key of the locks");
-    wire::Reader head = stored.content();
+    wire::Reader head(stored_head());
     leases_ = head.varint();
     era_ = head.varint();
     last_number_ = head.varint();
-    if (era_ < run.context.era) {
-        era_ = run.context.era;
-        leases_ = last_number_ = 0;
-    } else if (stored.is_spread()) {
-        prefix_ = stored.prefix(kv::Space::Elements);
-    }
-}
-
-void Store::change() {
-    ++changes_;
-    if (!prefix_.empty()) return;
-    if (collection_->is_spread()) kv::ring_all(run_);
-    collection_.emplace(
-        kv::Collection::replacing(run_, 0, kv::Type::Internal, kv::Collection::Deadline::Dropped));
-    collection_->spread();
-    prefix_ = collection_->prefix(kv::Space::Elements);
+    if (era_ >= run.context.era) return;
+    era_ = run.context.era;
+    leases_ = last_number_ = 0;
+    has_earlier_era_ = exists();
+    abandon();
 }
 
 void Store::finish() {
-    if (changes_ == 0) return;
+    if (changes() == 0) return;
+    if (has_earlier_era_) kv::ring_all(run());
     wire::Writer head(32);
-    collection_->store(head.varint(leases_).varint(era_).varint(last_number_).take().view());
+    store_head(head.varint(leases_).varint(era_).varint(last_number_).take());
 }
 
 uint64_t Store::next_number() {
-    change();
+    ++numbers_;
     return ++last_number_;
-}
-
-std::optional<Bytes> Store::get(std::string_view key) {
-    if (prefix_.empty()) return std::nullopt;
-    return run_.elements.get(kv::element_key(prefix_, key));
-}
-
-std::vector<kv::Pair> Store::range(std::string_view from, std::string_view to, size_t limit) {
-    if (prefix_.empty() || from >= to || limit == 0) return {};
-    auto found = run_.elements.range(kv::element_key(prefix_, from), kv::element_key(prefix_, to),
-                                     limit, kv::Direction::Up);
-    for (kv::Pair& pair : found)
-        pair.key = pair.key.suffix(prefix_.size());
-    return found;
-}
-
-std::vector<kv::Pair> Store::with_prefix(std::string_view prefix, size_t limit,
-                                         std::string_view from) {
-    const Bytes end = kv::after_prefix(Bytes::copy(prefix));
-    return range(std::max(prefix, from), end.view(), limit);
-}
-
-void Store::put(std::string_view key, Bytes value) {
-    change();
-    run_.elements.put(kv::element_key(prefix_, key), std::move(value));
-}
-
-void Store::remove(std::string_view key) {
-    change();
-    run_.elements.remove(kv::element_key(prefix_, key));
 }
 
 std::optional<Lease> Store::lease(const Bytes& id) {

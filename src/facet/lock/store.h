@@ -3,7 +3,7 @@
 // write drops it.
 #pragma once
 
-#include "core/collection/collection.h"
+#include "core/collection/facet_store.h"
 #include "facet/lock/requests.h"
 
 namespace asterias::lock {
@@ -31,26 +31,18 @@ struct Lease {
     Bytes label{};
 };
 
-class Store {
+class Store : public kv::FacetStore {
 public:
     explicit Store(kv::Run& run);
     // Behind the last change.
     void finish();
 
-    kv::Run& run() const { return run_; }
     uint64_t era() const { return era_; }
     // Above all earlier numbers of this era.
     uint64_t next_number();
-    size_t changes() const { return changes_; }
+    size_t changes() const { return writes() + numbers_; }
 
-    std::optional<Bytes> get(std::string_view key);
-    // The keys of the pairs are own keys.
-    std::vector<kv::Pair> range(std::string_view from, std::string_view to, size_t limit);
-    std::vector<kv::Pair> with_prefix(std::string_view prefix, size_t limit,
-                                      std::string_view from = {});
-    void put(std::string_view key, Bytes value);
-    void remove(std::string_view key);
-    void ring(const Bytes& bell) { kv::ring(run_, bell.view()); }
+    void ring(const Bytes& bell) { kv::ring(run(), bell.view()); }
 
     std::optional<Lease> lease(const Bytes& id);
     void put_lease(const Bytes& id, const Lease& lease);
@@ -62,13 +54,9 @@ public:
     std::optional<uint64_t> owned(const Bytes& lease, Kind what, const Bytes& name);
 
 private:
-    void change();
-
-    kv::Run& run_;
-    std::optional<kv::Collection> collection_;
-    Bytes prefix_;  // empty until this era has elements
     uint64_t leases_ = 0, era_ = 0, last_number_ = 0;
-    size_t changes_ = 0;
+    size_t numbers_ = 0;  // that this command has taken
+    bool has_earlier_era_ = false;
 };
 
 // The reply of `evaluate(store, request)`, or the error in the words of the command.

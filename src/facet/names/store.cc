@@ -1,6 +1,5 @@
 #include "facet/names/store.h"
 
-#include "base/check.h"
 #include "core/store/lease.h"
 #include "facet/names/requests.h"
 
@@ -39,11 +38,9 @@ std::optional<Instance> instance_in(const Bytes& stored) {
 }  // namespace
 
 // The head repeats the time of its write. A restore gives the record a new time, and so is noticed.
-Store::Store(kv::Run& run) : run_(run), collection_(run, 0, kv::Type::Internal) {
-    CHECK(!collection_.is_other_type(), "nothing else is stored at the key of the names");
-    if (!collection_.is_spread()) return;
-    prefix_ = collection_.prefix(kv::Space::Elements);
-    wire::Reader head = collection_.content();
+Store::Store(kv::Run& run) : FacetStore(run) {
+    if (!exists()) return;
+    wire::Reader head(stored_head());
     for (uint64_t* field : {&entries_, &bytes_, &lineage_, &revision_, &horizon_, &removals_,
                             &forgotten_, &void_through_, &swept_through_})
         *field = head.varint();
@@ -60,47 +57,39 @@ void Store::finish() {
     for (const uint64_t field : {entries_, bytes_, lineage_, revision_, horizon_, removals_,
                                  forgotten_, void_through_, swept_through_})
         head.varint(field);
-    collection_.store(head.varint(run_.context.commit_time.value).view());
-    if (is_restored_) kv::begin_lease(run_, kSweepTimer, 1);
+    store_head(head.varint(run().context.commit_time.value).take());
+    if (is_restored_) kv::begin_lease(run(), kSweepTimer, 1);
 }
 
 void Store::begin_change() {
     is_changed_ = true;
-    if (!prefix_.empty()) return;
-    collection_.spread();
-    prefix_ = collection_.prefix(kv::Space::Elements);
-    lineage_ = run_.context.commit_time.value;
+    if (!exists()) lineage_ = run().context.commit_time.value;
 }
 
-Bytes Store::key_of(Kind kind, std::string_view name) const {
-    return kv::element_key(prefix_, std::string(1, static_cast<char>(kind)).append(name));
+std::string Store::key_of(Kind kind, std::string_view name) {
+    return std::string(1, static_cast<char>(kind)).append(name);
 }
 
-Bytes Store::key_of(Kind kind, uint64_t number) const {
+std::string Store::key_of(Kind kind, uint64_t number) {
     BytesBuilder digits(sizeof number);
     kv::append_big_endian(digits, number, sizeof number);
     return key_of(kind, digits.view());
 }
 
-std::optional<Bytes> Store::get(const Bytes& key) {
-    return prefix_.empty() ? std::nullopt : run_.elements.get(key);
-}
-
-uint64_t Store::number_at(const Bytes& key) {
+uint64_t Store::number_at(std::string_view key) {
     return wire::Reader(get(key).value_or(Bytes())).varint();
 }
 
-void Store::set_number(const Bytes& key, uint64_t number) {
-    if (number == 0) return run_.elements.remove(key);
+void Store::set_number(std::string_view key, uint64_t number) {
+    if (number == 0) return remove(key);
     wire::Writer out(10);
-    run_.elements.put(key, out.varint(number).take());
+    put(key, out.varint(number).take());
 }
 
 std::vector<kv::Pair> Store::changes(uint64_t after, uint64_t through, size_t limit) {
     if (after >= through) return {};
-    return run_.elements.range(key_of(Kind::Change, after + 1),
-                               kv::next_key(key_of(Kind::Change, through)),
-                               std::min<uint64_t>(limit, through - after), kv::Direction::Up);
+    return range(key_of(Kind::Change, after + 1), key_of(Kind::Change, through) + '\0',
+                 std::min<uint64_t>(limit, through - after));
 }
 
 std::optional<Instance> Store::instance(std::string_view id) {
@@ -137,7 +126,7 @@ bool Store::has_room(const Instance& one, const Instance* old) const {
 bool Store::has_room_for_link() const { return bytes_ + kEntryMemory <= kNamesBytesMax; }
 
 void Store::count_in(std::string_view service, int change) {
-    const Bytes key = key_of(Kind::Service, service);
+    const std::string key = key_of(Kind::Service, service);
     set_number(key, number_at(key) + change);
     entries_ += change;
 }
@@ -145,7 +134,7 @@ void Store::count_in(std::string_view service, int change) {
 void Store::put(Instance one, const Instance* old) {
     begin_change();
     if (old) {
-        run_.elements.remove(key_of(Kind::Change, old->revision));
+        remove(key_of(Kind::Change, old->revision));
         bytes_ -= memory_of(*old);
     } else {
         count_in(one.service, 1);
@@ -153,36 +142,36 @@ void Store::put(Instance one, const Instance* old) {
     bytes_ += memory_of(one);
     one.revision = ++revision_;
     set_number(key_of(Kind::Instance, one.id), revision_);
-    run_.elements.put(key_of(Kind::Change, revision_), encode(one));
+    put(key_of(Kind::Change, revision_), encode(one));
 }
 
 void Store::remove(const Instance& one) {
     begin_change();
-    run_.elements.remove(key_of(Kind::Change, one.revision));
-    run_.elements.remove(key_of(Kind::Instance, one.id));
+    remove(key_of(Kind::Change, one.revision));
+    remove(key_of(Kind::Instance, one.id));
     count_in(one.service, -1);
     bytes_ -= memory_of(one);
-    if (one.ttl_ms) kv::end_lease(run_, timer_of(one.service, one.id));
+    if (one.ttl_ms) kv::end_lease(run(), timer_of(one.service, one.id));
     add_removal(encode(Gone{one.id}));
 }
 
 void Store::set_link(const Link& link) {
     begin_change();
-    const Bytes key = key_of(Kind::Link, link.name);
+    const std::string key = key_of(Kind::Link, link.name);
     if (const uint64_t old = number_at(key)) {
-        run_.elements.remove(key_of(Kind::Change, old));
+        remove(key_of(Kind::Change, old));
         --entries_;
         bytes_ -= kEntryMemory;
     }
     if (link.target.empty()) {
-        run_.elements.remove(key);
+        remove(key);
         return add_removal(encode(link));
     }
     ++entries_;
     bytes_ += kEntryMemory;
     wire::Writer out;
-    run_.elements.put(key, out.varint(++revision_).bytes(link.target).take());
-    run_.elements.put(key_of(Kind::Change, revision_), encode(link));
+    put(key, out.varint(++revision_).bytes(link.target).take());
+    put(key_of(Kind::Change, revision_), encode(link));
 }
 
 std::string Store::rule_at(uint64_t revision) {
@@ -197,13 +186,11 @@ std::string Store::rule(std::string_view key) {
 
 std::vector<Rule> Store::rules(const std::string& prefix, std::string_view after, size_t limit) {
     std::vector<Rule> found;
-    if (prefix_.empty()) return found;
-    const Bytes from = kv::next_key(key_of(Kind::Rule, after));
-    const Bytes to = key_of(Kind::Rule, prefix + '\x7F');
-    if (from >= to) return found;
-    for (const auto& [key, revision] : run_.elements.range(from, to, limit, kv::Direction::Up))
-        found.push_back({std::string(key.view().substr(prefix_.size() + 1)),
-                         rule_at(wire::Reader(revision).varint())});
+    const std::string from = key_of(Kind::Rule, after) + '\0';
+    const std::string to = key_of(Kind::Rule, prefix + '\x7F');
+    for (const auto& [key, revision] : range(from, to, limit))
+        found.push_back(
+            {std::string(key.view().substr(1)), rule_at(wire::Reader(revision).varint())});
     return found;
 }
 
@@ -213,30 +200,30 @@ bool Store::has_room(const Rule& rule, std::string_view old) const {
 
 void Store::set_rule(const Rule& rule, std::string_view old) {
     begin_change();
-    const Bytes key = key_of(Kind::Rule, rule.key);
+    const std::string key = key_of(Kind::Rule, rule.key);
     if (!old.empty()) {
-        run_.elements.remove(key_of(Kind::Change, number_at(key)));
+        remove(key_of(Kind::Change, number_at(key)));
         --entries_;
     }
     bytes_ += memory_of_rule(rule.text) - memory_of_rule(old);
     if (rule.text.empty()) {
-        run_.elements.remove(key);
+        remove(key);
         return add_removal(encode(rule));
     }
     ++entries_;
     set_number(key, ++revision_);
-    run_.elements.put(key_of(Kind::Change, revision_), encode(rule));
+    put(key_of(Kind::Change, revision_), encode(rule));
 }
 
 // A removal adds one to those that are kept, and lowers their bound by one.
 void Store::add_removal(Bytes entry) {
-    run_.elements.put(key_of(Kind::Change, ++revision_), std::move(entry));
+    put(key_of(Kind::Change, ++revision_), std::move(entry));
     set_number(key_of(Kind::Removal, ++removals_), revision_);
     for (int i = 0; i < 2 && removals_ - forgotten_ > std::max(entries_, kRemovalsKeptLeast); ++i) {
-        const Bytes oldest = key_of(Kind::Removal, ++forgotten_);
+        const std::string oldest = key_of(Kind::Removal, ++forgotten_);
         horizon_ = number_at(oldest);
-        run_.elements.remove(oldest);
-        run_.elements.remove(key_of(Kind::Change, horizon_));
+        remove(oldest);
+        remove(key_of(Kind::Change, horizon_));
     }
 }
 
@@ -248,9 +235,9 @@ void Store::sweep() {
     swept_through_ = found.size() == kSweptEntries ? revision_in(found.back().key) : void_through_;
     is_restored_ = false;
     if (swept_through_ < void_through_)
-        kv::begin_lease(run_, kSweepTimer, 1);
+        kv::begin_lease(run(), kSweepTimer, 1);
     else
-        kv::end_lease(run_, kSweepTimer);
+        kv::end_lease(run(), kSweepTimer);
 }
 
 }  // namespace asterias::names

@@ -8,7 +8,7 @@
 //    sweep() removes it.
 #pragma once
 
-#include "core/collection/collection.h"
+#include "core/collection/facet_store.h"
 #include "facet/names/entry.h"
 #include "facet/names/path.h"
 
@@ -17,13 +17,12 @@ namespace asterias::names {
 // Every node holds all entries in memory. This bounds an estimate of that.
 inline constexpr uint64_t kNamesBytesMax = 512 * 1024 * 1024;  // names-bytes-max
 
-class Store {
+class Store : public kv::FacetStore {
 public:
     explicit Store(kv::Run& run);
     // Behind the last change.
     void finish();
 
-    kv::Run& run() const { return run_; }
     // It may be void.
     std::optional<Instance> instance(std::string_view id);
     bool is_void(const Instance& one) const { return one.ttl_ms && one.revision <= void_through_; }
@@ -43,8 +42,10 @@ public:
     bool has_room(const Instance& one, const Instance* old) const;
     bool has_room_for_link() const;
     void put(Instance one, const Instance* old);
+    using FacetStore::put;
     // Also ends its lease.
     void remove(const Instance& one);
+    using FacetStore::remove;
     // An empty target removes the link. Requires: that changes something.
     void set_link(const Link& link);
     // Removes some void instances. Its timer runs until none is left.
@@ -60,20 +61,16 @@ private:
         Removal = 'r',   // by number: its revision
         Service = 's',   // by name: how many instances it has
     };
-    Bytes key_of(Kind kind, std::string_view name) const;
-    Bytes key_of(Kind kind, uint64_t number) const;
-    std::optional<Bytes> get(const Bytes& key);
-    uint64_t number_at(const Bytes& key);  // 0 if there is none
-    void set_number(const Bytes& key, uint64_t number);
+    static std::string key_of(Kind kind, std::string_view name);
+    static std::string key_of(Kind kind, uint64_t number);
+    uint64_t number_at(std::string_view key);  // 0 if there is none
+    void set_number(std::string_view key, uint64_t number);
     std::vector<kv::Pair> changes(uint64_t after, uint64_t through, size_t limit);
     std::string rule_at(uint64_t revision);
     void begin_change();
     void count_in(std::string_view service, int change);
     void add_removal(Bytes entry);
 
-    kv::Run& run_;
-    kv::Collection collection_;
-    Bytes prefix_;  // empty until there are elements
     uint64_t lineage_ = 0, revision_ = 0, horizon_ = 0;
     uint64_t entries_ = 0, bytes_ = 0;  // that are live
     uint64_t removals_ = 0, forgotten_ = 0;

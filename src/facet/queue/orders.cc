@@ -15,8 +15,8 @@ constexpr size_t kAtomicBytesEnough = 40 * 1024 * 1024;
 constexpr size_t kFetchedBytes = 1024 * 1024;  // for all sessions of a command
 
 bool is_large(const Store& store, const Orders& orders) {
-    return store.records() > (orders.is_atomic ? kAtomicRecordsMax : kRecordsEnough) ||
-           store.bytes() > (orders.is_atomic ? kAtomicBytesEnough : kBytesEnough);
+    return store.writes() > (orders.is_atomic ? kAtomicRecordsMax : kRecordsEnough) ||
+           store.written_bytes() > (orders.is_atomic ? kAtomicBytesEnough : kBytesEnough);
 }
 
 Checked<Outcome> run_on_queue(Store& store, const Orders& orders, const Step& step) {

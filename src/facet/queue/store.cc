@@ -6,26 +6,21 @@ namespace asterias::queue {
 namespace {
 
 constexpr size_t kBudget = 512;
-// A command with many writes leaves the event loop, like one with many reads.
-constexpr uint64_t kWorkOfWrite = 256;
 // An event carries no more. The gateways of further sessions fetch their claims.
 constexpr size_t kNewsBytesMax = 3900, kSessionsWithNewsMax = 256;
 
 }  // namespace
 
-Store::Store(kv::Run& run) : budget(kBudget), run_(run), collection_(run, 0, kv::Type::Internal) {
-    CHECK(!collection_.is_other_type(), "nothing else is stored at the key of the queues");
+Store::Store(kv::Run& run) : FacetStore(run), budget(kBudget) {
     const int64_t wall_ms = run.context.now_ms;
     head.now_ms = head.wall_ms = wall_ms;
-    if (collection_.is_spread()) {
-        prefix_ = collection_.prefix(kv::Space::Elements);
-        wire::Reader content = collection_.content();
-        head = decoded<Head>(content.raw(content.remaining()));
+    if (exists()) {
+        head = decoded<Head>(stored_head());
         head.epoch += head.label != run.stored(0)->commit_time.value;
         head.now_ms += std::max<int64_t>(0, wall_ms - std::exchange(head.wall_ms, wall_ms));
     }
     head.label = run.context.commit_time.value;
-    stored_head_ = encode(head);
+    head_before_ = encode(head);
 }
 
 void Store::finish() {
@@ -39,19 +34,17 @@ void Store::finish() {
     ring_bells();
     arm_timer();
     const Bytes content = encode(head);
-    if (records_ == 0 && content == stored_head_) return;
-    begin_change();
-    collection_.store(content.view());
+    if (writes() > 0 || content != head_before_) store_head(content);
 }
 
 void Store::ring_bells() {
     for (const auto& [id, queue] : queues_)
         if (queue.state && queue.had_ready != (queue.state->ready > 0))
-            kv::ring(run_, bell_of_queue(queue.definition->name.view()),
+            kv::ring(run(), bell_of_queue(queue.definition->name.view()),
                      queue.had_ready ? kv::kPresent : Bytes());
     for (auto& [session, news] : news_) {
         const bool fits = news.bytes <= kNewsBytesMax && news_.size() <= kSessionsWithNewsMax;
-        kv::ring(run_, bell_of_session(session), fits ? encode(news.report, news.bytes) : Bytes());
+        kv::ring(run(), bell_of_session(session), fits ? encode(news.report, news.bytes) : Bytes());
     }
 }
 
@@ -59,7 +52,7 @@ void Store::arm_timer() {
     const int64_t wanted_ms = head.chores > 0 ? now() : head.timers > 0 ? head.look_ms : 0;
     if (wanted_ms == 0 || (head.armed_ms != 0 && head.armed_ms <= wanted_ms)) return;
     head.armed_ms = wanted_ms;
-    kv::begin_lease(run_, kTimerLease, std::max<int64_t>(1, wanted_ms - now()));
+    kv::begin_lease(run(), kTimerLease, std::max<int64_t>(1, wanted_ms - now()));
 }
 
 Checked<> Store::check_room_for_definition() const {
@@ -67,47 +60,6 @@ Checked<> Store::check_room_for_definition() const {
     return fault(Code::PreconditionFailed,
                  "the cluster has 1000000 queues, exchanges and bindings (queue-definitions-max); "
                  "delete some");
-}
-
-std::optional<Bytes> Store::get(std::string_view key) {
-    if (prefix_.empty()) return std::nullopt;
-    return run_.elements.get(kv::element_key(prefix_, key));
-}
-
-std::vector<kv::Pair> Store::range(std::string_view from, std::string_view to, size_t limit) {
-    if (prefix_.empty() || from >= to || limit == 0) return {};
-    auto found = run_.elements.range(kv::element_key(prefix_, from), kv::element_key(prefix_, to),
-                                     limit, kv::Direction::Up);
-    for (kv::Pair& pair : found)
-        pair.key = pair.key.suffix(prefix_.size());
-    return found;
-}
-
-std::vector<kv::Pair> Store::with_prefix(std::string_view prefix, size_t limit,
-                                         std::string_view from) {
-    const Bytes end = kv::after_prefix(Bytes::copy(prefix));
-    return range(std::max(prefix, from), end.view(), limit);
-}
-
-void Store::begin_change() {
-    if (!prefix_.empty()) return;
-    collection_.spread();
-    prefix_ = collection_.prefix(kv::Space::Elements);
-}
-
-void Store::put(std::string_view key, Bytes value) {
-    begin_change();
-    run_.elements.expect(kWorkOfWrite);
-    ++records_;
-    bytes_ += key.size() + value.size();
-    run_.elements.put(kv::element_key(prefix_, key), std::move(value));
-}
-
-void Store::remove(std::string_view key) {
-    begin_change();
-    run_.elements.expect(kWorkOfWrite);
-    ++records_;
-    run_.elements.remove(kv::element_key(prefix_, key));
 }
 
 std::optional<Queue> Store::queue(uint64_t id) {

@@ -10,7 +10,7 @@
 #include <set>
 
 #include "base/check.h"
-#include "core/collection/collection.h"
+#include "core/collection/facet_store.h"
 #include "facet/queue/names.h"
 #include "facet/queue/records.h"
 
@@ -41,31 +41,15 @@ struct Queue {
     }
 };
 
-class Store {
+class Store : public kv::FacetStore {
 public:
     explicit Store(kv::Run& run);
     // Behind the last change of a command that has succeeded.
     void finish();
 
-    kv::Run& run() const { return run_; }
     int64_t now() const { return head.now_ms; }
     uint64_t next_number() { return ++head.last_number; }
     Checked<> check_room_for_definition() const;
-
-    std::optional<Bytes> get(std::string_view key);
-    template <typename T>
-    std::optional<T> get_as(std::string_view key) {
-        return get(key).transform(decoded<T>);
-    }
-    // The keys of the pairs are own keys.
-    std::vector<kv::Pair> range(std::string_view from, std::string_view to, size_t limit);
-    std::vector<kv::Pair> with_prefix(std::string_view prefix, size_t limit,
-                                      std::string_view from = {});
-    void put(std::string_view key, Bytes value);
-    void remove(std::string_view key);
-    // What the command has written so far.
-    size_t records() const { return records_; }
-    size_t bytes() const { return bytes_; }
 
     // For Definition, State, Exchange, Session and Consumer. Null if there is none.
     template <typename T>
@@ -93,7 +77,7 @@ public:
     void set_timer(int64_t at_ms, std::string_view key);
     void clear_timer(int64_t at_ms, std::string_view key);
 
-    bool has_budget() const { return budget > 0 && bytes_ < kBudgetBytes; }
+    bool has_budget() const { return budget > 0 && written_bytes() < kBudgetBytes; }
     void spend(size_t messages = 1) { budget -= std::min(budget, messages); }
     void want(Chore chore, std::string_view subject) { wanted.emplace(chore, subject); }
     void want(Chore chore, uint64_t subject) {
@@ -138,15 +122,10 @@ private:
         size_t bytes = 0;
     };
 
-    void begin_change();
     void ring_bells();
     void arm_timer();
 
-    kv::Run& run_;
-    kv::Collection collection_;
-    Bytes prefix_;  // empty until the collection has elements
-    size_t records_ = 0, bytes_ = 0;
-    Bytes stored_head_;
+    Bytes head_before_;
     std::tuple<Cache<Definition>, Cache<State>, Cache<Exchange>, Cache<Session>, Cache<Consumer>>
         caches_;
     std::map<uint64_t, Opened> queues_;

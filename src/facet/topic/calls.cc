@@ -64,9 +64,26 @@ kv::Command command_of(const Change& change) {
     for (int32_t index = 0; index < std::min<int32_t>(topic.partitions, kLogGroups); ++index) {
         const kv::Facet group = group_of(topic.name, index);
         definition.group = number_of(group);
+        definition.must_exist = change.before && change.after && index < change.before->partitions;
         all.batch.push_back(call_of(group, Call::Define, definition));
     }
     return all;
+}
+
+kv::Command deletion_of_unlisted(const std::string& name, const std::vector<kv::Facet>& groups) {
+    kv::Command all{.op = kv::Op::Batch};
+    all.batch.push_back(call_of(kv::Facet::Topics, Call::ChangeList, Change{.unlisted = name}));
+    for (const kv::Facet group : groups)
+        all.batch.push_back(call_of(group, Call::Define, Definition{name}));
+    return all;
+}
+
+std::string lost_partition(const Partition& partition) {
+    return "NOTFOUND the topic '" + partition.topic + "' has lost its partition " +
+           std::to_string(partition.index) + ", because the keyspace " +
+           std::string(kv::row_of(group_of(partition)).keyspace) +
+           " was dropped or is not restored yet. Restore it, or delete the topic and "
+           "create it again";
 }
 
 std::optional<std::string> error_in(const kv::Reply& reply) {
@@ -77,6 +94,10 @@ std::optional<std::string> error_in(const kv::Reply& reply) {
 }
 
 kv::Command command_of(const List& list) { return call_of(kv::Facet::Topics, Call::List, list); }
+
+kv::Command command_of(kv::Facet group, const List& list) {
+    return call_of(group, Call::List, list);
+}
 
 kv::Command command_of(kv::Facet group, const Append& append) {
     Appended argument{.is_all_or_nothing = append.is_all_or_nothing};

@@ -106,13 +106,19 @@ struct Topic {
 // partitions are never taken away.
 struct Change {
     std::optional<Topic> before{}, after{};
-    auto fields(this auto& self) { return std::tie(self.before, self.after); }
+    std::string unlisted{};  // only in the call of deletion_of_unlisted()
+    auto fields(this auto& self) { return std::tie(self.before, self.after, self.unlisted); }
 };
 // The list does not have `before`: the caller reads the list again, and decides anew.
 inline constexpr std::string_view kChangedMeanwhile =
     "CONFLICT the topic was created, changed or deleted meanwhile; try again";
 // One transaction over the list and the groups of the partitions. Requires: a side is given.
 kv::Command command_of(const Change& change);
+// Deletes what these groups of logs have of a topic that a dropped list has left behind. It is
+// refused like a Change if the list has the name.
+kv::Command deletion_of_unlisted(const std::string& name, const std::vector<kv::Facet>& groups);
+// The error for a partition whose group of logs does not know its topic.
+std::string lost_partition(const Partition& partition);
 // The error that has refused a Change, or nothing if the change is made.
 std::optional<std::string> error_in(const kv::Reply& reply);
 
@@ -129,6 +135,8 @@ struct Listing {
     auto fields(this auto& self) { return std::tie(self.version, self.topics, self.has_more); }
 };
 kv::Command command_of(const List& list);
+// A group of logs lists the topics that have partitions in it, with only their names and IDs.
+kv::Command command_of(kv::Facet group, const List& list);
 
 // The partitions of one group.
 
@@ -238,9 +246,17 @@ struct Open {
     std::vector<Partition> partitions{};
     records::Producer producer{};
     uint64_t number = 0;
-    auto fields(this auto& self) { return std::tie(self.partitions, self.producer, self.number); }
+    std::string transactional_id{};
+    auto fields(this auto& self) {
+        return std::tie(self.partitions, self.producer, self.number, self.transactional_id);
+    }
 };
 kv::Command command_of(kv::Facet group, const Open& open);
+
+// While an open transaction with records is silent, its partition rings a bell again and again, so
+// that somebody asks whether the coordinator still knows it. The bell is this prefix and an Open.
+inline constexpr std::string_view kSilenceBell = "s";
+inline constexpr int64_t kSilenceMs = 5000;
 
 // Writes the marker of the transaction where it has records, and keeps a late Open out. It may be
 // repeated, and it may come before its Open. A higher epoch than that of the Open fences the older

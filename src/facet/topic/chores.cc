@@ -94,6 +94,7 @@ void run_chores(Log& log) {
     log.wake_at(retain(log));
     log.wake_at(compact(log));
     log.wake_at(forget_producers(log));
+    log.wake_at(report_silences(log));
 }
 
 Refusal trim(Log& log, int64_t offset) {

@@ -23,7 +23,7 @@ Reply answer_with(const auto& answer, size_t bytes_expected = 64) {
 // ------------------------------------------------------------------------------- the list
 
 bool is_possible(const Change& change) {
-    const auto& [before, after] = change;
+    const auto& [before, after, unlisted] = change;
     if (!after) return before.has_value();
     if (!check_name(after->name) || after->id == 0 || after->partitions < 1 ||
         after->partitions > kTopicPartitionsMax)
@@ -33,8 +33,11 @@ bool is_possible(const Change& change) {
 }
 
 Reply change_list(Logs& logs, const Change& change) {
-    if (!is_possible(change)) return bad_call();
     Store& store = logs.store;
+    if (check_name(change.unlisted))
+        return store.get(key_of(Table::Name, change.unlisted)) ? Reply::error(kChangedMeanwhile)
+                                                               : Reply::ok();
+    if (!is_possible(change)) return bad_call();
     const std::string& name = (change.after ? change.after : change.before)->name;
     const std::string key = key_of(Table::Name, name);
     if (store.get_as<Topic>(key) != change.before) return Reply::error(kChangedMeanwhile);
@@ -51,6 +54,12 @@ Reply change_list(Logs& logs, const Change& change) {
     return Reply::ok();
 }
 
+Topic topic_in(const Bytes& stored, kv::Facet keyspace) {
+    if (!kv::is_log(keyspace)) return members::decode<Topic>(stored).value();
+    const Definition known = members::decode<Definition>(stored).value();
+    return {known.name, known.id};
+}
+
 Reply read_list(Logs& logs, const List& list) {
     Listing listing{.version = logs.store.head.version};
     const size_t count = std::min<uint64_t>(list.count, kListedMax);
@@ -59,7 +68,7 @@ Reply read_list(Logs& logs, const List& list) {
         logs.store.range(key_of(Table::Name, list.from), key_of(Table::Name, "\x80"), count + 1);
     listing.has_more = found.size() > count;
     for (const kv::Pair& pair : std::span(found).first(found.size() - listing.has_more))
-        listing.topics.push_back(members::decode<Topic>(pair.value).value());
+        listing.topics.push_back(topic_in(pair.value, logs.store.run().c.facet));
     return answer_with(listing);
 }
 
@@ -95,11 +104,17 @@ void delete_topic(Store& store, const Definition& topic) {
     kv::begin_lease(store.run(), timer_of({topic.name, -1}).view(), kProducerKeptMs);
 }
 
-// The list decides whether the change is made, so a group takes any definition.
+// The list decides whether the change is made, so a group takes any definition. But lost partitions
+// must not begin again at the offset 0, because their consumers would skip the new records.
 Reply define(Logs& logs, Definition wanted) {
     if (!check_name(wanted.name) || wanted.partitions > kTopicPartitionsMax) return bad_call();
     Store& store = logs.store;
     auto old = store.get_as<Definition>(key_of(Table::Name, wanted.name));
+    if (wanted.must_exist && (!old || old->id != wanted.id)) {
+        const uint64_t first = wanted.group - number_of(group_of(wanted.name, 0));
+        return kv::error_of(
+            lost_partition({wanted.name, static_cast<int32_t>(first % kLogGroups)}));
+    }
     if (old && (old->id != wanted.id || wanted.partitions <= 0))
         delete_topic(store, *std::exchange(old, std::nullopt));
     if (wanted.partitions <= 0) return Reply::ok();

@@ -20,6 +20,11 @@ std::string short_form(std::string_view key) {
     return with_number(with_number(std::move(form), stable_hash(key)), crc32c(key), 4);
 }
 
+Sighting sighting_of(const records::Record& record, int64_t base) {
+    return {record.offset - base, record.key ? short_form(record.key->view()) : "",
+            record.key.has_value(), record.value.has_value()};
+}
+
 class Compactor {
 public:
     explicit Compactor(Log& log)
@@ -69,6 +74,12 @@ public:
         return now_ms_;
     }
 
+    // The topic is no longer compacted.
+    void drop_unread() {
+        if (std::exchange(state_.unread, 0) > 0)
+            store_.remove_range(log_.key(Part::Unread, 0), log_.key(Part::Unread, log_.head.end));
+    }
+
 private:
     bool is_spent() const { return records_ >= kRecordsOfStep || bytes_ >= kBytesOfStep; }
 
@@ -76,6 +87,7 @@ private:
         const Head& head = log_.head;
         int64_t due_ms = kNeverMs;
         state_.read_to = std::max(state_.read_to, head.start);
+        if (state_.unread > 0) return read_unread();
         log_.for_each_entry(state_.read_to, head.stable(), [&](const Entry& entry) {
             if (entry.is_marker && entry.last + 1 == head.end) return false;
             if (const int64_t ripe_ms = entry.appended_ms + compaction_lag_ms(policy_);
@@ -90,7 +102,6 @@ private:
         return due_ms;
     }
 
-    // It may stop inside the batch.
     void read_batch(const Entry& entry) {
         const bool is_aborted = log_.is_aborted(entry);
         if (entry.is_marker || is_aborted) {
@@ -99,33 +110,58 @@ private:
             log_.replace(entry, {});
             ++records_;
         } else {
-            bool has_stopped = false;
-            records::for_each_record(log_.batch_to_open(entry), [&](const records::Record& record) {
-                if (record.offset < state_.read_to) return true;
-                has_stopped = records_ >= kRecordsOfStep;
-                if (!has_stopped) note(record);
-                return !has_stopped;
-            }).value();
-            if (has_stopped) return;
+            read_records(entry);
+            if (state_.unread > 0) return;
         }
         state_.read_to = entry.last + 1;
     }
 
-    void note(const records::Record& record) {
-        state_.read_to = record.offset + 1;
-        bytes_ += work_of(record);
+    // The records beyond this step's share are stored for the next steps, without their values.
+    void read_records(const Entry& entry) {
+        Sightings later{entry.base()};
+        const auto put_aside = [&] {
+            store_.put_as(log_.key(Part::Unread, later.base + later.all.back().distance), later);
+            later.all.clear();
+            ++state_.unread;
+        };
+        records::for_each_record(log_.batch_to_open(entry), [&](const records::Record& record) {
+            if (record.offset < state_.read_to) return true;
+            bytes_ += work_of(record);
+            if (records_ < kRecordsOfStep)
+                note(later.base, sighting_of(record, later.base));
+            else
+                later.all.push_back(sighting_of(record, later.base));
+            if (std::ssize(later.all) == kRecordsOfStep) put_aside();
+            return true;
+        }).value();
+        if (!later.all.empty()) put_aside();
+    }
+
+    int64_t read_unread() {
+        const kv::Pair first = log_.range(Part::Unread, 0, log_.head.end, 1).at(0);
+        const Sightings sightings = members::decode<Sightings>(first.value).value();
+        for (const Sighting& one : sightings.all)
+            if (sightings.base + one.distance >= state_.read_to) note(sightings.base, one);
+        store_.remove(first.key.view());
+        --state_.unread;
+        return now_ms_;
+    }
+
+    void note(int64_t base, const Sighting& record) {
+        const int64_t offset = base + record.distance;
+        state_.read_to = offset + 1;
         ++records_;
-        if (!record.key) return;  // it is older than the setting, and stays
-        const std::string key = log_.key(Part::Key) + short_form(record.key->view());
+        if (!record.has_key) return;  // it is older than the setting, and stays
+        const std::string key = log_.key(Part::Key) + record.key;
         if (const auto earlier = store_.get_as<Latest>(key)) {
             forget_tombstone(*earlier);
             mark(earlier->offset);
         } else {
             ++state_.keys;
         }
-        store_.put(key, members::encode(Latest{record.offset, !record.value}, 16));
-        if (record.value) return;
-        store_.put(log_.key(Part::Tombstone, record.offset), Bytes::copy(key));
+        store_.put(key, members::encode(Latest{offset, !record.has_value}, 16));
+        if (record.has_value) return;
+        store_.put(log_.key(Part::Tombstone, offset), Bytes::copy(key));
         ++state_.tombstones;
     }
 
@@ -150,13 +186,37 @@ private:
                compaction_lag_ms(policy_);
     }
 
+    // Appends the next marks from `from` to before `to`. Returns false if there are no more.
+    bool read_marks(std::vector<int64_t>& marks, int64_t from, int64_t to) const {
+        const auto most =
+            static_cast<size_t>(std::min(state_.replaced - std::ssize(marks), kMarksOfStep));
+        const auto found = log_.range(Part::Replaced, from, to, most);
+        for (const kv::Pair& pair : found)
+            marks.push_back(last_number_in(pair.key));
+        return std::ssize(found) == kMarksOfStep;
+    }
+
+    void remove_marks(std::span<const int64_t> marks) {
+        state_.replaced -= std::ssize(marks);
+        state_.sweep_from = marks.back();
+        if (marks.size() >= kv::kCutLeast)
+            return store_.remove_range(log_.key(Part::Replaced, marks.front()),
+                                       log_.key(Part::Replaced, marks.back() + 1));
+        for (const int64_t offset : marks)
+            store_.remove(log_.key(Part::Replaced, offset));
+    }
+
     int64_t sweep() {
         std::vector<int64_t> marks;
-        const auto most = static_cast<size_t>(std::min(state_.replaced, kMarksOfStep));
-        for (const kv::Pair& pair :
-             log_.range(Part::Replaced, state_.sweep_from, log_.head.end, most))
-            marks.push_back(last_number_in(pair.key));
-        CHECK(marks.size() == most, "the marks are counted");
+        read_marks(marks, state_.sweep_from, log_.head.end);
+        CHECK(std::ssize(marks) == std::min(state_.replaced, kMarksOfStep),
+              "the marks are counted");
+        // The last batch needs all its marks, or it would be rewritten again.
+        if (marks.back() >= log_.head.stored_from) {
+            const int64_t end = log_.entries(marks.back(), log_.head.end, 1).at(0).last + 1;
+            for (bool goes_on = true; goes_on;)
+                goes_on = read_marks(marks, marks.back() + 1, end);
+        }
         for (auto next = marks.begin(); next != marks.end() && !is_spent(); ++records_) {
             int64_t to = log_.head.stored_from;
             if (*next >= to) {
@@ -169,8 +229,8 @@ private:
                     }).value());
                 to = entry.last + 1;
             }
-            for (; next != marks.end() && *next < to; ++next, --state_.replaced)
-                store_.remove(log_.key(Part::Replaced, state_.sweep_from = *next));
+            const auto end = std::lower_bound(next, marks.end(), to);
+            remove_marks({std::exchange(next, end), end});
         }
         state_.is_sweeping = state_.replaced > 0;
         set_horizon();
@@ -224,7 +284,9 @@ int64_t compact(Log& log) {
     }
     Compactor compactor(log);
     const int64_t prune_ms = compactor.prune();
-    return log.policy().compacts ? std::min(prune_ms, compactor.step()) : prune_ms;
+    if (log.policy().compacts) return std::min(prune_ms, compactor.step());
+    compactor.drop_unread();
+    return prune_ms;
 }
 
 }  // namespace asterias::topic

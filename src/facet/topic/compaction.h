@@ -6,6 +6,7 @@
 // 3. A tombstone stays for Policy::tombstone_ms after the last earlier record of its key has gone.
 // 4. Aborted records replace nothing. They and the markers go when they are read.
 // 5. The last batch always stays, so that a consumer can reach the end.
+// 6. A batch is opened once to be read and once in a sweep, however many steps its records take.
 #pragma once
 
 #include "facet/topic/log.h"

@@ -33,7 +33,7 @@ void Log::finish() {
         const int64_t at_ms = std::clamp(wanted_ms_, now_ms + 1, now_ms + kTimerMsMost);
         if (head.armed_ms == 0 || at_ms < head.armed_ms || head.armed_ms + kTimerLateMs < now_ms) {
             head.armed_ms = at_ms;
-            kv::begin_lease(store_.run(), timer_of({topic_.name, index_}).view(), at_ms - now_ms);
+            kv::begin_lease(store_.run(), timer_of(partition()).view(), at_ms - now_ms);
         }
     }
     if (Bytes now = members::encode(head, 96); now != stored_head_)

@@ -21,6 +21,7 @@ public:
 
     Store& store() const { return store_; }
     const Definition& topic() const { return topic_; }
+    Partition partition() const { return {topic_.name, index_}; }
     const Policy& policy() const { return topic_.policy; }
     Position position(Refusal refusal = Refusal::None) const;
     bool has_moved() const { return head.end != end_before_ || head.stable() != stable_before_; }

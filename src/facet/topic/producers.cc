@@ -5,7 +5,7 @@
 namespace asterias::topic {
 namespace {
 
-constexpr size_t kProducersOfStep = 1024;
+constexpr size_t kProducersOfStep = 1024, kSilencesOfStep = 16;
 
 // Sequence numbers go on with 0 behind the largest number of 31 bits.
 int32_t sequence_plus(int32_t sequence, int64_t more) {
@@ -110,8 +110,10 @@ Position append(Log& log, const Bytes& batch, bool has_keyless) {
 
     if (told.is_transactional && !state.transaction) {
         state.transaction = log.head.end;
-        log.store().put(log.key(Part::Open, log.head.end), kv::kPresent);
+        log.store().put(log.key(Part::Open, log.head.end),
+                        members::encode(Number{told.producer.id}));
         if (log.head.open++ == 0) log.head.first_open = log.head.end;
+        log.wake_at(log.store().now_ms() + kSilenceMs);
     }
     if (state.batches.size() == kRememberedBatches) state.batches.erase(state.batches.begin());
     state.batches.push_back({first, last, log.head.end});
@@ -130,6 +132,7 @@ Refusal open_transaction(Log& log, const Open& open) {
     producer.take_epoch();
     state.number = open.number;
     state.is_open = true;
+    state.transactional_id = open.transactional_id;
     producer.save();
     return Refusal::None;
 }
@@ -155,7 +158,23 @@ void end_transaction(Log& log, const End& end) {
     }
     state.number = end.number;
     state.is_open = false;
+    state.transactional_id.clear();
     producer.save();
+}
+
+int64_t report_silences(Log& log) {
+    const Head& head = log.head;
+    Store& store = log.store();
+    if (head.open == 0) return kNeverMs;
+    for (const kv::Pair& pair : log.range(Part::Open, head.first_open, head.end, kSilencesOfStep)) {
+        const int64_t id = members::decode<Number>(pair.value).value_or(Number()).number;
+        const auto state = store.get_as<ProducerState>(log.key(Part::Producer, id));
+        if (!state || state->seen_ms + kSilenceMs / 2 > store.now_ms()) continue;
+        const Open open{
+            {log.partition()}, {id, state->epoch}, state->number, state->transactional_id};
+        kv::ring(store.run(), std::string(kSilenceBell).append(members::encode(open).view()));
+    }
+    return store.now_ms() + kSilenceMs;
 }
 
 int64_t forget_producers(Log& log) {

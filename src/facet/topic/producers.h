@@ -19,5 +19,7 @@ void end_transaction(Log& log, const End& end);
 
 // One step of forgetting the producers that have been silent. Returns when the next step is due.
 int64_t forget_producers(Log& log);
+// Rings kSilenceBell for the first open transactions. Returns when that is due again.
+int64_t report_silences(Log& log);
 
 }  // namespace asterias::topic

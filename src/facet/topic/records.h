@@ -23,10 +23,11 @@ enum class Part : char {
     Entry = 'e',      // by the last offset of a batch
     Head = 'h',       // once
     Key = 'k',        // by the key of a record: Latest
-    Open = 'o',       // by the first offset of a transaction that has not ended: nothing
+    Open = 'o',       // by the first offset of a transaction that has not ended: its producer
     Producer = 'p',   // by ID
     Replaced = 'r',   // by the offset of a record that compaction is to remove: nothing
     Tombstone = 't',  // by the offset of a record without a value: its key in Part::Key
+    Unread = 'u',     // by the offset of its last record: Sightings
 };
 
 inline std::string key_of(Table table, std::string_view name = {}) {
@@ -66,9 +67,10 @@ struct Definition {
     Policy policy{};
     // A producer up to this ID may have written to an earlier topic of the name.
     int64_t earlier_producer = -1;
+    bool must_exist = false;  // the call is refused unless the group has the topic already
     auto fields(this auto& self) {
         return std::tie(self.name, self.id, self.partitions, self.group, self.policy,
-                        self.earlier_producer);
+                        self.earlier_producer, self.must_exist);
     }
 };
 
@@ -115,10 +117,11 @@ struct ProducerState {
     uint64_t number = 0;           // of its last transaction
     bool is_open = false;
     std::optional<int64_t> transaction{};  // the first offset, if the open one has records
+    std::string transactional_id{};        // while one is open
 
     auto fields(this auto& self) {
         return std::tie(self.epoch, self.seen_ms, self.batches, self.may_be_ahead, self.number,
-                        self.is_open, self.transaction);
+                        self.is_open, self.transaction, self.transactional_id);
     }
 };
 
@@ -127,6 +130,22 @@ struct Latest {
     int64_t offset = 0;
     bool is_tombstone = false;
     auto fields(this auto& self) { return std::tie(self.offset, self.is_tombstone); }
+};
+
+// A record as far as compaction needs it.
+struct Sighting {
+    int64_t distance = 0;  // from the base offset of its batch
+    std::string key{};     // in its short form
+    bool has_key = false, has_value = false;
+    auto fields(this auto& self) {
+        return std::tie(self.distance, self.key, self.has_key, self.has_value);
+    }
+};
+// The records of a large batch that one later step of compaction reads.
+struct Sightings {
+    int64_t base = 0;
+    std::vector<Sighting> all{};
+    auto fields(this auto& self) { return std::tie(self.base, self.all); }
 };
 
 struct Compaction {
@@ -139,11 +158,12 @@ struct Compaction {
     int64_t horizon = 0, horizon_ms = 0;
     int64_t deleted = 0;  // so many keys may name records that retention has deleted
     std::optional<std::string> prune_from{};
+    int64_t unread = 0;  // the size of its part
 
     auto fields(this auto& self) {
         return std::tie(self.read_to, self.keys, self.replaced, self.tombstones,
                         self.replaced_since_ms, self.is_sweeping, self.sweep_from, self.horizon,
-                        self.horizon_ms, self.deleted, self.prune_from);
+                        self.horizon_ms, self.deleted, self.prune_from, self.unread);
     }
 };
 

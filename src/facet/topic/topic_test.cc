@@ -73,6 +73,17 @@ TEST(TopicList, ADeletedTopicLeavesNothingAndItsProducersGoOn) {
     EXPECT_EQ(bench.pass(30 * kDay), 0u);
 }
 
+TEST(TopicList, AGroupThatHasLostItsPartitionsRefusesAChangeButNotTheDeletion) {
+    Bench bench;
+    bench.configure({});
+    bench.stores.erase(bench.group);
+    Topic grown = *bench.topic;
+    grown.partitions = 9;
+    EXPECT_EQ(bench.change({bench.topic, grown}), lost_partition(bench.own));
+    EXPECT_EQ(bench.look().refusal, Refusal::UnknownPartition);
+    EXPECT_EQ(bench.change({grown, {}}), std::nullopt);
+}
+
 TEST(TopicAppend, SequenceNumbersKeepOrderAndStoreOnce) {
     Bench bench;
     bench.configure({});
@@ -221,6 +232,55 @@ TEST(TopicCompaction, ALargeBatchTakesSeveralBoundedSteps) {
     EXPECT_GT(bench.pass(kMinute), 5u);
     EXPECT_EQ(bench.shown(),
               "0:" + long_key + "1=v 1:" + long_key + "2=v 20000:0=19998 20001:1=19999");
+}
+
+struct LargeBatch : testing::Test, Bench {
+    static constexpr int kRecords = 40'000;
+    // The first step has read the beginning of the batch.
+    LargeBatch() {
+        configure({{"cleanup.policy", "compact,delete"}});
+        std::vector<records::Record> all;
+        all.reserve(kRecords);
+        for (int i = 0; i < kRecords; ++i)
+            all.push_back(keyed(std::to_string(i % 2), std::to_string(i)));
+        append(all, {.codec = records::Codec::Zstd});
+        pass(30'000);
+    }
+    Bytes& stored_batch() {
+        return std::ranges::find_if(
+                   stores[group].state,
+                   [](const auto& one) {
+                       return kv::is_element(one.first.view()) &&
+                              one.first.view().substr(kv::kElementPrefixBytes).starts_with('z');
+                   })
+            ->second;
+    }
+};
+
+TEST_F(LargeBatch, IsOpenedOnceToBeReadAndOnceToBeSwept) {
+    const Bytes whole = std::exchange(stored_batch(), Bytes::literal("nobody may open this"));
+    pass(kRecords / 4096);
+    ASSERT_EQ(std::ranges::count(tables(), 'r'), kRecords - 2);
+    stored_batch() = whole;
+    while (stored_batch() == whole && pass(1) > 0) {
+    }
+    EXPECT_EQ(shown(), "39998:0=39998 39999:1=39999");
+    EXPECT_EQ(tables(), "nehkkz");
+}
+
+TEST_F(LargeBatch, MayBeTrimmedWhileItIsRead) {
+    ask(Trim{{{own, kRecords}}});
+    pass(kMinute);
+    EXPECT_EQ(tables(), "nh");
+}
+
+TEST_F(LargeBatch, IsReadOnIfCompactionIsTurnedOffAndOn) {
+    configure({{"cleanup.policy", "delete"}});
+    pass(kMinute);
+    EXPECT_FALSE(tables().contains('u'));
+    configure({{"cleanup.policy", "compact"}});
+    pass(kMinute);
+    EXPECT_EQ(shown(), "39998:0=39998 39999:1=39999");
 }
 
 }  // namespace

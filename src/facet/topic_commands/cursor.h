@@ -33,6 +33,10 @@ struct Place {
 
     // The argument of topic::Look that offset_in() needs.
     int64_t time() const { return kind == Kind::Time ? number : -1; }
+    // True if the place means only records that exist, so a deletion cannot make it invalid.
+    bool follows_start(int32_t partition) const {
+        return kind != Kind::Latest && kind != Kind::Offset && !cursor.contains(partition);
+    }
     // `end` is the end of the partition, or its stable offset. The result may lie outside it.
     int64_t offset_in(int32_t partition, const topic::Position& position, int64_t end) const;
 };

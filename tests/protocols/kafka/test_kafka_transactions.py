@@ -4,11 +4,11 @@ import struct
 
 import confluent_kafka
 import pytest
-from _cluster import run
+from _cluster import fetch, run
 from _kafka import PATIENCE, Wire, batch, new_name, read_all, servers, serving_topics
 from _tap import poll
 from confluent_kafka import KafkaError, KafkaException, TopicPartition
-from kafka.protocol import commit, group, offset
+from kafka.protocol import admin, commit, group, offset
 
 
 @pytest.fixture(scope="module")
@@ -216,3 +216,44 @@ def test_a_backup_keeps_offsets_members_and_open_transactions(start_cluster, tmp
         assert values_in([new], topic) == []
     new_producer([new], "x")
     assert values_in([new], topic) == [b"plain"]
+
+
+@pytest.mark.cluster(nodes=1, kafka=True)
+def test_only_a_transaction_that_a_dropped_coordinator_has_left_is_aborted(cluster):
+    (node,) = cluster.nodes
+    with Wire(node) as wire:
+        topic = wire.create()
+        begin_with(new_producer([node], "old"), topic, b"lost")
+        cluster.keyspace("drop", "@consumers", "--force")
+        way_out = f"asterias topic groups {topic}"
+        poll(lambda: way_out in fetch(node.http, "/v1/why", 30), PATIENCE, "the finding")
+        assert stable_offset(wire, topic) == 0 and "@consumers" not in cluster.groups()
+        producer = new_producer([node], "new")
+        begin_with(producer, topic, b"slow")
+        poll(lambda: stable_offset(wire, topic) > 0, PATIENCE, "the abort")
+        assert way_out not in fetch(node.http, "/v1/why", 30)
+        producer.commit_transaction(PATIENCE)
+        poll(lambda: values_in([node], topic) == [b"slow"], PATIENCE, "the commit")
+
+
+def test_the_log_names_a_limit_that_has_only_a_code(nodes, wire):
+    topics, writer = [wire.create(4096), wire.create()], Writer(wire, new_name("x"))
+    assert set(writer.add(wire, topics[0], *range(4096))) == {0}
+
+    def is_named():
+        assert writer.add(wire, topics[1], 0) == [44]
+        return "(transaction-partitions-max)" in nodes[0].log()
+
+    poll(is_named, PATIENCE, "the line in the log")
+
+
+def test_a_group_goes_with_the_only_topic_of_its_offsets(wire):
+    topic, name = wire.create(), new_name("g")
+    wire.ask(commit.OffsetCommitRequest[2](name, -1, "", -1, [(topic, [(0, 0, "")])]))
+
+    def state():
+        return wire.ask(admin.DescribeGroupsRequest[0]([name])).groups[0][2]
+
+    assert state() == "Empty"
+    assert wire.ask(admin.DeleteTopicsRequest[0]([topic], 0)).topic_error_codes == [(topic, 0)]
+    poll(lambda: state() == "Dead", PATIENCE, "the end of the group")

@@ -1,4 +1,5 @@
 """Topics beside a restore, a full quota and a dropped keyspace."""
+import concurrent.futures
 import json
 
 import pytest
@@ -65,7 +66,43 @@ def test_a_topic_that_has_lost_a_partition_is_named_with_the_way_out(cluster):
     poll(lambda: "holed has lost partitions" in findings(node), 60, "why names the topic")
     for command in ("TOPIC.READ", "TOPIC.INFO"):
         assert is_error(surely(node, command, "holed"), f"because the keyspace {log} was dropped")
+    for change in (["PARTITIONS", 3], ["SET", "retention.ms", "1h"]):
+        assert is_error(surely(node, "TOPIC.ALTER", "holed", *change), f"{log} was dropped")
     assert surely(node, "TOPIC.DELETE", "holed") == "OK"
     create(node, "holed", "PARTITIONS", 2)
     assert read(node, "holed")["cursor"] == b"0:0,1:0"
     poll(lambda: "holed" not in findings(node), 60, "why is content")
+
+
+@pytest.mark.cluster(nodes=1)
+def test_the_records_that_a_dropped_list_has_left_are_named_and_can_be_deleted(cluster):
+    (node,) = cluster.nodes
+    create(node, "left", "PARTITIONS", 2)
+    surely(node, "TOPIC.APPEND", "left", "v")
+    cluster.keyspace("drop", "@topics", "--force")
+    poll(lambda: "asterias topic delete left" in findings(node), 60, "why names the topic")
+    assert is_error(surely(node, "TOPIC.DELETE", "other"), "there is no topic")
+    assert len(logs_of(cluster)) == 2
+    assert surely(node, "TOPIC.DELETE", "left") == "OK"
+    assert is_error(surely(node, "TOPIC.DELETE", "left"), "there is no topic")
+    poll(lambda: "left" not in findings(node), 60, "why is content")
+
+
+@pytest.mark.cluster(nodes=1)
+def test_a_read_from_the_beginning_outlasts_deletions_between_its_steps(cluster):
+    (node,) = cluster.nodes
+    create(node, "short")
+
+    def append_and_trim():
+        with node.resp_client() as client:
+            for _ in range(300):
+                client.call("TOPIC.APPEND", "short", "v")
+                client.call("TOPIC.TRIM", "short", "latest")
+
+    with concurrent.futures.ThreadPoolExecutor(1) as pool, node.resp_client() as client:
+        trimming = pool.submit(append_and_trim)
+        while not trimming.done():
+            for place in ("earliest", "-5", "@0"):
+                assert not is_error(client.call("TOPIC.READ", "short", "FROM", place), "COMPACTED")
+        trimming.result()
+    assert is_error(surely(node, "TOPIC.READ", "short", "FROM", 0), "COMPACTED")

@@ -4,8 +4,11 @@
 
 namespace asterias::edge_kafka {
 
-Code coordinator_code(const kv::Reply& reply) {
+Code coordinator_code(Exchange& exchange, const kv::Reply& reply) {
     using consumer::Refusal;
+    if (const std::string_view text = reply.text.view();
+        text.starts_with("ERR ") && text.contains("-max)"))
+        exchange.parts.report_limit(exchange.line->peer, text.substr(text.find(' ') + 1));
     switch (consumer::refusal_in(reply)) {
         case Refusal::InvalidGroup:
             return Code::InvalidGroupId;

@@ -13,19 +13,20 @@ using Coded = std::expected<T, Code>;
 
 // Requires: the reply is an error. An error of the cluster becomes CoordinatorNotAvailable, which
 // leaves the outcome open in Kafka too. Clients then repeat the request, which is harmless.
-Code coordinator_code(const kv::Reply& reply);
+// These responses have no text, so the name of a limit goes to the node's log.
+Code coordinator_code(Exchange& exchange, const kv::Reply& reply);
 
 template <typename Request>
-Coded<typename Request::Result> coded_result(const kv::Reply& reply) {
+Coded<typename Request::Result> coded_result(Exchange& exchange, const kv::Reply& reply) {
     auto result = consumer::result_of<Request>(reply);
-    if (!result) return std::unexpected(coordinator_code(reply));
+    if (!result) return std::unexpected(coordinator_code(exchange, reply));
     return std::move(*result);
 }
 
 template <typename Request>
 port::Task<Coded<typename Request::Result>> consult(Exchange& exchange, Request request) {
     const kv::Reply reply = co_await exchange.run(consumer::command_of(request));
-    co_return coded_result<Request>(reply);
+    co_return coded_result<Request>(exchange, reply);
 }
 
 template <typename T>

@@ -1,5 +1,8 @@
 #include "edge/kafka/coordinator/finisher.h"
 
+#include <list>
+#include <set>
+
 #include "base/mutant.h"
 #include "edge/shared/gateway.h"
 #include "port/scope.h"
@@ -7,6 +10,8 @@
 
 namespace asterias::edge_kafka {
 namespace {
+
+constexpr size_t kSilencesKeptMost = 1024;  // the others ring again
 
 bool is_failure(const kv::Reply& reply) { return reply.kind == kv::Reply::Kind::Error; }
 
@@ -27,31 +32,93 @@ port::Task<bool> mark_and_complete(Store& store, execute::StreamId stream,
     co_return !is_failure(reply);
 }
 
-class Finisher final : public edge::Door, private feed::Listener {
+// The coordinator learns of a transaction before its partitions, and forgets it after them. So one
+// that it does not know is lost, or has ended since the bell. An End changes nothing in that case.
+// The store outlives the task.
+port::Task<> abort_if_lost(Store& store, execute::StreamId stream, topic::Open open) {
+    kv::Command question = consumer::command_of(consumer::ReadDecided{open.transactional_id});
+    const kv::Reply reply = co_await store.run(std::move(question), stream);
+    const auto known = consumer::result_of<consumer::ReadDecided>(reply);
+    if (!known ||
+        (known->unfinished_producer == open.producer.id && known->unfinished_number == open.number))
+        co_return;
+    kv::Command end = topic::command_of(topic::group_of(open.partitions[0]),
+                                        topic::End{open.partitions, open.producer, open.number});
+    co_await store.run(std::move(end), stream);
+}
+
+class Finisher final : public FinisherDoor, private feed::Listener {
 public:
     explicit Finisher(edge::Gateway& gateway)
         : gateway_(gateway), store_(gateway), scope_(gateway.shard) {}
 
     Result<void> listen() override {
         if (!gateway_.about.feed || gateway_.shard.id().value != 0) return {};
-        const feed::Filter filter{feed::Filter::Kind::Key, Bytes::literal(consumer::kDecidedBell)};
-        bell_.emplace(*gateway_.about.feed,
-                      feed::Selection{.filter = filter, .facet = kv::Facet::Consumers},
-                      static_cast<feed::Listener&>(*this));
+        using Kind = feed::Filter::Kind;
+        subscribe(kv::Facet::Consumers, {Kind::Key, Bytes::literal(consumer::kDecidedBell)});
+        for (size_t group = 0; group < topic::kLogGroups; ++group)
+            subscribe(topic::log_group(group), {Kind::Prefix, Bytes::literal(topic::kSilenceBell)});
         return {};
     }
 
+    std::vector<admin::Finding> findings() const override {
+        if (!stranded_ || has_coordinator() ||
+            gateway_.now() - stranded_->heard > milliseconds(3 * topic::kSilenceMs))
+            return {};
+        return {{NodeId(gateway_.about.node),
+                 {},
+                 {},
+                 "an open transaction stops the readers of the topic " + stranded_->topic +
+                     ", because the keyspace @consumers was dropped",
+                 "Restore @consumers, or run asterias topic groups " + stranded_->topic +
+                     ", which makes it anew. The transactions that it does not know are then "
+                     "aborted.",
+                 admin::Severity::Warning}};
+    }
+
     port::Task<> close() override {
-        bell_.reset();
+        bells_.clear();
         store_.stop();
         co_await scope_.close();
     }
 
 private:
-    // The bell rings until all is done, so one that is missed costs only time.
-    void on_event(KeyspaceId, const feed::Event&) override {
+    struct Stranded {
+        std::string topic;
+        Instant heard;
+    };
+
+    void subscribe(kv::Facet facet, const feed::Filter& filter) {
+        bells_.emplace_back(*gateway_.about.feed, feed::Selection{.filter = filter, .facet = facet},
+                            static_cast<feed::Listener&>(*this));
+    }
+    bool has_coordinator() const {
+        return gateway_.about.feed->leader_of(kv::Facet::Consumers).has_value();
+    }
+
+    // The bells ring until all is done, so one that is missed costs only time.
+    void on_event(KeyspaceId, const feed::Event& event) override {
+        if (!event.names_key()) return;
+        if (event.key.view().starts_with(topic::kSilenceBell))
+            return on_silence(event.key.suffix(topic::kSilenceBell.size()));
         is_called_ = true;
-        if (scope_.active() == 0) scope_.spawn("kafka.finisher", finish_all());
+        if (!std::exchange(is_finishing_, true)) scope_.spawn("kafka.finisher", finish_all());
+    }
+
+    // A question would create the keyspace, and keep a restore of it out.
+    void on_silence(const Bytes& told) {
+        const auto open = members::decode<topic::Open>(told);
+        if (!open || open->partitions.size() != 1 || open->transactional_id.empty()) return;
+        if (!has_coordinator()) {
+            stranded_ = {open->partitions[0].topic, gateway_.now()};
+        } else if (silences_.size() < kSilencesKeptMost && silences_.insert(told).second) {
+            scope_.spawn("kafka.silence", examine(told, *open));
+        }
+    }
+
+    port::Task<> examine(Bytes told, topic::Open open) {
+        co_await abort_if_lost(store_, store_.new_stream(), std::move(open));
+        silences_.erase(told);
     }
 
     port::Task<> finish_all() {
@@ -61,19 +128,22 @@ private:
             kv::Command command = consumer::command_of(next);
             const kv::Reply reply = co_await store_.run(std::move(command), stream);
             const auto found = consumer::result_of<consumer::ReadDecided>(reply);
-            if (!found) co_return;
+            if (!found) break;
             next.transactional_id.clear();
             for (const consumer::Decision& decision : found->decisions) {
                 co_await mark_and_complete(store_, stream, decision);
                 next.transactional_id = decision.transactional_id;
             }
         }
+        is_finishing_ = false;
     }
 
     edge::Gateway& gateway_;
     Store store_;
-    std::optional<feed::Subscription> bell_;
-    bool is_called_ = false;
+    std::list<feed::Subscription> bells_;
+    std::set<Bytes> silences_;  // that are being examined
+    std::optional<Stranded> stranded_;
+    bool is_called_ = false, is_finishing_ = false;
     port::Scope scope_;
 };
 

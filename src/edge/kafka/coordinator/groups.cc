@@ -112,7 +112,7 @@ port::Task<> serve_delete_groups(Exchange& exchange) {
         } else {
             kv::Command command = consumer::command_of(consumer::Delete{name.str()});
             const kv::Reply reply = co_await exchange.run(std::move(command));
-            code = code_in(coded_result<consumer::Delete>(reply));
+            code = code_in(coded_result<consumer::Delete>(exchange, reply));
             if (consumer::refusal_in(reply) == consumer::Refusal::HasMembers)
                 code = Code::NonEmptyGroup;
             if (is_unknown(reply)) code = Code::RequestTimedOut;

@@ -24,7 +24,7 @@ public:
             std::vector<kv::Command> commands{consumer::command_of(request),
                                               consumer::renewal_of(request.sender)};
             const auto replies = co_await exchange_.run_all(std::move(commands));
-            auto result = coded_result<Request>(replies[0]);
+            auto result = coded_result<Request>(exchange_, replies[0]);
             const bool is_unanswered = code_in(result) == Code::CoordinatorNotAvailable;
             if (!is_unanswered) answered_ = exchange_.now();
             if (is_unanswered ? exchange_.now() - answered_ > milliseconds(session_ms)
@@ -105,9 +105,9 @@ port::Task<Code> beat(Exchange& exchange, consumer::Heartbeat heartbeat) {
     std::vector<kv::Command> commands{consumer::command_of(heartbeat),
                                       consumer::renewal_of(heartbeat.sender)};
     const auto replies = co_await exchange.run_all(std::move(commands));
-    const Code code = code_in(coded_result<consumer::Heartbeat>(replies[0]));
+    const Code code = code_in(coded_result<consumer::Heartbeat>(exchange, replies[0]));
     if (code != Code::None) co_return code;
-    if (replies[1].kind == kv::Reply::Kind::Error) co_return coordinator_code(replies[1]);
+    if (replies[1].kind == kv::Reply::Kind::Error) co_return coordinator_code(exchange, replies[1]);
     co_return replies[1].kind == kv::Reply::Kind::Nil ? Code::UnknownMemberId : Code::None;
 }
 

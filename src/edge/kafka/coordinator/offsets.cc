@@ -71,7 +71,7 @@ port::Task<> commit_all(Exchange& exchange, consumer::CommitLater call,
                                       : consumer::command_of(call);
             const kv::Reply reply = co_await exchange.run(std::move(command));
             code = is_unknown(reply) ? Code::RequestTimedOut
-                                     : code_in(coded_result<consumer::Commit>(reply));
+                                     : code_in(coded_result<consumer::Commit>(exchange, reply));
         }
         for (const auto& [offset, place] : part)
             *place = code;

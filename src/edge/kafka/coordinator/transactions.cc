@@ -74,12 +74,13 @@ port::Task<Code> open_partitions(Exchange& exchange, consumer::Extend extend) {
     const records::Producer producer{extend.writer.producer.id, extend.writer.producer.epoch};
     std::vector<kv::Command> openings;
     for (auto& [group, partitions] : by_log_group(extend.partitions))
-        openings.push_back(topic::command_of(
-            group, topic::Open{std::move(partitions), producer, numbered->number}));
+        openings.push_back(
+            topic::command_of(group, topic::Open{std::move(partitions), producer, numbered->number,
+                                                 extend.writer.transactional_id}));
     const auto replies = co_await exchange.run_all(std::move(openings));
     for (const kv::Reply& reply : replies) {
         const auto positions = topic::read<topic::Positions>(reply);
-        if (!positions) co_return coordinator_code(reply);
+        if (!positions) co_return coordinator_code(exchange, reply);
         for (const topic::Position& position : positions->partitions)
             if (position.refusal != topic::Refusal::None)
                 co_return code_of_opening(position.refusal);
@@ -114,7 +115,9 @@ port::Task<Code> add_partitions(Exchange& exchange, consumer::Writer writer,
         }
     }
     if (!is_whole) co_return Code::OperationNotAttempted;
-    if (partitions.size() > consumer::kTransactionPartitionsMax) co_return Code::PolicyViolation;
+    if (partitions.size() > consumer::kTransactionPartitionsMax)
+        co_return coordinator_code(exchange,
+                                   consumer::reply_of(consumer::Refusal::TransactionTooLarge));
     consumer::Extend extend{std::move(writer), {partitions.begin(), partitions.end()}};
     co_return co_await open_partitions(exchange, std::move(extend));
 }

@@ -59,6 +59,7 @@ private:
 
     void try_to_read();
     void look_at_ends();
+    bool follow_start(int32_t partition, const topic::Position& at);
     std::vector<Share> share_out(const Positions& positions) const;
     void fetch(const Positions& positions);
     Result<> collect(const Share& share, const topic::Fetched::Item& fetched);
@@ -133,12 +134,23 @@ void TopicRead::look_at_ends() {
             const int64_t end = request_.reads_committed ? at.stable : at.end;
             const int64_t first =
                 own != committed_.end() ? own->second : place.offset_in(partition, at, end);
-            const int64_t offset = cursor_.try_emplace(partition, first).first->second;
+            const int64_t& offset = cursor_.try_emplace(partition, first).first->second;
+            follow_start(partition, at);
             if (const auto valid = check_offset(partition, offset, at); !valid)
                 return refuse(valid.error().context);
         }
         fetch(positions);
     });
+}
+
+// Retention may run between two steps. A reader that has named no offset has missed nothing then.
+bool TopicRead::follow_start(int32_t partition, const topic::Position& at) {
+    int64_t& offset = cursor_.at(partition);
+    if (offset >= at.start || committed_.contains(partition) ||
+        !request_.place.follows_start(partition))
+        return false;
+    offset = at.start;
+    return true;
 }
 
 // The first partition changes with the cursor, so a busy partition cannot keep another one waiting.
@@ -187,6 +199,7 @@ Result<> TopicRead::collect(const Share& share, const topic::Fetched::Item& fetc
     int64_t& offset = cursor_.at(share.partition);
     if (fetched.position.refusal == topic::Refusal::UnknownPartition)
         return std::unexpected(no_topic(topic_->name));
+    if (follow_start(share.partition, fetched.position)) return {};
     TRY(check_offset(share.partition, offset, fetched.position));
     const auto consumed = topic::consume(fetched, offset, share.count);
     if (!consumed)

@@ -5,17 +5,6 @@
 #include "facet/consumer/calls.h"
 
 namespace asterias::edge {
-namespace {
-
-std::string lost_partition(const topic::Topic& topic, int32_t index) {
-    const std::string keyspace(kv::row_of(topic::group_of(topic.name, index)).keyspace);
-    return "NOTFOUND the topic '" + topic.name + "' has lost its partition " +
-           std::to_string(index) + ", because the keyspace " + keyspace +
-           " was dropped or is not restored yet. Restore it, or delete the topic and "
-           "create it again";
-}
-
-}  // namespace
 
 void start_on_topics(Client& client, const kv::Command& command) {
     using enum resp::CommandId;
@@ -70,7 +59,8 @@ void TopicSteps::look(const topic_commands::Place& place, std::function<void(Pos
                      for (int32_t i = first; const topic::Position& one : found) {
                          // The topic may have been deleted meanwhile, which the list tells.
                          if (one.refusal != topic::Refusal::None)
-                             return find_topic([this, i] { refuse(lost_partition(*topic_, i)); });
+                             return find_topic(
+                                 [this, i] { refuse(topic::lost_partition({topic_->name, i})); });
                          positions[i++] = one;
                      }
                      next(std::move(positions));

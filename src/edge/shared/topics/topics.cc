@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "edge/shared/gateway.h"
+#include "facet/consumer/calls.h"
 #include "facet/topic_commands/sources.h"
 
 namespace asterias::edge {
@@ -15,6 +16,7 @@ constexpr uint64_t kFirstTopicStream = uint64_t{1} << 62;  // those of clients c
 
 Error error_in_reply(std::string_view text) {
     if (text.starts_with("UNKNOWN ")) return {Errc::Timeout, std::string(text)};
+    if (text.starts_with("NOTFOUND ")) return {Errc::NotFound, std::string(text)};
     return {text.contains("(topics-max)") ? Errc::Limit : Errc::Unavailable, std::string(text)};
 }
 
@@ -277,10 +279,7 @@ void Topics::alter(std::string name, Edit edit, Mode mode, Done<TopicPtr> done) 
 }
 
 void Topics::remove(std::string name, Done<TopicPtr> done) {
-    const auto decide = [name](const TopicPtr& before) -> Result<std::optional<topic::Topic>> {
-        if (!before) return std::unexpected(no_topic(name));
-        return std::nullopt;
-    };
+    const auto decide = [](const TopicPtr&) { return std::optional<topic::Topic>(); };
     change(std::make_unique<Changing>(std::move(name), decide, Mode::Change, std::move(done)));
 }
 
@@ -295,6 +294,7 @@ void Topics::change(std::unique_ptr<Changing> changing) {
 void Topics::commit(std::unique_ptr<Changing> changing, const TopicPtr& before) {
     auto after = changing->decide(before);
     if (!after) return changing->done(std::unexpected(after.error()));
+    if (!before && !*after) return remove_unlisted(std::move(changing));
     const topic::Change wanted{before ? std::optional(*before) : std::nullopt, std::move(*after)};
     const TopicPtr result = wanted.after ? std::make_shared<topic::Topic>(*wanted.after) : before;
     if (changing->mode == Mode::Trial || wanted.before == wanted.after)
@@ -303,6 +303,37 @@ void Topics::commit(std::unique_ptr<Changing> changing, const TopicPtr& before) 
     if (!result->source.empty() && !before)
         command.batch.push_back(
             topic_commands::command_of({result->name, result->id, "", changing->feed_cursor}));
+    if (!wanted.after)
+        command.batch.push_back(consumer::deletion_of_offsets(result->name, result->id));
+    apply(std::move(changing), std::move(command), result);
+}
+
+// Only groups that exist are asked, so a mistyped name creates no keyspace.
+void Topics::remove_unlisted(std::unique_ptr<Changing> changing) {
+    std::vector<kv::Facet> groups;
+    std::vector<kv::Command> questions;
+    for (size_t i = 0; i < topic::kLogGroups; ++i)
+        if (gateway_.about.feed && gateway_.about.feed->leader_of(topic::log_group(i)))
+            questions.push_back(topic::command_of(groups.emplace_back(topic::log_group(i)),
+                                                  topic::List{changing->name, 1}));
+    run(std::move(questions), [this, groups, own = std::move(changing)](auto replies) mutable {
+        if (!replies) return own->done(std::unexpected(replies.error()));
+        std::vector<kv::Facet> holders;
+        TopicPtr left;
+        for (size_t i = 0; i < groups.size(); ++i) {
+            const auto page = topic::read<topic::Listing>((*replies)[i]);
+            if (!page || page->topics.empty() || page->topics[0].name != own->name) continue;
+            holders.push_back(groups[i]);
+            left = std::make_shared<topic::Topic>(page->topics[0]);
+        }
+        if (!left) return own->done(std::unexpected(no_topic(own->name)));
+        kv::Command command = topic::deletion_of_unlisted(left->name, holders);
+        command.batch.push_back(consumer::deletion_of_offsets(left->name, left->id));
+        apply(std::move(own), std::move(command), left);
+    });
+}
+
+void Topics::apply(std::unique_ptr<Changing> changing, kv::Command command, TopicPtr result) {
     run({std::move(command)}, [this, result, own = std::move(changing)](auto replies) mutable {
         forget();
         if (const auto error = replies ? topic::error_in(replies->front()) : std::nullopt)

@@ -47,7 +47,8 @@ public:
     // Further errors: NotFound, InvalidArgument (partitions), and those of `edit` as they are.
     using Edit = std::function<Result<>(topic::Topic&)>;
     void alter(std::string name, Edit edit, Mode mode, Done<TopicPtr> done);
-    // The result is the deleted topic. Further errors: NotFound.
+    // The result is the deleted topic. It also deletes the partitions of a topic that a dropped
+    // list has left behind. Further errors: NotFound.
     void remove(std::string name, Done<TopicPtr> done);
 
     // Runs the commands at once, within the budgets. It fails if any reply is an error.
@@ -71,6 +72,8 @@ private:
     void read_list(std::unique_ptr<Listing> listing);
     void change(std::unique_ptr<Changing> changing);
     void commit(std::unique_ptr<Changing> changing, const TopicPtr& before);
+    void remove_unlisted(std::unique_ptr<Changing> changing);
+    void apply(std::unique_ptr<Changing> changing, kv::Command command, TopicPtr result);
     template <typename Answer, typename Call, typename Item>
     void ask_groups(const Call& call, Done<std::vector<Item>> done);
 

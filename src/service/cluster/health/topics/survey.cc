@@ -1,5 +1,7 @@
 #include "service/cluster/health/topics/survey.h"
 
+#include <set>
+
 #include "base/text.h"
 #include "facet/consumer/calls.h"
 #include "facet/topic/calls.h"
@@ -24,6 +26,8 @@ public:
     port::Task<Result<>> read_partitions(kv::Facet group);
     port::Task<Result<>> read_groups();
     TopicSurvey take();
+    // The topics that have partitions and are not in the list. It is empty if a leader is missing.
+    port::Task<std::set<std::string>> find_unlisted();
 
 private:
     struct Surveyed {
@@ -35,6 +39,7 @@ private:
     template <typename Answer>
     port::Task<Result<Answer>> ask(kv::Command command);
     Result<> count(size_t items);
+    port::Task<Result<std::set<std::string>>> names_in(kv::Facet keyspace);
     port::Task<Result<>> read_lags(consumer::GroupView group);
 
     ClusterAccess& access_;
@@ -138,6 +143,26 @@ port::Task<Result<>> TopicSurveyor::read_lags(consumer::GroupView group) {
     }
 }
 
+port::Task<Result<std::set<std::string>>> TopicSurveyor::names_in(kv::Facet keyspace) {
+    std::set<std::string> names;
+    for (topic::List next;; next.from = *names.rbegin() + '\0') {
+        const auto page = co_await ask<topic::Listing>(topic::command_of(keyspace, next));
+        if (!page) co_return std::unexpected(page.error());
+        for (const topic::Topic& one : page->topics)
+            names.insert(one.name);
+        if (!page->has_more) co_return names;
+    }
+}
+
+port::Task<std::set<std::string>> TopicSurveyor::find_unlisted() {
+    std::set<std::string> names;
+    for (size_t group = 0; group < topic::kLogGroups; ++group)
+        if (auto held = co_await names_in(topic::log_group(group))) names.merge(*held);
+    const auto listed = co_await names_in(kv::Facet::Topics);
+    std::erase_if(names, [&listed](const auto& name) { return !listed || listed->contains(name); });
+    co_return names;
+}
+
 TopicSurvey TopicSurveyor::take() {
     TopicSurvey survey{{}, std::move(lags_)};
     for (const auto& [name, one] : topics_) {
@@ -175,6 +200,26 @@ std::vector<std::string> topics_that_lack(const Result<TopicSurvey>& survey) {
         for (const TopicFigures& one : survey->topics)
             if (one.lacks_partitions) names.push_back(one.name);
     return names;
+}
+
+// Only a drop or a restore of the list leaves such topics. One that is deleted during a survey seems
+// to be among them, but not in the next survey. `access` outlives the task.
+port::Task<std::optional<admin::Finding>> finding_of_unlisted(ClusterAccess& access) {
+    TopicSurveyor surveyor(access);
+    const std::set<std::string> first = co_await surveyor.find_unlisted();
+    if (first.empty()) co_return std::nullopt;
+    std::set<std::string> names = co_await surveyor.find_unlisted();
+    std::erase_if(names, [&first](const auto& name) { return !first.contains(name); });
+    if (names.empty()) co_return std::nullopt;
+    const std::string& name = *names.begin();
+    std::string what =
+        "the topic " + name + " takes space although the keyspace @topics has lost it";
+    if (names.size() > 1) what += ", and so do " + std::to_string(names.size() - 1) + " more";
+    co_return admin::Finding{access.self(),
+                             {},
+                             {},
+                             std::move(what),
+                             "Restore @topics, or run asterias topic delete " + name + "."};
 }
 
 }  // namespace
@@ -219,7 +264,6 @@ port::Task<std::vector<admin::Finding>> TopicTroubles::find(ClusterAccess& acces
     const CataloguePtr known = access.catalogue();
     const catalogue::Keyspace* list = keyspace_of_facet(*known, kv::Facet::Topics);
     const catalogue::Keyspace* own = keyspace_of_facet(*known, kv::Facet::Consumers);
-    if (!list) co_return std::vector<admin::Finding>();
     if (access.now() < due_) co_return found_;
     const Instant began = access.now();
     const auto survey = co_await survey_topics(access, "");
@@ -229,9 +273,11 @@ port::Task<std::vector<admin::Finding>> TopicTroubles::find(ClusterAccess& acces
         const auto second = topics_that_lack(co_await survey_topics(access, ""));
         std::ranges::set_intersection(first, second, std::back_inserter(lacking));
     }
+    auto unlisted = co_await finding_of_unlisted(access);
     due_ = access.now() + std::min((access.now() - began) * kKeptPerSurveyTime, kKeptLongest);
     found_.clear();
-    if (!lacking.empty())
+    if (unlisted) found_.push_back(std::move(*unlisted));
+    if (list && !lacking.empty())
         found_.push_back(
             {access.self(), list->group(), list->name,
              "the topic " + lacking[0] + " has lost partitions with a keyspace that was dropped" +

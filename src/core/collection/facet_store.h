@@ -1,0 +1,62 @@
+// core/collection/facet_store.h: the one collection of a facet's keyspace during one command
+// (core/store/facet.h). A facet derives its own store from it.
+// 1. Every key here is an element's own key, without the prefix of the collection.
+// 2. The first write makes the collection. A command that has written ends with store_head().
+// 3. Writes count as work, so a command with many of them leaves the event loop.
+// Threading: it lives for one evaluation.
+#pragma once
+
+#include "core/collection/collection.h"
+#include "wire/members.h"
+
+namespace asterias::kv {
+
+class FacetStore {
+public:
+    // The collection is at keys[0] of the run.
+    explicit FacetStore(Run& run);
+
+    Run& run() const { return run_; }
+    // The command is about to do as much work as reading so many bytes, and may leave the shard.
+    void expect(uint64_t bytes) { run_.elements.expect(bytes); }
+
+    std::optional<Bytes> get(std::string_view key);
+    template <typename Value>
+    std::optional<Value> get_as(std::string_view key) {
+        return get(key).transform(
+            [](const Bytes& bytes) { return members::decode<Value>(bytes).value(); });
+    }
+    std::vector<Pair> range(std::string_view from, std::string_view to, size_t limit,
+                            Direction direction = Direction::Up);
+    // The first elements whose keys begin with `prefix`, and are not before `from`.
+    std::vector<Pair> with_prefix(std::string_view prefix, size_t limit,
+                                  std::string_view from = {});
+
+    void put(std::string_view key, Bytes value);
+    void put_as(std::string_view key, const auto& value) { put(key, members::encode(value)); }
+    void remove(std::string_view key);
+    // One write, however many keys there are. The engine then drops whole files.
+    void remove_range(std::string_view from, std::string_view to);
+
+    // The writes of this command so far, and the bytes of its puts.
+    size_t writes() const { return writes_; }
+    size_t written_bytes() const { return written_bytes_; }
+
+protected:
+    bool exists() const { return !prefix_.empty(); }
+    // The head is the facet's part of the collection's own record. It is empty at first.
+    Bytes stored_head() const;
+    void store_head(const Bytes& head);
+    // The stored elements count as absent from here on, and the first write drops them.
+    void abandon() { prefix_ = {}; }
+
+private:
+    void make();
+
+    Run& run_;
+    std::optional<Collection> collection_;  // always set
+    Bytes prefix_;
+    size_t writes_ = 0, written_bytes_ = 0;
+};
+
+}  // namespace asterias::kv

@@ -1,0 +1,201 @@
+// The time-outs, budgets and rates of the door, in simulated time.
+#include "edge/kafka/door.h"
+
+#include <gtest/gtest.h>
+
+#include "edge/kafka/parts.h"
+#include "edge/shared/gateway_test_bench.h"
+#include "facet/consumer/calls.h"
+#include "runtime/sim/test_support.h"
+
+namespace asterias::edge_kafka::door_test {
+namespace {
+
+constexpr size_t kLarge = 30 * 1024 * 1024;
+constexpr size_t kHolders = kBuffersBytesMax / kLarge + 1;
+constexpr int kDescribeGroups = 15, kApiVersions = 18;
+
+std::string big_endian(size_t number, int bytes) {
+    std::string text;
+    for (int shift = 8 * bytes - 8; shift >= 0; shift -= 8)
+        text += static_cast<char>(number >> shift);
+    return text;
+}
+
+// Version 0, without a client ID.
+std::string request_of(int api, const std::string& body = "") {
+    return big_endian(10 + body.size(), 4) + big_endian(api, 2) + std::string(8, '\0') + body;
+}
+
+struct Keeper : edge::Guard {
+    edge::DirectoryPtr users;  // without it, everybody has to log in
+    bool required() const override { return !users; }
+    bool knows(const std::string&) const override { return false; }
+    GiveUp check(port::Shard&, std::string, std::string, std::string password, Done done) override {
+        done(password == "secret" ? Verdict::Right : Verdict::Wrong);
+        return nullptr;
+    }
+    edge::DirectoryPtr directory() const override { return users; }
+};
+
+struct Lines : LogSink {
+    std::string all;
+    void write(LogLevel, std::string_view, std::string text) override { all += text + "\n"; }
+    bool enabled(LogLevel) const override { return true; }
+};
+
+// It takes what has arrived, and then waits until it is woken.
+struct Sipper : sim::Collector {
+    port::Consumed on_data(const Bytes& available) override {
+        bytes += available.size();
+        connection->pause_reading(true);
+        return {available.size(), 0};
+    }
+    size_t bytes = 0;
+};
+
+struct KafkaDoorTest : testing::Test {
+    void open(edge::Guard* guard = nullptr) {
+        host = sim::boot_host(world, world.add_node("s", {}));
+        guest = sim::boot_host(world, world.add_node("c", {.authenticated = false}));
+        strategy = &host->own<edge::Played>();
+        edge::Options shared;
+        shared.guard = guard;
+        auto& gateway = host->own<std::unique_ptr<edge::Gateway>>(std::make_unique<edge::Gateway>(
+            host->shard(), *strategy, edge::About(), shared, host->own<Registry>(), Log(log, "t")));
+        Options options;
+        options.address = {"s", 9092};
+        door = host->own<std::unique_ptr<edge::Door>>(make_door(*gateway, options)).get();
+        ASSERT_TRUE(door->listen());
+    }
+    template <typename Client = sim::Collector>
+    Client& connect() {
+        auto& client = guest->own<Client>();
+        auto& result = guest->own<sim::DialResult>();
+        guest->scope().spawn(
+            "dial", sim::dial_into(guest->shard(), {"s", 9092}, "", seconds(1), client, result));
+        EXPECT_TRUE(world.run_until([&] { return result.done; }, seconds(1)));
+        return client;
+    }
+    void say(sim::Collector& client, std::string text, Duration wait = milliseconds(50)) {
+        guest->shard().post([&client, bytes = std::move(text)] {
+            if (!client.closed) client.connection->out().append(bytes);
+        });
+        world.run_for(wait);
+    }
+    // The client has sent all but the end of a large request.
+    sim::Collector& hold() {
+        sim::Collector& client = connect();
+        say(client, big_endian(kLarge, 4) + std::string(kLarge - 1000, '\0'), seconds(1));
+        return client;
+    }
+
+    Keeper keeper;  // it outlives the world, as does the log
+    Lines log;
+    sim::World world{1};
+    sim::Host *host = nullptr, *guest = nullptr;
+    edge::Played* strategy = nullptr;
+    edge::Door* door = nullptr;
+};
+
+TEST_F(KafkaDoorTest, AClientThatDoesNotLogInIsClosedAlthoughItTalks) {
+    open(&keeper);
+    auto &stranger = connect(), &user = connect();
+    say(user, request_of(17, big_endian(5, 2) + "PLAIN"));
+    say(user, big_endian(11, 4) + std::string("\0bob\0secret", 11));
+    for (Duration left = kLoginTime; left > seconds(1); left -= seconds(1))
+        say(stranger, request_of(kApiVersions), seconds(1));
+    EXPECT_EQ(door->connections(), 2u);
+    world.run_for(seconds(3));
+    EXPECT_TRUE(stranger.ended && !user.ended);
+    EXPECT_TRUE(log.all.contains("kafka-login-timeout")) << log.all;
+}
+
+TEST_F(KafkaDoorTest, AHalfSentRequestMayRestWhileThereIsRoom) {
+    open();
+    hold();
+    world.run_for(10 * kStallTime);
+    EXPECT_EQ(door->connections(), 1u);
+}
+
+TEST_F(KafkaDoorTest, RequestsThatTrickleGiveUpTheBudgetToThoseThatWait) {
+    open();
+    std::vector<sim::Collector*> holders;
+    while (holders.size() < kHolders)
+        holders.push_back(&hold());
+    auto &large = connect(), &small = connect();
+    say(large, request_of(kApiVersions, std::string(kSmallBytes, 'x')));
+    say(small, request_of(kApiVersions));
+    const auto trickle = [&](Duration time) {
+        for (; time > Duration::zero(); time -= seconds(1)) {
+            for (sim::Collector* holder : holders)
+                say(*holder, "x", Duration());
+            world.run_for(seconds(1));
+        }
+    };
+    trickle(kStallTime - seconds(5));
+    EXPECT_TRUE(large.received.empty() && !small.received.empty());
+    trickle(seconds(10));
+    EXPECT_EQ(large.received, small.received);
+    EXPECT_TRUE(holders[0]->ended && !large.ended);
+    EXPECT_TRUE(log.all.contains("kafka-stall-timeout")) << log.all;
+}
+
+TEST_F(KafkaDoorTest, AtTwiceTheBudgetAHalfSentRequestIsClosed) {
+    open();
+    std::vector<sim::Collector*> all;
+    while (all.size() < 2 * kHolders)
+        say(*all.emplace_back(&connect()), big_endian(kLarge, 4));
+    for (sim::Collector* one : all)
+        say(*one, std::string(kLarge - 1000, '\0'), seconds(1));
+    EXPECT_TRUE(!all.front()->ended && all.back()->ended);
+    EXPECT_TRUE(log.all.contains("half-sent requests (kafka-buffers-bytes-max)")) << log.all;
+}
+
+TEST_F(KafkaDoorTest, ClientsThatSipTheirResponsesGiveUpTheBudget) {
+    open();
+    consumer::GroupView group{"g"};
+    group.members.emplace_back().assignment = Bytes::copy(std::string(kLarge, 'x'));
+    const kv::Reply reply = kv::Reply::bulk(members::encode(group));
+    std::vector<Sipper*> sippers;
+    while (sippers.size() < 3 * kHolders / 2) {
+        say(*sippers.emplace_back(&connect<Sipper>()),
+            request_of(kDescribeGroups, big_endian(1, 4) + big_endian(1, 2) + "g"));
+        host->shard().post([&] { strategy->answer(strategy->answered, reply); });
+        world.run_for(milliseconds(50));
+    }
+    for (Duration time{}; time < kStallTime + seconds(5); time += seconds(5)) {
+        EXPECT_TRUE(time >= kStallTime || door->connections() == sippers.size());
+        for (Sipper* one : sippers)
+            guest->shard().post([one] { one->connection->pause_reading(false); });
+        world.run_for(seconds(5));
+    }
+    EXPECT_GT(sippers[0]->bytes, 0u);
+    EXPECT_LT(door->connections(), sippers.size());
+    EXPECT_TRUE(log.all.contains("kafka-stall-timeout")) << log.all;
+}
+
+TEST_F(KafkaDoorTest, TheRequestsOfAllConnectionsOfAUserKeepItsRate) {
+    users::Table table;
+    table.users["default"] = {
+        .serial = 1, .enabled = true, .no_password = true, .commands_per_second = 10};
+    keeper.users = std::make_shared<edge::Directory>(table, users::UserMap(), nullptr);
+    open(&keeper);
+    const std::string request = request_of(kDescribeGroups, big_endian(0, 4));
+    constexpr size_t kResponseBytes = 12;
+    std::string fifty;
+    for (int i = 0; i < 50; ++i)
+        fifty += request;
+    auto &one = connect(), &other = connect();
+    const auto answered = [&] {
+        return static_cast<double>((one.received.size() + other.received.size()) / kResponseBytes);
+    };
+    say(one, fifty, Duration());
+    say(other, fifty, seconds(3));
+    EXPECT_NEAR(answered(), 40, 3) << "those of one second at once, and then ten a second";
+    world.run_for(seconds(8));
+    EXPECT_EQ(answered(), 100);
+}
+
+}  // namespace
+}  // namespace asterias::edge_kafka::door_test
