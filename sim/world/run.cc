@@ -20,6 +20,7 @@
 #include "sim/world/talkers/holder.h"
 #include "sim/world/talkers/registrar.h"
 #include "sim/world/topics/clients.h"
+#include "sim/world/topics/copier.h"
 
 namespace asterias::sim {
 namespace {
@@ -167,7 +168,8 @@ private:
                 return failed(missing);
         if (!finish_holders(bound) || !finish_etcd_clients(bound) || !finish_brokers(bound) ||
             !finish_services(merchants_, bound) || !finish_services(subscribers_, bound) ||
-            !finish_services(submitters_, bound) || !finish_topics(bound))
+            !finish_services(submitters_, bound) || !finish_services(copiers_, bound) ||
+            !finish_topics(bound))
             return false;
         for (const auto& registrar : registrars_) {
             if (!within(bound, [&] { return (missing = registrar.lock()->missing()).empty(); }))
@@ -491,6 +493,9 @@ private:
         start_services(submitters_, "10.9.4.", profile_.world.programs.low,
                        cluster_.sizes().programs);
         start_services(subscribers_, "10.9.3.", profile_.world.deliveries.low);
+        // Histories are kept only for consumers.
+        if (profile_.world.consumers.low > 0)
+            start_services(copiers_, "10.9.5.", profile_.world.topics.low);
     }
 
     template <typename Service>
@@ -599,6 +604,7 @@ private:
     std::vector<std::weak_ptr<Submitter>> submitters_;
     std::vector<std::weak_ptr<Merchant>> merchants_;
     std::vector<std::weak_ptr<Subscriber>> subscribers_;
+    std::vector<std::weak_ptr<Copier>> copiers_;
     std::shared_ptr<const catalogue::Catalogue> catalogue_ =
         std::make_shared<catalogue::Catalogue>();
     std::vector<std::weak_ptr<EtcdWriter>> etcd_writers_;
