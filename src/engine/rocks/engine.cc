@@ -741,6 +741,9 @@ Result<std::unique_ptr<port::Engine>> try_open(const RocksOptions& options,
     auto cache = make_cache(options.block_cache_bytes);
     rocksdb::Options how = make_options(options, env.disk.get(), cache);
     sizes.apply_to(how);
+    // Each compaction from level 0 rewrites all of the next level, and seldom shrinks bulk data.
+    if (options.is_bulk)
+        how.max_bytes_for_level_base = std::min(sizes.level_base_bytes, sizes.table_bytes);
     how.listeners = {health, health->compactions};
     rocksdb::DB* opened = nullptr;
     Status status = rocksdb::DB::Open(how, options.directory, &opened);

@@ -356,8 +356,13 @@ void ReplicaSet::on_persisted(journal::BatchId through) {
     // A replica that was woken and has not run yet may have staged something, too.
     for (const replica::Replica* replica : woken_)
         ticks_.rouse(replica->group());
-    for (const GroupId group : ticks_.awake())
+    bool is_shared = false;
+    for (const GroupId group : ticks_.awake()) {
         if (replica::Replica* replica = find(group)) replica->on_persisted(through);
+        is_shared = is_shared || (group != kSystemGroup && !in_bulk_.contains(group));
+    }
+    if (is_shared && !in_bulk_.empty())
+        bulk_window_.note_shared_sync(journal_->usage().last_sync, shard_.clock().now());
     // This comes behind the turn's Work phase: what it woke must not wait for the next event.
     if (!woken_.empty()) shard_.post([] {});
 }

@@ -35,5 +35,19 @@ TEST(BulkWindow, AGroupThatCommitsNothingHoldsUpOnlyItself) {
     EXPECT_FALSE(window.admits(kSecond, later)) << "the first group advances again";
 }
 
+TEST(BulkWindow, ASlowSyncOfOtherGroupsPausesItOnceForEachWindow) {
+    BulkWindow window(100);
+    window.note(kFirst, 100, kStart);
+    window.note(kFirst, 0, kStart);
+    window.note_shared_sync(milliseconds(2), kStart);
+    EXPECT_TRUE(window.admits(kFirst, kStart)) << "the sync was quick";
+
+    window.note_shared_sync(seconds(5), kStart);
+    EXPECT_FALSE(window.admits(kFirst, kStart));
+    const Instant later = kStart + BulkWindow::kPauseMax;
+    window.note_shared_sync(seconds(5), later);
+    EXPECT_TRUE(window.admits(kFirst, later)) << "nothing has committed since the pause";
+}
+
 }  // namespace
 }  // namespace asterias::replica::bulk_window_test
