@@ -39,7 +39,7 @@ def move_leader(cluster: Cluster, keyspace: str) -> bool:
 def check(cluster: Cluster, library: str, python: pathlib.Path, told: pathlib.Path) -> None:
     def start(role: str, name: str) -> subprocess.Popen[bytes]:
         words = [python, HERE / "kafka/worker.py", library, role, name, servers(*cluster.nodes)]
-        output = subprocess.PIPE if role == "produce" else stack.enter_context(told.open("a"))
+        output = subprocess.PIPE if role == "produce" else log.fileno()
         worker = stack.enter_context(subprocess.Popen(words, stdin=subprocess.PIPE, stdout=output))
         stack.callback(worker.kill)
         return worker
@@ -56,6 +56,7 @@ def check(cluster: Cluster, library: str, python: pathlib.Path, told: pathlib.Pa
         return [[int(m.value()) for m in found if m.partition() == p] for p in range(PARTITIONS)]
 
     with contextlib.ExitStack() as stack:
+        log = stack.enter_context(told.open("a"))
         with Wire(cluster.nodes[0]) as wire:
             source, target = (wire.create(PARTITIONS, name=library + e) for e in (".in", ".out"))
         producer = start("produce", "producer")

@@ -3,17 +3,36 @@
 The role `produce` sends numbers to the topic LIBRARY.in until its input ends, and prints how many.
 The role `copy` is a member of a group, and copies them to LIBRARY.out in transactions. It aborts
 some on purpose, and prints a line for each."""
+import contextlib
 import itertools
 import select
+import signal
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
-import confluent_kafka  # type: ignore[import-not-found,import-untyped,unused-ignore]
-import kafka  # type: ignore[import-not-found,import-untyped,unused-ignore]
+import confluent_kafka  # type: ignore[import]
+import kafka  # type: ignore[import]
 
 PARTITIONS, PATIENCE, ABORTS_EVERY = 8, 120, 7
+STALL_SECONDS = 30
 Record = tuple[int, int, bytes]  # partition, offset and value
+
+
+@contextlib.contextmanager
+def bounded_wait() -> Iterator[None]:
+    """kafka-python 2.3.0 drops a request of a transaction if it cannot connect to the coordinator
+    (Sender._maybe_send_transactional_request), and then waits for the answer without a time-out."""
+
+    def give_up(*_: Any) -> None:
+        raise RuntimeError(f"a call has not returned in {STALL_SECONDS} s")
+
+    signal.signal(signal.SIGALRM, give_up)
+    signal.alarm(STALL_SECONDS)
+    try:
+        yield
+    finally:
+        signal.alarm(0)
 
 
 class Confluent:
@@ -73,10 +92,12 @@ class KafkaPython:
             transactional_id=transactional_id,
         )
         self.sent: list[Any] = []
+        self.patience = STALL_SECONDS if transactional_id else PATIENCE
 
     def join(self, topic: str) -> None:
         self.topic = topic
-        self.producer.init_transactions()
+        with bounded_wait():
+            self.producer.init_transactions()
         self.consumer = kafka.KafkaConsumer(
             topic,
             bootstrap_servers=self.servers,
@@ -95,15 +116,16 @@ class KafkaPython:
 
     def flush(self) -> None:
         while self.sent:
-            self.sent.pop().get(PATIENCE)
+            self.sent.pop().get(self.patience)
 
     def end(self, offsets: dict[int, int], commits: bool) -> None:
         places = {
             kafka.TopicPartition(self.topic, partition): kafka.OffsetAndMetadata(offset, "", -1)
             for partition, offset in offsets.items()
         }
-        self.producer.send_offsets_to_transaction(places, self.topic)
-        (self.producer.commit_transaction if commits else self.producer.abort_transaction)()
+        with bounded_wait():
+            self.producer.send_offsets_to_transaction(places, self.topic)
+            (self.producer.commit_transaction if commits else self.producer.abort_transaction)()
 
     def leave(self) -> None:
         self.consumer.close(autocommit=False)
@@ -143,6 +165,7 @@ def copy(client: Confluent | KafkaPython, library: str) -> None:
 
 def main() -> None:
     library, role, name, servers = sys.argv[1:]
+    make: type[Confluent] | type[KafkaPython]
     make = Confluent if library == "confluent-kafka" else KafkaPython
     if role == "produce":
         produce(make(servers, None), library)
