@@ -21,5 +21,6 @@ def installed_prefix(name: str, packages: str, program: str) -> pathlib.Path:
     if not shutil.which("micromamba"):
         raise RuntimeError(f"{name} needs micromamba, or an installation in {variable}")
     command = ["micromamba", "create", "-y", "-p", str(prefix), "--override-channels"]
-    subprocess.run([*command, "-c", "conda-forge", *packages.split()], check=True, stdout=sys.stderr)
+    command += ["-c", "conda-forge", *packages.split()]
+    subprocess.run(command, check=True, stdout=sys.stderr)
     return prefix

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# shows: confluent-kafka and kafka-python from conda-forge run transactions and groups while copies move
+# shows: confluent-kafka and kafka-python run transactions and groups while copies move
 set -euo pipefail
 source tools/soak.d/shared.bash
 ./dev build release asterias

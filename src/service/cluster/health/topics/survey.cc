@@ -202,8 +202,8 @@ std::vector<std::string> topics_that_lack(const Result<TopicSurvey>& survey) {
     return names;
 }
 
-// Only a drop or a restore of the list leaves such topics. One that is deleted during a survey seems
-// to be among them, but not in the next survey. `access` outlives the task.
+// Only a drop or a restore of the list leaves such topics. One that is deleted during a survey
+// seems to be among them, but not in the next survey. `access` outlives the task.
 port::Task<std::optional<admin::Finding>> finding_of_unlisted(ClusterAccess& access) {
     TopicSurveyor surveyor(access);
     const std::set<std::string> first = co_await surveyor.find_unlisted();
