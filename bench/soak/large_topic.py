@@ -132,7 +132,7 @@ def copy_anew(cluster: Cluster) -> None:
 
 def main() -> None:
     size = int(sys.argv[1]) if len(sys.argv) > 1 else 2048
-    with serving_topics(3, options=["--balance", "off"]) as cluster:
+    with serving_topics(3, options=["--balance", "off", "--cache", "256MiB"]) as cluster:
         load = Load(cluster)
         with load.phase("filling"):
             poll(lambda: load.mib() >= size, 1800, "a full topic")

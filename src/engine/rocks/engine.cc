@@ -772,6 +772,14 @@ Result<std::unique_ptr<port::Engine>> open_rocks_with(const RocksOptions& option
     rocksdb::Env& env = *(internal.env ? internal.env : rocksdb::Env::Default());
     // RocksDB would make it, too, but logs an error first because it is not there.
     env.CreateDirIfMissing(options.directory).PermitUncheckedError();
+    // The node syncs its own directory, which has the name of the main engine only.
+    if (options.is_bulk) {
+        const std::string parent = std::filesystem::path(options.directory).parent_path();
+        std::unique_ptr<rocksdb::Directory> opened;
+        Status status = env.NewDirectory(parent, &opened);
+        if (status.ok()) status = opened->Fsync();
+        if (!status.ok()) return std::unexpected(to_error(status, "sync " + parent));
+    }
     const Sizes sizes = sizes_for(options.write_buffer_bytes,
                                   internal.env ? std::nullopt : capacity_of(options.directory));
     auto engine = try_open(options, internal, sizes);

@@ -43,8 +43,8 @@ struct RocksOptions {
     std::function<void(const Error&)> on_damage{};
 };
 
-// The options of a second engine beside one with `options`. It is for large values whose keys ascend
-// in a few places, and that are read about once.
+// The options of a second engine beside one with `options`. It is for large values whose keys
+// ascend in a few places, and that are read about once.
 RocksOptions for_bulk(RocksOptions options);
 
 // Errors: Conflict (another process or engine has the directory), Corrupt, NoSpace, Io.

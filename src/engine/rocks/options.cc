@@ -120,6 +120,8 @@ std::shared_ptr<rocksdb::Cache> make_cache(uint64_t bytes) {
 RocksOptions for_bulk(RocksOptions options) {
     constexpr uint64_t kCacheBytesMax = uint64_t{64} * 1024 * 1024;
     options.is_bulk = true;
+    // The process keeps twice open_files_max descriptors for files, and its journals need some.
+    options.open_files_max /= 2;
     options.block_cache_bytes = std::min(options.block_cache_bytes, kCacheBytesMax);
     return options;
 }

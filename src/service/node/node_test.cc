@@ -170,7 +170,7 @@ TEST(Node, AStartThatCannotListenTakesNoPlace) {
             o.join = {"n0", 7};
             return o;
         }(),
-        [](std::string) -> Result<std::unique_ptr<port::Engine>> {
+        [](std::string, EngineWanted) -> Result<std::unique_ptr<port::Engine>> {
             return fail(Errc::Io, "not asked for");
         },
         registry, Log(c.world.log(c.machines[1]->index), "n"));

@@ -38,7 +38,7 @@ Result<void> check_together(GroupId group, const raft::Recovered& core) {
                         to_string(core.log_start) +
                         ". The engine was emptied, or belongs to another directory. The node "
                         "cannot start without it. Put back the directory `engine` that the node "
-                        "used last");
+                        "used last, with all files and directories in it");
     return {};
 }
 
