@@ -741,6 +741,9 @@ Result<std::unique_ptr<port::Engine>> try_open(const RocksOptions& options,
     auto cache = make_cache(options.block_cache_bytes);
     rocksdb::Options how = make_options(options, env.disk.get(), cache);
     sizes.apply_to(how);
+    // Each compaction from level 0 rewrites all of the next level, and seldom shrinks bulk data.
+    if (options.is_bulk)
+        how.max_bytes_for_level_base = std::min(sizes.level_base_bytes, sizes.table_bytes);
     how.listeners = {health, health->compactions};
     rocksdb::DB* opened = nullptr;
     Status status = rocksdb::DB::Open(how, options.directory, &opened);
@@ -769,6 +772,14 @@ Result<std::unique_ptr<port::Engine>> open_rocks_with(const RocksOptions& option
     rocksdb::Env& env = *(internal.env ? internal.env : rocksdb::Env::Default());
     // RocksDB would make it, too, but logs an error first because it is not there.
     env.CreateDirIfMissing(options.directory).PermitUncheckedError();
+    // The node syncs its own directory, which has the name of the main engine only.
+    if (options.is_bulk) {
+        const std::string parent = std::filesystem::path(options.directory).parent_path();
+        std::unique_ptr<rocksdb::Directory> opened;
+        Status status = env.NewDirectory(parent, &opened);
+        if (status.ok()) status = opened->Fsync();
+        if (!status.ok()) return std::unexpected(to_error(status, "sync " + parent));
+    }
     const Sizes sizes = sizes_for(options.write_buffer_bytes,
                                   internal.env ? std::nullopt : capacity_of(options.directory));
     auto engine = try_open(options, internal, sizes);
