@@ -1,5 +1,5 @@
 // service/node/engines.h: the two engines of a node (docs/internals/adr/0048-topics.md).
-// 1. The bulk engine holds the groups of kv::is_log(). So their bytes never stall the main engine,
+// 1. The bulk engine holds the groups of kv::is_bulk(). So their bytes never stall the main engine,
 //    fill its cache or pass through its compactions.
 // 2. It lies in the main engine's directory, and is made when the node gets the first such group.
 // Threading: shard 0. The engines themselves are for all shards.
