@@ -92,6 +92,17 @@ def test_a_backup_under_changes_restores_whole_files(cluster, start_cluster, tmp
 
 
 @pytest.mark.cluster(nodes=1)
+def test_flushes_and_scans_pass_over_files(cluster):
+    node, content = cluster.nodes[0], signed(2 * MIB)
+    surely(node, "FILE.CREATE", "b")
+    put(node, "b/k", content)
+    assert (surely(node, "DBSIZE"), surely(node, "KEYS", "*")) == (0, [])
+    surely(node, "SET", "b/k", "a key of the same name")
+    assert surely(node, "FLUSHALL") == surely(node, "FLUSHDB") == "OK"
+    assert (surely(node, "GET", "b/k"), surely(node, "FILE.GET", "b/k")) == (None, content)
+
+
+@pytest.mark.cluster(nodes=1)
 def test_a_full_quota_refuses_uploads_until_deleted_chunks_are_gone(cluster):
     node, content = cluster.nodes[0], signed(8 * MIB - 16)
     surely(node, "FILE.CREATE", "b")

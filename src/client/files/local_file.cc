@@ -107,13 +107,20 @@ Result<std::vector<std::string>> files_below(const std::string& folder,
                                              const std::function<bool(std::string_view)>& skips) {
     namespace fs = std::filesystem;
     std::vector<std::string> paths;
-    std::error_code error, ignored;
-    for (fs::recursive_directory_iterator at(folder, error), end; !error && at != end;
-         at.increment(error)) {
-        if (skips && skips(at->path().filename().native()))
+    std::error_code error;
+    for (fs::recursive_directory_iterator
+             at(folder, fs::directory_options::follow_directory_symlink, error),
+         end;
+         !error && at != end; at.increment(error)) {
+        if (skips && skips(at->path().filename().native())) {
             at.disable_recursion_pending();
-        else if (at->is_regular_file(ignored))
+            continue;
+        }
+        if (fs::is_regular_file(at->status(error)))
             paths.push_back(at->path().lexically_relative(folder));
+        if (error)
+            return fail(Errc::Io, "cannot read " + cut(shown(at->path().native()), 200) + ": " +
+                                      error.message());
     }
     if (error) return fail(Errc::Io, "cannot list " + shown(folder) + ": " + error.message());
     std::ranges::sort(paths);

@@ -48,8 +48,8 @@ private:
 
 // The error for errno, such as "cannot read NAME: Permission denied". Its code is Io.
 std::unexpected<Error> local_error(const char* action, const std::string& name);
-// The paths of the regular files below a folder, relative to it and sorted. A link to a file
-// counts, and a link to a folder is not followed. `skips` receives the name of each entry.
+// The paths of the regular files below a folder, relative to it and sorted. Links are followed,
+// and one that leads nowhere or in a circle is an error. `skips` receives the name of each entry.
 Result<std::vector<std::string>> files_below(
     const std::string& folder, const std::function<bool(std::string_view)>& skips = {});
 

@@ -97,6 +97,10 @@ Checked<file::Condition> condition_of(const s3::Request& request) {
 
 port::Task<Checked<s3::Payload::Summary>> receive(Call& call, s3::Payload& payload,
                                                   edge::Upload& upload) {
+    // Without a length, the body would count as empty, and so would the object.
+    if (call.request.length && !call.request.header("content-length"))
+        co_return s3::fault(411, "MissingContentLength",
+                            "an upload needs Content-Length, or Transfer-Encoding: chunked");
     while (true) {
         Bytes piece = CO_TRY(co_await call.read(payload));
         if (piece.empty()) co_return payload.finish();

@@ -10,13 +10,10 @@ constexpr size_t kFormBytesMax = 4096;  // webhdfs-form-bytes-max
 constexpr int kTokenSeconds = 24 * 3600;
 
 // A web page can lead a browser to this port under a name of its own (DNS rebinding).
-Answered<edge::User> unless_lured(edge::User user, const http::Head& head) {
-    std::string_view host = head.header("host").value_or("");
-    const bool is_numeric =
-        host.starts_with('[') || host.find_first_not_of("0123456789.:") == host.npos;
-    if (!user.is_guest || is_numeric || http::is_named(http::cut(host, ":"), "localhost"))
-        return user;
-    return problem(Trouble::Denied, "a client without a login must use a numeric address");
+Answered<edge::User> unless_lured(edge::User user, const edge_web::Exchange& exchange) {
+    if (auto why = user.is_guest ? exchange.doubt_about_page() : std::nullopt)
+        return problem(Trouble::Denied, std::move(*why));
+    return user;
 }
 
 }  // namespace
@@ -42,7 +39,7 @@ port::Task<Answered<edge::User>> Login::user_of(edge_web::Exchange& exchange) {
         co_return problem(Trouble::NoLogin,
                           "this cluster needs a user and a password, by HTTP Basic or, for "
                           "Hadoop's client, by the settings dfs.webhdfs.oauth2.*");
-    co_return unless_lured(std::move(*user), exchange.head());
+    co_return unless_lured(std::move(*user), exchange);
 }
 
 port::Task<Answered<edge::User>> Login::check(edge_web::Exchange& exchange,
@@ -57,7 +54,7 @@ port::Task<Answered<edge::User>> Login::check(edge_web::Exchange& exchange,
         co_return problem(Trouble::Standby, "too many passwords are being checked; try again");
     if (verdict == Verdict::Right)
         if (auto user = logins().admit(peer, given.name, given.password))
-            co_return unless_lured(std::move(*user), exchange.head());
+            co_return unless_lured(std::move(*user), exchange);
     wrong_passwords_.add(peer.address, gateway_.now());
     logins().record_wrong_password(peer, given.name);
     co_await port::sleep(gateway_.shard, edge::wait_after_wrong_password(1));

@@ -34,7 +34,7 @@ std::optional<int64_t> parse_http_date(std::string_view text) {
     compact.append(day.size() == 1 ? "0" : "").append(day).append("T");
     for (const char* separator : {":", ":", " "})
         compact += http::cut(text, separator);
-    if (text != "GMT" && text != "UTC" && text != "+0000") return std::nullopt;
+    if (text != "GMT" && text != "UTC" && text != "+0000" && text != "-0000") return std::nullopt;
     return parse_compact_date(compact + "Z");
 }
 

@@ -6,6 +6,8 @@
 #include "base/text.h"
 #include "proto/http/percent.h"
 #include "proto/s3/dates.h"
+#include "proto/s3/digest.h"
+#include "wire/json/json.h"
 
 namespace asterias::s3 {
 namespace {
@@ -101,6 +103,7 @@ constexpr Unsupported kUnsupportedHeaders[] = {
     {"x-amz-write-offset-bytes"},
     {"x-amz-rename-source"},
     {"x-amz-if-match-"},
+    {"content-range"},  // a piece would replace the whole object
 };
 
 Checked<> check_headers(const Request& request) {
@@ -110,6 +113,19 @@ Checked<> check_headers(const Request& request) {
                 return unsupported("the header " + name +
                                    (row.allowed.empty() ? "" : " with the value " + value));
     return {};
+}
+
+// A presigned URL carries headers as parameters. `name` is in lower case.
+bool stands_for_header(std::string_view name, std::string_view value) {
+    constexpr std::string_view kChecksum = "x-amz-checksum-";
+    // JavaScript's SDK presigns the checksum of an empty body, whatever is sent later.
+    if (name.starts_with(kChecksum))
+        if (const auto algorithm = checksum_named(name.substr(kChecksum.size())))
+            return value != json::to_base64(digest_of(*algorithm, ""));
+    return name.starts_with("x-amz-") &&
+           !is_among(name,
+                     "x-amz-algorithm x-amz-credential x-amz-date x-amz-expires "
+                     "x-amz-signedheaders x-amz-signature");
 }
 
 }  // namespace
@@ -140,10 +156,10 @@ Checked<Request> read_request(const http::Head& head) {
     const auto twice =
         std::ranges::adjacent_find(request.query, {}, &http::Pairs::value_type::first);
     if (twice != request.query.end()) return invalid("the query has " + twice->first + " twice");
-    // JavaScript's SDK presigns the checksum of an empty body, whatever is sent later.
-    for (const auto& [name, value] : request.query)
-        if (name.starts_with("x-amz-") && !name.contains("-checksum-"))
-            request.fields.emplace_back(http::lower(name), value);
+    for (const auto& [given, value] : request.query)
+        if (std::string name = http::lower(given);
+            stands_for_header(name, value) && value_in(head.fields, name) != value)
+            request.fields.emplace_back(std::move(name), value);
     return request;
 }
 
@@ -165,8 +181,10 @@ Checked<Operation> operation_of(const Request& request) {
         return unsupported("versions of objects");
     TRY(check_headers(request));
     const bool copies = request.header("x-amz-copy-source").has_value();
-    if (copies && route->operation == Operation::PutObject) return Operation::CopyObject;
     if (copies && route->operation == Operation::UploadPart) return Operation::UploadPartCopy;
+    if (request.header("x-amz-copy-source-range"))
+        return invalid("x-amz-copy-source-range works only in the copy of a part");
+    if (copies && route->operation == Operation::PutObject) return Operation::CopyObject;
     return route->operation;
 }
 

@@ -42,6 +42,17 @@ Checked<Claim> finish_claim(Claim claim, std::string_view credential, int64_t li
     return claim;
 }
 
+// Version 4 signs the time in the form of X-Amz-Date, also if the request has only Date.
+std::string signed_date_of(const Request& request) {
+    if (const auto own = request.header("x-amz-date")) return std::string(*own);
+    const std::string_view date = request.header("date").value_or("");
+    const auto second = parse_http_date(date);
+    if (!second) return std::string(date);
+    std::string text = iso_date_of(*second);
+    std::erase_if(text, [](char letter) { return letter == '-' || letter == ':'; });
+    return text.substr(0, text.find_first_of(".Z")) + "Z";
+}
+
 Checked<Claim> claim_in_header(const Request& request, std::string_view header) {
     const std::string_view scheme = http::cut(header, " ");
     if (scheme == "AWS") {
@@ -55,7 +66,7 @@ Checked<Claim> claim_in_header(const Request& request, std::string_view header) 
         claim.not_after = *second + kSkewSecondsMax;
         return claim;
     }
-    Claim claim{.date = std::string(request.header("x-amz-date").value_or(""))};
+    Claim claim{.date = signed_date_of(request)};
     if (scheme != kScheme)
         return malformed(claim,
                          "sign the request with AWS4-HMAC-SHA256, and a key of asterias user key");

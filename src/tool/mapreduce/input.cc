@@ -57,7 +57,8 @@ Source stream_text(app::LocalFile stream, JobState& state) {
 }
 
 Result<InputFile> local_file(const std::string& path) {
-    const uint64_t size = TRY(TRY(app::LocalFile::open(path)).size());
+    const app::LocalFile probe = TRY(app::LocalFile::open(path));
+    const uint64_t size = TRY(probe.size());
     const auto open = [path, size]() -> Result<ReadAt> {
         return [file = TRY(app::LocalFile::open(path)), piece = std::string(), path, size](
                    uint64_t offset, size_t length) mutable -> Result<std::string_view> {

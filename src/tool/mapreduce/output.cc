@@ -67,7 +67,8 @@ public:
     // rename() replaces at most an empty folder, so the output of another job is safe.
     Result<> commit() override {
         TRY(LocalFile::create(staged_ + "/" + kSuccessName));
-        TRY(TRY(LocalFile::open(staged_)).sync());
+        LocalFile folder = TRY(LocalFile::open(staged_));
+        TRY(folder.sync());
         if (std::rename(staged_.c_str(), path_.c_str()) != 0)
             return errno == ENOTEMPTY || errno == EEXIST || errno == ENOTDIR
                        ? exists_already(path_)

@@ -141,8 +141,10 @@ private:
 Result<resp::Value> ask_about(const Location& input, const char* command,
                               const InputContext& context) {
     auto reply = app::RetryingLink(*context.doors).ask({command, input.name});
-    if (!reply)
-        reply.error().context.insert(0, "the input " + app::shown(input.text()) + ": ");
+    if (reply) return reply;
+    Error& error = reply.error();
+    if (error.context.starts_with("there is no such keyspace")) error.code = Errc::NotFound;
+    error.context.insert(0, "the input " + app::shown(input.text()) + ": ");
     return reply;
 }
 

@@ -149,8 +149,9 @@ Result<> Runner::combine(Sorter& sorter, Scratch& scratch) {
             TRY(spill(sorter, scratch));
         return {};
     };
+    Source sorted = TRY(merge(std::move(runs), raw));
     TRY(run_program({"combiner", job_.combiner, "the lines of the mappers", environment(0, true)},
-                    TRY(merge(std::move(runs), raw)), collect, state_));
+                    std::move(sorted), collect, state_));
     return spill(sorter, scratch);
 }
 
@@ -170,7 +171,8 @@ Result<> Runner::reduce_partitions(Scratch&) {
         const Program reducer{"reducer", job_.reducer, "the keys of part " + std::to_string(number),
                               environment(number, false)};
         TRY(write_part(number, [&](const Sink& sink) -> Result<> {
-            return run_program(reducer, TRY(merge(partitions_[number], spare)), sink, state_);
+            Source sorted = TRY(merge(partitions_[number], spare));
+            return run_program(reducer, std::move(sorted), sink, state_);
         }));
     }
     return {};

@@ -142,6 +142,7 @@ def test_folders_go_in_and_out_and_no_key_leads_outside(node, cli, tmp_path):
     cli("file", "put", "-r", "tree", "s3://trees/t")
     cli("file", "put", "-", "trees/u2", input="two")
     cli("file", "put", "-", "trees/u2", "--if-absent", input="three", code=4)
+    assert "both the source" in cli("file", "mv", "trees/u2", "trees/", code=2)
     cli("file", "mv", "trees/t/", "trees/u")
     cli("file", "get", "-r", "trees/u", "copy")
     assert subprocess.run(["diff", "-r", "tree", "copy"], check=False).returncode == 0
@@ -152,6 +153,22 @@ def test_folders_go_in_and_out_and_no_key_leads_outside(node, cli, tmp_path):
     assert cli("file", "rm", "-r", "trees/u") == "Deleted 3 files.\n"
     assert cli("file", "get", "trees/u2", "-") == "two"
     assert "not empty" in cli("file", "bucket", "drop", "trees", code=5)
+
+
+def test_no_link_in_a_folder_is_left_out_silently(node, cli, tmp_path):
+    for folder in ("tree", "far"):
+        (tmp_path / folder).mkdir()
+        (tmp_path / folder / "a").write_text(folder + "\n")
+    (tmp_path / "tree/link").symlink_to("../far")
+    cli("file", "bucket", "create", "links")
+    cli("file", "put", "-r", "tree", "links/")
+    assert paths_in(node, "links") == ["links/a", "links/link/a"]
+    assert cli("mapreduce", "--input", "tree", "--reducers", 1) == "far\ntree\n"
+    for target in ("nowhere", "."):
+        (tmp_path / "tree/bad").symlink_to(target)
+        assert "tree/bad" in cli("file", "put", "-r", "tree", "links/", code=1)
+        assert "tree/bad" in cli("mapreduce", "--input", "tree", code=1)
+        (tmp_path / "tree/bad").unlink()
 
 
 def test_a_job_reads_files_keys_and_topics(node, cli):
@@ -191,8 +208,8 @@ def test_a_path_has_the_rights_of_its_key(cluster):
     for bucket in ("own", "shared", "secret"):
         surely(node, "FILE.CREATE", bucket)
         surely(node, "FILE.PUT", f"{bucket}/a", "x")
-    add_user(node, "ann", "--rules", "+@all ~own/* %R~shared/* ~secret/b ~secret")
     close(cluster)
+    add_user(node, "ann", "--rules", "+@all ~own/* %R~shared/* ~secret/b ~secret")
     allowed = ["COPY shared/a own/b", "RENAME own/b secret/b", "LIST shared", "DELETE own/x PREFIX"]
     refused = """GET secret/a, INFO secret/a, PUT shared/b x, LIST secret, LIST secret/b, STATS,
         UPLOADS secret, DELETE secret/b PREFIX, COPY secret/a own/c, COPY own/a shared/c,

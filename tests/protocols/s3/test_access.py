@@ -7,10 +7,13 @@ import os
 from unittest import mock
 
 import botocore.auth
+import botocore.awsrequest
+import botocore.credentials
 import pytest
 from _cluster import Cluster
 from _etcd import certificates
-from _s3 import MIB, PATIENCE, aws, client, code_of, content, make_bucket, rclone, send
+from _s3 import MIB, PATIENCE, aws, client, code_of, content, crc32_text, endpoint, make_bucket
+from _s3 import rclone, send
 from _tap import poll
 from _users import add_user, close, operate, order
 
@@ -71,6 +74,34 @@ def test_a_presigned_url_allows_one_request_for_a_time(node, root, bucket, versi
     brief = s3.generate_presigned_url("get_object", name, ExpiresIn=1)
     poll(lambda: b"has expired" in send(node, "GET", brief)[2], PATIENCE, "the end of the URL")
     assert content(s3, bucket, "a b") == b"v"
+
+
+def test_headers_in_a_presigned_url_count_in_any_case(node, root, s3, bucket):
+    def put(body, parameters):
+        url = f"{endpoint(node)}/{bucket}/k"
+        request = botocore.awsrequest.AWSRequest("PUT", url, params=parameters)
+        key = botocore.credentials.Credentials(*root)
+        botocore.auth.S3SigV4QueryAuth(key, "s3", "us-east-1").add_auth(request)
+        return send(node, "PUT", request.prepare().url, body)[0]
+
+    assert put(b"any", {"x-amz-checksum-crc32": crc32_text(b"")}) == 200, "as JavaScript signs"
+    for name in ("x-amz-checksum-crc32", "X-Amz-Checksum-Crc32"):
+        promise = {name: crc32_text(b"right"), "X-Amz-Meta-Kind": "note"}
+        assert (put(b"right", promise), put(b"wrong", promise)) == (200, 400)
+    assert put(b"plain", {"X-Amz-Server-Side-Encryption": "AES256"}) == 501
+    assert s3.head_object(Bucket=bucket, Key="k")["Metadata"] == {"kind": "note"}
+    assert content(s3, bucket, "k") == b"right"
+
+
+@pytest.mark.parametrize("is_gmt", [True, False], ids=["GMT", "-0000"])
+def test_version_4_takes_its_time_from_date_too(node, root, is_gmt):
+    request = botocore.awsrequest.AWSRequest("GET", endpoint(node) + "/", {"Date": "now"})
+    key = botocore.credentials.Credentials(*root)
+    date_of = functools.partial(botocore.auth.formatdate, usegmt=is_gmt)
+    with mock.patch.object(botocore.auth, "formatdate", date_of):
+        botocore.auth.S3SigV4Auth(key, "s3", "us-east-1").add_auth(request)
+    assert "X-Amz-Date" not in request.headers
+    assert send(node, "GET", "/", headers=dict(request.headers))[0] == 200
 
 
 def test_an_old_request_cannot_be_replayed(node, root):

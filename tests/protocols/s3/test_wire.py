@@ -188,3 +188,21 @@ def test_a_stalled_upload_is_ended(cluster):
         with pytest.raises(http.client.RemoteDisconnected):
             http.client.HTTPResponse(link).begin()
     poll(lambda: node.metric("asterias_s3_connections") == 0, PATIENCE, "no connection")
+
+
+@pytest.mark.parametrize(
+    "lines, status",
+    [
+        ("Content-Range: bytes 2-4/5\r\nContent-Length: 3\r\n\r\nole", 501),
+        ("x-amz-copy-source: {}/k\r\nx-amz-copy-source-range: bytes=0-1\r\n\r\n", 400),
+        ("\r\nother", 411),
+    ],
+    ids=["a piece", "the copy of a piece", "no length"],
+)
+def test_a_put_that_would_store_other_bytes_than_meant_is_refused(node, s3, bucket, lines, status):
+    s3.put_object(Bucket=bucket, Key="k", Body=b"whole")
+    with socket.create_connection(node.s3, PATIENCE) as link, link.makefile("rb") as answer:
+        head = f"PUT /{bucket}/k HTTP/1.1\r\nHost: localhost\r\n"
+        link.sendall((head + lines.format(bucket)).encode())
+        assert int(answer.readline().split()[1]) == status
+    assert content(s3, bucket, "k") == b"whole"

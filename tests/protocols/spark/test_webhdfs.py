@@ -97,6 +97,17 @@ def test_files_and_folders_behave_as_in_hdfs(cluster):
 
 
 @pytest.mark.cluster(nodes=1, s3=True)
+def test_a_client_without_a_login_may_use_a_name_of_http_names(cluster):
+    node = cluster.nodes[0]
+    assert node.terminate(120) == 0
+    node.options += ["--http-names", "files.example"]
+    node.start()
+    cluster.wait_ready(120)
+    assert Hdfs(node, Host="files.example")("GETHOMEDIRECTORY", "/") == "/"
+    assert Hdfs(node, Host="other.example")("GETHOMEDIRECTORY", "/") == "AccessControlException"
+
+
+@pytest.mark.cluster(nodes=1, s3=True)
 def test_a_user_reaches_only_its_own_paths(cluster):
     node = cluster.nodes[0]
     close(cluster)

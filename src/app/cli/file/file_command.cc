@@ -151,6 +151,8 @@ Result<> move_files(FileClient& client, const FileOptions& options) {
     } else if (to.ends_with('/') || !to.contains('/')) {
         to = as_folder(to) + from.substr(from.rfind('/') + 1);
     }
+    if (from == to)
+        return fail(Errc::InvalidArgument, shown(from) + " is both the source and the target");
     TRY(client.rename(from, to, options.replaces));
     report_change(options, bytes_field("from", from).merge(bytes_field("to", to)),
                   "Moved " + shown(from) + " to " + shown(to));

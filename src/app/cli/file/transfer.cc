@@ -81,7 +81,7 @@ Result<std::vector<Copied>> files_to_put(const FileOptions& options) {
         for (const std::string& relative : TRY(files_below(source)))
             all.push_back({fs::path(source) / relative, as_folder(target) + relative});
     }
-    std::ranges::stable_sort(all, {}, &Copied::stored);
+    std::ranges::sort(all, {}, [](const Copied& one) { return std::tie(one.stored, one.local); });
     if (const auto twice = std::ranges::adjacent_find(all, {}, &Copied::stored); twice != all.end())
         return fail(Errc::InvalidArgument, shown(twice[0].local) + " and " + shown(twice[1].local) +
                                                " would both become " + shown(twice->stored));
@@ -105,7 +105,8 @@ Result<> get_one(FileClient& client, const FileInfo& file, const fs::path& local
     const FileProgress progress = tally.progress_of(file.path, file.size);
     std::error_code error;
     if (fs::is_other(fs::status(local, error))) {  // such as /dev/null, which must not be replaced
-        TRY(client.get(file, 0, TRY(LocalFile::create(local)).descriptor(), progress));
+        const LocalFile device = TRY(LocalFile::create(local));
+        TRY(client.get(file, 0, device.descriptor(), progress));
         tally.add(file, local, 0);
         return {};
     }
@@ -157,10 +158,11 @@ Result<> put_files(FileClient& client, const FileOptions& options) {
         const LocalFile source =
             TRY(local == "-" ? LocalFile::copy_of(STDIN_FILENO, "standard input")
                              : LocalFile::open(local));
+        const uint64_t size = TRY(source.size());
         const PutResult put =
             TRY(client.put(stored, source.descriptor(),
                            {options.type, options.if_absent, true, options.part_bytes,
-                            tally.progress_of(stored, TRY(source.size()))}));
+                            tally.progress_of(stored, size)}));
         tally.add(put.file, stored, put.resumed_bytes);
     }
     tally.print("Stored");
