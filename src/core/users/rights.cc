@@ -12,6 +12,13 @@ bool is_unrestricted_grant(const Grant& grant) {
     return grant.commands().all();
 }
 
+// Running programs is a right of its own: -@write takes it away, but +@write does not give it.
+CommandSet given_by(std::string_view name, CommandSet named, const Vocabulary& vocabulary) {
+    const CommandSet *jobs = vocabulary.find("@job"), *admin = vocabulary.find("@admin");
+    if (jobs && admin && (name == "@write" || name == "@slow")) named &= ~(*jobs & *admin);
+    return named;
+}
+
 }  // namespace
 
 const CommandSet* Vocabulary::find(std::string_view name) const {
@@ -28,7 +35,10 @@ Grant::Grant(const Selector& selector, const Vocabulary& vocabulary) {
     for (const std::string_view rule : selector.commands) {
         const std::string_view name = rule.substr(1);
         if (const CommandSet* named = vocabulary.find(name)) {
-            rule[0] == '+' ? commands_ |= * named : commands_ &= ~*named;
+            if (rule[0] == '+')
+                commands_ |= given_by(name, *named, vocabulary);
+            else
+                commands_ &= ~*named;
             std::erase_if(arguments_, [&](const auto& one) { return (one.first & *named).any(); });
             continue;
         }

@@ -112,11 +112,11 @@ TEST(JobCron, CountsTheTicksOfAnOutageAndRepeatsNoneWhenTheClockGoesBack) {
 
 TEST(JobSchedule, FollowsCrontab) {
     constexpr int64_t kDay = 86'400'000;  // day 0 was a Thursday
-    const std::pair<const char*, int64_t> kFirstTicks[] = {
+    const std::pair<const char*, int64_t> first_ticks[] = {
         {"*/15 * * * *", 900'000}, {"@Daily\r\n", kDay},        {"0 0 * * SAT-sun", 2 * kDay},
         {"0 0 * * 7", 3 * kDay},   {"0 0 3,9 * mon", 2 * kDay}, {"0 0 29 feb *", 789 * kDay},
         {"@every 90s", 90'000}};
-    for (const auto& [text, first_ms] : kFirstTicks)
+    for (const auto& [text, first_ms] : first_ticks)
         EXPECT_EQ(read_schedule(text).value().next_after(0), first_ms) << text;
     for (const char* text : {"", "* * * *", "60 * * * *", "5-1 * * * *", "*/0 * * * *",
                              "0 0 30 2 *", "1, * * * *", "@every 0s", "@reboot"})

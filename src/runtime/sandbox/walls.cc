@@ -67,6 +67,9 @@ Result<Mount> readable(const Policy& policy, const std::string& path) {
             return !real_top.empty() && lies_in(real, real_top);
         }))
         return fail(Errc::InvalidArgument, path + " leads out of the setting jobs-paths");
+    if (lies_in(real, "/proc"))
+        return fail(Errc::InvalidArgument,
+                    path + " would show the processes of the node; name another folder");
     for (const std::string& hidden : policy.hidden)
         if (const fs::path own = real_path(hidden);
             !own.empty() && (lies_in(own, real) || lies_in(real, own)))
@@ -120,7 +123,7 @@ Result<> bring_within_reach(std::vector<Mount>& mounts) {
 Result<std::string> find_bubblewrap() {
     const char* given = std::getenv("PATH");  // NOLINT(concurrency-mt-unsafe): one thread
     for (const auto folder : std::views::split(std::string_view(given ? given : "/usr/bin"), ':')) {
-        const std::string path = std::string(std::string_view(folder)) + "/bwrap";
+        std::string path = std::string(std::string_view(folder)) + "/bwrap";
         if (path.starts_with('/') && ::access(path.c_str(), X_OK) == 0) return path;
     }
     return fail(Errc::NotFound, "bwrap is not installed; run apt install bubblewrap on the node");
@@ -196,6 +199,7 @@ Result<Walls> prepare_walls(const Plan& plan) {
     Walls walls{.ports = TRY(free_ports(plan.ports))};
     const auto account = TRY(account_of(plan.policy.user));
     std::vector<Mount> mounts;
+    mounts.reserve(plan.paths.size() + 1);
     for (const std::string& path : plan.paths)
         mounts.push_back(TRY(readable(plan.policy, path)));
     if (!plan.directory.empty()) mounts.push_back(TRY(lasting(plan, account, walls.lock)));

@@ -3,6 +3,7 @@ import json
 import os
 import pathlib
 import signal
+import uuid
 
 import pytest
 from _cluster import Cluster
@@ -78,6 +79,8 @@ def test_a_program_sees_and_writes_only_its_own_folders(node, tmp_path):
     for path in (node.data, pathlib.Path(node.data).parent, tmp_path / "link"):
         refused = job(node, "run", "--read", path, "--", "true", code=FAILED)
         assert "files of the node itself" in refused.stderr
+    refused = job(node, "run", "--read", "/proc", "--", "true", code=FAILED)
+    assert "processes of the node" in refused.stderr
 
 
 def test_the_limits_hold_for_all_processes_together(node):
@@ -127,6 +130,16 @@ def test_mistakes_are_named(node):
     assert "minute" in job(node, "cron add", "a", "61 * * * *", "--", "true", code=USAGE).stderr
     assert "'copys'" in str(surely(node, "JOB.RUN", "a", '{"command": ["true"], "copys": 2}'))
     job(node, "logs", "nobody", code=CHECK_FAILED)
+
+
+@pytest.mark.parametrize("rules, may", [("+@read +@write +@slow", False), ("+@all -@write", False),
+                                        ("+@job +@write", True), ("+job.run +job.cron +@write", True)])
+def test_starting_a_program_is_a_right_of_its_own(node, rules, may):
+    name, spec = uuid.uuid4().hex, '{"command": ["true"]}'
+    assert surely(node, "ACL", "SETUSER", name, "on", ">" + name, "~*", *rules.split()) == "OK"
+    for words in (["JOB.RUN", "a", spec], ["JOB.CRON", "a", "@daily", spec]):
+        verdict = str(surely(node, "ACL", "DRYRUN", name, *words))
+        assert verdict == "OK" if may else "no permissions" in verdict
 
 
 def test_nothing_runs_without_the_setting_or_without_a_sandbox(start_cluster, monkeypatch):
