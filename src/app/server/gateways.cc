@@ -219,7 +219,8 @@ edge::DoorHost Gateways::host(ShardId shard) {
     s3.names = host.settings.http.names;
     s3.takes_plain = proxy.takes_plain_password;
     if (shard == ShardId(0))
-        host.settings.jobs = job_options(parts_.settings, parts_.node.member(shard));
+        host.settings.jobs =
+            job_options(parts_.settings, parts_.node.member(shard), parts_.runtime.shard(shard));
     host.settings.dns.advertised_host = parts_.settings.advertise;
     host.settings.kafka.advertised = broker_address(parts_.settings);
     host.settings.kafka.find_brokers = std::bind_front(&Gateways::find_brokers, this, shard);

@@ -21,7 +21,8 @@ std::string address_for_programs(const config::Settings& settings) {
 
 }  // namespace
 
-edge_job::Options job_options(const config::Settings& settings, node::NodeShard& member) {
+edge_job::Options job_options(const config::Settings& settings, node::NodeShard& member,
+                              port::Shard& shard) {
     edge_job::Options options = settings.jobs;
     options.membership = [&member] {
         edge_job::Membership now;
@@ -37,7 +38,7 @@ edge_job::Options job_options(const config::Settings& settings, node::NodeShard&
     if (options.memory_bytes == 0) options.memory_bytes = memory_allowed() / 2;
     options.host = address_for_programs(settings);
     options.launcher = sandbox::make_launcher(
-        member.shard(),
+        shard,
         {.user = options.user,
          .nice = options.nice,
          .directories = settings.data + "/programs",

@@ -6,7 +6,9 @@
 
 namespace asterias::app {
 
-// On the shard of `member`, which outlives the result.
-edge_job::Options job_options(const config::Settings& settings, node::NodeShard& member);
+// On the shard of `member`, which outlives the result. `shard` is that of the runtime itself,
+// since the one of the member may be a wrapper that cuts links.
+edge_job::Options job_options(const config::Settings& settings, node::NodeShard& member,
+                              port::Shard& shard);
 
 }  // namespace asterias::app
