@@ -31,7 +31,7 @@ std::set<KeyspaceId> owners_of(const std::vector<Part>& parts) {
 // Every node listens to these all the time, which says nothing about its clients.
 bool is_counted(const Selection& selection) {
     return selection.facet != kv::Facet::Flows && selection.facet != kv::Facet::Consumers &&
-           selection.facet != kv::Facet::Topics;
+           selection.facet != kv::Facet::Topics && !kv::is_log(selection.facet);
 }
 
 }  // namespace
