@@ -219,6 +219,8 @@ def run_driver(home: str, masters: str, mebibytes: str, *arguments: str) -> int:
         "spark.driver.bindAddress": os.environ["JOB_HOST"],
         "spark.driver.memory": f"{int(mebibytes) // 2}m",
         "spark.ui.enabled": "false",
+        # Two workers on one machine do not see each other's files.
+        "spark.shuffle.readHostLocalDisk": "false",
         "spark.sql.shuffle.partitions": "8",
         "spark.sql.session.timeZone": "UTC",
     }
