@@ -80,12 +80,16 @@ Outcome<job::Spec> driver_of(Site& site, const Options& options, const std::stri
     return spec;
 }
 
+// Spark merges the two outputs of a script, so the caller says which of them it is.
+enum class Printed { Results, Messages };
+
 // Returns the exit code of the driver.
-Outcome<int> run_driver(Site& site, const std::string& name, job::Spec spec, bool json) {
+Outcome<int> run_driver(Site& site, const std::string& name, job::Spec spec, Printed printed,
+                        bool json) {
     spec.is_followed = true;
     TRY(site.jobs().start(name, std::move(spec)));
     app::JobClient::Following how{.confirms = true, .passes_signals = true};
-    if (json)
+    if (json || printed == Printed::Messages)
         how.take = [](uint64_t, bool, std::string_view bytes) {
             std::fwrite(bytes.data(), 1, bytes.size(), stderr);
         };
@@ -110,7 +114,7 @@ Outcome<int> submit(const Options& options) {
     add_words(spec, options.arguments);
     spec.demand.restarts = options.restarts;
     if (!options.detaches && !options.restarts)
-        return run_driver(site, name, std::move(spec), options.json);
+        return run_driver(site, name, std::move(spec), Printed::Results, options.json);
     TRY(site.jobs().start(name, std::move(spec)));
     if (options.json)
         app::print_json(json::Object().add("name", name));
@@ -160,7 +164,8 @@ Outcome<int> map_and_reduce(const mapreduce::Job& job, const Options& options) {
     job::Spec spec = TRY(driver_of(site, options, own));
     spec.inputs.push_back({".job.json", Bytes::copy(*description)});
     add_words(spec, {".lib/pyspark_asterias/mapreduce.py", ".job.json"});
-    return run_driver(site, kPrograms + "driver/" + own, std::move(spec), job.json);
+    return run_driver(site, kPrograms + "driver/" + own, std::move(spec), Printed::Messages,
+                      job.json);
 }
 
 int code_of(const Outcome<int>& outcome) { return outcome ? *outcome : outcome.error(); }
