@@ -259,6 +259,9 @@ Verdict check_arguments(const Grant& grant, const CommandSpec& spec, const Reque
             if (request.size() < 4 || grant.covers(Space::Key, users::kRead, request[3].view()))
                 return {};
             return Denial{Reason::Key, request[3].view(), 3};
+        case CommandId::AsteriasApply:  // the staged commands are checked when they run
+            if (grant.allows(Space::Key, users::kReadWrite, request[1].view())) return {};
+            return Denial{Reason::Key, request[1].view(), 1};
         case CommandId::AsteriasFence:  // it can shut the holder of the lock out
             if (grant.allows(Space::Key, users::kWrite, request[1].view())) return {};
             return Denial{Reason::Key, request[1].view(), 1};
