@@ -51,14 +51,15 @@ Scope::~Scope() {
 
 Task<void> Scope::close() {
     stop_ = true;
-    if (active_ == 0) co_return;
     struct Awaiter {
         Scope& scope;
         bool await_ready() const noexcept { return scope.active_ == 0; }
         void await_suspend(std::coroutine_handle<> h) { scope.closer_ = h; }
         void await_resume() const noexcept {}
     };
-    co_await Awaiter{*this};
+    // The closer resumes in a later turn, and the owner may have spawned another task by then.
+    while (active_ > 0)
+        co_await Awaiter{*this};
 }
 
 }  // namespace asterias::port

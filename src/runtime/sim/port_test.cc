@@ -157,6 +157,25 @@ TEST_F(PortTest, ScopeCloseWaitsForTheLastTask) {
     EXPECT_EQ(alive, 0);
 }
 
+TEST_F(PortTest, ScopeCloseWaitsForATaskThatBeginsJustBehindTheLastOne) {
+    port::Scope inner(shard);
+    int alive = 0;
+    bool first = false, late = false, closed = false;
+    inner.spawn("first", sleep_then(shard, milliseconds(100), first, Tracer(&alive)));
+    const auto start_late = [](port::Shard& shard, port::Scope& inner, Task<void> task) -> Task<> {
+        co_await port::sleep(shard, milliseconds(100));
+        inner.spawn("late", std::move(task));
+    };
+    scope.spawn("tick", start_late(shard, inner,
+                                   sleep_then(shard, milliseconds(200), late, Tracer(&alive))));
+    scope.spawn("close", await_scope(inner, closed));
+    world.run_for(milliseconds(200));
+    EXPECT_TRUE(first);
+    EXPECT_FALSE(closed);
+    run();
+    EXPECT_TRUE(late && closed);
+}
+
 TEST_F(PortTest, AnUnclosedScopeIsABug) {
     bool done = false;
     int alive = 0;
