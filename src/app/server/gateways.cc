@@ -9,6 +9,7 @@
 #include "edge/delivery/door.h"
 #include "edge/kafka/coordinator/finisher.h"
 #include "edge/proxy/node/board.h"
+#include "edge/s3/door.h"
 #include "service/cluster/services.h"
 
 namespace asterias::app {
@@ -182,6 +183,7 @@ void Gateways::visit(ShardId from, std::vector<ShardId> route,
 
 edge::DoorHost Gateways::host(ShardId shard) {
     edge::DoorHost host;
+    host.make_s3 = edge_s3::make_door;
     host.address = [this, &settings = parts_.settings](std::string_view name) {
         // With port 0 the first shard has got any port, and the others share it.
         if (const auto taken = addresses_.find(name); taken != addresses_.end())
@@ -219,8 +221,8 @@ edge::DoorHost Gateways::host(ShardId shard) {
     s3.names = host.settings.http.names;
     s3.takes_plain = proxy.takes_plain_password;
     if (shard == ShardId(0))
-        host.settings.jobs =
-            job_options(parts_.settings, parts_.node.member(shard), parts_.runtime.shard(shard));
+        host.settings.jobs = job_options(parts_.settings, parts_.settings_file,
+                                         parts_.node.member(shard), parts_.runtime.shard(shard));
     host.settings.dns.advertised_host = parts_.settings.advertise;
     host.settings.kafka.advertised = broker_address(parts_.settings);
     host.settings.kafka.find_brokers = std::bind_front(&Gateways::find_brokers, this, shard);

@@ -3,4 +3,4 @@ module(DEPS base wire/json wire/admin port core/catalogue core/trust core/users 
             service/node/shard service/cluster service/node edge/shared edge/all edge/delivery
             edge/capture edge/job runtime/sandbox edge/proxy edge/kafka edge/http edge/web
             edge/dashboard client/console client app/config app/admin wire core/catalogue
-            core/users facet/rights)
+            core/users facet/rights edge/s3)

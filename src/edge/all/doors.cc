@@ -13,7 +13,6 @@
 #include "edge/kafka/door.h"
 #include "edge/proxy/door.h"
 #include "edge/resp/door.h"
-#include "edge/s3/door.h"
 #include "edge/shared/gateway.h"
 
 namespace asterias::edge {
@@ -28,21 +27,28 @@ enum class Port : uint8_t {
 
 struct Row {
     std::string_view name;
-    std::unique_ptr<Door> (*make)(Gateway&, DoorOptions, const DoorSettings&);
+    std::unique_ptr<Door> (*make)(Gateway&, DoorOptions, const DoorHost&);
     Port port = Port::Always;
 };
 
 // For a door without settings of its own.
 template <auto Make>
-std::unique_ptr<Door> plain(Gateway& gateway, DoorOptions options, const DoorSettings&) {
+std::unique_ptr<Door> plain(Gateway& gateway, DoorOptions options, const DoorHost&) {
     return Make(gateway, std::move(options));
 }
 
 template <auto Make, auto Member>
-std::unique_ptr<Door> with(Gateway& gateway, DoorOptions options, const DoorSettings& settings) {
-    auto own = settings.*Member;
+std::unique_ptr<Door> with(Gateway& gateway, DoorOptions options, const DoorHost& host) {
+    auto own = host.settings.*Member;
     static_cast<DoorOptions&>(own) = std::move(options);
     return Make(gateway, std::move(own));
+}
+
+std::unique_ptr<Door> make_s3(Gateway& gateway, DoorOptions options, const DoorHost& host) {
+    CHECK(host.make_s3, "a host that opens the S3 port brings its door");
+    edge_web::Options own = host.settings.s3;
+    static_cast<DoorOptions&>(own) = std::move(options);
+    return host.make_s3(gateway, std::move(own));
 }
 
 // HTTP is the first, so that it answers health checks while the other doors drain.
@@ -54,7 +60,7 @@ constexpr Row kDoors[] = {
     {"dns", with<edge_dns::make_door, &DoorSettings::dns>, Port::Optional},
     {"amqp", plain<edge_amqp::make_door>, Port::Optional},
     {"kafka", with<edge_kafka::make_door, &DoorSettings::kafka>, Port::Optional},
-    {"s3", with<edge_s3::make_door, &DoorSettings::s3>, Port::Optional},
+    {"s3", make_s3, Port::Optional},
     {"delivery", plain<edge_delivery::make_door>, Port::None},
     {"capture", plain<edge_capture::make_door>, Port::None},
     {"collector", plain<edge_collector::make_door>, Port::None},
@@ -70,8 +76,7 @@ Doors::Doors(Gateway& gateway, DoorHost host)
     for (const Row& row : kDoors) {
         const auto address = row.port == Port::None ? port::Address() : host_.address(row.name);
         if (row.port == Port::Optional && address.port == 0) continue;
-        doors_.push_back({row.name,
-                          row.make(gateway, options_of(row.name, address), host_.settings),
+        doors_.push_back({row.name, row.make(gateway, options_of(row.name, address), host_),
                           row.port == Port::Always || address.port != 0});
     }
     gateway.on_tuned = [this] {

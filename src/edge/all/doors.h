@@ -23,6 +23,8 @@ struct DoorHost {
         listen{};
     size_t descriptors = SIZE_MAX;  // for the connections of all doors of the shard
     DoorSettings settings{};
+    // The door of S3 needs the hashes of OpenSSL, which the simulator does not link.
+    std::unique_ptr<Door> (*make_s3)(Gateway&, edge_web::Options) = nullptr;
 };
 
 class Doors {

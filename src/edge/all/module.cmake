@@ -1,2 +1,2 @@
 module(COLD DEPS base port edge/shared edge/resp edge/http edge/etcd edge/dns edge/amqp edge/flow
-            edge/proxy edge/delivery edge/capture edge/job edge/collector edge/kafka edge/s3 edge/web)
+            edge/proxy edge/delivery edge/capture edge/job edge/collector edge/kafka edge/web)
