@@ -5,9 +5,11 @@ import json
 import os
 import pathlib
 import random
+import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 import time
 from typing import Any
 
@@ -25,8 +27,8 @@ NOON_MS = 1_772_366_400_000  # 2026-03-01T12:00Z
 
 
 class Site:
-    def __init__(self, cluster: SecureCluster) -> None:
-        self.cluster = cluster
+    def __init__(self, cluster: SecureCluster, home: str) -> None:
+        self.cluster, self.home = cluster, home
         nodes = ",".join("%s:%d" % node.resp for node in cluster.nodes)
         authority = cluster.operator.does("profile", "authority")
         self.store = Connection(Access(nodes, "admin", cluster.login.password, True, authority))
@@ -99,7 +101,33 @@ def word_count(site: Site) -> None:
     error = spark.communicate()[1]
     assert spark.returncode == 1 and "files:data/books/" in error and "no luck" in error, error
     listed = site.run("file", "ls", "data", "--recursive")
-    assert "failed" not in listed and "_mapreduce" not in listed, listed
+    assert "failed" not in listed and "_temporary" not in listed, listed
+
+
+def other_master(site: Site) -> None:
+    """--master, and the package as pip installs it, each with a Spark of one process."""
+    site.store.call("TOPIC.CREATE", "counted")
+    site.store.pipeline([("TOPIC.APPEND", "counted", i) for i in range(3)])
+    script = HERE / "spark/count.py"
+    local = ("--master", "local[1]", "--home", site.home)
+    assert "records: 3" in site.run("spark", "submit", *local, script)
+    access = site.store.access
+    with tempfile.TemporaryDirectory() as folder:
+        source = shutil.copytree(HERE.parents[1] / "python", f"{folder}/source")
+        pip = [f"{site.home}/bin/python3", "-m", "pip", "install", "--quiet", "--no-index"]
+        subprocess.run([*pip, "--no-build-isolation", "-t", f"{folder}/lib", source], check=True)
+        variables = {
+            "PATH": f"{site.home}/bin:{site.home}/lib/jvm/bin:/usr/bin:/bin",
+            "PYTHONPATH": f"{folder}/lib",
+            "SPARK_LOCAL_IP": "127.0.0.1",
+            "ASTERIAS_NODES": access.nodes,
+            "ASTERIAS_USER": access.user,
+            "ASTERIAS_PASSWORD": access.password,
+            "ASTERIAS_TLS": "1",
+            "ASTERIAS_AUTHORITY": access.authority,
+        }
+        printed = subprocess.check_output([pip[0], script], env=variables, cwd=folder, text=True)
+    assert "records: 3" in printed, printed
 
 
 def sales(site: Site) -> None:
@@ -108,7 +136,8 @@ def sales(site: Site) -> None:
     books: dict[int, list[int]] = collections.defaultdict(list)
 
     def sell(minute: int, counts: bool = True) -> None:
-        cents, when = random.randrange(1, 2000), NOON_MS + minute * 60_000 + random.randrange(60_000)
+        cents = random.randrange(1, 2000)
+        when = NOON_MS + minute * 60_000 + random.randrange(60_000)
         once = ("ASTERIAS.REQUEST", random.randbytes(8).hex(), 1)
         site.store.call(*once, "TOPIC.APPEND", "sales", cents, "TIME", when)
         books[minute] += [cents] if counts else []
@@ -176,7 +205,7 @@ def sales(site: Site) -> None:
     await_sums("minutes2")
 
 
-CHECKS = {check.__name__: check for check in (formats, word_count, sales)}
+CHECKS = {check.__name__: check for check in (formats, other_master, word_count, sales)}
 
 
 def main(names: list[str]) -> int:
@@ -186,7 +215,7 @@ def main(names: list[str]) -> int:
     home = installed_prefix("spark", "pyspark>=4.1", "spark-submit")
     options = ("--jobs", "--jobs-paths", str(home), "--jobs-memory", "8GiB")
     with SecureCluster(s3=True, options=options) as cluster:
-        site = Site(cluster)
+        site = Site(cluster, str(home))
         for bucket in ("data", "checkpoints"):
             site.run("file", "bucket", "create", bucket)
         size = ("--workers", 2, "--cores", 1, "--port", free_ports(1)[0])

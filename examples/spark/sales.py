@@ -11,13 +11,14 @@ keyspace = sys.argv[1]
 spark = SparkSession.builder.getOrCreate()
 
 sales = spark.readStream.format("asterias").schema("value long, timestamp timestamp")
+minute = functions.date_format("window.start", "yyyy-MM-dd'T'HH:mm")
 minutes = (
     sales.option("topic", "sales")
     .load()
     .withWatermark("timestamp", "10 minutes")
     .groupBy(functions.window("timestamp", "1 minute"))
     .agg(functions.count("*").alias("sales"), functions.sum("value").alias("cents"))
-    .select(functions.date_format("window.start", "yyyy-MM-dd'T'HH:mm").alias("key"), "sales", "cents")
+    .select(minute.alias("key"), "sales", "cents")
 )
 
 
@@ -26,12 +27,13 @@ def store(changed: DataFrame, batch: int) -> None:
     rows.option("writeId", "minutes").option("batchId", batch).save()
 
 
-stream = minutes.writeStream.outputMode("update").foreachBatch(store).trigger(processingTime="1 second")
-query = stream.option("checkpointLocation", f"/checkpoints/{keyspace}").start()
+stream = minutes.writeStream.outputMode("update").trigger(processingTime="1 second")
+query = stream.foreachBatch(store).option("checkpointLocation", f"/checkpoints/{keyspace}").start()
 
 # Once this run has caught up, readers that follow the key sales-view see its keyspace. A later
 # restart must not take the view back from a newer run, so the write has a name.
 query.processAllAvailable()
 view = spark.createDataFrame([("sales-view", keyspace)], "key string, value string")
-view.write.format("asterias").mode("append").options(keyspace="default", writeId=f"view-{keyspace}").save()
+swap = view.write.format("asterias").mode("append").option("keyspace", "default")
+swap.option("writeId", f"view-{keyspace}").save()
 query.awaitTermination()

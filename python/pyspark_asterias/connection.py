@@ -15,7 +15,7 @@ SILENCE_SECONDS = 15
 
 
 class AsteriasError(Exception):
-    """The cluster has refused something or cannot be reached, or the job asks for the impossible."""
+    """The cluster has refused something or cannot be reached, or the job is impossible."""
 
 
 class Access:
@@ -97,8 +97,9 @@ class Connection:
         self.close()
 
     def close(self) -> None:
-        for part in self.link or ():
-            part.close()
+        if self.link:
+            self.link[1].close()
+            self.link[0].close()
         self.link = None
 
     def call(self, *command: Word) -> Any:

@@ -194,7 +194,8 @@ def run_master(home: str, masters: str) -> int:
     programs = prepare(home, "info", settings)
     port = address_of(masters.split(",")[0])[1]
     words = f"--host {os.environ['JOB_HOST']} --port {port} --webui-port 0".split()
-    return supervise([f"{programs}/spark-class", "org.apache.spark.deploy.master.Master", *words], None)
+    master = [f"{programs}/spark-class", "org.apache.spark.deploy.master.Master", *words]
+    return supervise(master, None)
 
 
 def run_worker(home: str, masters: str, mebibytes: str, cores: str) -> int:
@@ -238,7 +239,9 @@ def main(role: str, home: str, masters: str, *rest: str) -> int:
     try:
         if role == "master":
             return run_master(home, masters)
-        return run_worker(home, masters, *rest) if role == "worker" else run_driver(home, masters, *rest)
+        if role == "worker":
+            return run_worker(home, masters, *rest)
+        return run_driver(home, masters, *rest)
     except AsteriasError as error:
         print(f"spark: {error}", file=sys.stderr)
         return 1

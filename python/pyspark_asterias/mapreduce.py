@@ -68,9 +68,7 @@ def results(spark: SparkSession, job: Job) -> Any:
     if job["reducers"] == 0:
         return lines
     ordered = lines.map(lambda line: (line, None)).repartitionAndSortWithinPartitions(
-        job["reducers"],
-        lambda line: zlib.crc32(order_of(line)[0]),
-        keyfunc=order_of,
+        job["reducers"], lambda line: zlib.crc32(order_of(line)[0]), keyfunc=order_of
     )
     return ordered.mapPartitionsWithIndex(lambda number, pairs: reduced(job, number, pairs))
 
@@ -78,9 +76,10 @@ def results(spark: SparkSession, job: Job) -> Any:
 def show_progress(spark: SparkSession, done: threading.Event) -> None:
     tracker = spark.sparkContext.statusTracker()
     while not done.wait(PROGRESS_SECONDS):
-        for stage in filter(None, map(tracker.getStageInfo, tracker.getActiveStageIds())):
-            tasks = f"{stage.numCompletedTasks} of {stage.numTasks}"
-            print(f"mapreduce: stage {stage.stageId + 1}, {tasks} tasks", file=sys.stderr)
+        for number in tracker.getActiveStageIds():
+            if stage := tracker.getStageInfo(number):
+                tasks = f"{stage.numCompletedTasks} of {stage.numTasks}"
+                print(f"mapreduce: stage {number + 1}, {tasks} tasks", file=sys.stderr)
 
 
 def write_whole(spark: SparkSession, job: Job) -> None:
@@ -89,10 +88,12 @@ def write_whole(spark: SparkSession, job: Job) -> None:
     output = hadoop.Path("/" + job["output"].rstrip("/"))
     files = output.getFileSystem(spark._jsc.hadoopConfiguration())
     if not files.getScheme().endswith("webhdfs"):
-        raise AsteriasError("Spark reaches the files at the S3 port; start the nodes with --s3-port")
+        raise AsteriasError(
+            "Spark reaches the files at the S3 port; start the nodes with --s3-port"
+        )
     if files.exists(output):
         raise AsteriasError(f"the output files:{job['output']} exists; remove it, or name another")
-    draft = hadoop.Path(output.getParent(), f"_mapreduce-{uuid.uuid4().hex}")
+    draft = hadoop.Path(output.getParent(), f"_temporary-{uuid.uuid4().hex}")
     try:
         lines = spark.createDataFrame(results(spark, job).map(lambda line: (line,)), "line binary")
         lines.select(lines.line.cast("string")).write.text(draft.toString())

@@ -22,8 +22,10 @@ def order_of(line: bytes) -> tuple[bytes, bytes]:
     return line.partition(b"\t")[0], line
 
 
-def piped(command: str, lines: Iterable[bytes], environment: dict[str, str], what: str) -> Iterator[bytes]:
-    """`what` names the program and its input, for the error. An empty command passes the lines on."""
+def piped(
+    command: str, lines: Iterable[bytes], environment: dict[str, str], what: str
+) -> Iterator[bytes]:
+    """`what` names the program and its input in an error. An empty command passes the lines on."""
     if not command:
         yield from lines
         return
@@ -36,8 +38,8 @@ def piped(command: str, lines: Iterable[bytes], environment: dict[str, str], wha
         env=os.environ | environment,
         start_new_session=True,
     )
+    assert child.stdin and child.stdout and child.stderr
     source, output, errors = child.stdin, child.stdout, child.stderr
-    assert source and output and errors
     last: collections.deque[bytes] = collections.deque(maxlen=LAST_LINES)
     failures: list[BaseException] = []
 

@@ -32,7 +32,7 @@ def bytes_of(value: Any) -> bytes:
 
 
 class KeyspaceTarget:
-    """A row replaces its key: with a string if the only other column is `value`, else with a hash."""
+    """A row replaces its key with a hash, or with a string if its only other column is `value`."""
 
     def __init__(self, connection: Connection, keyspace: str, columns: list[str]) -> None:
         if "key" not in columns or len(columns) < 2:
@@ -55,7 +55,10 @@ class KeyspaceTarget:
             return [("DEL", key)]
         if self.names == ["value"]:
             return [("SET", key, present[0][1])]
-        return [("DEL", key), ("HSET", key, *(word for pair in present for word in pair))]
+        words: list[Word] = ["HSET", key]
+        for pair in present:
+            words += pair
+        return [("DEL", key), words]
 
 
 class TopicTarget:

@@ -165,8 +165,11 @@ class Writer:
 
     def write(self, iterator: Iterator[Any]) -> WriterCommitMessage:
         with Connection(self.access) as connection:
-            kind = TopicTarget if self.topic else KeyspaceTarget
-            target = kind(connection, self.topic or self.keyspace, self.columns)
+            target: TopicTarget | KeyspaceTarget
+            if self.topic:
+                target = TopicTarget(connection, self.topic, self.columns)
+            else:
+                target = KeyspaceTarget(connection, self.keyspace, self.columns)
             rows = (target.commands(row) for batch in iterator for row in batch.to_pylist())
             # Spark pickles the message by the name of its class, which must therefore be its own.
             message = WriterCommitMessage()

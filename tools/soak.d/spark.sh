@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# shows: Spark reads and writes our data, and counts exactly while its driver, a worker and a leader die
+# shows: Spark reads and writes our data, and counts exactly while its parts and a leader die
 set -euo pipefail
 source tools/soak.d/shared.bash
 ./dev build release asterias

@@ -37,7 +37,8 @@ assert squares.rdd.getNumPartitions() == 2
 assert sorted(map(tuple, squares.collect())) == wanted
 typed = spark.sql("select 'h' as key, 7L as n, true as b, timestamp '2026-03-01 12:00:00' as t")
 write(typed, keyspace="squares")
-assert read("key string, n long, b boolean, t timestamp", keyspace="squares").collect() == typed.collect()
+hashes = read("key string, n long, b boolean, t timestamp", keyspace="squares")
+assert hashes.collect() == typed.collect()
 print("ok keyspaces")
 
 squares.write.parquet("/data/squares")
@@ -55,17 +56,20 @@ print("ok topics")
 def copy(checkpoint: str, **source: str) -> None:
     stream = spark.readStream.format("asterias").options(**source).load()
     sink = stream.writeStream.format("asterias").option("topic", checkpoint)
-    sink.option("checkpointLocation", f"/checkpoints/{checkpoint}").trigger(once=True).start().awaitTermination()
+    sink = sink.option("checkpointLocation", f"/checkpoints/{checkpoint}")
+    sink.trigger(once=True).start().awaitTermination()
 
 
 # Without its mark of the commit, Spark runs the batch again.
 copy("out", topic="in")
 hadoop = spark._jvm.org.apache.hadoop.fs
-assert hadoop.FileSystem.get(spark._jsc.hadoopConfiguration()).delete(hadoop.Path("/checkpoints/out/commits/0"), False)
+files = hadoop.FileSystem.get(spark._jsc.hadoopConfiguration())
+assert files.delete(hadoop.Path("/checkpoints/out/commits/0"), False)
 copy("out", topic="in")
 assert sorted((one.key, one.value) for one in read(topic="out").collect()) == wanted
 copy("changed", keyspace="live")
-assert [(one.key, one.value) for one in read(topic="changed").collect()] == [("a", "1"), ("a", None)]
+changes = [(one.key, one.value) for one in read(topic="changed").collect()]
+assert changes == [("a", "1"), ("a", None)]
 print("ok streams")
 
 spark.sparkContext.setLogLevel("OFF")

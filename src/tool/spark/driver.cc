@@ -28,7 +28,7 @@ Outcome<std::string> add_input(const Site& site, job::Spec& spec, const std::str
     std::string content(size, '\0');
     if (!std::ifstream(path, std::ios::binary).read(content.data(), std::ssize(content)))
         return site.fail(app::kUsage, "cannot read " + path);
-    const std::string name = std::filesystem::path(path).filename().string();
+    std::string name = std::filesystem::path(path).filename().string();
     if (name.find_first_of(",#") != name.npos)
         return site.fail(app::kUsage, "Spark takes no file whose name has , or #: " + name);
     spec.inputs.push_back({name, Bytes::copy(content)});

@@ -31,7 +31,9 @@ def write(connection, name, target, rows):
 
 def rows_of(connection, keyspace, columns, prefix=""):
     """A list for each partition."""
-    read = lambda one: reading.keyspace_rows(connection, keyspace, one, prefix, columns)  # noqa: E731
+    read = lambda one: reading.keyspace_rows(
+        connection, keyspace, one, prefix, columns
+    )  # noqa: E731
     return [sum(read(one), []) for one in reading.partitions_of(connection, keyspace)]
 
 
@@ -104,7 +106,9 @@ def test_the_changes_of_a_keyspace_are_rows(cluster):
         create(cluster.nodes[0], "changes", "KEYSPACE", "k")
         assert reading.topic_of_changes(link, "k") == "changes"
         link.pipeline([("SET", "k:a", b"\xff"), ("DEL", "k:a"), ("SET", "k:b", 5000 * "x")])
-        records = poll(lambda: (found := read_all(cluster.nodes[0], "changes"))[2:] and found, 60, "3")
+        records = poll(
+            lambda: (found := read_all(cluster.nodes[0], "changes"))[2:] and found, 60, "3"
+        )
         rows = [row for record in records for row in reading.change_of(record, 2, True)]
         assert [(row["key"], row["value"]) for row in rows] == [(b"a", b"\xff"), (b"a", None)]
         with pytest.raises(AsteriasError, match="longer than 4 KiB"):
@@ -176,10 +180,14 @@ def test_staged_commands_pass_no_right(cluster):
             assert root.call("MGET", "own:b", "private") == [None, b"1"]
             assert apply(job, good) == 1 and job.call("ASTERIAS.APPLY", "own:staged", "own:") == 0
 
-            assert rows_of(job, "default", [], "own:") == [[(b"own:a",), (b"own:b",), (b"own:staged",)]]
+            assert rows_of(job, "default", [], "own:") == [
+                [(b"own:a",), (b"own:b",), (b"own:staged",)]
+            ]
             with pytest.raises(AsteriasError, match="NOPERM"):
                 rows_of(job, "default", [])
-    with pytest.raises(AsteriasError, match="login as job"), connect(cluster, user="job", password="x") as link:
+    with pytest.raises(AsteriasError, match="login as job"), connect(
+        cluster, user="job", password="x"
+    ) as link:
         link.call("PING")
 
 
@@ -195,7 +203,10 @@ def test_mistakes_in_options_are_named():
             options = Options(given)
             options.allow([])
             options.access()
-    assert Options({"topic": "t", "nodes": "a, [::1]:7"}).access().addresses == [("a", 6379), ("::1", 7)]
+    assert Options({"topic": "t", "nodes": "a, [::1]:7"}).access().addresses == [
+        ("a", 6379),
+        ("::1", 7),
+    ]
     assert properties({"a": " \\\né"}) == "a=\\u0020\\u005c\\u000a\\u00e9\n"
 
 
@@ -203,7 +214,9 @@ def test_a_failing_program_is_reported_with_its_last_lines():
     lines = [line_of(b"a\tb", b"\xff\n")] * 50_000
     assert list(piped("cat", lines, {}, "")) == [b"a b\t\xff "] * 50_000
     assert len(list(piped("head -n $N", lines, {"N": "1"}, ""))) == 1
-    with pytest.raises(AsteriasError, match=r"mapper of x has ended with exit code 3.*\n91\n(.*\n)*100$"):
+    with pytest.raises(
+        AsteriasError, match=r"mapper of x has ended with exit code 3.*\n91\n(.*\n)*100$"
+    ):
         list(piped("seq 100 >&2; exit 3", lines, {}, "the mapper of x"))
     with pytest.raises(ZeroDivisionError):
         list(piped("cat", (b"%d" % (1 // i) for i in (1, 0)), {}, ""))
