@@ -40,7 +40,7 @@ using ReadAt = std::move_only_function<Result<std::string_view>(uint64_t offset,
 struct ByteRange {
     uint64_t begin = 0, end = 0;
 };
-// The bytes of the lines that begin in the range. So ranges that touch share no line, and lose none.
+// The bytes of the lines that begin in the range. So adjacent ranges share no line and lose none.
 Source text_in_range(ReadAt read, ByteRange range);
 
 }  // namespace asterias::mapreduce

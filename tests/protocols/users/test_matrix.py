@@ -56,7 +56,8 @@ COMMANDS = [
         topic.read topic.list topic.info topic.groups flow.show flow.wait flow.result flow.list"""),
     # They change the keys that they name, or publish.
     (ADMIN, WRITES := """
-        append asterias.apply asterias.request asterias.xmerge bitfield bitop blmove blmpop blpop brpop
+        asterias.apply
+        append asterias.request asterias.xmerge bitfield bitop blmove blmpop blpop brpop
         brpoplpush bzmpop bzpopmax bzpopmin copy decr decrby del eval evalsha expire expireat
         fcall geoadd georadius georadiusbymember geosearchstore getdel getex getset hdel
         hexpire hexpireat hgetdel hgetex hincrby hincrbyfloat hmset hpersist hpexpire

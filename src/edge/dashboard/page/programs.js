@@ -83,7 +83,8 @@ export function programsPage() {
         turn("Previous", cursors.slice(0, -1), !cursors.length),
         turn("Next", [...cursors, page?.next], !page?.next),
       ),
-      page?.programs.length > 0 && table("List of programs", columns, page.programs.map(programRow)),
+      page?.programs.length > 0 &&
+        table("List of programs", columns, page.programs.map(programRow)),
       page?.programs.length === 0 && empty("No program runs", "Try asterias run -- COMMAND."),
     ),
     page?.nodes.length > 0 &&
