@@ -9,11 +9,14 @@ Where that cannot be had it is skipped, and says so."""
 import argparse
 import contextlib
 import os
+import pathlib
 import subprocess
 import time
 import urllib.error
 
 from _cluster import ASTERIAS, Cluster, fetch, run
+from _locks import fields, surely
+from _programs import JOBS, job, lacks_sandbox, show
 from _resp import Error
 from _sandbox import MIB, Unavailable, Volume, enter
 from _tap import Claims, equal, expect, poll
@@ -178,6 +181,60 @@ def crash_loop(disk):
     disk.check()
 
 
+def files(disk):
+    """a full node refuses an upload and keeps none of it, and deleted files make room"""
+    content = 4 * NOISE
+    with disk.node.resp_client(60) as client:
+
+        def stores(path):
+            try:
+                return bool(client.call("FILE.PUT", path, content))
+            except Error as error:
+                disk.is_refusal(error)
+                return False
+
+        client.call("FILE.CREATE", "b")
+        count = 0
+        while stores(f"b/{count}"):
+            count += 1
+        figures = lambda: fields(client.call("FILE.STATS"))  # noqa: E731
+        poll(lambda: figures()["writing"] == figures()["garbage"] == 0, 60, "the collector")
+        equal(figures()["files"], count, "files")
+        for at in range(0, count, 2):
+            expect(client.call("FILE.GET", f"b/{at}") == content, f"b/{at} differs")
+            equal(client.call("FILE.DELETE", f"b/{at}"), 1)
+        poll(lambda: all(stores(f"b/new{at}") for at in range(15)), 120, "uploads go on")
+
+
+def programs(disk):
+    """programs leave the reserve alone, and on a full disk they run, end and are erased"""
+    node, shell = disk.node, ["--", "sh", "-c"]
+    serve = "python3 -m http.server $PORT --bind 127.0.0.1 & while sleep 0.1; do date +%s%N; done"
+    job(node, "run", "--name", "web", "--restart", "--port", *shell, serve)
+    found = lambda: "127.0.0.1" in str(surely(node, "SERVICE.FIND", "NAME", "web"))  # noqa: E731
+    poll(found, 60, "the service")
+    hog = "for n in $(seq 700); do head -c 1M /dev/zero >> /data/a; sleep 0.02; done"
+    disk.volume.fill(200 * MIB)
+    done = job(node, "run", "--name", "hog", "--directory", *shell, hog, code=137)
+    expect("nearly full" in done.stderr, done.stderr)
+    expect(disk.takes(), "the store refuses writes")
+
+    def refuses():
+        disk.volume.fill(LEFT)
+        return not disk.takes()
+
+    poll(refuses, SECONDS, "a full disk")
+    lines = lambda: job(node, "logs", "web").stdout.count("\n")  # noqa: E731
+    goal = lines() + 100  # which take longer than the lease
+    poll(lambda: lines() >= goal, 120, "further output")
+    expect(found(), "the service is gone")
+    equal(show(node, "web")["copies"][0]["restarts"], 0, "restarts")
+    expect("web" in job(node, "ps").stdout, "ps")
+    job(node, "kill", "web")
+    job(node, "kill", "hog", "--erase")
+    disk.goes_on("the erasure")
+
+
 def says(node, word):
     """What the node says about its disk, to an operator and to a probe."""
     why = run("why", "--node", "{}:{}".format(*node.http)).stdout
@@ -241,9 +298,9 @@ def small(directory):
 
 
 @contextlib.contextmanager
-def on_volumes(nodes, mib):
+def on_volumes(nodes, mib, options=()):
     """A cluster whose nodes live on small file systems."""
-    cluster = Cluster(nodes)
+    cluster = Cluster(nodes, options=options)
     volumes = []
     for node in cluster.nodes:
         volumes.append(Volume(node.data, mib))
@@ -273,6 +330,16 @@ def main():
         claims.run([deletions, kills, expiry, flush, restore, crash_loop], disk)
         if claims.failed:
             raise SystemExit(1)  # keeps the logs
+    with on_volumes(1, options.mib) as (cluster, volumes):
+        claims.run([files], Disk(cluster, volumes[0]))
+        if claims.failed:
+            raise SystemExit(1)
+    # A user namespace with one user has no other one for programs.
+    if not lacks_sandbox() and pathlib.Path("/proc/self/uid_map").read_text().split()[2] != "1":
+        with on_volumes(1, options.mib, [*JOBS, "--jobs-lease", "8s"]) as (cluster, volumes):
+            claims.run([programs], Disk(cluster, volumes[0]))
+            if claims.failed:
+                raise SystemExit(1)
     with on_volumes(3, options.mib) as (cluster, volumes):
         claims.run([one_of_three, all_of_three], cluster, volumes)
         if claims.failed:

@@ -1,19 +1,20 @@
 #!/usr/bin/python3
-"""Short programs come and go beside programs that spin, fork, fill memory and write without a pause.
+"""Short programs come and go beside programs that spin, fork, fill memory and write.
 
     programs.py [SECONDS]
 
-No group may hold an election, SET must stay quick, and the last fifth of the short programs may take
-at most 1.5 times as long as the first.
+No group may hold an election, SET must stay quick, and the last fifth of the short programs may
+take at most 1.5 times as long as the first.
 """
 import json
 import pathlib
 import statistics
+import subprocess
 import sys
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests"))
-from _cluster import Cluster, Node  # noqa: E402
+from _cluster import ASTERIAS, Cluster, Node  # noqa: E402
 from _locks import surely  # noqa: E402
 
 # Each has a bound of its own, in case its limit fails.
@@ -31,6 +32,26 @@ def start(node: Node, name: str, script: str, restarts: bool = False) -> None:
     assert reply == "OK", reply
 
 
+def start_times(node: Node) -> None:
+    """`true` on an idle cluster, and in a sandbox of bubblewrap alone."""
+    alone = "bwrap --unshare-all --ro-bind / / --proc /proc --dev /dev true".split()
+    ours = [ASTERIAS, "run", "--node", "{}:{}".format(*node.resp), "--", "true"]
+    for name, command in (("bubblewrap", alone), ("asterias run", ours)):
+        times = []
+        for _ in range(50):
+            began = time.monotonic()
+            subprocess.run(command, check=True)
+            times.append(time.monotonic() - began)
+        print(f"figure: {name} takes {statistics.median(times) * 1e3:.1f} ms", flush=True)
+
+
+def footprint(node: Node) -> str:
+    assert node.process
+    pages = int(pathlib.Path(f"/proc/{node.process.pid}/statm").read_text().split()[1])
+    disk = subprocess.run(["du", "-sm", node.data], capture_output=True, text=True, check=False)
+    return f"{pages >> 8} MiB of memory and {disk.stdout.split()[0]} MiB of disk"
+
+
 def main(seconds: float) -> None:
     runs: list[float] = []
     sets: list[float] = []
@@ -38,10 +59,12 @@ def main(seconds: float) -> None:
         node = cluster.nodes[0]
         start(node, "first", "true")
         cluster.leader("@jobs")
+        start_times(node)
         groups = cluster.groups()
         for name, script in NEIGHBOURS.items():
             start(node, name, script, restarts=True)
         end = time.monotonic() + seconds
+        marks = [end - seconds * part / 5 for part in range(5)]
         with node.resp_client() as client:
             while (began := time.monotonic()) < end:
                 name = f"short-{len(runs)}"
@@ -53,6 +76,9 @@ def main(seconds: float) -> None:
                     time.sleep(0.005)
                 assert program["exit_code"] == 0, program
                 runs.append(time.monotonic() - began)
+                if marks and time.monotonic() >= marks[-1]:
+                    marks.pop()
+                    print(f"node 1 has {footprint(node)}", flush=True)
         assert cluster.groups() == groups, "a group has held an election"
     fifth = len(runs) // 5
     first, last = statistics.median(runs[:fifth]), statistics.median(runs[-fifth:])

@@ -27,6 +27,8 @@ struct Launch {
     bool has_network = false;
     size_t ports = 0;  // free ones that it is told
     Instant deadline{};
+    uint64_t disk_bytes = 0;  // of the directory
+    bool erases = false;      // no command runs, and the directories `directory`.* are deleted
 };
 
 struct Ending {

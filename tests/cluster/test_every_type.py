@@ -6,6 +6,7 @@ import pytest
 from _cluster import ROOT, run
 from _flows import definition, ended, start
 from _locks import fields, surely
+from _programs import JOBS, job, needs_sandbox, nodes_in, until
 from _tap import poll
 from import_export import send
 
@@ -135,3 +136,21 @@ def test_a_copy_from_a_snapshot_has_the_files_and_their_chunks(cluster):
         lead_from_snapshot(cluster, heir, keyspace, filler)
         assert cluster.leader(keyspace) is heir
     assert surely(node, "FILE.GET", "b/kept") == large
+
+
+@needs_sandbox
+@pytest.mark.cluster(
+    options=["--balance", "off", "--log-retained-bytes-max", "1MiB", *JOBS, "--jobs-lease", "60s"]
+)
+def test_a_copy_from_a_snapshot_keeps_programs_running(cluster):
+    node = cluster.nodes[0]
+    job(node, "run", "-d", "--name", "once", "--", "sh", "-c", "echo up; exec sleep 300")
+    poll(lambda: job(node, "logs", "once").stdout, 60, "the start")
+    large = json.dumps({"command": ["true"], "inputs": {"a": 10**6 * "x"}})
+    filler = 4 * [("JOB.CRON", "filler", "@yearly", large), ("JOB.KILL", "filler")]
+    heir = cluster.followers("@jobs")[0]
+    lead_from_snapshot(cluster, heir, "@jobs", filler)
+    assert cluster.leader("@jobs") is heir
+    until(node, "once", lambda now: nodes_in(now, "running"))
+    assert json.loads(job(node, "kill", "once", "--json").stdout)["exit_code"] == 143
+    assert job(node, "logs", "once").stdout == "up\n"

@@ -40,6 +40,11 @@ void JobCommands::declare_program(CLI::App& op) {
              "Let it read a path of its node that the setting jobs-paths allows (repeatable)");
     op.add_flag("--directory", spec.has_directory,
                 "Give each copy the folder /data, which lasts on the disk of its node");
+    op.add_option("--disk", spec.disk_bytes, "Most that /data may hold; implies --directory")
+        ->type_name("SIZE")
+        ->default_str("100GiB")
+        ->transform(size_between("1MiB", "1048576GiB"))
+        ->each([&spec](const std::string&) { spec.has_directory = true; });
     op.add_option("--grace", options_.grace_s, "Seconds between SIGTERM and SIGKILL")
         ->capture_default_str()
         ->transform(seconds_from(0, job::kGraceSecondsMax));
@@ -96,12 +101,15 @@ void JobCommands::declare(CLI::App& app) {
         add(app, "kill", "Stop a program, and wait for its end", "Example: asterias kill web");
     add_name(kill, "Name of the program")->required();
     kill.add_flag("--now", options_.is_at_once, "Give it no time to end by itself");
+    kill.add_flag("--erase", options_.erases,
+                  "Then delete its output, and its directories on all nodes; also for a program "
+                  "or cron entry that has ended");
 
     CLI::App& cron = *app.add_subcommand("cron", "Start programs by a schedule");
     cron.require_subcommand(1);
     CLI::App& entry = add(
         cron, "cron add", "Start a program at most once for each tick of a schedule",
-        "Example: asterias cron add report '30 2 * * mon-fri' --input report.py -- python3 report.py");
+        "Example: asterias cron add report '30 2 * * mon-fri' --input report.sh -- sh report.sh");
     add_name(entry, "Name of the entry")->required();
     entry
         .add_option("schedule", options_.schedule,

@@ -31,6 +31,7 @@ public:
         Parameters& parameters;
         Registry& registry;
         Log log;
+        std::string settings_file;
     };
 
     explicit Gateways(Parts parts);

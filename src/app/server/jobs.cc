@@ -21,8 +21,8 @@ std::string address_for_programs(const config::Settings& settings) {
 
 }  // namespace
 
-edge_job::Options job_options(const config::Settings& settings, node::NodeShard& member,
-                              port::Shard& shard) {
+edge_job::Options job_options(const config::Settings& settings, const std::string& settings_file,
+                              node::NodeShard& member, port::Shard& shard) {
     edge_job::Options options = settings.jobs;
     options.membership = [&member] {
         edge_job::Membership now;
@@ -37,13 +37,14 @@ edge_job::Options job_options(const config::Settings& settings, node::NodeShard&
     if (!options.is_on) return options;
     if (options.memory_bytes == 0) options.memory_bytes = memory_allowed() / 2;
     options.host = address_for_programs(settings);
-    options.launcher = sandbox::make_launcher(
-        shard,
-        {.user = options.user,
-         .nice = options.nice,
-         .directories = settings.data + "/programs",
-         .allowed = edge_job::read_paths(options.paths).value(),
-         .hidden = {settings.data, settings.tls_key, settings.aclfile, settings.audit_file}});
+    options.launcher =
+        sandbox::make_launcher(shard, {.user = options.user,
+                                       .nice = options.nice,
+                                       .directories = settings.data + "/programs",
+                                       .allowed = edge_job::read_paths(options.paths).value(),
+                                       .hidden = {settings.data, settings_file, settings.tls_key,
+                                                  settings.aclfile, settings.audit_file},
+                                       .marks = {"identity/lock", "asterias-backups"}});
     return options;
 }
 

@@ -8,7 +8,7 @@ namespace asterias::app {
 
 // On the shard of `member`, which outlives the result. `shard` is that of the runtime itself,
 // since the one of the member may be a wrapper that cuts links.
-edge_job::Options job_options(const config::Settings& settings, node::NodeShard& member,
-                              port::Shard& shard);
+edge_job::Options job_options(const config::Settings& settings, const std::string& settings_file,
+                              node::NodeShard& member, port::Shard& shard);
 
 }  // namespace asterias::app

@@ -143,9 +143,9 @@ public:
         node_->cluster().diagnoser().add_source([this] {
             return findings_of_open_ways(running_.settings, *node_->cluster().access().catalogue());
         });
-        gateways_ = std::make_unique<Gateways>(Gateways::Parts{runtime, *node_, options_, running_,
-                                                               limits, door_tls_, guard_,
-                                                               parameters_, registry, log});
+        gateways_ = std::make_unique<Gateways>(
+            Gateways::Parts{runtime, *node_, options_, running_, limits, door_tls_, guard_,
+                            parameters_, registry, log, given_.file});
     }
 
     // On shard 0.

@@ -1,5 +1,6 @@
 #include "edge/job/held_copy.h"
 
+#include "core/store/lease.h"
 #include "facet/names/requests.h"
 
 namespace asterias::edge_job {
@@ -17,7 +18,9 @@ port::Launch launch_of(const edge::Context& gateway, const Options& options,
                         .memory_bytes = spec.demand.memory_bytes,
                         .processes = spec.processes,
                         .has_network = spec.has_network,
-                        .ports = spec.ports};
+                        .ports = spec.ports,
+                        .disk_bytes = spec.disk_bytes,
+                        .erases = spec.demand.erases};
     launch.environment = {
         {"JOB_NAME", order.name},
         {"JOB_COPY", copy},
@@ -31,10 +34,9 @@ port::Launch launch_of(const edge::Context& gateway, const Options& options,
             launch.environment.emplace_back(std::move(name), std::move(value));
     for (auto& [name, content] : spec.inputs)
         launch.inputs.emplace_back(std::move(name), std::move(content));
-    if (spec.has_directory) {
-        launch.directory = order.name + "." + (order.tick_ms != 0 ? "1" : copy);
-        std::ranges::replace(launch.directory, '/', '+');
-    }
+    if (spec.has_directory) launch.directory = order.name + "." + (order.tick_ms != 0 ? "1" : copy);
+    if (launch.erases) launch.directory = order.name;
+    std::ranges::replace(launch.directory, '/', '+');
     return launch;
 }
 
@@ -111,7 +113,11 @@ void HeldCopy::send_to_names(kv::Command command) {
 
 void HeldCopy::renew_service() {
     if (phase_ != job::Phase::Listening || stop_ != job::Stop::No || ports_.empty()) return;
-    is_registered_ = true;
+    // A full disk refuses the registration, but not the renewal of its lease.
+    if (std::exchange(is_registered_, true))
+        send_to_names(
+            kv::lease_command(kv::Facet::Names, kv::LeaseStep::Renew,
+                              Bytes::copy(names::timer_of(name_, instance_id(number_, ticket_)))));
     std::vector<Bytes> words;
     for (const std::string& word : std::initializer_list<std::string>{
              name_, instance_id(number_, ticket_), options_.host, std::to_string(ports_[0]), "TTL",

@@ -29,13 +29,14 @@ std::string shown_command(const std::vector<std::string>& words) {
 // The copies prefer the nodes of an earlier program of this name, which have its directories.
 Program program_of(Store& store, const Request& request, const Program* earlier) {
     const Spec& spec = request.spec;
-    Program program{.name = request.name,
-                    .token = spec.token,
-                    .user = request.user,
-                    .command = shown_command(spec.command),
-                    .demand = spec.demand,
-                    .log = {.is_followed = spec.is_followed},
-                    .created_ms = store.now()};
+    Program program{
+        .name = request.name,
+        .token = spec.token,
+        .user = request.user,
+        .command = spec.demand.erases ? "(erases its directories)" : shown_command(spec.command),
+        .demand = spec.demand,
+        .log = {.is_followed = spec.is_followed},
+        .created_ms = store.now()};
     if (request.verb == Verb::Cron)
         program.cron = {request.when, request.schedule, request.schedule.next_after(store.now())};
     else if (!spec.demand.on_every_node)
@@ -81,6 +82,7 @@ void confirm_output(Store& store, Program& program, uint64_t cursor) {
 }
 
 kv::Reply change_program(Store& store, const Request& request) {
+    if (request.verb == Verb::Run) return begin_program(store, request);
     Program* program = store.program(request.name);
     if (!program) return kv::Reply::number(0);
     if (request.verb == Verb::Seen) {

@@ -110,6 +110,18 @@ TEST(JobCron, CountsTheTicksOfAnOutageAndRepeatsNoneWhenTheClockGoesBack) {
     }
 }
 
+TEST(JobErasure, ReachesANodeThatIsDrainedAndFull) {
+    Bench bench;
+    Exchange node = session_of(1, 1, 1);
+    node.members = {1};
+    bench.run(JobRun, {"busy", json_of({{"true"}})});
+    node.reports = {{bench.exchange(node).orders.at(0).ticket, Phase::Running}};
+    node.offer.is_drained = true;
+    bench.exchange(node);
+    EXPECT_EQ(kv::shown(bench.run(JobRun, {"old", json_of({.demand = {.erases = true}})})), "OK");
+    EXPECT_EQ(bench.exchange(node).orders.at(1).name, "old");
+}
+
 TEST(JobSchedule, FollowsCrontab) {
     constexpr int64_t kDay = 86'400'000;  // day 0 was a Thursday
     const std::pair<const char*, int64_t> first_ticks[] = {

@@ -73,7 +73,7 @@ Result<> read_cron(std::span<const Bytes> words, Request& request) {
     if (demand.copies > 1 || demand.on_every_node || demand.restarts || request.spec.is_followed)
         return fail(Errc::InvalidArgument,
                     "a cron entry starts one copy for each tick, so it excludes 'copies', "
-                    "'every_node', 'restart' and 'follow'");
+                    "'every_node', 'restart', 'erase' and 'follow'");
     return {};
 }
 
@@ -104,9 +104,11 @@ Result<Request> read_request(CommandId command, std::span<const Bytes> words) {
 }
 
 kv::Command command_of(const Request& request) {
-    const Call call = request.verb <= Request::Verb::Cron  ? Call::Begin
-                      : request.verb < Request::Verb::Show ? Call::Change
-                                                           : Call::Read;
+    // An erasure makes room, so it passes a full disk.
+    const Call call = request.spec.demand.erases            ? Call::Change
+                      : request.verb <= Request::Verb::Cron ? Call::Begin
+                      : request.verb < Request::Verb::Show  ? Call::Change
+                                                            : Call::Read;
     return command_of(call, members::encode(request));
 }
 

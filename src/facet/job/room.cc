@@ -29,7 +29,7 @@ std::string why_unfit(Store& store, const Demand& demand) {
             offers.push_back(&host.offer);
     }
     if (offers.empty())
-        return demand.node == 0 ? "no node runs programs; start at least one with --jobs"
+        return demand.node == 0 ? "no node runs programs; start asterias serve or dev with --jobs"
                                 : "there is no node " + std::to_string(demand.node) +
                                       " that was started with --jobs";
     for (const std::string& path : demand.paths)
@@ -54,7 +54,8 @@ bool has_heard_all_nodes(Store& store) {
 }
 
 bool is_open_to(const Host& host, const Demand& demand) {
-    return host.has_lease && !host.is_silent && !host.offer.is_drained && could_run(host, demand);
+    return host.has_lease && !host.is_silent && (!host.offer.is_drained || demand.erases) &&
+           could_run(host, demand);
 }
 
 bool has_room(const Host& host, uint64_t memory_bytes) {
@@ -67,7 +68,8 @@ Host* choose_host(Store& store, const Program& program, const Copy& copy) {
     Host* best = nullptr;
     std::tuple<bool, int64_t, uint64_t> best_rank;
     for (Host& host : store.hosts() | std::views::values) {
-        if (!is_open_to(host, demand) || !has_room(host, demand.memory_bytes)) continue;
+        if (!is_open_to(host, demand) || !(demand.erases || has_room(host, demand.memory_bytes)))
+            continue;
         if (demand.on_every_node && host.node != copy.number) continue;
         // A copy that pauses before its next start keeps its place.
         const int64_t beside = std::ranges::count_if(program.copies, [&](const Copy& other) {

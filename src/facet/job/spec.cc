@@ -10,6 +10,8 @@
 namespace asterias::job {
 namespace {
 
+const std::string kExample = R"({"command": ["echo", "hello"]})";  // JSON for people
+
 using json::Value;
 
 constexpr size_t kFileNameBytesMost = 255, kPathBytesMost = 1024, kTokenBytesMost = 64;
@@ -25,7 +27,7 @@ Result<std::string> bytes_in(std::string_view member, const Value& value) {
     if (value.kind == Value::Kind::String) return value.text.str();
     if (value["base64"].kind == Value::Kind::String)
         if (auto bytes = json::from_base64(value["base64"].text.view())) return *bytes;
-    return bad(member, R"(takes strings, or {"base64": "..."})");
+    return bad(member, R"(takes strings, or {"base64": "..."})");  // JSON for people
 }
 
 Result<std::string> word_in(std::string_view member, const Value& value) {
@@ -101,15 +103,19 @@ Result<> read_one_member(std::string_view name, const Value& value, Spec& spec) 
         {"copies", demand.copies, 1, kCopiesMax, " (job-copies-max)"},
         {"node", demand.node, 0, kNodeMost},
         {"memory_bytes", demand.memory_bytes, kMemoryBytesLeast, kMemoryBytesMost},
+        {"disk_bytes", spec.disk_bytes, kMebibyte, kMemoryBytesMost},
         {"processes", spec.processes, 1, kProcessesMax, " (job-processes-max)"},
         {"ports", spec.ports, 0, kPortsMax, " (job-ports-max)"},
         {"grace_ms", spec.grace_ms, 0, 1000 * kGraceSecondsMax, " (job-grace-seconds-max)"}};
     for (const NumberMember& member : numbers)
         if (member.name == name) return read_number(member, value);
-    const std::pair<std::string_view, bool&> flags[] = {
-        {"every_node", demand.on_every_node}, {"apart", demand.is_apart},
-        {"restart", demand.restarts},         {"network", spec.has_network},
-        {"directory", spec.has_directory},    {"follow", spec.is_followed}};
+    const std::pair<std::string_view, bool&> flags[] = {{"every_node", demand.on_every_node},
+                                                        {"apart", demand.is_apart},
+                                                        {"restart", demand.restarts},
+                                                        {"network", spec.has_network},
+                                                        {"directory", spec.has_directory},
+                                                        {"follow", spec.is_followed},
+                                                        {"erase", demand.erases}};
     for (const auto& [known, flag] : flags) {
         if (known != name) continue;
         flag = value.text.view() == "true";
@@ -118,7 +124,7 @@ Result<> read_one_member(std::string_view name, const Value& value, Spec& spec) 
     return bad(name,
                "is no member of a description; there are: command, copies, every_node, apart, "
                "node, restart, memory_bytes, processes, network, ports, env, secrets, inputs, "
-               "read, directory, grace_ms, follow, token");
+               "read, directory, disk_bytes, erase, grace_ms, follow, token");
 }
 
 Result<> check_paths(std::vector<std::string>& paths) {
@@ -136,7 +142,7 @@ Result<> check_paths(std::vector<std::string>& paths) {
 
 Result<> check_whole(Spec& spec) {
     if (spec.command.empty() || spec.command[0].empty())
-        return bad("command", R"(needs a program, as in {"command": ["echo", "hello"]})");
+        return bad("command", "needs a program, as in " + kExample);
     constexpr size_t kBytesOfWord = 24;  // so that their number is bounded, too
     size_t bytes = 0;
     for (const std::string& word : spec.command)
@@ -173,7 +179,7 @@ Result<Spec> read_spec(const Bytes& text) {
     const auto document = json::parse(text);
     if (!document || document->kind != Value::Kind::Object)
         return fail(Errc::InvalidArgument,
-                    R"(the description is no JSON object such as {"command": ["echo", "hello"]})" +
+                    "the description is no JSON object such as " + kExample +
                         (document ? "" : ": " + document.error().context));
     Spec spec;
     std::set<Bytes> seen;
@@ -182,11 +188,20 @@ Result<Spec> read_spec(const Bytes& text) {
         if (!seen.insert(name).second) return bad(name.view(), "is given twice");
         TRY(read_one_member(name.view(), document->items[i + 1], spec));
     }
-    TRY(check_whole(spec));
+    if (!spec.demand.erases) {
+        TRY(check_whole(spec));
+        return spec;
+    }
+    if (seen.size() > 1 + seen.count(Bytes::literal("token")))
+        return bad("erase", "excludes all other members but 'token'");
+    spec.demand.on_every_node = true;
+    spec.demand.memory_bytes = 0;
     return spec;
 }
 
 std::string json_of(const Spec& spec) {
+    if (spec.demand.erases)
+        return json::Object().add("erase", true).add("token", spec.token).text();
     const auto data = [](const std::string& word) { return json::Data{word}; };
     json::Object inputs;
     for (const auto& [name, content] : spec.inputs)
@@ -207,6 +222,7 @@ std::string json_of(const Spec& spec) {
         .add("inputs", inputs)
         .add("read", json::Array::of(spec.demand.paths, data))
         .add("directory", spec.has_directory)
+        .add("disk_bytes", spec.disk_bytes)
         .add("grace_ms", spec.grace_ms)
         .add("follow", spec.is_followed)
         .add("token", spec.token)

@@ -41,10 +41,12 @@ struct Demand {
     uint64_t node = 0;  // the only node that may run it, or 0 for any
     uint64_t memory_bytes = 256 * kMebibyte;
     std::vector<std::string> paths{};  // of the machine, which it may read
+    // Instead of a command, each node deletes the directories of this name, even if it is drained.
+    bool erases = false;
 
     auto fields(this auto& self) {
         return std::tie(self.copies, self.on_every_node, self.is_apart, self.restarts, self.node,
-                        self.memory_bytes, self.paths);
+                        self.memory_bytes, self.paths, self.erases);
     }
 };
 
@@ -63,11 +65,12 @@ struct Spec {
     uint64_t grace_ms = 10'000;  // between SIGTERM and SIGKILL
     bool is_followed = false;    // its output waits for a reader that sends JOB.SEEN
     std::string token{};         // a second JOB.RUN with the same token starts nothing
+    uint64_t disk_bytes = 100 * kMebibyte * 1024;  // of /data
 
     auto fields(this auto& self) {
         return std::tie(self.command, self.demand, self.environment, self.secrets, self.inputs,
                         self.processes, self.has_network, self.has_directory, self.ports,
-                        self.grace_ms, self.is_followed, self.token);
+                        self.grace_ms, self.is_followed, self.token, self.disk_bytes);
     }
 };
 

@@ -140,7 +140,9 @@ Result<std::unique_ptr<port::Child>> Workers::launch(port::Launch launch,
               .processes = launch.processes,
               .ports = launch.ports,
               .has_network = launch.has_network,
-              .deadline_ns = nanoseconds_of(launch.deadline)};
+              .deadline_ns = nanoseconds_of(launch.deadline),
+              .disk_bytes = launch.disk_bytes,
+              .erases = launch.erases};
     for (const auto& [name, value] : launch.environment)
         plan.environment.push_back({name, Bytes::copy(value)});
     for (const auto& [name, content] : launch.inputs)

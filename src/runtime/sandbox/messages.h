@@ -42,9 +42,12 @@ struct Policy {
     std::string directories{};           // the folder of those that last
     std::vector<std::string> allowed{};  // programs may read below these paths
     std::vector<std::string> hidden{};   // and never these
+    // A folder with all files of a mark, such as "a/b" for the files a and b, is hidden, too.
+    std::vector<std::string> marks{};
 
     auto fields(this auto& self) {
-        return std::tie(self.user, self.nice, self.directories, self.allowed, self.hidden);
+        return std::tie(self.user, self.nice, self.directories, self.allowed, self.hidden,
+                        self.marks);
     }
 };
 
@@ -57,12 +60,13 @@ struct Plan {
     std::string directory{};
     uint64_t memory_bytes = 0, processes = 0, ports = 0;
     bool has_network = false;
-    uint64_t deadline_ns = 0;
+    uint64_t deadline_ns = 0, disk_bytes = 0;
+    bool erases = false;
 
     auto fields(this auto& self) {
         return std::tie(self.policy, self.command, self.environment, self.inputs, self.paths,
                         self.directory, self.memory_bytes, self.processes, self.ports,
-                        self.has_network, self.deadline_ns);
+                        self.has_network, self.deadline_ns, self.disk_bytes, self.erases);
     }
 };
 

@@ -1,17 +1,20 @@
 #include "runtime/sandbox/walls.h"
 
+#include <deque>
 #include <fcntl.h>
 #include <filesystem>
 #include <grp.h>
-#include <poll.h>
 #include <pwd.h>
 #include <ranges>
 #include <sched.h>
-#include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include <climits>
+
+#include "runtime/sandbox/directory.h"
 
 namespace asterias::sandbox {
 namespace {
@@ -19,7 +22,8 @@ namespace {
 namespace fs = std::filesystem;
 using runtime::errno_fail, runtime::Fd;
 
-constexpr int kLockTries = 100, kLockPauseMs = 50;
+constexpr size_t kSearchedNamesMax = 5000;  // job-searched-names-max
+constexpr int kLevelsOfLocal = 4;
 constexpr const char* kSystemFolders[] = {"/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64"};
 // The rest of /etc may hold secrets. A name that ends with a star is a beginning.
 constexpr std::string_view kSharedSettings[] = {
@@ -48,6 +52,15 @@ fs::path real_path(const std::string& path) {
     return fs::canonical(path, error);
 }
 
+bool is_marked(const Policy& policy, const fs::path& folder) {
+    return std::ranges::any_of(policy.marks, [&](const std::string& mark) {
+        return std::ranges::all_of(fs::path(mark), [&](const fs::path& name) {
+            std::error_code error;
+            return fs::is_regular_file(folder / name, error);
+        });
+    });
+}
+
 // Nothing if the worker is not root, and so cannot become another user.
 Result<std::optional<Account>> account_of(const std::string& name) {
     if (::geteuid() != 0) return std::nullopt;
@@ -58,8 +71,40 @@ Result<std::optional<Account>> account_of(const std::string& name) {
     return Account{entry->pw_uid, entry->pw_gid};
 }
 
+// Adds the marked folders at or below `top`, the nearest first, as far as the search reaches.
+void find_marked(const Policy& policy, const fs::path& top, int levels,
+                 std::vector<fs::path>& found) {
+    size_t names = 0;
+    for (std::deque<std::pair<fs::path, int>> next{{top, levels}}; !next.empty();
+         next.pop_front()) {
+        const auto& [folder, levels_left] = next.front();
+        if (is_marked(policy, folder)) {
+            found.push_back(folder);
+            continue;
+        }
+        if (levels_left == 0 || names >= kSearchedNamesMax) continue;
+        std::error_code error, ignored;
+        for (fs::directory_iterator at(folder, error), end;
+             at != end && names++ < kSearchedNamesMax; at.increment(error))
+            if (!at->is_symlink(ignored) && at->is_directory(ignored))
+                next.emplace_back(at->path(), levels_left - 1);
+    }
+}
+
+// The files of this node, the nodes and backups beside it, and those that lie in /usr/local.
+std::vector<fs::path> private_paths(const Policy& policy) {
+    std::vector<fs::path> all;
+    for (const std::string& hidden : policy.hidden)
+        if (fs::path own = real_path(hidden); !own.empty()) all.push_back(std::move(own));
+    const fs::path data = real_path(fs::path(policy.directories).parent_path());
+    find_marked(policy, data.parent_path(), 1, all);
+    find_marked(policy, real_path("/usr/local"), kLevelsOfLocal, all);
+    return all;
+}
+
 // A link may not lead out of what the operator allows.
-Result<Mount> readable(const Policy& policy, const std::string& path) {
+Result<Mount> readable(const Policy& policy, std::vector<fs::path> hidden,
+                       const std::string& path) {
     const fs::path real = real_path(path);
     if (real.empty()) return fail(Errc::NotFound, path + " does not exist on this node");
     if (std::ranges::none_of(policy.allowed, [&](const std::string& top) {
@@ -70,28 +115,27 @@ Result<Mount> readable(const Policy& policy, const std::string& path) {
     if (lies_in(real, "/proc"))
         return fail(Errc::InvalidArgument,
                     path + " would show the processes of the node; name another folder");
-    for (const std::string& hidden : policy.hidden)
-        if (const fs::path own = real_path(hidden);
-            !own.empty() && (lies_in(own, real) || lies_in(real, own)))
-            return fail(Errc::InvalidArgument,
-                        path + " would show files of the node itself; name another folder");
+    for (fs::path above = real; above.has_relative_path(); above = above.parent_path())
+        if (is_marked(policy, above)) hidden.push_back(above);
+    find_marked(policy, real, INT_MAX, hidden);
+    for (const fs::path& own : hidden)
+        if (lies_in(own, real) || lies_in(real, own))
+            return fail(Errc::InvalidArgument, path + " would show " + own.string() +
+                                                   ", which belongs to a node or a backup; name "
+                                                   "another folder");
     return Mount{real, path};
 }
 
-// The lock keeps a copy out until the processes of the one before it are gone.
-Result<Mount> lasting(const Plan& plan, const std::optional<Account>& account, Fd& lock) {
+Result<Mount> lasting(const Plan& plan, const std::optional<Account>& account, Walls& walls) {
     const std::string path = plan.policy.directories + "/" + plan.directory;
     for (const std::string& folder : {plan.policy.directories, path})
         if (::mkdir(folder.c_str(), S_IRWXU) != 0 && errno != EEXIST)
             return errno_fail(errno, "make " + folder);
     if (account && ::chown(path.c_str(), account->user, account->group) != 0)
         return errno_fail(errno, "give " + path + " to the user of programs");
-    lock = Fd(::open((path + ".lock").c_str(), O_CREAT | O_RDONLY | O_CLOEXEC, S_IRUSR | S_IWUSR));
-    if (!lock.valid()) return errno_fail(errno, "open " + path + ".lock");
-    for (int tries = 0; ::flock(lock.get(), LOCK_EX | LOCK_NB) != 0; ++tries) {
-        if (tries == kLockTries) return fail(Errc::Conflict, "another copy still uses " + path);
-        ::poll(nullptr, 0, kLockPauseMs);
-    }
+    walls.lock = TRY(lock_directory(path));
+    walls.directory = Fd(::open(path.c_str(), O_PATH | O_CLOEXEC));
+    if (!walls.directory.valid()) return errno_fail(errno, "open " + path);
     return Mount{real_path(path), "/data", true};
 }
 
@@ -120,15 +164,6 @@ Result<> bring_within_reach(std::vector<Mount>& mounts) {
     return {};
 }
 
-Result<std::string> find_bubblewrap() {
-    const char* given = std::getenv("PATH");  // NOLINT(concurrency-mt-unsafe): one thread
-    for (const auto folder : std::views::split(std::string_view(given ? given : "/usr/bin"), ':')) {
-        std::string path = std::string(std::string_view(folder)) + "/bwrap";
-        if (path.starts_with('/') && ::access(path.c_str(), X_OK) == 0) return path;
-    }
-    return fail(Errc::NotFound, "bwrap is not installed; run apt install bubblewrap on the node");
-}
-
 // All are open at once, so that they differ.
 Result<std::vector<uint16_t>> free_ports(size_t count) {
     const runtime::SocketAddress any = *runtime::numeric_address({"*"});
@@ -147,32 +182,41 @@ void add(Walls& walls, std::initializer_list<std::string> words) {
     walls.arguments.insert(walls.arguments.end(), words);
 }
 
-void add_system(Walls& walls, const Policy& policy) {
+// A path that the user of programs cannot reach needs no cover, and could not be given one.
+void show_except(Walls& walls, const fs::path& path, const std::vector<fs::path>& hidden) {
+    add(walls, {"--ro-bind-try", path, path});
+    const fs::path real = real_path(path);
+    for (const fs::path& own : hidden) {
+        const auto covers = [&](auto& other) { return other != own && lies_in(own, other); };
+        std::error_code error;
+        if (real.empty() || !lies_in(own, real) || !fs::exists(own, error) ||
+            std::ranges::any_of(hidden, covers))
+            continue;
+        const fs::path target = own == real ? path : path / own.lexically_relative(real);
+        if (fs::is_directory(own, error))
+            add(walls, {"--tmpfs", target, "--remount-ro", target});
+        else
+            add(walls, {"--ro-bind", "/dev/null", target});
+    }
+}
+
+void add_system(Walls& walls, const std::vector<fs::path>& hidden) {
     std::error_code error;
     for (const char* folder : kSystemFolders)
         if (const fs::path target = fs::read_symlink(folder, error); !error)
             add(walls, {"--symlink", target, folder});
         else
-            add(walls, {"--ro-bind-try", folder, folder});
+            show_except(walls, folder, hidden);
     for (const auto& entry : fs::directory_iterator("/etc", error)) {
         const std::string name = entry.path().filename();
         if (std::ranges::any_of(kSharedSettings, [&](std::string_view shared) {
                 return shared.ends_with('*') ? name.starts_with(shared.substr(0, shared.size() - 1))
                                              : name == shared;
             }))
-            add(walls, {"--ro-bind-try", entry.path(), entry.path()});
+            show_except(walls, entry.path(), hidden);
     }
     for (const char* path : {"/etc/ssl/certs", "/etc/ssl/openssl.cnf"})
-        add(walls, {"--ro-bind-try", path, path});
-    for (const std::string& hidden : policy.hidden) {
-        const fs::path own = real_path(hidden);
-        if (std::ranges::none_of(kSystemFolders, [&](auto* top) { return lies_in(own, top); }))
-            continue;
-        if (fs::is_directory(own, error))
-            add(walls, {"--tmpfs", own, "--remount-ro", own});
-        else
-            add(walls, {"--ro-bind", "/dev/null", own});
-    }
+        show_except(walls, path, hidden);
 }
 
 void add_variables(Walls& walls, const Plan& plan) {
@@ -187,6 +231,16 @@ void add_variables(Walls& walls, const Plan& plan) {
 
 }  // namespace
 
+Result<std::string> find_tool(const std::string& name, const std::string& package) {
+    const char* given = std::getenv("PATH");  // NOLINT(concurrency-mt-unsafe): one thread
+    for (const auto folder : std::views::split(std::string_view(given ? given : "/usr/bin"), ':')) {
+        std::string path = std::string(std::string_view(folder)) + "/" + name;
+        if (path.starts_with('/') && ::access(path.c_str(), X_OK) == 0) return path;
+    }
+    return fail(Errc::NotFound,
+                name + " is not installed; run apt install " + package + " on the node");
+}
+
 Result<Fd> file_with(std::string_view content) {
     Fd file(::memfd_create("asterias", MFD_CLOEXEC));
     if (!file.valid() ||
@@ -198,23 +252,28 @@ Result<Fd> file_with(std::string_view content) {
 Result<Walls> prepare_walls(const Plan& plan) {
     Walls walls{.ports = TRY(free_ports(plan.ports))};
     const auto account = TRY(account_of(plan.policy.user));
+    const std::vector<fs::path> hidden = private_paths(plan.policy);
     std::vector<Mount> mounts;
     mounts.reserve(plan.paths.size() + 1);
     for (const std::string& path : plan.paths)
-        mounts.push_back(TRY(readable(plan.policy, path)));
-    if (!plan.directory.empty()) mounts.push_back(TRY(lasting(plan, account, walls.lock)));
+        mounts.push_back(TRY(readable(plan.policy, hidden, path)));
+    if (!plan.directory.empty()) mounts.push_back(TRY(lasting(plan, account, walls)));
     // Without user namespaces of its own, a program cannot mount memory that nobody counts.
     add(walls, {"--unshare-user", "--disable-userns", "--unshare-pid", "--unshare-ipc",
                 "--unshare-cgroup-try", "--die-with-parent", "--new-session", "--cap-drop", "ALL"});
     if (!plan.has_network) add(walls, {"--unshare-net"});
-    add_system(walls, plan.policy);
     if (account) {
         TRY(bring_within_reach(mounts));
         if (::setgroups(0, nullptr) != 0 || ::setgid(account->group) != 0 ||
             ::setuid(account->user) != 0)
             return errno_fail(errno, "become the user " + plan.policy.user);
     }
-    walls.bubblewrap = TRY(find_bubblewrap());
+    walls.bubblewrap = TRY(find_tool("bwrap", "bubblewrap"));
+    add_system(walls, hidden);
+    if (walls.directory.valid()) {
+        const Fd& filter = walls.files.emplace_back(TRY(file_with(filter_of_allocations())));
+        add(walls, {"--seccomp", std::to_string(filter.get())});
+    }
     add(walls, {"--proc", "/proc", "--dev", "/dev"});
     for (const char* folder : kMemoryFolders)
         add(walls, {"--size", std::to_string(plan.memory_bytes), "--tmpfs", folder});

@@ -14,12 +14,15 @@ struct Walls {
     std::string bubblewrap{};              // its path
     std::vector<std::string> arguments{};  // without the command
     std::vector<runtime::Fd> files{};      // that the arguments name
-    runtime::Fd lock{};                    // of the directory that lasts
+    runtime::Fd directory{}, lock{};       // of the directory that lasts
     std::vector<uint16_t> ports{};
 };
 
 // A worker that is root has become the user of the policy afterwards. An error names its way out.
 Result<Walls> prepare_walls(const Plan& plan);
+
+// Returns its path. The error names the package that has it.
+Result<std::string> find_tool(const std::string& name, const std::string& package);
 
 // A file in memory, to be read from its start.
 Result<runtime::Fd> file_with(std::string_view content);

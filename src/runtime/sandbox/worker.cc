@@ -14,6 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "runtime/sandbox/directory.h"
 #include "runtime/sandbox/launcher.h"
 #include "runtime/sandbox/process_tree.h"
 #include "runtime/sandbox/walls.h"
@@ -28,6 +29,7 @@ constexpr size_t kReadBytes = size_t{64} * 1024, kComplaintBytesMost = 300;
 constexpr int kKilled = 128 + SIGKILL, kNotFound = 127, kNotExecutable = 126;
 constexpr int kOfProcess = 1, kLastBestEffort = 2 << 13 | 7;  // of ioprio_set(2)
 constexpr std::string_view kNoSandbox = "the sandbox could not be made: ";
+constexpr std::string_view kLostContact = "its node has lost contact with the cluster (jobs-lease)";
 
 struct Pipe {
     runtime::Fd from, to;
@@ -81,6 +83,8 @@ public:
     int run();
 
 private:
+    port::Ending erase();
+    port::Ending supervise();
     Result<> start();
     void wait(Duration most);
     void receive();
@@ -105,6 +109,7 @@ private:
     std::array<runtime::Fd, 2> outputs_;
     std::string status_text_, complaint_;
     std::optional<ProcessTree> tree_;
+    std::optional<DiskWatch> disk_;
     std::optional<int> exit_code_;
     std::optional<port::Ending> killed_;
     bool is_over_ = false;
@@ -119,13 +124,7 @@ int Worker::run() {
     while (node_.valid() && !plan_)
         wait(seconds(1));
     if (!plan_) return 1;
-    if (const auto started = start(); !started)
-        kill({.reason = std::string(kNoSandbox) + started.error().context});
-    while (!is_over_ && node_.valid()) {
-        wait(std::min(kLook, deadline_ - runtime::monotonic_now()));
-        look();
-    }
-    const port::Ending ending = finish();
+    const port::Ending ending = plan_->erases ? erase() : supervise();
     send({Message::Kind::Ended, ending.exit_code, Bytes::copy(ending.reason)});
     // The node closes first. A message that it sent to a closed socket would lose it the last ones.
     while (node_.valid())
@@ -133,8 +132,27 @@ int Worker::run() {
     return 0;
 }
 
+// Behind its deadline, a new program of this name may own the directories.
+port::Ending Worker::erase() {
+    if (runtime::monotonic_now() >= deadline_) return {.reason = std::string(kLostContact)};
+    const auto erased = erase_directories(plan_->policy.directories, plan_->directory);
+    return erased ? port::Ending{0} : port::Ending{1, erased.error().context};
+}
+
+port::Ending Worker::supervise() {
+    if (const auto started = start(); !started)
+        kill({.reason = std::string(kNoSandbox) + started.error().context});
+    while (!is_over_ && node_.valid()) {
+        wait(std::min(kLook, deadline_ - runtime::monotonic_now()));
+        look();
+    }
+    return finish();
+}
+
 Result<> Worker::start() {
     walls_ = TRY(prepare_walls(*plan_));
+    if (walls_.directory.valid())
+        disk_.emplace(walls_.directory, plan_->disk_bytes, TRY(find_tool("du", "coreutils")));
     plan_->inputs.clear();
     Pipe output = TRY(make_pipe()), errors = TRY(make_pipe());
     Pipe status = TRY(make_pipe()), gate = TRY(make_pipe());
@@ -168,12 +186,13 @@ Result<> Worker::start() {
 
 void Worker::wait(Duration most) {
     const bool has_room = unsent_.size() < kReadBytes;
-    std::array<pollfd, 5> all{
+    std::array<pollfd, 6> all{
         {{node_.get(), unsent_.empty() ? short{POLLIN} : short{POLLIN | POLLOUT}},
          {has_room ? outputs_[0].get() : -1, POLLIN},
          {has_room ? outputs_[1].get() : -1, POLLIN},
          {status_.get(), POLLIN},
-         {exit_.get(), POLLIN}}};
+         {exit_.get(), POLLIN},
+         {disk_ ? disk_->descriptor() : -1, POLLIN}}};
     ::poll(all.data(), all.size(), static_cast<int>(std::max<int64_t>(1, most / milliseconds(1))));
     if (all[0].revents & POLLOUT)
         unsent_.erase(0,
@@ -224,10 +243,11 @@ void Worker::take_status() {
 void Worker::look() {
     const Instant now = runtime::monotonic_now();
     if (is_over_) return;
-    if (now >= deadline_)
-        return kill({.reason = "its node has lost contact with the cluster (jobs-lease)"});
+    if (now >= deadline_) return kill({.reason = std::string(kLostContact)});
     if (kill_at_ && now >= *kill_at_) return kill({kKilled, "it was killed"});
-    if (!tree_) return;
+    if (const auto room = disk_ ? disk_->look(now) : Result<>(); !room)
+        return kill({gate_.valid() ? std::nullopt : std::optional(kKilled), room.error().context});
+    if (!tree_ || (disk_ && !disk_->has_passed())) return;
     if (gate_.valid()) {
         // If the first process is gone already, bubblewrap is about to say why.
         if (const auto limited = tree_->limit_processes(plan_->processes); !limited)
@@ -261,6 +281,7 @@ port::Ending Worker::finish() {
     while (bubblewrap_ != 0 && !tree_ && status_.valid())
         take_status();
     if (tree_) tree_->kill();
+    disk_.reset();
     if (bubblewrap_ != 0) ::kill(bubblewrap_, SIGKILL);
     while (::wait(nullptr) > 0 || errno == EINTR) {
     }

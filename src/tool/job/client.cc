@@ -15,7 +15,7 @@ namespace {
 using JobClock = std::chrono::steady_clock;
 
 constexpr Duration kJobPatience = seconds(30), kJobAgain = milliseconds(100);
-constexpr Duration kQuietWait = seconds(2);
+constexpr Duration kQuietWait = seconds(2), kErasureWait = seconds(3600);
 constexpr std::string_view kLogWaitMs = "300";  // a signal is noticed after so long
 constexpr size_t kNameStemBytesMost = 24, kLineBytesMost = size_t{64} * 1024;
 
@@ -265,6 +265,29 @@ JobClient::Outcome<bool> JobClient::kill(const std::string& name, bool at_once) 
 
 JobClient::Outcome<bool> JobClient::remove(const std::string& name) {
     return TRY(ask({"job.delete", name})).integer != 0;
+}
+
+JobClient::Outcome<void> JobClient::erase(const std::string& name) {
+    TRY(start(name, {.demand = {.erases = true}}));
+    const json::Value done = TRY(wait_until(name, kErasureWait, [](auto&) { return false; }));
+    if (done.boolean("refused"))
+        return std::unexpected(caller_.fail(kRefused, done.string("reason")));
+    std::map<uint64_t, std::string> left;
+    const json::Value all = TRY(list(name, false));
+    for (const json::Value& node : all.array("nodes"))
+        left[node.number("node")] = "it was down";
+    for (const json::Value& copy : done.array("copies"))
+        if (copy.string("exit_code") == "0")
+            left.erase(copy.number("copy"));
+        else
+            left[copy.number("copy")] = copy.string("reason");
+    TRY(remove(name));
+    std::string text;
+    for (const auto& [node, why] : left)
+        text += "node " + std::to_string(node) + " may still have a directory (" + why + "); ";
+    if (text.empty()) return {};
+    return std::unexpected(
+        caller_.fail(kFailed, text + "repeat asterias kill " + name + " --erase later"));
 }
 
 }  // namespace asterias::app

@@ -49,6 +49,9 @@ public:
     Outcome<bool> kill(const std::string& name, bool at_once = false);
     // Forgets a program that has ended, with its output.
     Outcome<bool> remove(const std::string& name);
+    // Deletes the directories of this name on all nodes, and forgets its program. kCheckFailed:
+    // that program has not ended. kFailed: a node that was down may still have a directory.
+    Outcome<void> erase(const std::string& name);
 
     RedisDoors& doors() { return doors_; }
 

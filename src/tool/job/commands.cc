@@ -93,12 +93,20 @@ public:
         return kDone;
     }
 
+    // The directories of a program outlast the memory of it.
     Code kill() {
-        if (!TRY(existing())["cron"].has("schedule") && options_.op == "cron remove")
+        const json::Value before = TRY(options_.erases ? client_.show(name_) : existing());
+        if (before.has("state") && !before["cron"].has("schedule") && options_.op == "cron remove")
             return caller_.fail(kCheckFailed, name_ + " is no cron entry; use asterias kill");
         const bool was_running = TRY(client_.kill(name_, options_.is_at_once));
         const json::Value program = TRY(client_.wait_until(
             name_, kEndWait, [](auto& now) { return now.string("state") != "stopping"; }));
+        if (options_.erases) {
+            TRY(client_.erase(name_));
+            if (!options_.json) return print({}, "The directories of " + name_ + " are deleted.\n");
+            print_json(json::Object().add("name", name_).add("erased", true));
+            return kDone;
+        }
         return print(program, name_ + (was_running ? " has ended.\n" : " had ended already.\n"));
     }
 

@@ -54,6 +54,27 @@ def test_copies_leave_a_drained_node_and_die_with_a_killed_one(cluster):
     poll(lambda: not processes_with(mark), 60, "the end of all programs")
 
 
+@pytest.mark.cluster(nodes=1, options=JOBS)
+def test_a_full_quota_refuses_only_new_programs_and_a_drop_ends_all(cluster):
+    node, mark = cluster.nodes[0], uuid.uuid4().hex
+    loud = "while sleep 0.1; do date +%s%N; done"
+    job(node, "run", "--name", "loud", "--restart", "--", "sh", "-c", loud)
+    job(node, "run", "--name", "nap", "--restart", "--", "sh", "-c", "sleep 300; :", mark)
+    cluster.keyspace("set", "@jobs", "--bytes-max", "1MiB")
+    large = json.dumps({"command": ["sleep", "300"], "inputs": {"a": 600_000 * "x"}})
+    fill = lambda: surely(node, "JOB.CRON", uuid.uuid4().hex, "@yearly", large) != "OK"
+    poll(fill, 60, "a full quota")
+    before = job(node, "logs", "loud").stdout
+    poll(lambda: job(node, "logs", "loud").stdout != before, 60, "further output")
+    job(node, "kill", "loud")
+    assert until(node, "nap", lambda now: nodes_in(now, "running"))["copies"][0]["restarts"] == 0
+    cluster.keyspace("drop", "@jobs", "--force")
+    poll(lambda: not processes_with(mark), 60, "the end of the program")
+    poll(lambda: "@jobs" not in cluster.groups(), 60, "the end of the keyspace")
+    assert "No program runs" in job(node, "ps").stdout
+    assert job(node, "run", "--", "echo", "again").stdout == "again\n"
+
+
 @pytest.mark.cluster(nodes=1, options=[*JOBS, "--jobs-lease", "4s"])
 def test_a_backup_has_the_programs_that_are_kept_alive(cluster, start_cluster, tmp_path):
     node = cluster.nodes[0]
@@ -64,4 +85,4 @@ def test_a_backup_has_the_programs_that_are_kept_alive(cluster, start_cluster, t
     assert node.terminate(60) == 0
     other = start_cluster(nodes=1, options=JOBS).nodes[0]
     asterias(other, "restore", tmp_path / "backups")
-    poll(lambda: job(other, "logs", "kept").stdout.count("up") >= 2, 60, "a start after the restore")
+    poll(lambda: job(other, "logs", "kept").stdout.count("up") >= 2, 60, "a further start")

@@ -37,6 +37,14 @@ def test_a_program_has_its_inputs_and_returns_its_output_and_exit_code(node, tmp
     assert "cannot be run" in job(node, "run", "--", "no-such-command", code=127).stderr
 
 
+def test_what_users_have_reported_of_other_supervisors(node):
+    """Output that is no text, reopened outputs, temporary files, orphans and signals."""
+    script = r"""printf '\210\0' > /dev/stdout; echo > /dev/stderr; mktemp > /dev/null || exit
+        (true &); setsid sleep 300 & printf %s "$0"; kill -SEGV $$"""
+    with begin(node, "run", "--", "sh", "-c", script, '"open') as reader:
+        assert reader.stdout.read() == b'\x88\0"open' and reader.wait() == 128 + signal.SIGSEGV
+
+
 def test_output_beyond_the_log_waits_for_its_reader(node):
     with begin(node, "run", "--name", "loud", "--", "seq", 500_000) as reader:
         output = reader.stdout.read(1)
@@ -66,19 +74,19 @@ def test_a_program_sees_and_writes_only_its_own_folders(node, tmp_path):
     tmp_path.chmod(0o755)
     (tmp_path / "shared").chmod(0o666)
     script = f"""cat {tmp_path}/shared; test "$(id -u)" != 0 || echo root
-        for path in /x /usr/x /etc/x /dev/x {tmp_path}/shared /work/x /tmp/x; do
+        for path in /x /usr/x /etc/x /dev/x {tmp_path}/shared ./x /tmp/x; do
             touch $path 2>/dev/null && echo $path; done
         ls -d {node.data} /etc/shadow /proc/{node.process.pid}/root/{node.data} 2>/dev/null
         unshare -U true 2>/dev/null || echo flat"""
     done = job(node, "run", "--read", tmp_path, "--", "sh", "-c", script)
-    assert done.stdout.split() == ["shared", "/work/x", "/tmp/x", "flat"]
+    assert done.stdout.split() == ["shared", "./x", "/tmp/x", "flat"]
     connect = f"import socket; print(socket.socket().connect_ex({node.resp!r}) == 0)"
     assert job(node, "run", *PYTHON, connect).stdout == "False\n"
     assert job(node, "run", "--network", *PYTHON, connect).stdout == "True\n"
     (tmp_path / "link").symlink_to(node.data)
     for path in (node.data, pathlib.Path(node.data).parent, tmp_path / "link"):
         refused = job(node, "run", "--read", path, "--", "true", code=FAILED)
-        assert "files of the node itself" in refused.stderr
+        assert "belongs to a node" in refused.stderr
     refused = job(node, "run", "--read", "/proc", "--", "true", code=FAILED)
     assert "processes of the node" in refused.stderr
 
@@ -132,8 +140,16 @@ def test_mistakes_are_named(node):
     job(node, "logs", "nobody", code=CHECK_FAILED)
 
 
-@pytest.mark.parametrize("rules, may", [("+@read +@write +@slow", False), ("+@all -@write", False),
-                                        ("+@job +@write", True), ("+job.run +job.cron +@write", True)])
+@pytest.mark.parametrize(
+    "rules, may",
+    [
+        ("+@read +@write +@slow", False),
+        ("+@all -@write", False),
+        ("+@WRITE", False),
+        ("+@job +@write", True),
+        ("+job.run +job.cron +@write", True),
+    ],
+)
 def test_starting_a_program_is_a_right_of_its_own(node, rules, may):
     name, spec = uuid.uuid4().hex, '{"command": ["true"]}'
     assert surely(node, "ACL", "SETUSER", name, "on", ">" + name, "~*", *rules.split()) == "OK"

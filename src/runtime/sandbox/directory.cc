@@ -1,0 +1,173 @@
+#include "runtime/sandbox/directory.h"
+
+#include <bit>
+#include <csignal>
+#include <cstddef>
+#include <fcntl.h>
+#include <filesystem>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <poll.h>
+#include <spawn.h>
+#include <sys/file.h>
+#include <sys/resource.h>
+#include <sys/statvfs.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "port/disk.h"
+#include "runtime/sandbox/walls.h"
+
+namespace asterias::sandbox {
+namespace {
+
+constexpr int kLockTries = 100, kLockPauseMs = 50;
+constexpr Duration kMeasurePause = seconds(1);
+constexpr int kIdleTimesOfMeasure = 50;  // so many times as long as du has worked, it rests
+constexpr uint64_t kReservesKept = 2, kFreeFilesLeast = 1000;
+constexpr uint32_t kAllocationBytesMax = 16 * 1024 * 1024;  // job-allocation-bytes-max
+constexpr std::string_view kErased = ".erased";
+
+// The tool works in `folder`, and its complaints are dropped.
+Result<pid_t> spawn_tool(std::vector<std::string> words, const runtime::Fd& folder, int output) {
+    posix_spawn_file_actions_t files;
+    ::posix_spawn_file_actions_init(&files);
+    ::posix_spawn_file_actions_addfchdir_np(&files, folder.get());
+    ::posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO);
+    ::posix_spawn_file_actions_addclose(&files, STDIN_FILENO);
+    std::vector<char*> pointers(words.size() + 1);
+    std::ranges::transform(words, pointers.begin(), [](std::string& word) { return word.data(); });
+    pid_t pid = 0;
+    const int error =
+        ::posix_spawn(&pid, pointers[0], &files, nullptr, pointers.data(), &pointers.back());
+    ::posix_spawn_file_actions_destroy(&files);
+    if (error != 0) return runtime::errno_fail(error, "run " + words[0]);
+    return pid;
+}
+
+Result<bool> tool_succeeds(std::vector<std::string> words, const runtime::Fd& folder) {
+    words[0] = TRY(find_tool(words[0], "coreutils"));
+    int status = -1;
+    ::waitpid(TRY(spawn_tool(std::move(words), folder, STDOUT_FILENO)), &status, 0);
+    return status == 0;
+}
+
+// A program may have taken the right to write from its own folders.
+Result<> remove_tree(const std::filesystem::path& path) {
+    const runtime::Fd folder(::open(path.parent_path().c_str(), O_PATH | O_CLOEXEC));
+    const std::string name = path.filename();
+    const std::vector<std::string> removal{"rm", "-rf", "--one-file-system", "--", name};
+    if (TRY(tool_succeeds(removal, folder))) return {};
+    TRY(tool_succeeds({"chmod", "-R", "u+rwX", "--", name}, folder));
+    if (TRY(tool_succeeds(removal, folder))) return {};
+    return fail(Errc::Io, "rm could not delete all of " + path.string());
+}
+
+bool is_short_of_room(const runtime::Fd& directory) {
+    struct statvfs disk{};
+    if (::fstatvfs(directory.get(), &disk) != 0) return false;
+    return disk.f_bavail * disk.f_frsize <
+               kReservesKept * port::default_reserve(disk.f_blocks * disk.f_frsize) ||
+           (disk.f_files != 0 && disk.f_favail < kFreeFilesLeast);
+}
+
+}  // namespace
+
+Result<runtime::Fd> lock_directory(const std::string& path) {
+    const std::string name = path + ".lock";
+    runtime::Fd lock(::open(name.c_str(), O_CREAT | O_RDONLY | O_CLOEXEC, S_IRUSR | S_IWUSR));
+    if (!lock.valid()) return runtime::errno_fail(errno, "open " + name);
+    for (int tries = 0; ::flock(lock.get(), LOCK_EX | LOCK_NB) != 0; ++tries) {
+        if (tries == kLockTries) return fail(Errc::Conflict, "another copy still uses " + path);
+        ::poll(nullptr, 0, kLockPauseMs);
+    }
+    return lock;
+}
+
+Result<> erase_directories(const std::string& folder, const std::string& name) {
+    std::vector<std::string> found;
+    std::error_code error;
+    for (std::filesystem::directory_iterator at(folder, error), end; at != end; at.increment(error))
+        if (const std::string entry = at->path().filename();
+            entry.starts_with(name + ".") && !entry.ends_with(".lock"))
+            found.push_back(at->path());
+    if (error && error != std::errc::no_such_file_or_directory)
+        return runtime::errno_fail(error.value(), "list " + folder);
+    const std::string mark =
+        std::string(kErased) + std::to_string(runtime::monotonic_now().time_since_epoch().count());
+    for (std::string& path : found) {
+        if (std::filesystem::path(path).extension().string().starts_with(kErased)) continue;
+        const runtime::Fd lock = TRY(lock_directory(path));
+        if (::rename(path.c_str(), (path + mark).c_str()) != 0)
+            return runtime::errno_fail(errno, "rename " + path);
+        ::unlink((path + ".lock").c_str());
+        path += mark;
+    }
+    for (const std::string& path : found)
+        TRY(remove_tree(path));
+    return {};
+}
+
+std::string filter_of_allocations() {
+    static_assert(std::endian::native == std::endian::little && sizeof(long) == 8);
+    constexpr uint32_t kMode = offsetof(seccomp_data, args[1]);
+    constexpr uint32_t kLength = offsetof(seccomp_data, args[3]);
+    constexpr uint16_t kLoad = BPF_LD | BPF_W | BPF_ABS;
+    // A jump names how many steps it passes over if its test holds, and if it does not.
+    constexpr sock_filter kSteps[] = {{kLoad, 0, 0, offsetof(seccomp_data, nr)},
+                                      {BPF_JMP | BPF_JEQ, 0, 7, SYS_fallocate},
+                                      {kLoad, 0, 0, kMode},
+                                      {BPF_JMP | BPF_JSET, 5, 0, FALLOC_FL_PUNCH_HOLE},
+                                      {kLoad, 0, 0, kLength + 4},
+                                      {BPF_JMP | BPF_JEQ, 0, 2, 0},
+                                      {kLoad, 0, 0, kLength},
+                                      {BPF_JMP | BPF_JGT, 0, 1, kAllocationBytesMax},
+                                      {BPF_RET, 0, 0, SECCOMP_RET_ERRNO | EOPNOTSUPP},
+                                      {BPF_RET, 0, 0, SECCOMP_RET_ALLOW}};
+    return {reinterpret_cast<const char*>(kSteps), sizeof kSteps};
+}
+
+DiskWatch::~DiskWatch() {
+    if (measuring_ != 0) ::kill(measuring_, SIGKILL);
+}
+
+Result<> DiskWatch::look(Instant now) {
+    if (is_short_of_room(directory_))
+        return fail(Errc::NoSpace,
+                    "the disk of its node is nearly full (job-disk-reserves); make room there, or "
+                    "delete directories with asterias kill NAME --erase");
+    if (measuring_ != 0) TRY(take_measure(now));
+    return measuring_ == 0 && now >= measure_at_ ? begin_measure() : Result<>();
+}
+
+Result<> DiskWatch::begin_measure() {
+    output_ = TRY(file_with({}));
+    measuring_ = TRY(spawn_tool({du_, "-sxk", "."}, directory_, output_.get()));
+    exit_ = runtime::Fd(static_cast<int>(::syscall(SYS_pidfd_open, measuring_, 0)));
+    return {};
+}
+
+// A walk can meet a file twice if the program moves it, so a second walk has to agree.
+Result<> DiskWatch::take_measure(Instant now) {
+    rusage used{};
+    if (::wait4(measuring_, nullptr, WNOHANG, &used) == 0) return {};
+    measuring_ = 0;
+    exit_.reset();
+    char kibibytes[32] = {};
+    (void)!::pread(output_.get(), kibibytes, sizeof kibibytes - 1, 0);
+    const bool is_over = std::strtoull(kibibytes, nullptr, 10) > bytes_most_ / 1024;
+    if (std::exchange(was_over_, is_over) && is_over)
+        return fail(Errc::Limit, "its directory holds more than its " +
+                                     std::to_string(bytes_most_ >> 20) +
+                                     " MiB; give it more with --disk, or delete the directory "
+                                     "with asterias kill NAME --erase");
+    if (is_over) return {};
+    has_passed_ = true;
+    const Duration work = seconds(used.ru_utime.tv_sec + used.ru_stime.tv_sec) +
+                          microseconds(used.ru_utime.tv_usec + used.ru_stime.tv_usec);
+    measure_at_ = now + std::max<Duration>(kMeasurePause, kIdleTimesOfMeasure * work);
+    return {};
+}
+
+}  // namespace asterias::sandbox
