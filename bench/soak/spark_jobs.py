@@ -114,7 +114,7 @@ def other_master(site: Site) -> None:
     access = site.store.access
     with tempfile.TemporaryDirectory() as folder:
         source = shutil.copytree(HERE.parents[1] / "python", f"{folder}/source")
-        pip = [f"{site.home}/bin/python3", "-m", "pip", "install", "--quiet", "--no-index"]
+        pip = [sys.executable, "-m", "pip", "install", "--quiet", "--no-index"]
         subprocess.run([*pip, "--no-build-isolation", "-t", f"{folder}/lib", source], check=True)
         variables = {
             "PATH": f"{site.home}/bin:{site.home}/lib/jvm/bin:/usr/bin:/bin",
@@ -126,7 +126,8 @@ def other_master(site: Site) -> None:
             "ASTERIAS_TLS": "1",
             "ASTERIAS_AUTHORITY": access.authority,
         }
-        printed = subprocess.check_output([pip[0], script], env=variables, cwd=folder, text=True)
+        job = [f"{site.home}/bin/python3", str(script)]
+        printed = subprocess.check_output(job, env=variables, cwd=folder, text=True)
     assert "records: 3" in printed, printed
 
 
