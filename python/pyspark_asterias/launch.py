@@ -75,6 +75,12 @@ def file_ports(access: Access) -> list[str]:
 def file_settings(access: Access, ports: list[str]) -> Settings:
     """Makes /BUCKET/KEY a path of Hadoop, whose client goes on at another node if one fails."""
     if not ports:
+        print(
+            "spark: warning: no node has --s3-port, so paths name the private folders of the "
+            "driver and the workers, and files written there are lost. Start the nodes with "
+            "--s3-port to keep files and checkpoints",
+            file=sys.stderr,
+        )
         return {}
     web, scheme = ("https", "swebhdfs") if access.tls else ("http", "webhdfs")
     hadoop = {

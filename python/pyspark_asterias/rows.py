@@ -5,7 +5,7 @@ import datetime
 import json
 from typing import Any
 
-from .connection import AsteriasError, Command, Connection, Word, fields
+from .connection import AsteriasError, Command, Connection, Word, fields, is_error
 from .reading import partitions_of, prefix_of
 
 Row = dict[str, Any]
@@ -42,6 +42,13 @@ class KeyspaceTarget:
             )
         partitions_of(connection, keyspace)
         self.prefix = prefix_of(keyspace)
+        # ASTERIAS.APPLY needs a transaction over the keyspace and another one.
+        probe: list[Command] = [("MULTI",), ("EXISTS", self.prefix), ("EXISTS", "spark:")]
+        if is_error(connection.pipeline([*probe, ("EXEC",)])[-1], "COORDINATION"):
+            raise AsteriasError(
+                f"the keyspace {keyspace} has the mode ap, which lacks the transactions that "
+                "Spark's writes need; write into a keyspace of another mode"
+            )
         self.names = [name for name in columns if name != "key"]
 
     def commands(self, row: Row) -> list[Command]:

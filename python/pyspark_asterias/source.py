@@ -32,7 +32,7 @@ from .reading import (
     topic_records,
 )
 from .rows import KeyspaceTarget, TopicTarget
-from .staging import Ledger, Stage, apply_stages, discard, stage_rows
+from .staging import Ledger, Stage, discard, publish_unnamed, stage_rows
 
 KEYSPACE_SCHEMA = "key string, value string"
 TOPIC_SCHEMA = (
@@ -183,10 +183,10 @@ class Writer:
         if not stages and batch is None:
             return
         with Connection(self.access) as connection:
-            if not name:
-                if batch is not None:
-                    apply_stages(self.access, stages, self.target)
+            if not name and batch is None:
                 discard(connection, stages)
+            elif not name:
+                publish_unnamed(connection, stages, self.target)
             elif batch is None:
                 Ledger(connection, self.staging, name).abandon(stages)
             else:

@@ -37,7 +37,13 @@ def stage_rows(connection: Connection, prefix: str, rows: Iterable[list[Command]
     def store() -> None:
         nonlocal count, commands
         # With NX, a late copy of this command cannot fill a chunk that has been applied.
-        connection.call("SET", f"{name}:{count}", bytes(chunk), "NX", "EX", CHUNK_SECONDS)
+        command: Command = ("SET", f"{name}:{count}", bytes(chunk), "NX", "EX", CHUNK_SECONDS)
+        (reply,) = connection.pipeline([command])
+        if isinstance(reply, AsteriasError):
+            raise AsteriasError(
+                f"rows cannot be staged in {name}: {reply}. The option stagingPrefix chooses "
+                "other keys for them"
+            )
         chunk.clear()
         count, commands = count + 1, 0
 
@@ -78,6 +84,18 @@ def apply_stages(access: Access, stages: Iterable[Stage], target: str) -> None:
         list(pool.map(apply, stages))
 
 
+def publish_unnamed(connection: Connection, stages: list[Stage], target: str) -> None:
+    """Without a ledger, no later run can finish the write."""
+    try:
+        apply_stages(connection.access, stages, target)
+    except AsteriasError as error:
+        raise AsteriasError(
+            f"{error}. A part of the rows may be written, and another run writes them again. "
+            "With the option writeId, the next run writes only the rest"
+        ) from None
+    discard(connection, stages)
+
+
 class Ledger:
     """A string with the last batch that was decided for one query, and its unfinished stages."""
 
@@ -105,7 +123,14 @@ class Ledger:
             elif state["batch"] < batch:
                 self.replace(old, {"batch": batch, "stages": stages, "target": target})
             else:
-                return discard(self.connection, stages)
+                discard(self.connection, stages)
+                if state["target"] != target:
+                    raise AsteriasError(
+                        f"{self.key} has batch {state['batch']} for another keyspace or topic, so "
+                        "these rows are not written. Give each write its own writeId, and each "
+                        "stream its own checkpoint"
+                    )
+                return
 
     def finish(self, old: bytes, state: dict[str, Any]) -> None:
         try:

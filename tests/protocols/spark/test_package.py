@@ -9,7 +9,7 @@ from _topics import create, read_all
 from _users import add_user, close, password_of
 from pyspark_asterias import reading, staging
 from pyspark_asterias.connection import Access, AsteriasError, Connection, encode
-from pyspark_asterias.launch import properties
+from pyspark_asterias.launch import file_settings, properties
 from pyspark_asterias.options import Options
 from pyspark_asterias.pipes import line_of, piped
 from pyspark_asterias.rows import KeyspaceTarget, TopicTarget
@@ -103,7 +103,8 @@ def test_the_changes_of_a_keyspace_are_rows(cluster):
     with connect(cluster) as link:
         with pytest.raises(AsteriasError, match="--from-keyspace k"):
             reading.topic_of_changes(link, "k")
-        create(cluster.nodes[0], "changes", "KEYSPACE", "k")
+        words = "TOPIC.CREATE changes KEYSPACE k".split()
+        poll(lambda: surely(cluster.nodes[0], *words) in (0, 1), 60, "the topic is created")
         assert reading.topic_of_changes(link, "k") == "changes"
         link.pipeline([("SET", "k:a", b"\xff"), ("DEL", "k:a"), ("SET", "k:b", 5000 * "x")])
         records = poll(
@@ -115,12 +116,41 @@ def test_the_changes_of_a_keyspace_are_rows(cluster):
             reading.change_of(records[2], 2, False)
 
 
+@pytest.mark.cluster(nodes=1, keyspaces=["a", "b"])
+def test_a_second_target_with_the_same_name_is_not_skipped(cluster):
+    with connect(cluster) as link:
+        first, second = (KeyspaceTarget(link, name, ["key", "value"]) for name in "ab")
+        write(link, "same", first, [{"key": 1, "value": 1}])
+        with pytest.raises(AsteriasError, match="own writeId"):
+            write(link, "same", second, [{"key": 1, "value": 1}])
+        assert link.call("KEYS", "spark:rows:*") == []
+
+
+@pytest.mark.cluster(nodes=1)
+def test_a_keyspace_of_the_mode_ap_is_refused_before_staging(cluster):
+    cluster.keyspace("create", "loose", "--mode", "ap")
+    with connect(cluster) as link, pytest.raises(AsteriasError, match="has the mode ap"):
+        KeyspaceTarget(link, "loose", ["key", "value"])
+
+
+@pytest.mark.cluster(nodes=1)
+def test_a_failed_write_names_the_way_out(cluster):
+    with connect(cluster) as link:
+        with pytest.raises(AsteriasError, match="part of the rows.*writeId"):
+            staging.publish_unnamed(link, [("spark:rows:flushed", 1)], "")
+    close(cluster)
+    add_user(cluster.nodes[0], "job", "--role", "writer", "--keys", "own:*")
+    with connect(cluster, user="job", password=password_of("job")) as job:
+        with pytest.raises(AsteriasError, match="NOPERM.*stagingPrefix"):
+            stage_rows(job, "spark:", [[("SET", "own:a", 1)]])
+
+
 class Died(BaseException):
     pass
 
 
 def test_a_batch_counts_once_wherever_its_driver_dies(cluster, monkeypatch):
-    """Batch n dies behind its nth exchange, and is then run again with its rows in another order."""
+    """Batch n dies behind its nth exchange, and then runs again with its rows reversed."""
     monkeypatch.setattr(staging, "CHUNK_COMMANDS", 2)
     create(cluster.nodes[0], "out", "PARTITIONS", 2)
     exchange, left = Connection.pipeline, [None]
@@ -208,6 +238,11 @@ def test_mistakes_in_options_are_named():
         ("::1", 7),
     ]
     assert properties({"a": " \\\né"}) == "a=\\u0020\\u005c\\u000a\\u00e9\n"
+
+
+def test_a_cluster_without_files_is_reported(capsys):
+    assert file_settings(Access("127.0.0.1:6379"), []) == {}
+    assert "--s3-port" in capsys.readouterr().err
 
 
 def test_a_failing_program_is_reported_with_its_last_lines():
