@@ -110,6 +110,18 @@ TEST(JobCron, CountsTheTicksOfAnOutageAndRepeatsNoneWhenTheClockGoesBack) {
     }
 }
 
+TEST(JobCron, GoesOnAfterThousandsOfMissedTicks) {
+    Bench bench;
+    Exchange node = session_of(1, 1);
+    bench.run(JobCron, {"c", "* * * * *", json_of({{"true"}})});
+    bench.exchange(node);
+    bench.pass(int64_t{2500} * 60'000);
+    for (int call = 0; call < 2; ++call)
+        bench.pass(1);
+    EXPECT_EQ(bench.exchange(node).orders.size(), 1U);
+    EXPECT_EQ(bench.show("c")["cron"].number("missed"), 2499U);
+}
+
 TEST(JobErasure, ReachesANodeThatIsDrainedAndFull) {
     Bench bench;
     Exchange node = session_of(1, 1, 1);

@@ -16,6 +16,8 @@ inline constexpr uint64_t kCopiesMax = 256;               // job-copies-max
 inline constexpr uint64_t kPortsMax = 16;                 // job-ports-max
 inline constexpr uint64_t kProcessesMax = 8192;           // job-processes-max
 inline constexpr uint64_t kGraceSecondsMax = 3600;        // job-grace-seconds-max
+// job-disk-bytes-max
+inline constexpr uint64_t kDiskBytesUsual = uint64_t{100} * 1024 * 1024 * 1024;
 inline constexpr uint64_t kMemoryBytesLeast = 8 * kMebibyte;
 
 struct Variable {
@@ -62,10 +64,10 @@ struct Spec {
     // Free ports, as PORT, PORT_2 and so on. They imply the network. Once the program listens on
     // the first, the copy is an instance of the service that has the name of the program.
     uint64_t ports = 0;
-    uint64_t grace_ms = 10'000;  // between SIGTERM and SIGKILL
-    bool is_followed = false;    // its output waits for a reader that sends JOB.SEEN
-    std::string token{};         // a second JOB.RUN with the same token starts nothing
-    uint64_t disk_bytes = 100 * kMebibyte * 1024;  // of /data
+    uint64_t grace_ms = 10'000;             // between SIGTERM and SIGKILL
+    bool is_followed = false;               // its output waits for a reader that sends JOB.SEEN
+    std::string token{};                    // a second JOB.RUN with the same token starts nothing
+    uint64_t disk_bytes = kDiskBytesUsual;  // of /data
 
     auto fields(this auto& self) {
         return std::tie(self.command, self.demand, self.environment, self.secrets, self.inputs,

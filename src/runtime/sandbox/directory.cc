@@ -25,7 +25,8 @@ namespace {
 constexpr int kLockTries = 100, kLockPauseMs = 50;
 constexpr Duration kMeasurePause = seconds(1);
 constexpr int kIdleTimesOfMeasure = 50;  // so many times as long as du has worked, it rests
-constexpr uint64_t kReservesKept = 2, kFreeFilesLeast = 1000;
+constexpr uint64_t kReservesKept = 2;
+constexpr uint64_t kFreeFilesLeast = 1000;
 constexpr uint32_t kAllocationBytesMax = 16 * 1024 * 1024;  // job-allocation-bytes-max
 constexpr std::string_view kErased = ".erased";
 
@@ -135,7 +136,7 @@ DiskWatch::~DiskWatch() {
 Result<> DiskWatch::look(Instant now) {
     if (is_short_of_room(directory_))
         return fail(Errc::NoSpace,
-                    "the disk of its node is nearly full (job-disk-reserves); make room there, or "
+                    "the disk of its node is nearly full; make room there, or "
                     "delete directories with asterias kill NAME --erase");
     if (measuring_ != 0) TRY(take_measure(now));
     return measuring_ == 0 && now >= measure_at_ ? begin_measure() : Result<>();
@@ -158,10 +159,10 @@ Result<> DiskWatch::take_measure(Instant now) {
     (void)!::pread(output_.get(), kibibytes, sizeof kibibytes - 1, 0);
     const bool is_over = std::strtoull(kibibytes, nullptr, 10) > bytes_most_ / 1024;
     if (std::exchange(was_over_, is_over) && is_over)
-        return fail(Errc::Limit, "its directory holds more than its " +
-                                     std::to_string(bytes_most_ >> 20) +
-                                     " MiB; give it more with --disk, or delete the directory "
-                                     "with asterias kill NAME --erase");
+        return fail(Errc::Limit,
+                    "its directory holds more than its " + std::to_string(bytes_most_ >> 20) +
+                        " MiB (job-disk-bytes-max); give it more with --disk, or delete it "
+                        "with asterias kill NAME --erase");
     if (is_over) return {};
     has_passed_ = true;
     const Duration work = seconds(used.ru_utime.tv_sec + used.ru_stime.tv_sec) +

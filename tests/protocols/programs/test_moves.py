@@ -4,7 +4,7 @@ import urllib.request
 import uuid
 
 import pytest
-from _locks import asterias, surely
+from _locks import asterias, code_of, surely
 from _programs import JOBS, job, needs_sandbox, nodes_in, processes_with, show, until
 from _tap import poll
 
@@ -62,7 +62,7 @@ def test_a_full_quota_refuses_only_new_programs_and_a_drop_ends_all(cluster):
     job(node, "run", "--name", "nap", "--restart", "--", "sh", "-c", "sleep 300; :", mark)
     cluster.keyspace("set", "@jobs", "--bytes-max", "1MiB")
     large = json.dumps({"command": ["sleep", "300"], "inputs": {"a": 600_000 * "x"}})
-    fill = lambda: surely(node, "JOB.CRON", uuid.uuid4().hex, "@yearly", large) != "OK"
+    fill = lambda: code_of(surely(node, "JOB.CRON", uuid.uuid4().hex, "@yearly", large)) == "OOM"
     poll(fill, 60, "a full quota")
     before = job(node, "logs", "loud").stdout
     poll(lambda: job(node, "logs", "loud").stdout != before, 60, "further output")
