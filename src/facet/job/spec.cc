@@ -178,9 +178,8 @@ Result<Spec> read_spec(const Bytes& text) {
                     "(job-description-bytes-max); let the program fetch large files itself");
     const auto document = json::parse(text);
     if (!document || document->kind != Value::Kind::Object)
-        return fail(Errc::InvalidArgument,
-                    "the description is no JSON object such as " + kExample +
-                        (document ? "" : ": " + document.error().context));
+        return fail(Errc::InvalidArgument, "the description is no JSON object such as " + kExample +
+                                               (document ? "" : ": " + document.error().context));
     Spec spec;
     std::set<Bytes> seen;
     for (size_t i = 0; i < document->items.size(); i += 2) {
