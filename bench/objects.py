@@ -6,6 +6,7 @@ import time
 import uuid
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 from conda import installed_prefix
 from measuring import Bench
@@ -31,7 +32,7 @@ def succeeds(port: int, method: str, path: str, body: bytes | None = None) -> bo
 
 
 class SeaweedFs(System):
-    """A master, three volume servers, and a filer with S3. By default they do not sync."""
+    """A master, three volume servers, a filer and an S3 server. By default they do not sync."""
 
     name = "seaweedfs 3"
 
@@ -54,8 +55,16 @@ class SeaweedFs(System):
         master = f"-master=127.0.0.1:{self.base}.{self.base + 1}"
         for index in (1, 2, 3):
             self.serve(index, "volume", "-dir", master, "-max=32")
-        door = ["-s3", f"-s3.port={self.s3_port}", f"-s3.port.grpc={self.s3_port + 1}"]
-        self.serve(4, "filer", "-defaultStoreDir", master, "-s3.port.iceberg=0", *door)
+        self.serve(4, "filer", "-defaultStoreDir", master, f"-localSocket={self.directory}/filer")
+        # The S3 server inside the filer does not start if the filer has a gRPC port of our choice.
+        # It would take keys from the environment.
+        users = Path(self.directory, "users.json")
+        users.write_text('{"identities": [{"name": "anonymous", "actions": ["Admin"]}]}')
+        door = ["env", "-i", self.program, f"-logdir={self.directory}", "s3", "-ip.bind=127.0.0.1"]
+        door += [f"-config={users}"]
+        door += [f"-port={self.s3_port}", f"-port.grpc={self.s3_port + 1}", "-port.iceberg=0"]
+        door += [f"-filer=127.0.0.1:{self.base + 8}.{self.base + 9}"]
+        self.processes.start("s3", [*door, f"-localSocket={self.directory}/s3"])
 
     def ready(self) -> bool:
         succeeds(self.s3_port, "PUT", "/bench")

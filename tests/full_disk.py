@@ -203,7 +203,8 @@ def files(disk):
         for at in range(0, count, 2):
             expect(client.call("FILE.GET", f"b/{at}") == content, f"b/{at} differs")
             equal(client.call("FILE.DELETE", f"b/{at}"), 1)
-        poll(lambda: all(stores(f"b/new{at}") for at in range(15)), 120, "uploads go on")
+        for at in range(15):
+            poll(lambda: stores(f"b/new{at}"), 120, "uploads go on")
 
 
 def programs(disk):

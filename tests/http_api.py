@@ -34,6 +34,7 @@ ARGUMENTS = {
     **{f"file.{verb}": ["k/a"] for verb in ("get", "info", "delete", "begin")},
     **{f"file.{verb}": ["k/a", "k/b"] for verb in ("put", "copy", "rename")},
     **{f"file.{verb}": ["k/x"] for verb in ("list", "uploads", "notify")},
+    "file.drop": ["k"],
     "flow.start": RUN,
     "flow.call": ["k", "GET", "/", "PATIENCE", "1"],
     "flow.delete": ["k", "2"],

@@ -93,7 +93,7 @@ private:
 
     std::optional<Schedule> safety() {
         const std::vector<uint32_t> all = cluster_.founders();
-        const Schedule schedule = draw_schedule(profile_, cluster_.world());
+        Schedule schedule = draw_schedule(profile_, cluster_.world());
         cluster_.boot_all();
         // Faults may strike the founding, too; else it has to succeed first.
         if (!cluster_.sizes().faults_from_birth &&

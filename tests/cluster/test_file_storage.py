@@ -159,3 +159,20 @@ def test_each_arrival_is_queued_once_while_a_leader_dies_and_a_queue_is_full(clu
     surely(node, "QUEUE.CREATE", "full", "MAXLEN", 10)
     poll(lambda: figures(node)["arrivals"] == 0, PATIENCE, "the other arrivals")
     assert keys_in("full") == ["full/0", "full/1", "full/2"]
+
+
+@pytest.mark.cluster(nodes=1)
+def test_drafts_of_jobs_and_markers_of_folders_are_no_arrivals(cluster):
+    node = cluster.nodes[0]
+    surely(node, "FILE.CREATE", "b")
+    surely(node, "FILE.NOTIFY", "b/", "QUEUE", "new")
+    for key in ("_temporary-7/part", "o/_temporary/0/part", "o/.spark-staging-1/part", "folder/"):
+        put(node, f"b/{key}", b"")
+    put(node, "b/_temporary_notes/_temporary", b"")
+    surely(node, "FILE.RENAME", "b/_temporary-7/", "b/done/", "PREFIX")
+    poll(lambda: figures(node)["arrivals"] == 0, PATIENCE, "the arrivals")
+    bodies = [fields(one)["body"] for one in surely(node, "QUEUE.PEEK", "new", "COUNT", 10)]
+    assert [json.loads(body)["key"] for body in bodies] == [
+        "_temporary_notes/_temporary",
+        "done/part",
+    ]

@@ -115,7 +115,7 @@ Checked<std::optional<s3::Checksum>> check_whole(const s3::Request& request,
     auto algorithm = algorithm_of(upload);
     if (!algorithm && stated && is_crc(stated->algorithm)) algorithm = stated->algorithm;
     const bool is_composite = find_header(upload.headers, kChecksumType) == "COMPOSITE";
-    const auto found = algorithm ? checksum_of_all(parts, *algorithm, is_composite) : std::nullopt;
+    auto found = algorithm ? checksum_of_all(parts, *algorithm, is_composite) : std::nullopt;
     const auto without_count = [](std::string_view text) { return http::cut(text, "-"); };
     if (stated && (!found || found->algorithm != stated->algorithm ||
                    without_count(found->text) != without_count(stated->text)))

@@ -27,7 +27,8 @@ std::optional<std::string_view> find_header(const Headers& headers, std::string_
 Headers headers_to_store(const s3::Request& request) {
     Headers headers;
     for (const std::string_view shown : kKeptHeaders) {
-        std::string name = http::lower(shown), value(request.header(name).value_or(""));
+        std::string name = http::lower(shown);
+        std::string value(request.header(name).value_or(""));
         if (name == "content-encoding") value = without_framing(value);
         if (!value.empty()) headers.push_back({std::move(name), std::move(value)});
     }

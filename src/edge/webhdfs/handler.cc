@@ -67,7 +67,7 @@ port::Task<Answered<>> get_blocks(const Visit& visit) {
 }
 
 port::Task<Answered<>> get_home(const Visit& visit) {
-    visit.respond(R"({"Path":"/"})");
+    visit.respond(json::Object().add("Path", "/").text());
     co_return Answered<>();
 }
 

@@ -28,6 +28,8 @@ JavaException exception_of(Trouble kind) {
             return {403, "org.apache.hadoop.fs.FileAlreadyExistsException"};
         case Trouble::NotEmpty:
             return {403, "org.apache.hadoop.fs.PathIsNotEmptyDirectoryException"};
+        case Trouble::BeneathFile:
+            return {403, "org.apache.hadoop.fs.ParentNotDirectoryException"};
         case Trouble::Standby:
             return {503, "org.apache.hadoop.ipc.StandbyException"};
         case Trouble::Failed:

@@ -17,6 +17,7 @@ enum class Trouble : uint8_t {
     NotFound,
     Exists,
     NotEmpty,
+    BeneathFile,
     Standby,  // nothing was done, and the client goes on at another node
     Failed,   // the client does not repeat the request
 };

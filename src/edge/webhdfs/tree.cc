@@ -72,6 +72,20 @@ port::Task<Answered<bool>> Tree::is_folder(const Place& place) {
     co_return page && (place.key.empty() || !page->entries.empty());
 }
 
+// The user learns nothing about a name that it may neither list nor write.
+port::Task<Answered<>> Tree::expect_no_file_above(const Place& place) {
+    for (size_t end = place.key.find('/'); end != std::string::npos;
+         end = place.key.find('/', end + 1)) {
+        const Place above{place.bucket, place.key.substr(0, end)};
+        if (!may(Use::List, above, Extent::File) && !may(Use::Write, above, Extent::File)) continue;
+        const file::Stat stat{above.file()};
+        const auto object = co_await files().ask(stat);
+        if (object) co_return problem(Trouble::BeneathFile, above.shown() + " is not a folder");
+        if (!is_missing(object.error())) co_return problem_of(object.error(), place);
+    }
+    co_return Answered<>();
+}
+
 port::Task<Answered<Status>> Tree::status(const Place& place) {
     if (place.bucket.empty()) co_return Status();
     if (!place.key.empty() && may(Use::List, place, Extent::File)) {
@@ -139,6 +153,7 @@ port::Task<Answered<>> Tree::make_folder(const Place& place) {
         if (made || made.error().why == file::Refusal::BucketExists) co_return Answered<>();
         co_return problem_of(made.error(), place);
     }
+    CO_TRY(co_await expect_no_file_above(place));
     const file::Commit marker{.path = place.folder(), .condition = {.is_absent = true}};
     const auto made = co_await files().ask(marker);
     if (made || made.error().why == file::Refusal::Exists) co_return Answered<>();
@@ -154,7 +169,7 @@ port::Task<Answered<>> Tree::expect_room(const Place& place, bool replaces) {
     if (object.error().why != file::Refusal::NoObject) co_return problem_of(object.error(), place);
     const bool is_taken = CO_TRY(co_await is_folder(place));
     if (is_taken) co_return problem(Trouble::Exists, place.shown() + " is a folder");
-    co_return Answered<>();
+    co_return co_await expect_no_file_above(place);
 }
 
 port::Task<Answered<>> Tree::remove(const Place& place, bool is_recursive) {

@@ -3,6 +3,7 @@
 //    is an empty object of that name with the slash. An object hides a folder of its own name.
 // 2. A file needs the right to its name, and a folder that to all names in it.
 // 3. A rename is atomic, and so is the check that its target is absent. A recursive removal is not.
+// 4. Nothing is made beneath a file. That check is not atomic, and other ports do not make it.
 // Threading: one shard. Each task is awaited at once, so its references outlive it.
 #pragma once
 
@@ -36,7 +37,7 @@ public:
     // Calls `take` for each file and folder in a folder, or for the file itself.
     port::Task<Answered<>> list(const Place& place, std::function<void(const Status&)> take);
     port::Task<Answered<>> make_folder(const Place& place);
-    // Errors: Exists, if there is a folder, or a file that may not be replaced.
+    // Errors: Exists, if there is a folder, or a file that may not be replaced; BeneathFile.
     port::Task<Answered<>> expect_room(const Place& place, bool replaces);
     port::Task<Answered<>> remove(const Place& place, bool is_recursive);
     // `replaces` allows a file to take the place of another one.
@@ -45,6 +46,7 @@ public:
 private:
     bool may(Use use, const Place& place, Extent extent) const;
     port::Task<Answered<bool>> is_folder(const Place& place);
+    port::Task<Answered<>> expect_no_file_above(const Place& place);
     port::Task<Answered<>> list_buckets(const std::function<void(const Status&)>& take);
     port::Task<Answered<>> remove_folder(const Place& place, bool is_recursive);
 

@@ -169,7 +169,7 @@ public:
           installer_(1),
           reclaimer_({*db_, disk_, gate_, *health_->compactions,
                       [this] { return health_->flushed.load(); }, [this] { request_flush(); },
-                      staging_limits_.reserve_bytes, reclaim_pause}) {
+                      staging_limits_.reserve_bytes, reclaim_pause, our_options.is_bulk}) {
         health_->raise_flushed(base_);
         health_->backlog.set_limits(options_);
         volatile_write_.disableWAL = true;

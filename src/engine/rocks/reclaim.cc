@@ -150,12 +150,22 @@ bool Reclaimer::look() {
     return busy;
 }
 
+// The rows of a bulk engine are few and large, so there a third of them is a long run, too.
+bool Reclaimer::is_long_run() const {
+    using Names = rocksdb::DB::Properties;
+    if (run_of_deletions_ >= kLongRun) return true;
+    return parts_.is_bulk && run_of_deletions_ > 0 &&
+           2 * run_of_deletions_ >= property(parts_.db, Names::kEstimateNumKeys) &&
+           property(parts_.db, Names::kLiveSstFilesSize) >
+               2 * parts_.db.GetOptions().write_buffer_size;
+}
+
 // True: look again.
 bool Reclaimer::tidy() {
     const uint64_t deletions = new_deletions_.exchange(0);
     run_of_deletions_ += deletions;
     if (deletions >= kFewDeletions) return true;
-    if (run_of_deletions_ >= kLongRun) {
+    if (is_long_run()) {
         run_of_deletions_ = 0;
         run_ends_ = deleted_;
         parts_.request_flush();

@@ -134,6 +134,7 @@ public:
         std::function<void()> request_flush;
         uint64_t reserve_bytes;
         Duration pause;  // between two looks while there is something to do
+        bool is_bulk;
     };
     explicit Reclaimer(Parts parts);
     ~Reclaimer();
@@ -154,6 +155,7 @@ private:
     TablePlan plan_up_to(rocksdb::SequenceNumber last);
     void delete_tables(rocksdb::SequenceNumber last);
     bool tidy();
+    bool is_long_run() const;
     bool suggest_compactions(bool dense_only);
 
     const Parts parts_;

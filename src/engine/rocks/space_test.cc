@@ -132,7 +132,7 @@ TEST(Sizes, on_a_small_disk_the_largest_compaction_and_the_memtables_fit_into_th
 
 // An engine on a FaultFs that has as much space as the test says.
 struct Store {
-    Store() { open(); }
+    explicit Store(bool bulk = false) : is_bulk(bulk) { open(); }
     ~Store() { engine.reset(); }
 
     void open() {
@@ -141,7 +141,8 @@ struct Store {
                              .write_buffers_max = 2,
                              .block_cache_bytes = 256 * 1024,
                              .read_threads = 1,
-                             .reserve_bytes = kReserve};
+                             .reserve_bytes = kReserve,
+                             .is_bulk = is_bulk};
         auto opened = open_rocks_with(options, {.env = env.get(),
                                                 .space_retry = microseconds(200),
                                                 .reclaim_pause = microseconds(500),
@@ -198,6 +199,7 @@ struct Store {
         return bytes;
     }
 
+    const bool is_bulk;
     std::mutex mutex;
     std::condition_variable changed;
     uint64_t news = 0;
@@ -221,6 +223,20 @@ TEST(Space, while_it_is_short_a_few_deletions_free_what_they_delete) {
     store.fs->on_call({});
     EXPECT_FALSE((*store.engine->snapshot()->get(Store::key(2000))).has_value());
     EXPECT_TRUE((*store.engine->snapshot()->get(Store::key(2001))).has_value());
+}
+
+TEST(Space, a_bulk_engine_frees_deleted_rows_also_while_there_is_space) {
+    Store store(true);
+    store.fill(1000);
+    const uint64_t full = store.table_bytes();
+    EngineBatch batch;
+    for (int i = 0; i < 900; ++i)
+        batch.del(b(Store::key(i)));
+    store.write(batch);
+    store.fs->on_call([&] { store.tell(); });
+    store.until([&] { return store.table_bytes() < full / 2; });
+    store.fs->on_call({});
+    EXPECT_EQ(store.engine->snapshot()->scan("k", "l", {})->size(), 100u);
 }
 
 TEST(Space, tables_in_a_deleted_range_go_when_the_deletion_is_durable_and_no_older_view_is_left) {

@@ -1,5 +1,6 @@
 #include "facet/file/arrivals.h"
 
+#include <ranges>
 #include <set>
 
 #include "wire/json/writer.h"
@@ -19,9 +20,22 @@ Bytes message_of(const Bucket& bucket, const Entry& entry, int64_t now_ms) {
     return Bytes::copy(message.text());
 }
 
+// Jobs write their drafts into such folders, and rename them when they have succeeded.
+bool is_in_draft_folder(std::string_view key) {
+    const std::string_view folders = key.substr(0, key.rfind('/') + 1);
+    for (const auto part : std::views::split(folders, '/'))
+        if (const std::string_view name(part.begin(), part.end());
+            name == "_temporary" || name.starts_with("_temporary-") ||
+            name.starts_with(".spark-staging-"))
+            return true;
+    return false;
+}
+
 }  // namespace
 
 void announce(Store& store, const Bucket& bucket, const Entry& entry) {
+    const bool marks_folder = entry.key.ends_with('/') && entry.bytes == 0;
+    if (bucket.arrivals.empty() || marks_folder || is_in_draft_folder(entry.key)) return;
     std::set<std::string_view> queues;
     for (const ArrivalRule& rule : bucket.arrivals) {
         if (!entry.key.starts_with(rule.prefix) || !queues.insert(rule.queue).second) continue;

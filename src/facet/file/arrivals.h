@@ -5,7 +5,8 @@
 
 namespace asterias::file {
 
-// Adds one message for each queue that a rule of the bucket names for the key.
+// Adds one message for each queue that a rule of the bucket names for the key. The marker of a
+// folder and the draft of a job get none.
 void announce(Store& store, const Bucket& bucket, const Entry& entry);
 // The refusal is Changed if the outbox has moved on.
 Outcome<Nothing> serve(Store& store, const TakeArrivals& call);

@@ -136,7 +136,7 @@ Result<> read_word(Word word, const Bytes& text, Request& request) {
     if (word == After && text.size() > file::kBucketNameBytesMax + 1 + file::kKeyBytesMax)
         return refuse("AFTER is longer than any path (file-key-bytes-max)");
     if (word == After) request.after = text.str();
-    if (word == Queue && !queue::Name::read(text.view()))
+    if (word == Queue && (text.empty() || !queue::Name::read(text.view())))
         return refuse(quoted(text.view()) + " is no name of a queue");
     if (word == Queue) request.queue = text.str();
     if (word != Tags) return read_number(word, text, request);

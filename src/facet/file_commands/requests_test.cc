@@ -9,6 +9,7 @@ using enum resp::CommandId;
 
 Result<Request> read(resp::CommandId command, const std::vector<std::string>& texts) {
     std::vector<Bytes> words;
+    words.reserve(texts.size());
     for (const std::string& text : texts)
         words.push_back(Bytes::copy(text));
     return read_request(command, words);

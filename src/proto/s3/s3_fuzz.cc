@@ -11,25 +11,25 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
     const auto request = s3::request_in(text, at);
     if (!request) return 0;
     const std::string_view body = text.substr(at);
-    (void)s3::operation_of(*request);
-    (void)s3::copy_source_of(*request);
-    (void)s3::precondition_of(*request, "", "tag", 1'000'000'000);
+    std::ignore = s3::operation_of(*request);
+    std::ignore = s3::copy_source_of(*request);
+    std::ignore = s3::precondition_of(*request, "", "tag", 1'000'000'000);
     if (const auto range = s3::range_in(request->header("range").value_or(""), size);
         range && *range)
         CHECK((*range)->offset + (*range)->length <= size, "a range lies in its object");
     std::optional<s3::SignatureChain> chain;
     if (const auto claim = s3::claim_of(*request); claim && *claim) {
-        (void)s3::check_time(**claim, 1'000'000'000);
-        (void)s3::verify(*request, **claim, "secret");
+        std::ignore = s3::check_time(**claim, 1'000'000'000);
+        std::ignore = s3::verify(*request, **claim, "secret");
         chain.emplace("key", **claim);
     }
     CHECK(s3::content_of(*request, body, size, chain) ==
               s3::content_of(*request, body, 1 + size % 7, chain),
           "cuts do not matter");
-    (void)s3::read_completion(body);
-    (void)s3::check_bucket_configuration(body);
+    std::ignore = s3::read_completion(body);
+    std::ignore = s3::check_bucket_configuration(body);
     if (const auto deletion = s3::read_deletion(body))
         for (const std::string& key : deletion->keys)
-            (void)s3::Document("Deleted").text("Key", key).finish();
+            std::ignore = s3::Document("Deleted").text("Key", key).finish();
     return 0;
 }

@@ -11,7 +11,7 @@
 namespace asterias::mapreduce {
 
 inline constexpr size_t kLineBytesMax = 64 * 1024 * 1024;  // mapreduce-line-bytes-max
-inline constexpr uint32_t kReducersMax = 4096;     // mapreduce-reducers-max
+inline constexpr uint32_t kReducersMax = 4096;             // mapreduce-reducers-max
 
 struct Location {
     enum class Kind : uint8_t { Local, Files, Keyspace, Topic, Standard };

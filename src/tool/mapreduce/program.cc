@@ -50,7 +50,7 @@ public:
     Result<> pump(Source& source, const Sink& sink);
 
 private:
-    enum Stream : uint8_t { In, Out, Err };
+    enum Stream : uint8_t { kIn, kOut, kErr };
 
     void close(Stream stream) { ::close(std::exchange(ends_[stream].fd, -1)); }
     bool is_open(Stream stream) const { return ends_[stream].fd >= 0; }
@@ -75,7 +75,7 @@ private:
 
 // The child is reaped only here, so its ID names no other group when that is killed.
 Child::~Child() {
-    for (const Stream stream : {In, Out, Err})
+    for (const Stream stream : {kIn, kOut, kErr})
         if (is_open(stream)) close(stream);
     if (pid_ == 0) return;
     ::kill(-pid_, SIGKILL);
@@ -88,16 +88,16 @@ Result<> Child::start() {
     posix_spawn_file_actions_init(&actions);
     std::vector<int> far_ends;
     int error = 0;
-    for (const Stream stream : {In, Out, Err}) {
+    for (const Stream stream : {kIn, kOut, kErr}) {
         int pipe[2];
         if (::pipe2(pipe, O_CLOEXEC) != 0) {
             error = errno;
             break;
         }
-        ends_[stream].fd = pipe[stream == In];
-        far_ends.push_back(pipe[stream != In]);
+        ends_[stream].fd = pipe[stream == kIn];
+        far_ends.push_back(pipe[stream != kIn]);
         ::fcntl(ends_[stream].fd, F_SETFL, O_NONBLOCK);
-        if (stream != Err) ::fcntl(pipe[0], F_SETPIPE_SZ, static_cast<int>(kPipeBytes));
+        if (stream != kErr) ::fcntl(pipe[0], F_SETPIPE_SZ, static_cast<int>(kPipeBytes));
         posix_spawn_file_actions_adddup2(&actions, far_ends.back(), stream);
     }
     posix_spawnattr_t attributes;
@@ -122,11 +122,11 @@ Result<> Child::start() {
 Result<> Child::feed(Source& source) {
     if (unsent_.empty()) unsent_ = TRY(source());
     const ssize_t sent =
-        unsent_.empty() ? 0 : ::write(ends_[In].fd, unsent_.data(), unsent_.size());
+        unsent_.empty() ? 0 : ::write(ends_[kIn].fd, unsent_.data(), unsent_.size());
     if (sent > 0)
         unsent_.remove_prefix(static_cast<size_t>(sent));
     else if (sent == 0 || (errno != EAGAIN && errno != EINTR))
-        close(In);
+        close(kIn);
     return {};
 }
 
@@ -193,22 +193,22 @@ Result<> Child::pump(Source& source, const Sink& sink) {
     LineBuffer output;
     for (int wait_ms = 0;;) {
         TRY(state_.check());
-        const bool has_ended = (!is_open(Out) || wait_ms == kStopCheckMs) && has_exited();
+        const bool has_ended = (!is_open(kOut) || wait_ms == kStopCheckMs) && has_exited();
         const bool has_failed = has_ended && (exit_.si_code != CLD_EXITED || exit_.si_status != 0);
-        const bool is_over = has_failed || (has_ended && !is_open(Out));
+        const bool is_over = has_failed || (has_ended && !is_open(kOut));
         const int ready = ::poll(ends_.data(), ends_.size(), is_over ? 0 : wait_ms);
-        if (is_over && (ready == 0 || !is_open(Err) || ends_[Err].revents == 0)) break;
+        if (is_over && (ready == 0 || !is_open(kErr) || ends_[kErr].revents == 0)) break;
         wait_ms = ready > 0 ? 1 : std::clamp(wait_ms * 2, 1, kStopCheckMs);
         if (ready <= 0) continue;
-        if (const auto piece = receive(Err)) TRY(take_remarks(*piece));
-        if (const auto piece = receive(Out)) {
+        if (const auto piece = receive(kErr)) TRY(take_remarks(*piece));
+        if (const auto piece = receive(kOut)) {
             const auto lines = output.add(*piece);
             if (!lines)
                 return fail(Errc::Limit, "in the output of " + name() + " on " + program_.input +
                                              ", " + lines.error().context);
             TRY(sink(*lines));
         }
-        if (is_open(In) && ends_[In].revents != 0) TRY(feed(source));
+        if (is_open(kIn) && ends_[kIn].revents != 0) TRY(feed(source));
     }
     TRY(take_remarks({}));
     return verdict();

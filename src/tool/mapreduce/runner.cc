@@ -170,10 +170,11 @@ Result<> Runner::reduce_partitions(Scratch&) {
         Scratch spare(job_.temporary);
         const Program reducer{"reducer", job_.reducer, "the keys of part " + std::to_string(number),
                               environment(number, false)};
-        TRY(write_part(number, [&](const Sink& sink) -> Result<> {
+        const auto reduce = [&](const Sink& sink) -> Result<> {
             Source sorted = TRY(merge(partitions_[number], spare));
             return run_program(reducer, std::move(sorted), sink, state_);
-        }));
+        };
+        TRY(write_part(number, reduce));
     }
     return {};
 }

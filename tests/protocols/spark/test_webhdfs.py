@@ -61,7 +61,11 @@ def test_files_and_folders_behave_as_in_hdfs(cluster):
     assert hdfs("GETFILESTATUS", name)["length"] == len(content)
     assert hdfs("GETFILEBLOCKLOCATIONS", name)["BlockLocation"][0]["length"] == len(content)
     assert hdfs.first("OPEN", "/data/missing")[0] == hdfs.first("OPEN", "/data/tmp")[0] == 404
-    assert (hdfs.names("/"), hdfs.names("/data"), hdfs.names(name)) == (["data/"], ["out/", "tmp/"], [""])
+    assert (hdfs.names("/"), hdfs.names("/data"), hdfs.names(name)) == (
+        ["data/"],
+        ["out/", "tmp/"],
+        [""],
+    )
     assert hdfs.names("/data/out/empty") == []
 
     assert hdfs("RENAME", "/data/tmp/d=1", destination="/data/out") is True
@@ -70,15 +74,26 @@ def test_files_and_folders_behave_as_in_hdfs(cluster):
     assert hdfs("RENAME", "/data/out", destination="/data/out/in") == "IllegalArgumentException"
     for one in "ab":
         assert hdfs("CREATE", f"/data/{one}", one.encode()) == 201
+    beneath = [
+        hdfs(op, path, b"") for op in ("CREATE", "MKDIRS") for path in ("/data/a/x", "/data/a/x/y")
+    ]
+    beneath += [
+        hdfs("RENAME", source, destination="/data/a/x") for source in ("/data/b", "/data/out")
+    ]
+    assert beneath == 6 * ["ParentNotDirectoryException"]
     second = hdfs.first("OPEN", "/data/b")[1]
     assert hdfs("RENAME", "/data/a", destination="/data/b") is False
-    exactly = lambda how: hdfs("RENAME", "/data/a", destination="/data/b", renameoptions=how)  # noqa: E731
+    exactly = lambda how: hdfs(
+        "RENAME", "/data/a", destination="/data/b", renameoptions=how
+    )  # noqa: E731
     assert (exactly("NONE"), exactly("OVERWRITE")) == ("FileAlreadyExistsException", 200)
     assert hdfs("OPEN", "/data/b") == b"a"
     assert b"was replaced" in hdfs.send("GET", second)[2]
 
     assert hdfs("DELETE", "/data/out") == "PathIsNotEmptyDirectoryException"
-    assert hdfs("DELETE", "/data/out/empty") is hdfs("DELETE", "/data/out", recursive="TRUE") is True
+    assert (
+        hdfs("DELETE", "/data/out/empty") is hdfs("DELETE", "/data/out", recursive="TRUE") is True
+    )
     assert hdfs("DELETE", "/data/out") is False
     assert hdfs.names("/data") == ["b"]
 
@@ -88,7 +103,9 @@ def test_files_and_folders_behave_as_in_hdfs(cluster):
         cut.shutdown(socket.SHUT_WR)
         assert b" 201 " not in cut.recv(100)
     assert hdfs("GETFILESTATUS", "/data/cut") == "FileNotFoundException"
-    assert hdfs("APPEND", "/data/b") == hdfs("SETOWNER", "/data/b") == "UnsupportedOperationException"
+    assert (
+        hdfs("APPEND", "/data/b") == hdfs("SETOWNER", "/data/b") == "UnsupportedOperationException"
+    )
     for path, more in (("/data/../b", {}), ("/data/b", {"offset": 2}), ("/data/b", {"length": -1})):
         assert hdfs("OPEN", path, **more) == "IllegalArgumentException"
     assert hdfs.send("GET", "/webhdfs/v1/data/b?op=DELETE")[0] == 400
@@ -113,7 +130,9 @@ def test_a_user_reaches_only_its_own_paths(cluster):
     close(cluster)
     add_user(node, "job", "--role", "writer", "--keys", "data/own/*")
     add_user(node, "reader", "--role", "reader")
-    root, reader = (Hdfs(node, Authorization=basic(one, password_of(one))) for one in ("root", "reader"))
+    root, reader = (
+        Hdfs(node, Authorization=basic(one, password_of(one))) for one in ("root", "reader")
+    )
     assert root("MKDIRS", "/data") is True and root("CREATE", "/data/private", b"p") == 201
 
     def token(password):
@@ -123,7 +142,10 @@ def test_a_user_reaches_only_its_own_paths(cluster):
     assert token("wrong") is None
     job = Hdfs(node, Authorization="Bearer " + token(password_of("job")))
     for stranger in ({}, {"Authorization": basic("root", "wrong")}, {"Authorization": "Bearer x"}):
-        assert Hdfs(node, **stranger)("OPEN", "/data/private", **{"user.name": "root"}) == "SecurityException"
+        assert (
+            Hdfs(node, **stranger)("OPEN", "/data/private", **{"user.name": "root"})
+            == "SecurityException"
+        )
     assert Hdfs(node).send("GET", root.first("OPEN", "/data/private")[1])[0] == 401
 
     assert job("MKDIRS", "/data/own") is True and job("CREATE", "/data/own/a", b"a") == 201

@@ -104,7 +104,9 @@ const bucketRow = ({ name, files, bytes, arrivals }) => [
   stored(name),
   count(files),
   size(bytes),
-  arrivals.length ? arrivals.map((to) => h("div", stored(to.prefix), " to ", stored(to.queue))) : "–",
+  arrivals.length
+    ? arrivals.map((to) => h("div", stored(to.prefix), " to ", stored(to.queue)))
+    : "–",
   actions(
     small("Open", name, () => go([{ prefix: `${name}/`, after: "" }])),
     small("Delete", name, () => remove("FILE.DROP", name, "Only an empty bucket is deleted.")),
