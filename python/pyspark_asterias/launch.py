@@ -55,7 +55,8 @@ def spark_home(home: str) -> str:
 
 
 def file_ports(access: Access) -> list[str]:
-    """The S3 ports of the nodes that answer now."""
+    """The S3 ports of the nodes that answer now. Hadoop logs in only at the first of them, so that
+    is the driver's own node, without which the driver starts anew."""
     ports = []
     for host, port in access.addresses:
         one = copy.copy(access)
@@ -69,19 +70,15 @@ def file_ports(access: Access) -> list[str]:
         number = dict(line.split(":", 1) for line in lines if ":" in line).get("asterias_s3_port")
         if number not in (None, "0"):
             ports.append(joined(host if access.password else socket.gethostbyname(host), number))
-    return ports
+    own = os.environ.get("JOB_HOST")
+    return sorted(ports, key=lambda place: address_of(place)[0] != own)
 
 
 def file_settings(access: Access, ports: list[str]) -> Settings:
     """Makes /BUCKET/KEY a path of Hadoop, whose client goes on at another node if one fails."""
     if not ports:
-        print(
-            "spark: warning: no node has --s3-port, so paths name the private folders of the "
-            "driver and the workers, and files written there are lost. Start the nodes with "
-            "--s3-port to keep files and checkpoints",
-            file=sys.stderr,
-        )
-        return {}
+        # By default, Spark would write into the workers' private folders and report success.
+        return {"spark.hadoop.fs.defaultFS": "start-the-nodes-with--s3-port:///"}
     web, scheme = ("https", "swebhdfs") if access.tls else ("http", "webhdfs")
     hadoop = {
         "fs.defaultFS": f"{scheme}://asterias",

@@ -2,7 +2,9 @@
 error is harmless while rows are staged, and stops the job halfway once they are published."""
 import base64
 import datetime
+import decimal
 import json
+import math
 from typing import Any
 
 from .connection import AsteriasError, Command, Connection, Word, fields, is_error
@@ -17,9 +19,20 @@ HEADER_OVERHEAD = 10
 def plain(value: Any) -> str:
     if isinstance(value, bytes):
         return base64.b64encode(value).decode()
+    if isinstance(value, decimal.Decimal):
+        return f"{value:f}"
     if isinstance(value, datetime.datetime) and value.tzinfo:
         value = value.astimezone(datetime.timezone.utc)
     return value.isoformat() if isinstance(value, datetime.date) else str(value)
+
+
+def finite(value: Any) -> Any:
+    """JSON has no NaN and no infinity, so they become strings, as in Spark's to_json."""
+    if isinstance(value, (list, tuple)):
+        return [finite(one) for one in value]
+    if isinstance(value, dict):
+        return {name: finite(one) for name, one in value.items()}
+    return json.dumps(value) if isinstance(value, float) and not math.isfinite(value) else value
 
 
 def bytes_of(value: Any) -> bytes:
@@ -27,7 +40,8 @@ def bytes_of(value: Any) -> bytes:
     if isinstance(value, bytes):
         return value
     if isinstance(value, (bool, list, dict)):
-        return json.dumps(value, default=plain, ensure_ascii=False, separators=(",", ":")).encode()
+        text = json.dumps(finite(value), default=plain, ensure_ascii=False, separators=(",", ":"))
+        return text.encode()
     return plain(value).encode()
 
 

@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from .connection import Access, AsteriasError, Command, Connection, encode
+from .reading import partitions_of
 
 Stage = tuple[str, int]  # the name of an attempt, and the number of its chunks
 
@@ -74,6 +75,9 @@ def apply_stages(access: Access, stages: Iterable[Stage], target: str) -> None:
     def apply(stage: Stage) -> None:
         with Connection(access) as connection:
             for key in chunks_of(stage):
+                # Once a keyspace is dropped, keys with its prefix belong to `default`.
+                if target.endswith(":"):
+                    partitions_of(connection, target[:-1])
                 reply = connection.pipeline([("ASTERIAS.APPLY", key, target)])[0]
                 if HAS_CHANGED in str(reply):  # another attempt has just applied it
                     reply = connection.pipeline([("ASTERIAS.APPLY", key, target)])[0]

@@ -1,5 +1,6 @@
 """The logic of python/pyspark_asterias against real nodes, without Spark."""
 import datetime
+import decimal
 import json
 
 import pytest
@@ -12,7 +13,7 @@ from pyspark_asterias.connection import Access, AsteriasError, Connection, encod
 from pyspark_asterias.launch import file_settings, properties
 from pyspark_asterias.options import Options
 from pyspark_asterias.pipes import line_of, piped
-from pyspark_asterias.rows import KeyspaceTarget, TopicTarget
+from pyspark_asterias.rows import KeyspaceTarget, TopicTarget, bytes_of
 from pyspark_asterias.staging import Ledger, stage_rows
 
 
@@ -124,6 +125,27 @@ def test_a_second_target_with_the_same_name_is_not_skipped(cluster):
         with pytest.raises(AsteriasError, match="own writeId"):
             write(link, "same", second, [{"key": 1, "value": 1}])
         assert link.call("KEYS", "spark:rows:*") == []
+
+
+@pytest.mark.cluster(nodes=1, keyspaces=["a"])
+def test_the_rows_of_a_dropped_keyspace_do_not_land_in_default(cluster):
+    with connect(cluster) as link:
+        target = KeyspaceTarget(link, "a", ["key", "value"])
+        stages = [staged(link, target, [{"key": 1, "value": 1}])]
+        cluster.keyspace("drop", "a")
+        poll(
+            lambda: isinstance(link.pipeline([("ASTERIAS.KEYS", "a")])[0], AsteriasError),
+            30,
+            "drop",
+        )
+        with pytest.raises(AsteriasError, match="the keyspace a"):
+            Ledger(link, "spark:", "late").publish(0, stages, "a:")
+        assert link.call("GET", "a:1") is None
+
+
+def test_numbers_are_written_as_spark_writes_them():
+    assert bytes_of(decimal.Decimal("0E-10")) == b"0.0000000000"
+    assert bytes_of([float("nan"), {"a": float("-inf")}, 1.5]) == b'["NaN",{"a":"-Infinity"},1.5]'
 
 
 @pytest.mark.cluster(nodes=1)
@@ -240,9 +262,8 @@ def test_mistakes_in_options_are_named():
     assert properties({"a": " \\\né"}) == "a=\\u0020\\u005c\\u000a\\u00e9\n"
 
 
-def test_a_cluster_without_files_is_reported(capsys):
-    assert file_settings(Access("127.0.0.1:6379"), []) == {}
-    assert "--s3-port" in capsys.readouterr().err
+def test_a_cluster_without_files_is_reported():
+    assert "--s3-port" in file_settings(Access("127.0.0.1:6379"), [])["spark.hadoop.fs.defaultFS"]
 
 
 def test_a_failing_program_is_reported_with_its_last_lines():
