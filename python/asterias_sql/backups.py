@@ -41,8 +41,9 @@ def check_archiver(postgres: Postgres) -> None:
         raise Refusal(note.read_text() if note.exists() else "the archive_command fails")
 
 
-def flush(home: Home, postgres: Postgres) -> None:
-    """Returns when the archive has every commit, and a later one, at which a restore can stop."""
+def flush(home: Home, postgres: Postgres) -> str:
+    """Returns the last segment when the archive has every commit, and a later one, at which a
+    restore can stop."""
     postgres.run("set synchronous_commit = local")
     postgres.replicate()
     postgres.run("reset synchronous_commit")
@@ -56,6 +57,13 @@ def flush(home: Home, postgres: Postgres) -> None:
             if time.monotonic() - began > FLUSH_SECONDS:
                 raise Refusal("the archive is more than ten minutes behind")
             time.sleep(0.1)
+    return str(last)
+
+
+def mark(postgres: Postgres, point: str) -> dict[str, str]:
+    """The writers of the cluster wait for this, so it waits for no disk and no standby."""
+    segment = postgres.value("select pg_walfile_name(pg_create_restore_point(%s) - 1)", point)
+    return {"point": point, "segment": segment}
 
 
 class Backups:

@@ -125,11 +125,16 @@ def recover(home: Home, data: Path, base: str, at: str) -> None:
     say(f"restoring {base}")
     files = base.rpartition("base/")[0]
     with home.connect(120) as link:
-        last = max(filter(archive.is_segment, archive.listing(link, f"{files}wal/")), default="")
+        names = list(archive.listing(link, f"{files}wal/"))
+    last = max(filter(archive.is_segment, names), default="")
+    # A backup of the cluster has left SEGMENT.POINT.point at the moment of its keys.
+    points = [name[25:-6] for name in names if name.endswith(".point") and name[:24] == last[:24]]
     unpack(home, base, data)
     settings = {"restore_command": archive.command_for("recover", files)}
     if at:
         settings |= {"recovery_target_time": at, "recovery_target_action": "promote"}
+    elif points:
+        settings |= {"recovery_target_name": points[0], "recovery_target_action": "promote"}
     with serving(home, data, settings) as postgres:
         if not at and last not in Path(archive.FETCHED_FILE).read_text().split():
             raise Refusal(

@@ -28,14 +28,15 @@ class Orders:
     def __init__(self, state: State, stored: backups.Backups, relays: outbox.Relays) -> None:
         self.state, self.home, self.relays = state, state.home, relays
         self.answers: dict[str, str | None] = {}  # by ID; None while the order is carried out
-        self.verbs: dict[str, Callable[[Postgres, Order], None]] = {
+        self.verbs: dict[str, Callable[[Postgres, Order], dict[str, str] | None]] = {
             "database": self.add_database,
             "drop": self.drop_database,
             "visit": self.admit_visitor,
             "outbox": self.set_outbox,
             "parameters": lambda postgres, order: parameters.change(state, postgres, order),
             "switchover": self.switch_over,
-            "flush": lambda postgres, _: backups.flush(self.home, postgres),
+            "flush": lambda postgres, _: {"segment": backups.flush(self.home, postgres)},
+            "mark": lambda postgres, order: backups.mark(postgres, order["id"]),
             "backup": lambda *_: stored.take(),
         }
 
@@ -68,12 +69,13 @@ class Orders:
 
     def _carry_out(self, order: Order) -> None:
         try:
+            result = None
             if self._rescues(order):
                 parameters.change(self.state, None, order)
             else:
                 with Postgres(self.home) as postgres:
-                    self.verbs[order["verb"]](postgres, order)
-            answer = "{}"
+                    result = self.verbs[order["verb"]](postgres, order)
+            answer = json.dumps(result or {})
         except Exception as error:
             answer = json.dumps({"error": str(error).strip() or repr(error)})
         self.answers[order["id"]] = answer

@@ -53,7 +53,7 @@ TEST(Manifest, ReadsBackAndIsRefusedWhenCutOrNewer) {
     EXPECT_EQ(decode_manifest(bytes).value(), manifest);
     for (size_t size = 0; size < bytes.size(); ++size)
         EXPECT_FALSE(decode_manifest(bytes.slice(0, size))) << size;
-    EXPECT_EQ(decode_manifest(Bytes::literal("\5")).error().code, Errc::Unsupported);
+    EXPECT_EQ(decode_manifest(Bytes::literal("\6")).error().code, Errc::Unsupported);
 }
 
 TEST(Manifest, KeepsModesAndTerms) {
@@ -62,6 +62,15 @@ TEST(Manifest, KeepsModesAndTerms) {
     EXPECT_EQ(decode_manifest(encode(manifest)).value(), manifest);
     manifest.keyspaces = {{"default"}, {.name = "cart", .mode = "ap"}};
     EXPECT_EQ(decode_manifest(encode(manifest)).value(), manifest);
+}
+
+TEST(Manifest, KeepsLateFilesAndCountsTheirChunks) {
+    const Chunk keys{{1}, 30, 4}, wal{{2}, 50, 0};
+    Manifest manifest{"id", "cluster", "1.0", 7, {}, {{.name = "default", .chunks = {keys}}}};
+    manifest.left_out = {"cart"};
+    manifest.late_files = {{"bucket/wal", wal}};
+    EXPECT_EQ(decode_manifest(encode(manifest)).value(), manifest);
+    EXPECT_EQ(manifest.chunks(), (std::vector{keys, wal}));
 }
 
 TEST(Manifest, NeedsTheThirdFormatOnlyForPartitions) {

@@ -9,7 +9,8 @@
 namespace asterias::archive {
 namespace {
 // The lowest one that can hold the manifest is written, so that earlier versions read it.
-constexpr uint8_t kFormat = 1, kHistoryFormat = 2, kPartitionsFormat = 3, kModesFormat = 4;
+constexpr uint8_t kFormat = 1, kHistoryFormat = 2, kPartitionsFormat = 3, kModesFormat = 4,
+                  kLateFilesFormat = 5;
 
 template <typename T>
 uint64_t sum(const std::vector<T>& all, uint64_t T::* field) {
@@ -17,6 +18,20 @@ uint64_t sum(const std::vector<T>& all, uint64_t T::* field) {
     for (const T& one : all)
         total += one.*field;
     return total;
+}
+
+Chunk read_chunk(wire::Reader& in) {
+    Chunk chunk;
+    std::ranges::copy(in.raw(chunk.digest.size()).span(), chunk.digest.begin());
+    chunk.stored_bytes = in.varint();
+    chunk.items = in.varint();
+    return chunk;
+}
+
+void write_chunk(wire::Writer& out, const Chunk& chunk) {
+    for (const uint8_t byte : chunk.digest)
+        out.u8(byte);
+    out.varint(chunk.stored_bytes).varint(chunk.items);
 }
 
 Keyspace read_keyspace(wire::Reader& in, uint8_t format) {
@@ -32,16 +47,13 @@ Keyspace read_keyspace(wire::Reader& in, uint8_t format) {
         for (uint64_t n = in.varint(); n > 0 && in.ok(); --n)
             keyspace.terms.insert({in.bytes().str(), in.bytes().str()});
     }
-    for (uint64_t n = in.varint(); n > 0 && in.ok(); --n) {
-        Chunk& chunk = keyspace.chunks.emplace_back();
-        std::ranges::copy(in.raw(chunk.digest.size()).span(), chunk.digest.begin());
-        chunk.stored_bytes = in.varint();
-        chunk.items = in.varint();
-    }
+    for (uint64_t n = in.varint(); n > 0 && in.ok(); --n)
+        keyspace.chunks.push_back(read_chunk(in));
     return keyspace;
 }
 
 uint8_t format_of(const Manifest& manifest) {
+    if (!manifest.late_files.empty()) return kLateFilesFormat;
     const auto has_mode = [](const Keyspace& k) { return k.mode != "cp" || !k.terms.empty(); };
     if (std::ranges::any_of(manifest.keyspaces, has_mode)) return kModesFormat;
     const auto is_divided = [](const Keyspace& k) { return k.partitions != 1; };
@@ -59,6 +71,15 @@ std::string Chunk::file() const { return stem() + std::to_string(stored_bytes); 
 uint64_t Keyspace::items() const { return sum(chunks, &Chunk::items); }
 uint64_t Manifest::keys() const { return sum(keyspaces, &Keyspace::keys); }
 uint64_t Manifest::bytes() const { return sum(keyspaces, &Keyspace::bytes); }
+
+std::vector<Chunk> Manifest::chunks() const {
+    std::vector<Chunk> all;
+    for (const Keyspace& keyspace : keyspaces)
+        all.insert(all.end(), keyspace.chunks.begin(), keyspace.chunks.end());
+    for (const LateFile& file : late_files)
+        all.push_back(file.content);
+    return all;
+}
 
 Bytes encode(const Manifest& manifest) {
     wire::Writer out;
@@ -80,12 +101,12 @@ Bytes encode(const Manifest& manifest) {
                 out.bytes(name).bytes(value);
         }
         out.varint(k.chunks.size());
-        for (const Chunk& chunk : k.chunks) {
-            for (const uint8_t byte : chunk.digest)
-                out.u8(byte);
-            out.varint(chunk.stored_bytes).varint(chunk.items);
-        }
+        for (const Chunk& chunk : k.chunks)
+            write_chunk(out, chunk);
     }
+    if (format >= kLateFilesFormat) out.varint(manifest.late_files.size());
+    for (const LateFile& file : manifest.late_files)
+        write_chunk(out.bytes(file.path), file.content);
     for (const std::string& name : manifest.left_out)
         out.bytes(name);
     return out.take();
@@ -94,7 +115,7 @@ Bytes encode(const Manifest& manifest) {
 Result<Manifest> decode_manifest(const Bytes& bytes) {
     wire::Reader in(bytes);
     const uint8_t format = in.u8();
-    if (in.ok() && (format < kFormat || format > kModesFormat))
+    if (in.ok() && (format < kFormat || format > kLateFilesFormat))
         return fail(Errc::Unsupported, "it has format " + std::to_string(format) +
                                            "; use a newer version of asterias");
     Manifest manifest{in.bytes().str(), in.bytes().str(), in.bytes().str(), in.varint()};
@@ -102,6 +123,8 @@ Result<Manifest> decode_manifest(const Bytes& bytes) {
         manifest.settings.insert({in.bytes().str(), in.bytes().str()});
     for (uint64_t n = in.varint(); n > 0 && in.ok(); --n)
         manifest.keyspaces.push_back(read_keyspace(in, format));
+    for (uint64_t n = format >= kLateFilesFormat ? in.varint() : 0; n > 0 && in.ok(); --n)
+        manifest.late_files.push_back({in.bytes().str(), read_chunk(in)});
     while (in.ok() && !in.at_end())
         manifest.left_out.push_back(in.bytes().str());
     if (!in.ok() || manifest.keyspaces.empty() || manifest.keyspaces.front().name != "default")

@@ -14,8 +14,8 @@ namespace asterias::archive {
 using Digest = std::array<uint8_t, 32>;
 
 struct Chunk {
-    Digest digest{};  // of its items
-    uint64_t stored_bytes = 0, items = 0;
+    Digest digest{};                       // of its items
+    uint64_t stored_bytes = 0, items = 0;  // without items, it has the bytes of a LateFile
     bool operator==(const Chunk&) const = default;
 
     // chunks/ab/ab12...-SIZE. The size shows whether an upload was complete.
@@ -44,14 +44,23 @@ struct Keyspace {
     bool is_ring() const { return mode == "ap"; }
 };
 
+// A file that belongs to the moment of the backup, but reached the cluster after it.
+struct LateFile {
+    std::string path;
+    Chunk content;
+    bool operator==(const LateFile&) const = default;
+};
+
 struct Manifest {
     std::string id, cluster, version;
     uint64_t began_ms = 0;
     std::map<std::string, std::string> settings{};  // of the cluster
     std::vector<Keyspace> keyspaces{};              // the first one is `default`
     std::vector<std::string> left_out{};            // keyspaces that could not be read
+    std::vector<LateFile> late_files{};
     bool operator==(const Manifest&) const = default;
 
+    std::vector<Chunk> chunks() const;
     uint64_t keys() const;
     uint64_t bytes() const;
 };

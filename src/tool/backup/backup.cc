@@ -16,7 +16,7 @@
 #include "tool/archive/chunker.h"
 #include "tool/backup/backup_cut.h"
 #include "tool/backup/backup_directory.h"
-#include "tool/sql/sql.h"
+#include "tool/backup/backup_wal.h"
 #include "tool/transfer/transfer_report.h"
 
 namespace asterias::app {
@@ -86,8 +86,12 @@ uint64_t sequence_of(const kv::Item& result) {
 class Backup {
 public:
     Backup(const BackupOptions& options, const Caller& caller, BackupCluster& cluster,
-           BackupDirectory& directory)
-        : options_(options), caller_(caller), cluster_(cluster), directory_(directory) {}
+           BackupDirectory& directory, sql::Site& site)
+        : options_(options),
+          caller_(caller),
+          cluster_(cluster),
+          directory_(directory),
+          wal_(site) {}
 
     Result<archive::Manifest> run() {
         manifest_ = {"", cluster_.id(), version(), static_cast<uint64_t>(cluster_.link().now_ms())};
@@ -105,6 +109,7 @@ public:
                          " is read again, with all others, because its leader or its partitions "
                          "have changed, or it was out of reach");
         }
+        manifest_.late_files = TRY(wal_.save(directory_));
         TRY(directory_.check_complete(manifest_));
         progress_.reset();
         return std::move(manifest_);
@@ -176,7 +181,9 @@ private:
             views.insert(views.end(), keyspace.views.begin(), keyspace.views.end());
         if (views.size() == 1 || !frozen_.front().live.knows_cuts) return {};
         close(views);
-        if (auto opened = open_at_one_moment(cluster_.link(), views, hold_); !opened) {
+        wal_.prepare();
+        const auto mark = [this] { return wal_.mark(hold_ / 2); };
+        if (auto opened = open_at_one_moment(cluster_.link(), views, hold_, mark); !opened) {
             hold_ = std::min<Duration>(2 * hold_, milliseconds(kv::kHoldMillisMax));
             // Two backups that have met must not meet again.
             std::this_thread::sleep_for(milliseconds(std::random_device()() % 100));
@@ -363,6 +370,7 @@ private:
     const Caller& caller_;
     BackupCluster& cluster_;
     BackupDirectory& directory_;
+    BackupWal wal_;
     Leases leases_{cluster_.link().impatient_twin()};
     Pace pace_{options_.rate};
     Link closer_{cluster_.link().impatient_twin()};
@@ -384,8 +392,8 @@ Result<int> take_backup(const BackupOptions& options, const Caller& caller) {
     if (!link) return link.error();
     BackupCluster cluster(std::move(*link), options);
     const auto directory = TRY(BackupDirectory::open(options, caller, BackupDirectory::Use::Add));
-    std::ignore = sql::archive_all(options.link.access, {caller.command, caller.flag, false});
-    Backup backup(options, caller, cluster, *directory);
+    sql::Site site({RetryingLink(cluster.link().doors()), caller}, options.link.access, caller);
+    Backup backup(options, caller, cluster, *directory, site);
     const auto made = backup.run();
     if (!made) return fail(made.error().code, made.error().context + "\nNo backup was made.");
     TRY(directory->commit(*made));

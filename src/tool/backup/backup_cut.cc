@@ -55,16 +55,19 @@ Result<> in_all(std::vector<CutShare>& shares, Work work) {
     return {};
 }
 
-Result<> cut(std::vector<CutShare>& shares, Duration lease) {
+Result<> cut(std::vector<CutShare>& shares, Duration lease,
+             const std::function<Result<>()>& meanwhile) {
     const std::string millis = std::to_string(lease / milliseconds(1));
     TRY(in_all(shares, [&](CutShare& share) { return share.take(kv::CutStep::Hold, millis); }));
     TRY(in_all(shares, [](CutShare& share) { return share.take(kv::CutStep::Freeze); }));
+    TRY(meanwhile());
     return in_all(shares, [](CutShare& share) { return share.take(kv::CutStep::Release); });
 }
 
 }  // namespace
 
-Result<> open_at_one_moment(const Link& link, std::span<FrozenView> views, Duration lease) {
+Result<> open_at_one_moment(const Link& link, std::span<FrozenView> views, Duration lease,
+                            const std::function<Result<>()>& meanwhile) {
     for (FrozenView& view : views)
         view = FrozenView::of(view.group);
     std::vector<CutShare> shares;
@@ -73,7 +76,7 @@ Result<> open_at_one_moment(const Link& link, std::span<FrozenView> views, Durat
         shares.emplace_back(link.impatient_twin(),
                             views.subspan(at, std::min(each, views.size() - at)));
     TRY(in_all(shares, [](CutShare& share) { return share.connect(); }));
-    auto done = cut(shares, lease);
+    auto done = cut(shares, lease, meanwhile);
     if (!done)  // or the leases end
         std::ignore =
             in_all(shares, [](CutShare& share) { return share.take(kv::ViewStep::Close); });

@@ -177,7 +177,7 @@ Result<> BackupDirectory::check_present(std::span<const archive::Chunk> chunks) 
     return {};
 }
 
-Result<std::vector<kv::Item>> BackupDirectory::read(std::span<const archive::Chunk> chunks) {
+Result<Bytes> BackupDirectory::read_bytes(std::span<const archive::Chunk> chunks) {
     const archive::Chunk& chunk = chunks.front();
     if (!std::ranges::count(fetched_, chunk.file())) {
         fetched_.clear();
@@ -188,13 +188,18 @@ Result<std::vector<kv::Item>> BackupDirectory::read(std::span<const archive::Chu
         }
         TRY(store_->fetch(fetched_));
     }
-    auto items = [&]() -> Result<std::vector<kv::Item>> {
-        const Bytes stored = TRY(store_->get(chunk.file()));
-        const Bytes content = TRY(seal_.open(stored, kChunkBytesMost));
-        if (seal_.digest(content) != chunk.digest)
-            return fail(Errc::Corrupt, "it has the content of another file");
-        return kv::decode_items(content);
-    }();
+    auto content = store_->get(chunk.file());
+    if (content) content = seal_.open(*content, kChunkBytesMost);
+    if (content && seal_.digest(*content) != chunk.digest)
+        content = fail(Errc::Corrupt, "it has the content of another file");
+    if (!content) return about(chunk.file(), content.error());
+    return content;
+}
+
+Result<std::vector<kv::Item>> BackupDirectory::read(std::span<const archive::Chunk> chunks) {
+    const archive::Chunk& chunk = chunks.front();
+    const Bytes content = TRY(read_bytes(chunks));
+    auto items = kv::decode_items(chunk.items ? content : Bytes());
     if (items && items->size() != chunk.items)
         items = fail(Errc::Corrupt, "it does not match its backup");
     if (!items) return about(chunk.file(), items.error());
@@ -223,9 +228,8 @@ Result<archive::Chunk> BackupDirectory::add(const Bytes& content, uint64_t items
 Result<> BackupDirectory::check_complete(const archive::Manifest& manifest) {
     TRY(store_->flush());
     chunks_.reset();
-    for (const archive::Keyspace& keyspace : manifest.keyspaces)
-        if (const auto there = check_present(keyspace.chunks); !there)
-            return fail(Errc::Io, there.error().context);
+    if (const auto there = check_present(manifest.chunks()); !there)
+        return fail(Errc::Io, there.error().context);
     TRY(store_->fetch({kHeader}));
     if (store_->get(kHeader).value_or(Bytes()) != header_)
         return fail(Errc::Io, "the header of " + target_ + " was deleted or replaced meanwhile");
@@ -261,9 +265,8 @@ Result<Store::Sizes> BackupDirectory::unused_chunks(const std::vector<std::strin
         const auto kept = manifest(id);
         if (!kept && kept.error().code == Errc::Io) return std::unexpected(kept.error());
         if (!kept) return Store::Sizes();
-        for (const archive::Keyspace& keyspace : kept->keyspaces)
-            for (const archive::Chunk& chunk : keyspace.chunks)
-                chunks.erase(chunk.file());
+        for (const archive::Chunk& chunk : kept->chunks())
+            chunks.erase(chunk.file());
     }
     return chunks;
 }

@@ -37,6 +37,7 @@ public:
     // Checks names and sizes only.
     Result<> check_present(std::span<const archive::Chunk> chunks);
     // Reads the first chunk. The others are those that will be read next.
+    Result<Bytes> read_bytes(std::span<const archive::Chunk> chunks);
     Result<std::vector<kv::Item>> read(std::span<const archive::Chunk> chunks);
 
     // Stores the chunk, unless it is there.

@@ -58,12 +58,11 @@ public:
         if (!manifest) return note(manifest.error());
         std::vector<archive::Chunk> unread;
         bool whole = true;
-        for (const archive::Keyspace& keyspace : manifest->keyspaces)
-            for (const archive::Chunk& chunk : keyspace.chunks) {
-                const auto [known, is_new] = sound_.try_emplace(chunk.file(), true);
-                if (is_new) unread.push_back(chunk);
-                whole &= known->second;
-            }
+        for (const archive::Chunk& chunk : manifest->chunks()) {
+            const auto [known, is_new] = sound_.try_emplace(chunk.file(), true);
+            if (is_new) unread.push_back(chunk);
+            whole &= known->second;
+        }
         Progress progress("verifying", unread.size());
         for (size_t i = 0, keys = 0; i < unread.size(); ++i) {
             if (const auto items = directory_.read(std::span(unread).subspan(i)))

@@ -1,4 +1,4 @@
 module(COLD
        DEPS base wire/json core/store core/catalogue facet/etcd client/console client tool/archive
-            tool/transfer tool/sql
+            client/files tool/transfer tool/job tool/sql
        HEAVY fmt::fmt)

@@ -17,6 +17,7 @@
 #include "facet/etcd/head.h"
 #include "tool/backup/backup_cluster.h"
 #include "tool/backup/backup_directory.h"
+#include "tool/backup/backup_wal.h"
 #include "tool/transfer/transfer_report.h"
 #include "wire/json/writer.h"
 
@@ -223,6 +224,7 @@ public:
                 if (!target.state) continue;
                 TRY(seal(parts_.front(), parts_.front().targets.front()));
                 TRY(seal(part, target));
+                if (&target == &parts_.front().targets.front()) TRY(add_late_files(manifest));
                 TRY(step(part, target, What::Finish, era));
             }
         return {};
@@ -239,6 +241,17 @@ private:
     Result<Bytes> begin_era() {
         if (is_renamed(options_) || !parts_.front().live->knows_cuts) return Bytes();
         return Bytes::copy(kv::token_of(TRY(cluster_.begin_era()), 0));
+    }
+
+    // The files serve by now, and the restore can still be continued. A refusal, as of a quota,
+    // must not keep the keys closed.
+    Result<> add_late_files(const archive::Manifest& manifest) {
+        if (manifest.late_files.empty() || !options_.keyspace.empty()) return {};
+        FileClient files(cluster_.link().doors());
+        auto stored = restore_late_files(manifest, directory_, files);
+        if (stored || exit_code_of(stored.error()) == kFailed) return stored;
+        note("PostgreSQL is at an earlier moment than the keys: " + stored.error().context);
+        return {};
     }
 
     bool is_sealed() const {
@@ -535,6 +548,7 @@ Result<int> restore_backup(const BackupOptions& options, const Caller& caller) {
     if (!link) return link.error();
     BackupCluster cluster(std::move(*link), options);
     Restore restore(options, caller, cluster, *directory, parts);
+    if (options.keyspace.empty()) TRY(directory->check_present(manifest.chunks()));
     TRY(restore.check());
     if (auto done = restore.run(manifest); !done) {
         if (restore.is_unfinished())

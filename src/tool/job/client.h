@@ -26,6 +26,7 @@ public:
         std::function<void(uint64_t copy, bool is_error, std::string_view bytes)> take{};
     };
 
+    JobClient(RetryingLink link, const Caller& caller) : link_(std::move(link)), caller_(caller) {}
     static Outcome<JobClient> make(const AccessOptions& access, const Caller& caller);
     // A name that no other program has, such as python3-5f3a9c for /usr/bin/python3.
     static std::string name_for(std::string_view command);
@@ -59,7 +60,6 @@ public:
     RedisDoors& doors() { return link_.doors(); }
 
 private:
-    JobClient(RetryingLink link, const Caller& caller) : link_(std::move(link)), caller_(caller) {}
     Outcome<resp::Value> ask(RespClient::Command command) {
         return explained(link_.ask(std::move(command)));
     }

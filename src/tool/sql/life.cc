@@ -218,6 +218,17 @@ Outcome<Origin> find_origin(Site& site, const Options& options) {
     return Origin{options.name, base, options.at ? text_of(at) : ""};
 }
 
+// Only a backup of the cluster leaves one (tool/backup/backup_wal.h).
+bool has_restore_point(Site& site, const Origin& origin) {
+    bool found = false;
+    const std::string folder = origin.base.substr(0, origin.base.rfind("base/")) + "wal/";
+    std::ignore = site.files.list(folder, false, [&found](const app::FileInfo& file) {
+        found |= file.path.ends_with(".point");
+        return Result<>();
+    });
+    return found;
+}
+
 Outcome<> restart_copy(Site& site, const Server& server, const Login& login, uint64_t node) {
     const std::string program = prefix_of(server.name) + std::to_string(node);
     TRY(site.jobs.kill(program));
@@ -275,15 +286,16 @@ Outcome<> restore(Site& site, const Options& options) {
                                                 " exists; restore it beside itself with --as "
                                                 "NAME, or run asterias sql drop first");
     TRY(expect_unused(site, server.name));
-    if (const auto kept = source ? site.try_archive(*source) : Result<>(); !kept)
+    if (const auto kept = source ? site.try_archive(*source) : ""; !kept)
         site.caller.tell("the backups may lack the last commits: " + kept.error().context);
     for (const char* name : {"memory_bytes", "disk_bytes"})
         if (source) server.settings.emplace(name, std::to_string(source->setting(name)));
     server = TRY(found_server(site, server, origin));
     if (server.name != options.name) return issue_password(site, server, server.name);
-    site.caller.tell(
-        "keys, queues and topics may be newer than this database. Set back the consumers that "
-        "write to it (docs/operate/sql-restore.md)");
+    if (options.at || !has_restore_point(site, origin))
+        site.caller.tell(
+            "keys, queues and topics may be newer than this database. Set back the consumers that "
+            "write to it (docs/operate/sql-restore.md)");
     site.print(
         json::Object().add("server", server.name).add("database", server.name),
         "Restored " + server.name + " with the passwords of that time. Its outboxes are off.\n");

@@ -7,7 +7,7 @@
 #include "client/console/text.h"
 #include "client/console/version.h"
 #include "client/reply_map.h"
-#include "runtime/epoll/tls/certificates.h"
+#include "tool/sql/order.h"
 #include "wire/admin/status.h"
 
 namespace asterias::sql {
@@ -58,14 +58,6 @@ Result<Node> read_node(uint64_t number, const port::Address& address, const app:
                 figure("needs_tls") != 0};
 }
 
-// A client that has subscribed receives its messages in the place of the reply to a PING.
-Result<json::Value> await_answer(app::RespClient& listener) {
-    for (int look = 0; look < 20; ++look, std::this_thread::sleep_for(milliseconds(50)))
-        if (const resp::Value next = TRY(listener.call({"ping"})); next.items.size() == 3)
-            return json::parse_or_null(next.items[2].text.view());
-    return fail(Errc::Timeout, "");
-}
-
 }  // namespace
 
 int64_t now_ms() { return std::chrono::system_clock::now().time_since_epoch() / milliseconds(1); }
@@ -87,6 +79,8 @@ Outcome<std::vector<Node>> Site::nodes() {
 }
 
 Outcome<Servers> Site::servers() { return checked(read_servers(files.link(), true)); }
+
+Servers Site::known_servers() { return read_servers(files.link(), false).value_or(Servers()); }
 
 Outcome<Server> Site::server_of(const std::string& database) {
     const Servers all = TRY(servers());
@@ -125,29 +119,30 @@ Outcome<std::vector<BaseBackup>> Site::backups(const std::string& server) {
     return all;
 }
 
-Result<> Site::try_order(const std::string& server, json::Object order, Duration patience) {
-    const std::string id = runtime::random_hex(16), prefix = prefix_of(server);
-    order.add("id", id);
+Result<json::Value> Site::try_order(const std::string& server, const json::Object& words,
+                                    Duration patience) {
+    const std::string id = Order::new_id();
     for (const auto deadline = Clock::now() + patience; Clock::now() < deadline;) {
-        auto listener = jobs.doors().enter(true);
-        if (!listener) return asterias::fail(Errc::Unavailable, "no node answers");
-        const auto subscribed = listener->call({"subscribe", prefix + "answers/" + id});
-        if (subscribed && subscribed->is_error())
-            return asterias::fail(Errc::Conflict, subscribed->text.str());
-        TRY(files.link().ask({"publish", prefix + "orders", order.text()}));
-        if (const auto answer = await_answer(*listener))
-            return answer->has("error") ? asterias::fail(Errc::Conflict, answer->string("error"))
-                                        : Result<>();
+        Order order = TRY(Order::make(*this, server, words, id));
+        TRY(order.send());
+        auto answer = order.await(Clock::now() + seconds(1));
+        if (answer || answer.error().code != Errc::Timeout) return answer;
     }
     return asterias::fail(
         Errc::Timeout,
         "the primary of " + server + " has not answered, and may still do it; run asterias why");
 }
 
-Result<> Site::try_archive(const Server& server) {
+Outcome<> Site::order(const std::string& server, const json::Object& words, Duration patience) {
+    TRY(checked(try_order(server, words, patience)));
+    return {};
+}
+
+Result<std::string> Site::try_archive(const Server& server) {
     if (!server.find(Role::Primary))
         return asterias::fail(Errc::Unavailable, server.name + " has no primary");
-    return try_order(server.name, json::Object().add("verb", "flush"), kArchiveTime);
+    return TRY(try_order(server.name, json::Object().add("verb", "flush"), kArchiveTime))
+        .string("segment");
 }
 
 Outcome<> Site::await(const std::string& what, Duration patience,
@@ -172,19 +167,6 @@ int run(Operation& operation, const Options& options) {
     Site site(std::move(*jobs), options.access, caller);
     const auto done = operation(site, options);
     return done ? app::kDone : done.error();
-}
-
-Outcome<> archive_all(const app::AccessOptions& access, const app::Caller& caller) {
-    Site site(TRY(app::JobClient::make(access, caller)), access, caller);
-    // A cluster of an earlier version does not know the command.
-    const Servers servers = read_servers(site.files.link(), false).value_or(Servers());
-    for (const Server& server : servers.all()) {
-        const auto done = site.try_archive(server);
-        if (!done)
-            caller.tell("the backup may lack the last commits of the PostgreSQL server " +
-                        server.name + ": " + done.error().context);
-    }
-    return {};
 }
 
 }  // namespace asterias::sql

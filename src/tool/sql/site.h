@@ -49,6 +49,8 @@ public:
     // The node that the command has reached comes first.
     Outcome<std::vector<Node>> nodes();
     Outcome<Servers> servers();
+    // As the node knows them, which creates no keyspace. None in a cluster of an earlier version.
+    Servers known_servers();
     // kCheckFailed: there is no such database, or it is not the one that its server is named after.
     Outcome<Server> server_of(const std::string& database);
     Outcome<Server> server(const std::string& name);
@@ -56,13 +58,12 @@ public:
     // Of all servers that have had this name, the oldest first.
     Outcome<std::vector<BaseBackup>> backups(const std::string& server);
     // Waits for the answer of the primary. Errors: Conflict (it has refused), Timeout.
-    Result<> try_order(const std::string& server, json::Object order, Duration patience);
-    Outcome<> order(const std::string& server, json::Object order,
-                    Duration patience = seconds(90)) {
-        return checked(try_order(server, std::move(order), patience));
-    }
-    // Returns when the archive has every commit.
-    Result<> try_archive(const Server& server);
+    Result<json::Value> try_order(const std::string& server, const json::Object& words,
+                                  Duration patience);
+    Outcome<> order(const std::string& server, const json::Object& words,
+                    Duration patience = seconds(90));
+    // Returns the name of the last segment, when the archive has every commit.
+    Result<std::string> try_archive(const Server& server);
     // Asks `is_done` until it returns true. After some seconds it tells what it waits for.
     Outcome<> await(const std::string& what, Duration patience,
                     const std::function<Outcome<bool>()>& is_done) const;

@@ -36,8 +36,5 @@ Operation list, shell, reset_password, switch_over, back_up, set_outbox;
 
 // Returns the exit code.
 int run(Operation& operation, const Options& options);
-// Has each primary archive its WAL, so that a backup of the cluster holds all commits. It warns of
-// a server that has not done so.
-Outcome<> archive_all(const app::AccessOptions& access, const app::Caller& caller);
 
 }  // namespace asterias::sql

@@ -24,6 +24,7 @@ public:
     static std::expected<Link, int> open(const TransferOptions& options, const Caller& caller);
     const Cluster& cluster() const { return cluster_; }
     int64_t now_ms() const;  // by the clock of the cluster
+    const RedisDoors& doors() const { return doors_; }
     const port::Address& address() const { return doors_.present(); }
     // A link for another thread, which tries each command once, and prints nothing.
     Link impatient_twin() const { return {doors_, std::nullopt, caller_, 0}; }

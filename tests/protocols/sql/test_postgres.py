@@ -1,5 +1,6 @@
 """The real PostgreSQL under the real Patroni. A server starts slowly, so each test does much."""
 import glob
+import itertools
 import os
 import subprocess
 import sys
@@ -8,7 +9,7 @@ import threading
 import psycopg
 import psycopg2
 import pytest
-from _cluster import Cluster
+from _cluster import Cluster, run
 from _programs import needs_sandbox
 from _secure import SecureCluster
 from _sql import PATIENCE, Ledger, Site, ask, at
@@ -116,6 +117,36 @@ def test_a_closed_cluster_keeps_applications_apart_and_restores_a_moment():
             assert client.call("QUEUE.LIST") == []
             assert b"sql-shop" not in client.call("ACL", "USERS")
             client.call("FILE.DROP", "asterias-sql")
+
+
+def test_a_backup_has_tables_and_keys_at_one_moment(tmp_path):
+    backups, ending = str(tmp_path), threading.Event()
+    with Site(Cluster(nodes=1)) as site, site.nodes[0].resp_client() as client:
+        url = site.create("shop")
+        ask(url, "create table steps (n int)")
+
+        def take_turns():
+            with psycopg.connect(url, autocommit=True) as link:
+                for step in itertools.takewhile(lambda _: not ending.is_set(), itertools.count(1)):
+                    link.execute("insert into steps values (%s)", [step])
+                    client.call("SET", "step", step)
+
+        writer = threading.Thread(target=take_turns, daemon=True)
+        writer.start()
+        poll(lambda: ask(url, "table steps limit 1"), PATIENCE, "the first step")
+        site.run("backup", backups)
+        assert "PostgreSQL" not in site.run("backup", backups).stderr
+        ending.set()
+        writer.join(PATIENCE)
+    for words in ["prune", backups, "--keep", "1"], ["verify", backups]:
+        assert run("backup", *words).returncode == 0
+    with Site(Cluster(nodes=1)) as site, site.nodes[0].resp_client() as client:
+        site.run("restore", backups)
+        site.run("sql", "drop", "shop", "--yes", "--force")
+        told = site.run("sql", "restore", "shop").stderr
+        (last,) = ask(url, "select max(n) from steps", **at(site.nodes[0].sql))
+        assert last - int(client.call("GET", "step")) in (0, 1)
+        assert "may be newer" not in told
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can hide a package from a node")
