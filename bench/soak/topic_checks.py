@@ -69,14 +69,15 @@ def topics_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
 
 def topics_flood(claims: Claims, chosen: argparse.Namespace) -> None:
     seconds, options = chosen.seconds or 30, ["--balance", "off", *chosen.serve.split()]
-    with Cluster(kafka=True, options=options) as cluster:
+    # The producers keep 32 MB under way, and wait as long for it as Kafka's do.
+    with Cluster(kafka=True, options=["--command-timeout", "30s", *options]) as cluster:
         surely(cluster.nodes[0], "TOPIC.CREATE", "flood", "PARTITIONS", 8)
         doors = ",".join(servers(cluster.nodes[index % 3]) for index in range(8))
         before, usual = terms(cluster), set_p99_ms(cluster, chosen, seconds / 4)
         for size, window in ((25, 100), (1000, 2000)):
             words = ["--protocol", "kafka", "--prefix", "flood", "--mode", "set", "--batch", size]
             words += ["--connections", 16, "--pipeline", window, "--value-bytes", 1024]
-            words += ["--timeout", 30]  # as Kafka's producers have
+            words += ["--timeout", 30]
             about = f"16 producers with batches of {size} KiB"
             with concurrent.futures.ThreadPoolExecutor() as pool:
                 flood = pool.submit(load, cluster, chosen, *words, seconds=seconds + 1, doors=doors)
