@@ -60,12 +60,6 @@ def flush(home: Home, postgres: Postgres) -> str:
     return str(last)
 
 
-def mark(postgres: Postgres, point: str) -> dict[str, str]:
-    """The writers of the cluster wait for this, so it waits for no disk and no standby."""
-    segment = postgres.value("select pg_walfile_name(pg_create_restore_point(%s) - 1)", point)
-    return {"point": point, "segment": segment}
-
-
 class Backups:
     def __init__(self, state: State) -> None:
         self.state, self.home = state, state.home

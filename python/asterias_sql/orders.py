@@ -36,7 +36,7 @@ class Orders:
             "parameters": lambda postgres, order: parameters.change(state, postgres, order),
             "switchover": self.switch_over,
             "flush": lambda postgres, _: {"segment": backups.flush(self.home, postgres)},
-            "mark": lambda postgres, order: backups.mark(postgres, order["id"]),
+            "mark": self.mark,
             "backup": lambda *_: stored.take(),
         }
 
@@ -80,6 +80,14 @@ class Orders:
             answer = json.dumps({"error": str(error).strip() or repr(error)})
         self.answers[order["id"]] = answer
         self._send(order, answer)
+
+    def mark(self, postgres: Postgres, order: Order) -> None:
+        """Answers twice. The writers of the cluster wait for the first answer, so that waits for
+        no disk and no standby. The second says that the restore point cannot be lost."""
+        point = order["id"]
+        segment = postgres.value("select pg_walfile_name(pg_create_restore_point(%s) - 1)", point)
+        self._send(order, json.dumps({"point": point, "segment": segment}))
+        postgres.replicate()
 
     def add_database(self, postgres: Postgres, order: Order) -> None:
         """For one that exists, it only sets the password."""

@@ -15,6 +15,7 @@ import time
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
+from . import archive
 from .connection import AsteriasError, Command, Connection, fields, is_error
 from .home import Home, Refusal
 from .postgres import CHANGING_ROLES, Postgres
@@ -44,6 +45,8 @@ STAMP = """
 STAMPED = """
     select batch, id, body, key from public.{t} where batch >= %s and batch < %s order by 1, 2"""
 DELETE = "delete from public.{t} where id = any (%s) and batch = any (%s)"
+GENERATIONS = "select distinct div(batch, %s)::bigint from public.{t} where batch is not null"
+DELIVERED = "delete from public.{t} where batch >= %s and (batch, id) <= (%s, %s)"
 ONE_RELAY = "select pg_advisory_lock(hashtext('asterias'), hashtext(%s))"
 BATCHES_OF_GENERATION = 10**20
 
@@ -66,6 +69,16 @@ def enter(home: Home, database: str) -> Postgres:
     return Postgres(home, database, role, password)
 
 
+def delete_delivered(home: Home, owner: Postgres, outbox: Outbox) -> None:
+    """A restored table may be between steps 2 and 3. `sql drop` has kept the bookmark as a file."""
+    with home.connect(30) as link:
+        for (old,) in owner.run(GENERATIONS, BATCHES_OF_GENERATION, t=outbox.table):
+            path = f"{home.all_files}{old}/outbox/{outbox.database}/{outbox.table}"
+            if archive.info(link, path):
+                last = map(int, link.call("FILE.GET", path).split())
+                owner.run(DELIVERED, old * BATCHES_OF_GENERATION, *last, t=outbox.table)
+
+
 def prepare(home: Home, outbox: Outbox) -> None:
     with enter(home, outbox.database) as owner:
         columns = owner.value(
@@ -77,6 +90,7 @@ def prepare(home: Home, outbox: Outbox) -> None:
             owner.run(TABLE, t=outbox.table)
         elif columns != ["batch", "body", "id", "key"]:
             raise Refusal(f"the table {outbox.table} has other columns; choose another --table")
+        delete_delivered(home, owner, outbox)
     with home.connect(30) as link:
         name = outbox.bookmarks(home)
         link.call("QUEUE.CREATE", name, "BACKOFF", 100, "BACKOFFMAX", 100)

@@ -241,6 +241,7 @@ private:
                     Errc::Timeout,
                     why + " (asterias keyspace list). Try again later, or with a longer --timeout");
         }
+        wal_.confirm();
         uint64_t keys = 0;
         for (const FrozenKeyspace& keyspace : frozen_)
             for (const FrozenView& view : keyspace.views)

@@ -6,6 +6,7 @@ namespace asterias::app {
 namespace {
 
 constexpr int kMarkMissesMost = 3;
+constexpr Duration kConfirmTime = seconds(30);
 
 std::string wal_folder_of(const sql::Server& server) {
     return sql::files_of(server.name) + std::to_string(server.setting("generation")) + "/wal/";
@@ -35,8 +36,13 @@ Result<> upload(FileClient& files, const std::string& path, const Bytes& content
 }  // namespace
 
 BackupWal::BackupWal(sql::Site& site) : site_(site) {
-    const sql::Servers servers = site.known_servers();
-    for (const sql::Server& server : servers.all()) {
+    const auto servers = site.known_servers();
+    if (!servers) {
+        site.caller.tell("the backup may lack the last commits of PostgreSQL, if that runs here: " +
+                         servers.error().context);
+        return;
+    }
+    for (const sql::Server& server : servers->all()) {
         if (auto last = site.try_archive(server))
             primaries_.push_back({server, std::move(*last)});
         else
@@ -67,6 +73,13 @@ Result<> BackupWal::mark(Duration patience) {
         if (!primary.mark) all = fail(Errc::Cancelled, primary.mark.error().context);
     }
     return all;
+}
+
+void BackupWal::confirm() {
+    const auto deadline = std::chrono::steady_clock::now() + kConfirmTime;
+    for (Primary& primary : primaries_)
+        if (primary.mark)
+            if (const auto kept = primary.order->await(deadline); !kept) primary.mark = kept;
 }
 
 // The last one is the segment with the restore point.

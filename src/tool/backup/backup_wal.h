@@ -18,6 +18,8 @@ public:
     void prepare();
     // Errors: Cancelled; another try may succeed.
     Result<> mark(Duration patience);
+    // Behind the last mark(). Waits until no crash or failover can lose the restore points.
+    void confirm();
     // Saves the WAL up to the last marks. Errors: those of the directory.
     Result<std::vector<archive::LateFile>> save(BackupDirectory& directory);
 

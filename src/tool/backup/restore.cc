@@ -548,7 +548,12 @@ Result<int> restore_backup(const BackupOptions& options, const Caller& caller) {
     if (!link) return link.error();
     BackupCluster cluster(std::move(*link), options);
     Restore restore(options, caller, cluster, *directory, parts);
-    if (options.keyspace.empty()) TRY(directory->check_present(manifest.chunks()));
+    // They are needed when other keyspaces serve, and --cancel no longer takes all back.
+    for (const archive::LateFile& file : manifest.late_files)
+        if (options.keyspace.empty()) {
+            TRY(directory->check_present({&file.content, 1}));
+            TRY(directory->read_bytes({&file.content, 1}));
+        }
     TRY(restore.check());
     if (auto done = restore.run(manifest); !done) {
         if (restore.is_unfinished())

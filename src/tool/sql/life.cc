@@ -110,6 +110,20 @@ Outcome<> remove_programs(Site& site, const std::string& server) {
     return {};
 }
 
+// A restored server needs it to know which rows of its outbox were delivered. The relay that has
+// ended may still have a lease on it.
+Result<> keep_bookmark(Site& site, const std::string& server, const std::string& queue) {
+    const resp::Value taken =
+        TRY(site.files.link().ask({"queue.take", queue, "LEASE", "1000", "WAIT", "12000"}));
+    const std::string rest = queue.substr((prefix_of(server) + "outbox/").size());
+    const size_t slash = std::min(rest.find('/'), rest.size());  // behind the generation
+    for (const resp::Value& bookmark : taken.items)
+        TRY(site.files.put_text(
+            files_of(server) + rest.substr(0, slash) + "/outbox" + rest.substr(slash),
+            app::text_in(bookmark, "body")));
+    return {};
+}
+
 // The entry of the server goes last, so that the same command can finish an interrupted drop.
 Outcome<> remove_server(Site& site, Server server) {
     const std::string& name = server.name;
@@ -121,8 +135,12 @@ Outcome<> remove_server(Site& site, Server server) {
     const auto delete_some = [&]() -> Outcome<bool> {
         const resp::Value page =
             TRY(site.ask({"queue.list", "PREFIX", prefix_of(name) + "outbox/"}));
-        for (const resp::Value& queue : page.items)
+        for (const resp::Value& queue : page.items) {
+            if (const auto kept = keep_bookmark(site, name, app::text_in(queue, "name")); !kept)
+                site.caller.tell("after a restore, an outbox may deliver its last rows again: " +
+                                 kept.error().context);
             TRY(site.ask({"queue.delete", app::text_in(queue, "name")}));
+        }
         return page.items.empty();
     };
     TRY(site.await("the outboxes to be deleted", kStartTime, delete_some));
@@ -220,13 +238,16 @@ Outcome<Origin> find_origin(Site& site, const Options& options) {
 
 // Only a backup of the cluster leaves one (tool/backup/backup_wal.h).
 bool has_restore_point(Site& site, const Origin& origin) {
-    bool found = false;
+    std::string point, last;  // their segments
     const std::string folder = origin.base.substr(0, origin.base.rfind("base/")) + "wal/";
-    std::ignore = site.files.list(folder, false, [&found](const app::FileInfo& file) {
-        found |= file.path.ends_with(".point");
+    std::ignore = site.files.list(folder, false, [&](const app::FileInfo& file) {
+        const std::string name = file.path.substr(folder.size());
+        const std::string segment = name.substr(0, name.find('.'));
+        if (name.ends_with(".point")) point = segment;
+        if (name == segment + ".gz") last = segment;
         return Result<>();
     });
-    return found;
+    return !point.empty() && point == last;
 }
 
 Outcome<> restart_copy(Site& site, const Server& server, const Login& login, uint64_t node) {

@@ -24,7 +24,7 @@ Result<> Order::send() {
 
 // A client that has subscribed receives its messages in the place of the reply to a PING.
 Result<json::Value> Order::await(std::chrono::steady_clock::time_point deadline) {
-    for (;; std::this_thread::sleep_for(milliseconds(5))) {
+    for (int look = 1;; std::this_thread::sleep_for(milliseconds(std::min(++look, 50)))) {
         const auto next = listener_.call({"ping"});
         if (next && next->items.size() == 3) {
             json::Value answer = json::parse_or_null(next->items[2].text.view());

@@ -80,7 +80,12 @@ Outcome<std::vector<Node>> Site::nodes() {
 
 Outcome<Servers> Site::servers() { return checked(read_servers(files.link(), true)); }
 
-Servers Site::known_servers() { return read_servers(files.link(), false).value_or(Servers()); }
+Result<Servers> Site::known_servers() {
+    auto all = read_servers(files.link(), false);
+    if (all) return all;
+    const std::string& why = all.error().context;
+    return why.contains("unknown command") || why.contains("upgrade finalize") ? Servers() : all;
+}
 
 Outcome<Server> Site::server_of(const std::string& database) {
     const Servers all = TRY(servers());

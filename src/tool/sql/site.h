@@ -50,7 +50,7 @@ public:
     Outcome<std::vector<Node>> nodes();
     Outcome<Servers> servers();
     // As the node knows them, which creates no keyspace. None in a cluster of an earlier version.
-    Servers known_servers();
+    Result<Servers> known_servers();
     // kCheckFailed: there is no such database, or it is not the one that its server is named after.
     Outcome<Server> server_of(const std::string& database);
     Outcome<Server> server(const std::string& name);

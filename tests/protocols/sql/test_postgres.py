@@ -119,11 +119,15 @@ def test_a_closed_cluster_keeps_applications_apart_and_restores_a_moment():
             client.call("FILE.DROP", "asterias-sql")
 
 
-def test_a_backup_has_tables_and_keys_at_one_moment(tmp_path):
+def test_a_backup_has_tables_keys_and_queues_at_one_moment(tmp_path):
     backups, ending = str(tmp_path), threading.Event()
     with Site(Cluster(nodes=1)) as site, site.nodes[0].resp_client() as client:
         url = site.create("shop")
         ask(url, "create table steps (n int)")
+        site.run("sql", "outbox", "shop", "--queue", "paid")
+        ask(url, "revoke delete on outbox from shop")  # so that a delivered row stays
+        ask(url, "insert into outbox (body) values ('before')")
+        poll(lambda: client.call("QUEUE.PEEK", "paid"), PATIENCE, "the delivery")
 
         def take_turns():
             with psycopg.connect(url, autocommit=True) as link:
@@ -144,9 +148,15 @@ def test_a_backup_has_tables_and_keys_at_one_moment(tmp_path):
         site.run("restore", backups)
         site.run("sql", "drop", "shop", "--yes", "--force")
         told = site.run("sql", "restore", "shop").stderr
-        (last,) = ask(url, "select max(n) from steps", **at(site.nodes[0].sql))
+        url = psycopg2.extensions.make_dsn(url, **at(site.nodes[0].sql))
+        (last,) = ask(url, "select max(n) from steps")
         assert last - int(client.call("GET", "step")) in (0, 1)
         assert "may be newer" not in told
+        ask(url, "grant delete on outbox to shop; insert into outbox (body) values ('after')")
+        site.run("sql", "outbox", "shop", "--queue", "paid")
+        poll(lambda: not ask(url, "table outbox"), PATIENCE, "an empty outbox")
+        queued = client.call("QUEUE.PEEK", "paid")
+        assert [one[one.index(b"body") + 1] for one in queued] == [b"before", b"after"]
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can hide a package from a node")
