@@ -78,8 +78,11 @@ def transfer(system: System, port: int, content: bytes) -> Figures:
         os.sync()
         begin, cpu = time.monotonic(), cpu_seconds(system.pids())
         with ThreadPoolExecutor(CLIENTS) as pool:
-            if not all(pool.map(request, paths)):
-                raise RuntimeError(f"{system.name}: a request of '{name}' has failed")
+            try:
+                if not all(pool.map(request, paths)):
+                    raise OSError("the answer is an error, or too short")
+            except OSError as error:
+                raise RuntimeError(f"{system.name}: a request of '{name}': {error}") from error
         mib, seconds = OBJECTS * OBJECT_MIB, time.monotonic() - begin
         return {name: mib / seconds, name + "_cpu": (cpu_seconds(system.pids()) - cpu) * 1000 / mib}
 
