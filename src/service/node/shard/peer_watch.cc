@@ -25,7 +25,8 @@ PeerWatch::PeerWatch(ShardContext& context, const CatalogueFollower& catalogue,
       shard_(context.shard),
       catalogue_(catalogue),
       replicas_(replicas),
-      detector_(timing_of(context.options), shard_.clock().now()),
+      // Shard 0 constructs all of them, and must not read the clock of another thread.
+      detector_(timing_of(context.options), is_first() ? shard_.clock().now() : Instant()),
       beats_missed_(shard_.shard_count()),
       suspicions_(context.registry.counter(
           "asterias_peer_suspicions_total",
