@@ -13,7 +13,7 @@ TSAN_OPTIONS="$suppressions" \
 count="$(ctest --test-dir build/tsan -R "$suites" -N | sed -n 's/^Total Tests: //p')"
 
 # The program itself. Whatever a node reports is a file.
-rm -rf "$STATE"/report* "$STATE/data"
+rm -rf "$STATE"/report* "$STATE/data" "$STATE/card"
 export TSAN_OPTIONS="$suppressions log_path=$STATE/report"
 build/tsan/asterias dev --nodes 3 --shards 2 --data "$STATE/data" --json >"$STATE/card" &
 nodes=$!
