@@ -47,6 +47,8 @@ def test_the_status_decides_what_becomes_of_a_message(node):
         asterias(node, "service", "deliver", "work", *words)
         await_figure(node, "jobs", "dead", 2)
         await_figure(node, "jobs", "acked", 1)
+        poll(lambda: any(one.body == b"later" for one in seen), PATIENCE, "the fourth call")
+        await_figure(node, "jobs", "delayed", 1)
     assert figures(node, "jobs")["delayed"] == 1
     calls = collections.Counter((one.body, one.headers["idempotency-key"]) for one in seen)
     assert len({key for _, key in calls}) == len(calls) == 4
