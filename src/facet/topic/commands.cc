@@ -54,8 +54,9 @@ Reply change_list(Logs& logs, const Change& change) {
     return Reply::ok();
 }
 
-Topic topic_in(const Bytes& stored, kv::Facet keyspace) {
-    if (!kv::is_log(keyspace)) return members::decode<Topic>(stored).value();
+// A leader does not learn the facet of a command. But only the list has a version.
+Topic topic_in(const Bytes& stored, const ListHead& head) {
+    if (head.version != 0) return members::decode<Topic>(stored).value();
     const Definition known = members::decode<Definition>(stored).value();
     return {known.name, known.id};
 }
@@ -68,7 +69,7 @@ Reply read_list(Logs& logs, const List& list) {
         logs.store.range(key_of(Table::Name, list.from), key_of(Table::Name, "\x80"), count + 1);
     listing.has_more = found.size() > count;
     for (const kv::Pair& pair : std::span(found).first(found.size() - listing.has_more))
-        listing.topics.push_back(topic_in(pair.value, logs.store.run().c.facet));
+        listing.topics.push_back(topic_in(pair.value, logs.store.head));
     return answer_with(listing);
 }
 
