@@ -40,4 +40,8 @@ Evaluation well_formed(Evaluation evaluation, Level level) {
     return evaluation;
 }
 
+Reply internal_error(std::string_view what) {
+    return {Reply::Kind::Error, 0, Bytes::copy(std::string(kInternalError).append(what)), {}};
+}
+
 }  // namespace asterias::kv

@@ -7,6 +7,7 @@
 
 #include "base/hash.h"
 #include "core/store/reply/map.h"
+#include "core/store/well_formed.h"
 #include "edge/shared/rows.h"
 #include "port/sync.h"
 #include "service/execute/fingerprint.h"
@@ -36,6 +37,7 @@ int status_of(std::string_view error) {
                               "(ap-value-bytes-max)", "(ap-command-bytes-max)"})
         if (error.ends_with(limit)) return 413;
     if (error.starts_with("ERR the batch is larger than ")) return 413;
+    if (error.starts_with(kv::kInternalError)) return 500;
     for (const auto& [start, status] : kStatus)
         if (error.starts_with(start)) return status;
     return 400;

@@ -271,8 +271,7 @@ std::optional<Remote::Result> Remote::evaluate(uint64_t random) {
     } catch (kv::Aborted& aborted) {
         return Result{std::move(aborted.error)};
     } catch (const std::exception& failed) {
-        const std::string text = std::string(kv::kInconsistent) + failed.what();
-        return Result{{kv::Reply::Kind::Error, 0, Bytes::copy(text), {}}};
+        return Result{kv::internal_error(failed.what())};
     }
 }
 

@@ -1,3 +1,4 @@
+#include "core/store/well_formed.h"
 #include "facet/consumer/consumer_test_bench.h"
 
 namespace asterias::consumer {
@@ -188,7 +189,7 @@ TEST_F(Consumers, BytesThatAreNoCallChangeNothing) {
         for (size_t size = 0; size <= whole.size(); ++size) {
             const kv::Reply reply =
                 store.run(command_of(static_cast<Call>(number), whole.slice(0, size)));
-            EXPECT_FALSE(reply.text.view().starts_with(kv::kInconsistent));
+            EXPECT_FALSE(reply.text.view().starts_with(kv::kInternalError));
             EXPECT_TRUE(reply.kind != kv::Reply::Kind::Error || store.last_writes == 0);
         }
 }

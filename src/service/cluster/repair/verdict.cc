@@ -91,7 +91,9 @@ std::string Comparison::describe() const {
             say(name + " differs from " + copy.why);
         else if (copy.state == CopyState::Absent && copy.votes && !copy.witness)
             say(name + " was not compared (" + copy.why + ")");
-        else if (copy.state == CopyState::Damaged || copy.state == CopyState::Unreadable)
+        else if (copy.state == CopyState::Damaged)
+            say(name + " is damaged or stopped (" + copy.why + ")");
+        else if (copy.state == CopyState::Unreadable)
             say(name + " is damaged (" + copy.why + ")");
     }
     return text;

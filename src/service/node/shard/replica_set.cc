@@ -242,7 +242,9 @@ port::Task<Result<void>> ReplicaSet::open_replica(GroupId group, raft::Config co
         auto refounded = co_await replica::Replica::refound(
             parts(group), catalogue::keyspace_of(group), *seed, std::move(recovered),
             std::bind_front(&ReplicaSet::wait_for_journal, this), context_.scope);
-        if (!refounded && refounded.error().code != Errc::Corrupt)
+        // Damage, and an entry that cannot be applied, stop only this group.
+        if (!refounded && refounded.error().code != Errc::Corrupt &&
+            refounded.error().code != Errc::Conflict)
             co_return std::unexpected(refounded.error());
         if (!refounded) {
             unopened_[group] = "it could not be recovered: " + refounded.error().describe();

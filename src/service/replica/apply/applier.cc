@@ -221,7 +221,7 @@ Result<void> Applier::adopt(const wire::Entry& entry) {
         CheckTrap trap;
         apply_entry(entry);
     } catch (const CheckFailed& failed) {
-        return fail(Errc::Corrupt,
+        return fail(Errc::Conflict,
                     "entry " + to_string(entry.index) + " cannot be applied: " + failed.what());
     }
     return {};

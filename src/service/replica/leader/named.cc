@@ -2,6 +2,7 @@
 
 #include "core/catalogue/results.h"
 #include "core/store/fence.h"
+#include "core/store/well_formed.h"
 #include "core/transaction/step.h"
 #include "service/execute/fingerprint.h"
 
@@ -21,7 +22,7 @@ int64_t result_deadline(const kv::Command& command, const kv::Context& context) 
 bool is_for_now(const kv::Reply& reply) {
     return reply.kind == kv::Reply::Kind::Error &&
            (reply.text.view() == kv::kNotReleased || reply.text.view() == kv::kUnknownEra ||
-            reply.text.view().starts_with(kv::kInconsistent));
+            reply.text.view().starts_with(kv::kInternalError));
 }
 
 }  // namespace

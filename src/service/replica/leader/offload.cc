@@ -29,8 +29,7 @@ kv::Evaluation evaluate_trapped(const std::function<kv::Evaluation()>& evaluate,
         const CheckTrap trap;
         return kv::well_formed(evaluate(), level);
     } catch (const std::exception& failed) {
-        const std::string text = std::string(kv::kInconsistent) + failed.what();
-        return {{kv::Reply::Kind::Error, 0, Bytes::copy(text), {}}, {}};
+        return {kv::internal_error(failed.what()), {}};
     }
 }
 
