@@ -109,6 +109,10 @@ port::Task<Fault> configure(Exchange& exchange, const Resource& resource, edge::
     if (Fault fault = check_change(exchange, resp::CommandId::TopicAlter, resource.name))
         co_return fault;
     const bool replaces = exchange.header.key == ApiKey::AlterConfigs;
+    for (const Edit& one : resource.edits)
+        if (!replaces && !one.value && one.operation != Operation::Delete)
+            co_return Fault{Code::InvalidRequest,
+                            "only DELETE may have null as the value of a setting"};
     const auto edit = [replaces, edits = resource.edits](topic::Topic& topic) -> Result<> {
         if (replaces) topic.settings.clear();
         for (const Edit& one : edits)

@@ -117,8 +117,8 @@ bool Connection::has_room_for(size_t length) {
 bool Connection::may_begin(const Bytes& request) {
     if (timer_.running()) return false;
     if (!exchanges_.empty() &&
-        (!exchanges_.back()->lets_next_begin || exchanges_.size() >= kOverlapMax ||
-         running_bytes_ >= kOverlapBytes ||
+        (!exchanges_.back()->lets_next_begin || line_->settling > 0 ||
+         exchanges_.size() >= kOverlapMax || running_bytes_ >= kOverlapBytes ||
          kafka::Reader(request).i16() != std::to_underlying(ApiKey::Produce)))
         return false;
     const size_t unread_max = parts_.response_bytes > kBuffersBytesMax

@@ -39,9 +39,9 @@ void Parts::report_closed(const port::PeerIdentity& peer, std::string_view why) 
                                     " is disconnected: " + std::string(why));
 }
 
-void Parts::report_limit(const port::PeerIdentity& peer, std::string_view why) {
-    if (limit_reported_at && gateway.now() - *limit_reported_at < seconds(1)) return;
-    limit_reported_at = gateway.now();
+void Parts::report_refusal(const port::PeerIdentity& peer, std::string_view why) {
+    if (refusal_reported_at && gateway.now() - *refusal_reported_at < seconds(1)) return;
+    refusal_reported_at = gateway.now();
     gateway.log.named("kafka").warn("a request of the client at " + peer.address +
                                     " is refused: " + std::string(why));
 }

@@ -1,4 +1,4 @@
-// The time-outs, budgets and rates of the door, in simulated time.
+// The time-outs, budgets, rates and error codes of the door, in simulated time.
 #include "edge/kafka/door.h"
 
 #include <gtest/gtest.h>
@@ -7,6 +7,7 @@
 #include "edge/kafka/parts.h"
 #include "edge/shared/gateway_test_bench.h"
 #include "facet/consumer/calls.h"
+#include "facet/topic/calls.h"
 #include "runtime/sim/test_support.h"
 
 namespace asterias::edge_kafka::door_test {
@@ -14,7 +15,10 @@ namespace {
 
 constexpr size_t kLarge = 30 * 1024 * 1024;
 constexpr size_t kHolders = kBuffersBytesMax / kLarge + 1;
-constexpr int kDescribeGroups = 15, kApiVersions = 18;
+using kafka::Code;
+
+constexpr int kProduce = 0, kOffsetFetch = 9, kHeartbeat = 12, kDescribeGroups = 15,
+              kApiVersions = 18;
 
 // Version 0, without a client ID.
 std::string request_of(int api, const std::string& body = "") {
@@ -189,6 +193,63 @@ TEST_F(KafkaDoorTest, TheRequestsOfAllConnectionsOfAUserKeepItsRate) {
     EXPECT_NEAR(answered(), 40, 3) << "those of one second at once, and then ten a second";
     world.run_for(seconds(8));
     EXPECT_EQ(answered(), 100);
+}
+
+// What the store answers to the commands of one request decides the code in its response.
+struct KafkaCodeTest : KafkaDoorTest {
+    static std::string text(const std::string& value) {
+        return big_endian(value.size(), 2) + value;
+    }
+
+    Code code_at(size_t offset, const std::string& request, const kv::Reply& reply) {
+        auto& client = connect();
+        say(client, request);
+        while (strategy->answered < strategy->asked.size()) {
+            host->shard().post([&] { strategy->answer(strategy->answered, reply); });
+            world.run_for(milliseconds(50));
+        }
+        return static_cast<Code>(from_big_endian(client.received.substr(offset, 2)));
+    }
+    Code of_produce(const kv::Reply& reply) {
+        const records::BuildOptions numbered{.producer = {1, 0}, .base_sequence = 0};
+        const std::string batch =
+            records::build(std::vector(1, records::Record()), numbered).bytes.str();
+        const std::string partitions =
+            big_endian(1, 4) + big_endian(0, 4) + big_endian(batch.size(), 4) + batch;
+        const std::string topics = big_endian(1, 4) + text("t") + partitions;
+        return code_at(23, request_of(kProduce, big_endian(1, 2) + big_endian(0, 4) + topics),
+                       reply);
+    }
+    Code of_heartbeat(const kv::Reply& reply) {
+        return code_at(8, request_of(kHeartbeat, text("g") + big_endian(1, 4) + text("m")), reply);
+    }
+};
+
+TEST_F(KafkaCodeTest, ClientsTryAgainWhileAKeyspaceIsBeingRestored) {
+    open();
+    const kv::Reply loading = kv::Reply::error("LOADING nothing was done");
+    EXPECT_EQ(of_produce(loading), Code::NotLeaderOrFollower);
+    EXPECT_EQ(of_heartbeat(loading), Code::CoordinatorNotAvailable);
+}
+
+TEST_F(KafkaCodeTest, AConsumerAsksTheSameNodeForItsOffsetsAgain) {
+    open();
+    std::string request = request_of(kOffsetFetch, text("g") + big_endian(UINT32_MAX, 4));
+    request[7] = 2;  // the first version with a code for the whole request
+    EXPECT_EQ(code_at(12, request, kv::Reply::error("TRYAGAIN the leader has changed")),
+              Code::CoordinatorLoadInProgress);
+}
+
+TEST_F(KafkaCodeTest, ALowSequenceNumberIsNoSuccessAtALeaderOfAnEarlierVersion) {
+    open();
+    const topic::Positions answer{{topic::Position{topic::Refusal::EarlierSequence}}};
+    EXPECT_EQ(of_produce(kv::Reply::bulk(members::encode(answer))), Code::OutOfOrderSequenceNumber);
+}
+
+TEST_F(KafkaCodeTest, TheLogHasTheTextOfAnUnexpectedError) {
+    open();
+    EXPECT_EQ(of_heartbeat(kv::Reply::error("ERR a surprise")), Code::UnknownServerError);
+    EXPECT_TRUE(log.all.contains("a surprise")) << log.all;
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 
 #include "edge/kafka/api.h"
 #include "edge/kafka/parts.h"
+#include "edge/kafka/refusals.h"
 
 namespace asterias::edge_kafka {
 
@@ -25,6 +26,9 @@ struct Line {
     std::shared_ptr<Resting> resting{};  // if its last fetch has found nothing
     // Requests count from 1. The last is the latest Produce that a client may repeat, or 0.
     uint64_t begun = 0, answered = 0, failed_produce = 0;
+    Refusals refusals{};
+    // So many requests may still send a batch again. A new one would overtake them, and so waits.
+    size_t settling = 0;
     bool is_gone = false;                 // the client sends nothing more
     std::function<void()> on_progress{};  // of the connection, while that exists
 };

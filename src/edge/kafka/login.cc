@@ -40,8 +40,11 @@ port::Task<std::optional<std::string>> log_in(Exchange& exchange, std::string to
         co_return std::string(edge::kBusyPasswords);
     }
     if (auto user =
-            parts.logins.conclude(verdict, line.peer, name, password, parts.wrong_passwords))
-        co_return seat(parts, line, std::move(*user));
+            parts.logins.conclude(verdict, line.peer, name, password, parts.wrong_passwords)) {
+        auto no_seat = seat(parts, line, std::move(*user));
+        exchange.has_response = !no_seat;  // as above
+        co_return no_seat;
+    }
     // The end of the client's output must not shorten this wait.
     Wait wait(parts.bells);
     co_await wait.until(exchange.now() + edge::wait_after_wrong_password(1));

@@ -11,8 +11,7 @@ constexpr size_t kSoughtMax = 64;
 
 // `call` is a topic::Look or a topic::Trim without items. The references outlive the task.
 template <typename Call>
-port::Task<> run_on_slots(Exchange& exchange, Slots& slots, Call call) {
-    const std::vector<Share> shares = slots.shares(kSoughtMax);
+port::Task<> run_on_slots(Exchange& exchange, std::vector<Share> shares, Call call) {
     for (size_t first = 0; first < shares.size(); first += topic::kLogGroups) {
         const auto round =
             std::span(shares).subspan(first, std::min(topic::kLogGroups, shares.size() - first));
@@ -27,6 +26,10 @@ port::Task<> run_on_slots(Exchange& exchange, Slots& slots, Call call) {
         for (size_t i = 0; i < round.size(); ++i)
             round[i].take(replies[i]);
     }
+}
+
+bool is_unfinished(const Slot& slot) {
+    return slot.position.refusal == topic::Refusal::TooMuchWork;
 }
 
 int64_t offset_found(const Slot& slot, bool reads_committed) {
@@ -52,7 +55,11 @@ port::Task<> serve_list_offsets(Exchange& exchange) {
     const bool may_read = exchange.allows(resp::CommandId::TopicRead, users::kAny, std::nullopt);
     slots.check(exchange, may_read ? resp::CommandId::TopicRead : resp::CommandId::TopicInfo,
                 users::kRead);
-    co_await run_on_slots(exchange, slots, topic::Look{.reads_committed = reads_committed});
+    const topic::Look look{.reads_committed = reads_committed};
+    for (auto shares = slots.shares(kSoughtMax); !shares.empty();) {
+        co_await run_on_slots(exchange, std::exchange(shares, {}), look);
+        if (!exchange.line->is_gone) shares = slots.shares(kSoughtMax, SIZE_MAX, is_unfinished);
+    }
 
     kafka::Writer& out = exchange.out;
     if (version >= 2) out.i32(0);
@@ -75,7 +82,7 @@ port::Task<> serve_delete_records(Exchange& exchange) {
     });
     if (!in.ok()) co_return;
     slots.check(exchange, resp::CommandId::TopicTrim, users::kWrite);
-    co_await run_on_slots(exchange, slots, topic::Trim{});
+    co_await run_on_slots(exchange, slots.shares(kSoughtMax), topic::Trim{});
     kafka::Writer& out = exchange.out.i32(0);
     slots.write(out, [&](const Slot& slot) {
         out.i64(slot.fault ? -1 : slot.position.start).code(slot.fault.code);

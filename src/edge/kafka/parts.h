@@ -29,8 +29,8 @@ struct Parts {
 
     // Logs why a connection is closed, at most once a second.
     void report_closed(const port::PeerIdentity& peer, std::string_view why);
-    // The same for a limit that a response can tell only by a code.
-    void report_limit(const port::PeerIdentity& peer, std::string_view why);
+    // The same for a cause that a response can tell only by a code.
+    void report_refusal(const port::PeerIdentity& peer, std::string_view why);
 
     edge::Gateway& gateway;
     const Options options;
@@ -45,7 +45,7 @@ struct Parts {
     // The bytes of batches that have been checked in the turn of `checked_at`.
     size_t checked_bytes = 0;
     Instant checked_at{};
-    std::optional<Instant> reported_at, limit_reported_at;
+    std::optional<Instant> reported_at, refusal_reported_at;
     // The door stops it together with `bells`, and then awaits it.
     port::Scope& scope;
 };

@@ -11,8 +11,6 @@ constexpr size_t kAppendedMax = 64, kAppendBytes = 1024 * 1024;
 // All connections together check about so many bytes in one turn of the event loop.
 constexpr size_t kCheckedBytesOfTurn = 4 * 1024 * 1024;
 constexpr size_t kCheckedBytesMax = 256 * 1024 * 1024;  // kafka-inflated-bytes-max
-// An idempotent producer has at most five requests under way, and some of other APIs.
-constexpr uint64_t kRequestsUnderWay = 8;
 constexpr Duration kEarlierLook = milliseconds(5);
 
 Fault fault_of_batch(const Error& error) {
@@ -47,9 +45,9 @@ port::Task<> check_batches(Exchange& exchange, std::optional<Bytes> transaction,
     size_t checked = 0;
     for (Slot& slot : slots.all) {
         if (!slot.fault && checked > kCheckedBytesMax)
-            slot.fault = {Code::MessageTooLarge,
-                          "the batches of the request decompress to more than 268435456 bytes "
-                          "(kafka-inflated-bytes-max)"};
+            slot.fault = {Code::NotLeaderOrFollower,
+                          "the batches before this one decompress to more than 268435456 bytes "
+                          "(kafka-inflated-bytes-max); send it again"};
         if (slot.fault) continue;
         while (parts.checked_at == exchange.now() && parts.checked_bytes >= kCheckedBytesOfTurn)
             co_await port::sleep(parts.gateway.shard, microseconds(100));
@@ -69,17 +67,58 @@ bool may_be_repeated(const Slot& slot) {
 
 bool has_gap(const Slot& slot) { return slot.fault.code == Code::OutOfOrderSequenceNumber; }
 
+void note_failures(Exchange& exchange, const Slots& slots) {
+    Line& line = *exchange.line;
+    for (const Slot& slot : slots.all) {
+        if (may_be_repeated(slot))
+            line.failed_produce = std::max(line.failed_produce, exchange.number);
+        if (!slot.numbering || has_gap(slot)) continue;
+        if (slot.fault)
+            line.refusals.add(slot.partition(), *slot.numbering, exchange.number);
+        else if (!line.refusals.empty())
+            line.refusals.forget(slot.partition(), *slot.numbering);
+    }
+}
+
+// The references outlive the task.
+port::Task<> append_batches(Exchange& exchange, std::vector<Share> shares, bool may_overtake) {
+    std::vector<kv::Command> commands;
+    for (const Share& share : shares) {
+        topic::Append append{.may_overtake = may_overtake};
+        for (const Slot* slot : share.slots)
+            append.items.push_back({slot->partition(), slot->batches});
+        commands.push_back(command_of(share.group, append));
+    }
+    Store::Sent sent(exchange.parts.store, std::move(commands), exchange.stream());
+    if (!exchange.lets_next_begin) exchange.let_next_begin();
+    const std::vector<kv::Reply> replies = co_await sent.replies();
+    for (size_t i = 0; i < shares.size(); ++i)
+        shares[i].take(replies[i]);
+}
+
+// When the earlier requests have ended, it is known which batches overtake none. These are sent
+// again, because the partition may only have forgotten their producer.
 // A batch behind one that has failed for the moment fails in the same way. If librdkafka heard of
 // the gap, it would begin a new epoch, and so store again all batches whose outcome is unknown.
 // The references outlive the task.
-port::Task<> excuse_gaps(Exchange& exchange, Slots& slots) {
+port::Task<> settle_gaps(Exchange& exchange, Slots& slots) {
     Line& line = *exchange.line;
+    ++line.settling;
     for (Wait wait = exchange.new_wait(); line.answered + 1 < exchange.number && !wait.has_ended();)
         co_await wait.until(exchange.now() + kEarlierLook);
-    if (line.failed_produce == 0 || line.failed_produce + kRequestsUnderWay < exchange.number)
-        co_return;
+    const bool is_in_doubt = line.answered + 1 < exchange.number;
+    const auto overtakes_none = [&](const Slot& slot) {
+        return has_gap(slot) && slot.numbering && !is_in_doubt &&
+               !line.refusals.has_one_before(slot.partition(), *slot.numbering, exchange.number);
+    };
+    std::vector<Share> again = slots.shares(kAppendedMax, kAppendBytes, overtakes_none);
+    co_await append_batches(exchange, std::move(again), false);
+    --line.settling;
+    note_failures(exchange, slots);
+    const bool follows_failure =
+        line.failed_produce != 0 && line.failed_produce + kRequestsUnderWay >= exchange.number;
     for (Slot& slot : slots.all)
-        if (has_gap(slot))
+        if (has_gap(slot) && (follows_failure || is_in_doubt))
             slot.fault = {Code::NotLeaderOrFollower, "an earlier batch has to be sent again first"};
 }
 
@@ -117,28 +156,19 @@ port::Task<> serve_produce(Exchange& exchange) {
     Slots slots(in, [&](Slot& slot) {
         slot.batches.bytes = in.bytes();
         slot.bytes = slot.batches.bytes.size();
+        if (const auto head = records::read_head(slot.batches.bytes.view());
+            head && head->producer.id >= 0)
+            slot.numbering = Numbering{head->producer, head->base_sequence};
         if (acks < -1 || acks > 1) slot.fault = {Code::InvalidRequiredAcks};
     });
     if (!in.ok()) co_return;
     slots.check(exchange, resp::CommandId::TopicAppend, users::kWrite);
     co_await check_batches(exchange, transaction, slots);
 
-    const std::vector<Share> shares = slots.shares(kAppendedMax, kAppendBytes);
-    std::vector<kv::Command> commands;
-    for (const Share& share : shares) {
-        topic::Append append;
-        for (const Slot* slot : share.slots)
-            append.items.push_back({slot->partition(), slot->batches});
-        commands.push_back(command_of(share.group, append));
-    }
-    Store::Sent sent(exchange.parts.store, std::move(commands), exchange.stream());
-    exchange.let_next_begin();
-    const std::vector<kv::Reply> replies = co_await sent.replies();
-    for (size_t i = 0; i < shares.size(); ++i)
-        shares[i].take(replies[i]);
-    if (std::ranges::any_of(slots.all, may_be_repeated))
-        exchange.line->failed_produce = std::max(exchange.line->failed_produce, exchange.number);
-    if (std::ranges::any_of(slots.all, has_gap)) co_await excuse_gaps(exchange, slots);
+    std::vector<Share> shares = slots.shares(kAppendedMax, kAppendBytes);
+    co_await append_batches(exchange, std::move(shares), true);
+    note_failures(exchange, slots);
+    if (std::ranges::any_of(slots.all, has_gap)) co_await settle_gaps(exchange, slots);
 
     count_batches(exchange.parts.metrics, slots);
     if (acks != 0) co_return write_produced(exchange, slots);

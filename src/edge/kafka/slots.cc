@@ -7,6 +7,9 @@ void Slot::take(const topic::Position& answer) {
     fault = {};
     if (answer.refusal != topic::Refusal::None)
         fault = {static_cast<Code>(answer.refusal), std::string(describe(answer.refusal))};
+    // Clients report a batch with the code 46 as delivered.
+    if (answer.refusal == topic::Refusal::EarlierSequence)
+        fault.code = Code::OutOfOrderSequenceNumber;
 }
 
 void Share::take(const kv::Reply& reply) const {
@@ -18,7 +21,10 @@ void Share::take(const kv::Reply& reply) const {
 
 void Share::refuse(const Fault& fault) const {
     for (Slot* slot : slots)
-        *slot = {.topic = slot->topic, .index = slot->index, .fault = fault};
+        *slot = {.topic = slot->topic,
+                 .index = slot->index,
+                 .numbering = slot->numbering,
+                 .fault = fault};
 }
 
 Slots::Slots(kafka::Reader& in, const std::function<void(Slot&)>& rest) {
@@ -50,11 +56,12 @@ void Slots::check(Exchange& exchange, resp::CommandId command, users::Access acc
     }
 }
 
-std::vector<Share> Slots::shares(size_t slots_max, size_t bytes_max) {
+std::vector<Share> Slots::shares(size_t slots_max, size_t bytes_max,
+                                 const std::function<bool(const Slot&)>& wanted) {
     std::vector<Share> divided;
     std::map<kv::Facet, size_t> open;
     for (Slot& slot : all) {
-        if (slot.fault) continue;
+        if (wanted ? !wanted(slot) : bool(slot.fault)) continue;
         const kv::Facet group = topic::group_of(slot.topic.view(), slot.index);
         const auto [place, is_new] = open.try_emplace(group, divided.size());
         if (is_new) divided.push_back({group});

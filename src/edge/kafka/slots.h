@@ -13,6 +13,7 @@ struct Slot {
     int64_t at = 0;    // the offset or the time that is asked for
     size_t bytes = 0;  // the size of `batches`, or its limit in a fetch
     records::Valid batches{};
+    std::optional<Numbering> numbering{};  // of the batch of an idempotent producer
     std::vector<topic::Aborted> aborted{};
     topic::Position position{};
     Fault fault{};
@@ -40,8 +41,10 @@ public:
     // Refuses the slots that the user may not use, and those of names that no topic can have.
     // It refuses all if the door has no room for them.
     void check(Exchange& exchange, resp::CommandId command, users::Access access);
-    // Divides the slots that have no fault. A share ends when it has reached either limit.
-    std::vector<Share> shares(size_t slots_max, size_t bytes_max = SIZE_MAX);
+    // Divides the slots that `wanted` chooses, or else those without a fault. A share ends when it
+    // has reached either limit.
+    std::vector<Share> shares(size_t slots_max, size_t bytes_max = SIZE_MAX,
+                              const std::function<bool(const Slot&)>& wanted = {});
     // Writes the same array. `rest` writes what follows each index.
     void write(kafka::Writer& out, const std::function<void(const Slot&)>& rest) const;
 

@@ -9,10 +9,10 @@ kafka::Fault fault_of(const kv::Reply& reply) {
     if (reply.kind != kv::Reply::Kind::Error)
         return {Code::RequestTimedOut, "the leader has sent a reply that this node cannot read"};
     const bool is_full = edge::is_error(reply, "OOM") || edge::is_error(reply, execute::kDiskFull);
-    return {is_unknown(reply)   ? Code::RequestTimedOut
-            : is_full           ? Code::KafkaStorageError
-            : is_passing(reply) ? Code::NotLeaderOrFollower
-                                : Code::UnknownServerError,
+    return {is_unknown(reply)     ? Code::RequestTimedOut
+            : is_full             ? Code::KafkaStorageError
+            : is_temporary(reply) ? Code::NotLeaderOrFollower
+                                  : Code::UnknownServerError,
             reply.text.str()};
 }
 

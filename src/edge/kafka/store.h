@@ -11,8 +11,12 @@
 
 namespace asterias::edge_kafka {
 
-using edge::is_passing;
 using edge::is_unknown;
+
+// Nothing was done, and the client should try again. LOADING ends with the restore of a keyspace.
+inline bool is_temporary(const kv::Reply& reply) {
+    return edge::is_passing(reply) || edge::is_error(reply, "LOADING");
+}
 
 // The error of a reply that is not the expected answer, for a partition or a topic.
 kafka::Fault fault_of(const kv::Reply& reply);

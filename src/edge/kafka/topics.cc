@@ -101,12 +101,16 @@ port::Task<> serve_delete_topics(Exchange& exchange) {
     exchange.out.count(names.size());
     for (const Bytes& name : names) {
         Fault fault = check_change(exchange, resp::CommandId::TopicDelete, name);
+        // Code that cleans up ignores only this error, which Kafka gives for any unknown name.
+        if (fault.code == Code::InvalidTopic) fault.code = Code::UnknownTopicOrPartition;
         if (!fault) {
             const auto removed = co_await ask_topics<edge::TopicPtr>(
                 exchange.parts,
                 [&](auto& topics, auto done) { topics.remove(name.str(), std::move(done)); });
             fault = fault_of(removed, Code::InvalidTopic);
         }
+        if (fault.code == Code::UnknownServerError)
+            exchange.parts.report_refusal(exchange.line->peer, fault.message);
         exchange.out.text(name).code(fault.code);
     }
 }

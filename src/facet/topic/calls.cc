@@ -38,9 +38,8 @@ std::string_view describe(Refusal refusal) {
             return "the topic is only compacted; add delete to its cleanup.policy to delete "
                    "records";
         case Refusal::OutOfOrderSequence:
+        case Refusal::EarlierSequence:
             return "the sequence number of the batch does not follow the producer's last one";
-        case Refusal::DuplicateSequence:
-            return "the batch was stored before";
         case Refusal::StaleEpoch:
             return "a producer with the same ID and a later epoch has replaced this one";
         case Refusal::NoTransaction:
@@ -100,7 +99,8 @@ kv::Command command_of(kv::Facet group, const List& list) {
 }
 
 kv::Command command_of(kv::Facet group, const Append& append) {
-    Appended argument{.is_all_or_nothing = append.is_all_or_nothing};
+    Appended argument{.is_all_or_nothing = append.is_all_or_nothing,
+                      .may_overtake = append.may_overtake};
     for (const Append::Item& item : append.items)
         argument.items.push_back({item.partition, item.batch.has_keyless});
     kv::Command command = call_of(group, Call::Append, argument);

@@ -69,7 +69,7 @@ enum class Refusal : int16_t {
     TooLarge = 10,
     Policy = 44,  // records of a topic that is only compacted cannot be deleted
     OutOfOrderSequence = 45,
-    DuplicateSequence = 46,  // it is stored, but so long ago that its offset is forgotten
+    EarlierSequence = 46,  // only from leaders of earlier versions, for OutOfOrderSequence
     StaleEpoch = 47,
     NoTransaction = 48,  // no transaction is open for this batch, or one is open for a plain batch
     Busy = 51,           // an earlier transaction of the producer has no marker yet
@@ -170,6 +170,9 @@ struct Append {
     std::vector<Item> items{};
     // A refusal is then an error reply, which takes back the command and its transaction.
     bool is_all_or_nothing = false;
+    // An earlier batch of a producer may have been refused on its way. A partition that has
+    // forgotten the producer then takes only the sequence number 0 from it, and otherwise any.
+    bool may_overtake = false;
 };
 kv::Command command_of(kv::Facet group, const Append& append);
 

@@ -167,7 +167,7 @@ Reply append_batches(Logs& logs, const Appended& request) {
     const Positions answer =
         serve_each(logs, request.items, [&](Log& log, const Appended::Item& item) {
             return append(log, batches[static_cast<size_t>(&item - request.items.data())],
-                          item.has_keyless);
+                          item.has_keyless, request.may_overtake);
         });
     for (const Position& position : answer.partitions)
         if (request.is_all_or_nothing && position.refusal != Refusal::None)

@@ -49,15 +49,10 @@ private:
     bool is_new_ = false;
 };
 
-Refusal check_sequence(const ProducerState& state, int32_t first, int32_t last) {
-    if (state.batches.empty())
-        return first == 0 || state.may_be_ahead ? Refusal::None : Refusal::OutOfOrderSequence;
-    if (first == sequence_plus(state.batches.back().last, 1)) return Refusal::None;
-    // If the producer's beginning was not seen, an earlier batch need not have been stored.
-    const bool is_earlier = first <= last && last < state.batches.front().first &&
-                            state.batches.front().first - last < INT32_MAX / 2;
-    return is_earlier && !state.may_be_ahead ? Refusal::DuplicateSequence
-                                             : Refusal::OutOfOrderSequence;
+// A number that is too low is no proof of a repetition, because some clients count from 0 again.
+bool is_in_sequence(const ProducerState& state, int32_t first, bool may_overtake) {
+    if (state.batches.empty()) return first == 0 || (state.may_be_ahead && !may_overtake);
+    return first == sequence_plus(state.batches.back().last, 1);
 }
 
 Position store_batch(Log& log, const Bytes& batch, std::optional<int64_t> transaction) {
@@ -88,7 +83,7 @@ Refusal check_policy(const Policy& policy, const Bytes& batch, bool has_keyless)
 
 }  // namespace
 
-Position append(Log& log, const Bytes& batch, bool has_keyless) {
+Position append(Log& log, const Bytes& batch, bool has_keyless, bool may_overtake) {
     const records::Head told = records::read_head(batch.view()).value();
     Refusal refusal = check_policy(log.policy(), batch, has_keyless);
     if (told.producer.id < 0)
@@ -105,7 +100,8 @@ Position append(Log& log, const Bytes& batch, bool has_keyless) {
         if (known.first == first && known.last == last) return repeated(log, known.offset);
     if (told.is_transactional ? !is_in_transaction : state.is_open)
         refusal = Refusal::NoTransaction;
-    if (refusal == Refusal::None) refusal = check_sequence(state, first, last);
+    if (refusal == Refusal::None && !is_in_sequence(state, first, may_overtake))
+        refusal = Refusal::OutOfOrderSequence;
     if (refusal != Refusal::None) return log.position(refusal);
 
     if (told.is_transactional && !state.transaction) {

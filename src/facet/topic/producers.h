@@ -12,8 +12,8 @@ namespace asterias::topic {
 inline constexpr size_t kRememberedBatches = 5;
 inline constexpr int64_t kProducerKeptMs = 86'400'000;  // topic-producer-timeout
 
-// Requires: records::validate() has accepted the batch.
-Position append(Log& log, const Bytes& batch, bool has_keyless);
+// Requires: records::validate() has accepted the batch. `may_overtake` is that of Append.
+Position append(Log& log, const Bytes& batch, bool has_keyless, bool may_overtake);
 Refusal open_transaction(Log& log, const Open& open);
 void end_transaction(Log& log, const End& end);
 

@@ -78,8 +78,10 @@ struct Appended {
         auto fields(this auto& self) { return std::tie(self.partition, self.has_keyless); }
     };
     std::vector<Item> items{};
-    bool is_all_or_nothing = false;
-    auto fields(this auto& self) { return std::tie(self.items, self.is_all_or_nothing); }
+    bool is_all_or_nothing = false, may_overtake = false;
+    auto fields(this auto& self) {
+        return std::tie(self.items, self.is_all_or_nothing, self.may_overtake);
+    }
 };
 
 // It describes a batch, so that only a fetch and compaction have to read one.

@@ -91,7 +91,7 @@ TEST(TopicAppend, SequenceNumbersKeepOrderAndStoreOnce) {
     for (int32_t sequence = 0; sequence < 7; ++sequence)
         EXPECT_EQ(send(bench, {1, 0}, sequence).offset, sequence);
     EXPECT_EQ(send(bench, {1, 0}, 2).offset, 2);
-    EXPECT_EQ(send(bench, {1, 0}, 1).refusal, Refusal::DuplicateSequence);
+    EXPECT_EQ(send(bench, {1, 0}, 1).refusal, Refusal::OutOfOrderSequence);
     EXPECT_EQ(send(bench, {1, 0}, 8).offset, -1);
     EXPECT_EQ(send(bench, {1, 1}, 7).refusal, Refusal::OutOfOrderSequence);
     EXPECT_EQ(send(bench, {1, 1}, 0).offset, 7);

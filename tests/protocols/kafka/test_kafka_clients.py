@@ -7,6 +7,7 @@ import pytest
 from _kafka import PATIENCE, Wire, kcat, new_name, read_all, servers, serving_topics
 from _tap import poll
 from confluent_kafka.admin import AdminClient, ConfigResource, NewPartitions, NewTopic
+from kafka.protocol.admin import DeleteTopicsRequest
 
 
 def new_topic(node, partitions=1, settings=None):
@@ -67,6 +68,14 @@ def test_the_admin_client_of_librdkafka_manages_a_topic(nodes):
     assert result(admin.describe_configs([ConfigResource("broker", "1")]))["num.partitions"]
     result(admin.delete_topics([topic]))
     assert topic not in admin.list_topics(timeout=PATIENCE).topics
+
+
+def test_every_node_says_that_a_missing_topic_is_unknown(nodes):
+    names = ["a-missing", "z-missing", "no name"]
+    for node in nodes:
+        with Wire(node) as wire:
+            answer = wire.ask(DeleteTopicsRequest[1](names, 30_000))
+        assert answer.topic_error_codes == [(name, 3) for name in names]
 
 
 def test_the_admin_client_of_kafka_python_manages_a_topic(nodes):

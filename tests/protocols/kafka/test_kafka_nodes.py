@@ -171,6 +171,15 @@ def test_no_request_passes_without_the_right_password(guarded):
             assert wire.is_closed()
 
 
+def test_a_user_without_a_free_connection_is_not_told_that_its_login_is_wrong(guarded):
+    with logged_in(guarded, "root") as root:
+        root.call("ACL", "SETUSER", "one", "on", f">{password_of('one')}", "connections-max=1")
+    with wire_of(guarded, "one"), Wire(guarded) as second:
+        assert second.ask(admin.SaslHandShakeRequest[1]("PLAIN")).error_code == 0
+        second.send(admin.SaslAuthenticateRequest[1](f"\0one\0{password_of('one')}".encode()))
+        assert second.is_closed()
+
+
 def test_a_topic_has_the_rights_of_a_key_of_its_name(guarded):
     with wire_of(guarded, "shop") as shop, wire_of(guarded, "clerk") as clerk:
         assert shop.produce(shop.create(name="shop.orders"), batch(b"x")) == (0, 0)

@@ -36,6 +36,8 @@ def wire(node):
 
 
 def text(value):
+    if value is None:
+        return struct.pack(">h", -1)
     return struct.pack(">h", len(value)) + value.encode()
 
 
@@ -194,6 +196,14 @@ def test_a_time_finds_no_deleted_record_inside_a_compressed_batch(wire):
     assert wire.offset_at(topic, 0) == (0, 30, 2)
 
 
+def test_a_long_search_by_time_is_finished_by_the_node(wire):
+    topic = wire.create()
+    large = batch(bytes(15 << 20), b"found", codec=1, times=[10, 20])
+    assert wire.produce(topic, large) == (0, 0)
+    answer = wire.ask(offset.OffsetRequest[2](-1, 0, [(topic, 7 * [(0, 20)])]))
+    assert answer.topics[0][1] == 7 * [(0, 0, 20, 1)]
+
+
 def test_bad_batches_get_kafkas_errors_and_nothing_of_them_is_stored(wire):
     topic = wire.create(settings={"cleanup.policy": "compact", "max.message.bytes": "100000"})
     good = batch(b"value", key=b"key")
@@ -220,7 +230,9 @@ def test_the_batches_of_one_request_decompress_to_a_bounded_size(wire):
     endless = with_records(batch(b"x"), 4, zstandard.compress(bytes(32 << 20)))
     partitions = 2000 * [(0, endless)] + [(0, batch(b"too late"))]
     answer = wire.ask(produce.ProduceRequest[7](None, -1, 0, [(topic, partitions)]))
-    assert {one[1] for one in answer.topics[0][1]} == {10}
+    codes = [one[1] for one in answer.topics[0][1]]
+    assert (codes[0], codes[-1]) == (10, 6), "a client sends the good batch again"
+    assert set(codes) == {10, 6}
 
 
 def test_a_repeated_batch_keeps_its_offset_and_a_gap_is_refused(wire):
@@ -245,6 +257,29 @@ def test_a_gap_behind_a_batch_that_may_be_repeated_is_not_called_out_of_order(wi
     codes = [send(1) for _ in range(10)]
     assert (codes[0], codes[-1]) == (6, 45)
     assert [send(0), send(1)] == [0, 0]
+
+
+def numbered(sequence):
+    return batch(b"%d" % sequence, producer=1 << 40, epoch=0, sequence=sequence)
+
+
+def test_a_producer_that_counts_from_0_again_is_not_told_that_its_batch_is_stored(wire):
+    topic = wire.create()
+    assert [wire.produce(topic, numbered(at))[0] for at in range(7)] == 7 * [0]
+    assert wire.produce(topic, numbered(0)) == (45, -1)
+
+
+def test_no_batch_of_a_forgotten_producer_overtakes_a_refused_one(wire):
+    topic = wire.create()
+    assert wire.produce(topic, numbered(0))[0] == 0
+    assert wire.ask(admin.DeleteTopicsRequest[1]([topic], 0)).topic_error_codes == [(topic, 0)]
+    assert wire.produce(topic, numbered(1))[0] == 3
+    wire.create(name=topic)
+    assert wire.produce(topic, numbered(2))[0] == 6
+    requests = [produce_request(topic, numbered(at)) for at in range(1, 21)]
+    wire.send(*requests)
+    assert [wire.receive(request).topics[0][1][0][1] for request in requests] == 20 * [0]
+    assert values(wire.fetch(topic)[2]) == [b"%d" % at for at in range(1, 21)]
 
 
 def test_pipelined_requests_take_effect_and_are_answered_in_order(wire):
@@ -361,4 +396,5 @@ def test_single_settings_are_changed_and_shown_with_the_defaults(wire):
     assert sorted(settings["cleanup.policy"][0].split(",")) == ["compact", "delete"]
     assert (settings["retention.bytes"], settings["retention.ms"]) == (("-1", 5), ("9000000", 1))
     assert change(("cleanup.policy", 3, "delete")) == 0
+    assert change(("cleanup.policy", 2, None)) == 42
     assert shown()["cleanup.policy"][0] == "compact"

@@ -8,7 +8,7 @@ Code coordinator_code(Exchange& exchange, const kv::Reply& reply) {
     using consumer::Refusal;
     if (const std::string_view text = reply.text.view();
         text.starts_with("ERR ") && text.contains("-max)"))
-        exchange.parts.report_limit(exchange.line->peer, text.substr(text.find(' ') + 1));
+        exchange.parts.report_refusal(exchange.line->peer, text.substr(text.find(' ') + 1));
     switch (consumer::refusal_in(reply)) {
         case Refusal::InvalidGroup:
             return Code::InvalidGroupId;
@@ -55,8 +55,9 @@ Code coordinator_code(Exchange& exchange, const kv::Reply& reply) {
         case Refusal::Other:
             break;
     }
-    return is_passing(reply) || is_unknown(reply) ? Code::CoordinatorNotAvailable
-                                                  : Code::UnknownServerError;
+    if (is_temporary(reply) || is_unknown(reply)) return Code::CoordinatorNotAvailable;
+    exchange.parts.report_refusal(exchange.line->peer, reply.text.view());
+    return Code::UnknownServerError;
 }
 
 bool may_use_group(Exchange& exchange, std::string_view group) {

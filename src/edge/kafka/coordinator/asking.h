@@ -13,7 +13,7 @@ using Coded = std::expected<T, Code>;
 
 // Requires: the reply is an error. An error of the cluster becomes CoordinatorNotAvailable, which
 // leaves the outcome open in Kafka too. Clients then repeat the request, which is harmless.
-// These responses have no text, so the name of a limit goes to the node's log.
+// These responses have no text, so a limit or an unexpected error is named in the node's log.
 Code coordinator_code(Exchange& exchange, const kv::Reply& reply);
 
 template <typename Request>

@@ -77,6 +77,10 @@ port::Task<> commit_all(Exchange& exchange, consumer::CommitLater call,
         for (const auto& [offset, place] : part)
             *place = code;
     }
+    // librdkafka takes a commit for successful unless all partitions fail. These codes leave the
+    // outcome open, so they are also true of the parts that are stored.
+    if (code == Code::RequestTimedOut || code == Code::CoordinatorNotAvailable)
+        request.fail_rest(code);
 }
 
 struct Fetched {
@@ -217,8 +221,11 @@ port::Task<> serve_offset_fetch(Exchange& exchange) {
     const bool needs_stable = exchange.version >= 7 && in.boolean();
     if (!in.ok()) co_return;
     Code whole = co_await fetch_offsets(exchange, std::move(group), !topics, result);
-    // Java's consumers of Kafka 3 fail at the first code, and ask again after the second.
-    if (whole == Code::CoordinatorNotAvailable) whole = Code::NotCoordinator;
+    // Java's consumers of Kafka 3 fail at CoordinatorNotAvailable. After NotCoordinator, librdkafka
+    // never starts the partitions, so only a node without a majority sends its clients away.
+    if (whole == Code::CoordinatorNotAvailable)
+        whole = exchange.parts.brokers.beyond_reach().empty() ? Code::CoordinatorLoadInProgress
+                                                              : Code::NotCoordinator;
     if (whole != Code::None && (exchange.version >= 2 || !topics)) result.clear();
     kafka::Writer& out = begin_response(exchange, 3).count(result.size());
     for (auto& [name, partitions] : result) {
