@@ -59,7 +59,7 @@ def measure(words: list[str], folder: Path) -> Cost:
 
 def commands_of(program: Path) -> dict[str, list[str]]:
     job = ["--input", "text", "--mapper", MAPPER, "--reducer", REDUCER, "--output", "ours"]
-    job += ["--temporary", ".", "--quiet"]
+    job += ["--split-size", "4MiB", "--temporary", ".", "--quiet"]
     return {
         "asterias mapreduce": [str(program.resolve()), "mapreduce", *job],
         "sort": ["sh", "-c", f"{MAPPER} < text | sort -S 256M -T . | {REDUCER} > theirs"],

@@ -3,4 +3,5 @@
 exec asterias mapreduce \
     --mapper "tr -cs '[:alpha:]' '\n' | tr '[:upper:]' '[:lower:]' | sed '/^$/d'" \
     --reducer "uniq -c | awk '{ print \$2 \"\t\" \$1 }'" \
+    --split-size 16MiB \
     --input "$@"

@@ -24,19 +24,18 @@ FAILED, REFUSED = 1, 5
 
 
 def rows_of(spark: SparkSession, location: str) -> Any:
-    """An RDD of (the name of the input, a line)."""
+    """An RDD of ((the name of the input, where this part of it begins), a line)."""
     kind, _, name = location.partition(":")
     if kind == "files":
         path = "/" + re.sub(r"([\\*?\[\]{}])", r"\\\1", name)
-        text = spark.read.text(path, lineSep="\n", recursiveFileLookup=True)
-        rows = text.select(functions.input_file_name(), text.value.cast("binary")).rdd
-        return rows.map(
-            lambda row: ("files:" + row[0].split("/", 3)[3], bytes(row[1]).removesuffix(b"\r"))
-        )
+        text = spark.read.text(path, recursiveFileLookup=True)
+        place = functions.input_file_name(), functions.expr("input_file_block_start()")
+        rows = text.select(*place, text.value.cast("binary")).rdd
+        return rows.map(lambda row: (("files:" + row[0].split("/", 3)[3], row[1]), bytes(row[2])))
     pairs = spark.read.format("asterias").schema("key binary, value binary").option(kind, name)
     own = b"" if kind == "topic" or name == "default" else name.encode() + b":"
     rows = pairs.load().where("value is not null").rdd
-    return rows.map(lambda row: (location, line_of(own + bytes(row[0] or b""), bytes(row[1]))))
+    return rows.map(lambda row: ((location, 0), line_of(own + bytes(row[0] or b""), bytes(row[1]))))
 
 
 def variables_of(job: Job, is_map: bool) -> dict[str, str]:
@@ -45,9 +44,10 @@ def variables_of(job: Job, is_map: bool) -> dict[str, str]:
     return job["environment"] | own | {"mapreduce_job_reduces": str(job["reducers"])}
 
 
-def mapped(job: Job, rows: Iterator[tuple[str, bytes]]) -> Iterator[bytes]:
-    for name, group in itertools.groupby(rows, lambda row: row[0]):
+def mapped(job: Job, rows: Iterator[tuple[tuple[str, int], bytes]]) -> Iterator[bytes]:
+    for (name, start), group in itertools.groupby(rows, lambda row: row[0]):
         variables = variables_of(job, True) | {"mapreduce_map_input_file": name}
+        variables["mapreduce_map_input_start"] = str(start)
         lines = piped(job["mapper"], (row[1] for row in group), variables, f"the mapper of {name}")
         if job["combiner"] and job["reducers"] != 0:
             ordered = ExternalSorter(SORT_MEBIBYTES).sorted(lines, key=order_of)
@@ -63,6 +63,9 @@ def reduced(job: Job, number: int, pairs: Iterator[tuple[bytes, None]]) -> Itera
 def results(spark: SparkSession, job: Job) -> Any:
     if job["reducers"] is None:
         job["reducers"] = spark.sparkContext.defaultParallelism
+    # Spark would cut files so that each core has work, but not below the cost of opening one.
+    for setting in ("maxPartitionBytes", "openCostInBytes"):
+        spark.conf.set(f"spark.sql.files.{setting}", job["split_bytes"])
     inputs = spark.sparkContext.union([rows_of(spark, location) for location in job["inputs"]])
     lines = inputs.mapPartitions(lambda rows: mapped(job, rows))
     if job["reducers"] == 0:

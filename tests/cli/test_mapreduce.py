@@ -42,6 +42,7 @@ def test_counts_are_exact_over_splits_and_spills(folder, seed, combiner):
     text = "\r\n".join(" ".join(words[at : at + 9]) for at in range(0, len(words), 9))
     (folder / "in").write_bytes(text.encode())
     options = ["--memory", "1MiB", "--parallel", 2, "--reducers", 3, "--output", "a/out", "--json"]
+    options += ["--split-size", "300KiB"]
     summary = json.loads(
         job("--input", "in", "--mapper", PAIRS, "--reducer", SUM, *combiner, *options)
     )
@@ -109,7 +110,7 @@ def test_a_signal_ends_all_programs_and_leaves_no_output(folder):
     "arguments, code, text",
     [
         (["--input", "missing"], 4, "files:BUCKET/PATH"),
-        (["--input", "a.gz"], 2, "not supported"),
+        (["--input", "in", "--whole-files", "--split-size", "1MiB"], 2, "excludes"),
         (["--input", "hdfs://host/a"], 2, "is no location"),
         (["--input", "in", "--output", "in"], 4, "exists already"),
         (["--input", "in", "--reducers", 0, "--reducer", "cat"], 2, "excludes"),
@@ -121,8 +122,7 @@ def test_a_signal_ends_all_programs_and_leaves_no_output(folder):
     ],
 )
 def test_a_mistake_is_named(folder, arguments, code, text):
-    for name in ("in", "a.gz"):
-        (folder / name).write_text("a\n")
+    (folder / "in").write_text("a\n")
     told = run("mapreduce", *arguments)
     assert (told.returncode, told.stdout) == (code, "")
     assert text in told.stderr

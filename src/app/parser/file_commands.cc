@@ -105,12 +105,23 @@ void declare_mapreduce(Parser& parser) {
     op.footer(
         "The programs read and write lines KEY<TAB>VALUE, as in Hadoop Streaming. A reducer "
         "receives all lines of a key together. Exit code 1 if a program fails.\n"
+        "Each file goes to one mapper, but a file of more than 128 MiB is cut among several. gzip, "
+        "zstd and UTF-16 are recognised by their first bytes.\n"
         "Example: asterias mapreduce --input books --mapper \"tr -s ' ' '\\n'\" --reducer "
         "'uniq -c' --output files:results/words");
     op.add_option("--input", job.inputs,
                   "Local files or folders, files:BUCKET/PATH, keyspace:NAME, topic:NAME, or - for "
                   "standard input (repeatable)")
         ->required();
+    CLI::Option* const split_size =
+        op.add_option("--split-size", job.split_bytes,
+                      "Cut larger files, and any stream, among several mappers; by default, "
+                      "files are cut at 128MiB")
+            ->transform(size_between("64KiB", "1024GiB"))
+            ->type_name("SIZE");
+    op.add_flag("--whole-files", job.keeps_files_whole, "Cut no file, as for one with a header")
+        ->excludes(split_size);
+    op.add_flag("--raw", job.is_raw, "Pass the bytes of files on as they are; only LF ends a line");
     op.add_option("--output", job.output,
                   "New local folder, files:BUCKET/FOLDER, or - for standard output")
         ->capture_default_str();

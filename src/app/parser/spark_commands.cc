@@ -51,7 +51,7 @@ void declare_engine(Parser& parser, CLI::App& command) {
         ->transform(CLI::IsMember({"embedded", "spark"}, CLI::ignore_case).description(""));
     const auto of_spark = add_driver_options(parser, command, "--driver-memory");
     const std::vector of_embedded{command.get_option("--parallel"), command.get_option("--memory"),
-                                  command.get_option("--temporary")};
+                                  command.get_option("--temporary"), command.get_option("--raw")};
     parser.on(command, [&, of_spark, of_embedded] {
         const bool is_spark = engine.name == "spark";
         for (const CLI::Option* option : is_spark ? of_embedded : of_spark)

@@ -1,6 +1,7 @@
 #include "tool/mapreduce/input.h"
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <filesystem>
 #include <mutex>
@@ -10,21 +11,25 @@
 #include "client/console/text.h"
 #include "client/files/files.h"
 #include "client/files/local_file.h"
+#include "tool/mapreduce/forms.h"
 
 namespace asterias::mapreduce {
 namespace {
 
 namespace fs = std::filesystem;
 
-constexpr uint64_t kSplitBytesLeast = 1 << 20, kSplitBytesMost = 128 << 20;
+constexpr uint64_t kSplitBytesLeast = 1 << 20;
 constexpr uint64_t kSplitsOfAWorker = 4;  // so that the workers end at about the same time
-constexpr size_t kStreamPieceBytes = 256 << 10;
+constexpr size_t kStreamPieceBytes = 256 << 10, kFilePieceBytes = 2 << 20;
+constexpr size_t kExaminedPieceBytes = 64 << 10;
 constexpr int kStreamWaitMs = 100;
 
 struct InputFile {
     std::string origin;
     uint64_t size;
     std::function<Result<ReadAt>()> open;
+    size_t layers = 0;                // as in OpenedText
+    bool ends_lines_with_cr = false;  // a file is cut only at an LF
 };
 
 struct Found {
@@ -38,12 +43,38 @@ bool is_hidden(std::string_view relative) {
            relative.contains("/.");
 }
 
-Result<> check_is_text(const std::string& origin) {
-    for (const char* ending : {".gz", ".bz2", ".xz", ".zst", ".lz4", ".snappy", ".zip", ".parquet"})
-        if (origin.ends_with(ending))
-            return fail(Errc::InvalidArgument,
-                        app::shown(origin) + " is no plain text, and files of the type " + ending +
-                            " are not supported. Unpack it into a pipe, and use --input -");
+// A pattern of the shell names it, and Hadoop's committers for S3 write a report into it.
+bool is_mark_of_success(const std::string& path) { return fs::path(path).filename() == "_SUCCESS"; }
+
+// Nothing is read before the first call of the source.
+Source lines_of_bytes(Source bytes, const std::string& origin, const Job& job) {
+    if (job.is_raw) return lines_of_text(std::move(bytes));
+    auto decoded = [raw = std::move(bytes), origin,
+                    text = Source()]() mutable -> Result<std::string_view> {
+        if (!text) text = TRY(open_text(std::move(raw), origin)).text;
+        return text();
+    };
+    return lines_of_text(with_plain_newlines(std::move(decoded)));
+}
+
+Source bytes_of(ReadAt read, size_t piece_bytes) {
+    return [read_at = std::move(read), piece_bytes,
+            offset = uint64_t{0}]() mutable -> Result<std::string_view> {
+        const std::string_view piece = TRY(read_at(offset, piece_bytes));
+        offset += piece.size();
+        return piece;
+    };
+}
+
+// Fills in the form of a file that `read` reads, or refuses it before the job begins.
+Result<> examine(InputFile& file, ReadAt read) {
+    auto opened = open_text(bytes_of(std::move(read), kExaminedPieceBytes), file.origin);
+    const auto head = opened ? opened->text() : std::unexpected(opened.error());
+    if (!head)
+        return fail(head.error().code,
+                    "the input " + app::shown(file.origin) + ": " + head.error().context);
+    file.layers = opened->layers;
+    file.ends_lines_with_cr = head->contains('\r') && !head->contains('\n');
     return {};
 }
 
@@ -56,7 +87,7 @@ Source stream_text(app::LocalFile stream, JobState& state) {
     };
 }
 
-Result<InputFile> local_file(const std::string& path) {
+Result<InputFile> local_file(const std::string& path, const Job& job) {
     const app::LocalFile probe = TRY(app::LocalFile::open(path));
     const uint64_t size = TRY(probe.size());
     const auto open = [path, size]() -> Result<ReadAt> {
@@ -67,10 +98,15 @@ Result<InputFile> local_file(const std::string& path) {
             return fail(Errc::Io, app::shown(path) + " became shorter while the job ran");
         };
     };
-    return InputFile{path, size, open};
+    InputFile file{path, size, open};
+    if (job.is_raw) return file;
+    ReadAt read = TRY(open());
+    TRY(examine(file, std::move(read)));
+    return file;
 }
 
 Result<> find_local(const Location& input, const InputContext& context, Found& found) {
+    const Job& job = context.job;
     std::error_code error;
     const bool is_standard = input.kind == Location::Kind::Standard;
     const fs::file_status status = is_standard ? fs::file_status() : fs::status(input.name, error);
@@ -78,21 +114,22 @@ Result<> find_local(const Location& input, const InputContext& context, Found& f
         return fail(Errc::NotFound, "the input " + app::shown(input.name) + ": " + error.message() +
                                         ". A file of the cluster is written files:BUCKET/PATH");
     if (fs::is_regular_file(status)) {
-        found.files.push_back(TRY(local_file(input.name)));
+        if (!is_mark_of_success(input.name))
+            found.files.push_back(TRY(local_file(input.name, job)));
         return {};
     }
     if (!fs::is_directory(status)) {
         auto stream = TRY(is_standard ? app::LocalFile::copy_of(STDIN_FILENO, "standard input")
                                       : app::LocalFile::open(input.name));
-        std::ranges::move(
-            shared_splits(is_standard ? "standard input" : input.name,
-                          lines_of_text(stream_text(std::move(stream), context.state)),
-                          context.parallel),
-            std::back_inserter(found.splits));
+        const std::string origin = is_standard ? "standard input" : input.name;
+        const bool is_shared = !job.keeps_files_whole && (job.split_bytes || job.mapper.empty());
+        Source lines = lines_of_bytes(stream_text(std::move(stream), context.state), origin, job);
+        std::ranges::move(shared_splits(origin, std::move(lines), is_shared ? job.parallel : 1),
+                          std::back_inserter(found.splits));
         return {};
     }
     for (const std::string& relative : TRY(app::files_below(input.name, is_hidden)))
-        found.files.push_back(TRY(local_file(fs::path(input.name) / relative)));
+        found.files.push_back(TRY(local_file(fs::path(input.name) / relative, job)));
     return {};
 }
 
@@ -107,13 +144,22 @@ InputFile stored_file(const app::FileInfo& file, const app::RedisDoors& doors) {
     return {"files:" + file.path, file.size, open};
 }
 
-Result<> find_stored(const Location& input, const InputContext& context, Found& found) {
-    app::FileClient client(*context.doors);
+// The references outlive the result.
+ReadAt reader_of(const app::FileInfo& file, app::FileClient& client) {
+    return [&file, &client, piece = Bytes()](uint64_t offset,
+                                             size_t length) mutable -> Result<std::string_view> {
+        piece = TRY(client.read(file, offset, length));
+        return piece.view();
+    };
+}
+
+Result<std::vector<app::FileInfo>> stored_files(const Location& input, app::FileClient& client) {
+    std::vector<app::FileInfo> files;
     const bool is_folder = input.name.ends_with('/');
     if (!is_folder && input.name.contains('/')) {
         const auto file = client.info(input.name);
-        if (file) found.files.push_back(stored_file(*file, *context.doors));
-        if (file) return {};
+        if (file && !is_mark_of_success(input.name)) files.push_back(*file);
+        if (file) return files;
         if (file.error().code != Errc::NotFound) return std::unexpected(file.error());
     }
     const std::string folder = is_folder ? input.name : input.name + "/";
@@ -121,25 +167,74 @@ Result<> find_stored(const Location& input, const InputContext& context, Found& 
     TRY(client.list(folder, true, [&](const app::FileInfo& file) -> Result<> {
         exists = true;
         if (!is_hidden(file.path.substr(folder.size())) && !file.path.ends_with('/'))
-            found.files.push_back(stored_file(file, *context.doors));
+            files.push_back(file);
         return {};
     }));
-    if (exists) return {};
+    if (exists) return files;
     return fail(Errc::NotFound, "the input " + app::shown(input.text()) + " has no file");
 }
 
-void divide(const InputFile& file, uint64_t split_bytes, std::vector<Split>& splits) {
-    const uint64_t count = (file.size + split_bytes - 1) / split_bytes;
+Result<> find_stored(const Location& input, const InputContext& context, Found& found) {
+    app::FileClient client(*context.doors);
+    for (const app::FileInfo& stored : TRY(stored_files(input, client))) {
+        InputFile& file = found.files.emplace_back(stored_file(stored, *context.doors));
+        if (!context.job.is_raw) TRY(examine(file, reader_of(stored, client)));
+    }
+    return {};
+}
+
+Source lines_in_range(ReadAt read, ByteRange range, const std::string& origin, const Job& job) {
+    Source bytes = text_in_range(std::move(read), range);
+    if (range.begin == 0 || job.is_raw) return lines_of_bytes(std::move(bytes), origin, job);
+    return lines_of_text(with_plain_newlines(std::move(bytes)));
+}
+
+// The job outlives the splits.
+void divide(const InputFile& file, uint64_t split_bytes, const Job& job,
+            std::vector<Split>& splits) {
+    if (file.size == 0) return;
+    if (file.size <= split_bytes || file.layers > 0 || file.ends_lines_with_cr) {
+        splits.push_back({file.origin, "", file.layers ? std::nullopt : std::optional(file.size),
+                          [file, &job]() -> Result<Source> {
+                              return lines_of_bytes(bytes_of(TRY(file.open()), kFilePieceBytes),
+                                                    file.origin, job);
+                          }});
+        return;
+    }
+    const uint64_t count = (file.size + split_bytes - 1) / split_bytes, each = file.size / count;
     for (uint64_t i = 0; i < count; ++i) {
-        const uint64_t each = file.size / count;
         const ByteRange range{i * each, i + 1 == count ? file.size : (i + 1) * each};
         const std::string part =
             "bytes " + std::to_string(range.begin) + " to " + std::to_string(range.end - 1);
-        splits.push_back({file.origin, count > 1 ? part : "", range.end - range.begin,
-                          [open = file.open, range]() -> Result<Source> {
-                              return lines_of_text(text_in_range(TRY(open()), range));
-                          }});
+        splits.push_back({file.origin, part, range.end - range.begin,
+                          [file, range, &job]() -> Result<Source> {
+                              return lines_in_range(TRY(file.open()), range, file.origin, job);
+                          },
+                          range.begin});
     }
+}
+
+// What a mapper receives does not depend on the number of cores. Without one, no cut can be seen.
+uint64_t split_bytes_of(const Job& job, const std::vector<InputFile>& files) {
+    if (job.keeps_files_whole) return UINT64_MAX;
+    if (job.split_bytes || !job.mapper.empty()) return job.split_bytes.value_or(kSplitBytes);
+    uint64_t total = 0;
+    for (const InputFile& file : files)
+        total += file.size;
+    return std::clamp(total / (kSplitsOfAWorker * job.parallel) + 1, kSplitBytesLeast, kSplitBytes);
+}
+
+// A mapper that skips a header would lose a line of each part, so even --quiet shows this.
+void warn_of_cuts(const Job& job, const std::vector<InputFile>& files) {
+    if (job.split_bytes || job.keeps_files_whole || job.mapper.empty()) return;
+    const auto cut = std::ranges::find_if(files, [](const InputFile& file) {
+        return file.size > kSplitBytes && file.layers == 0 && !file.ends_lines_with_cr;
+    });
+    if (cut == files.end()) return;
+    const app::Caller caller{"mapreduce", "--node", job.json};
+    caller.tell(app::shown(cut->origin) +
+                " has more than 128 MiB, and is cut among several mappers. If the mapper skips a "
+                "header, use --whole-files. --split-size turns this remark off.");
 }
 
 }  // namespace
@@ -148,13 +243,17 @@ std::vector<Split> shared_splits(const std::string& origin, Source lines, size_t
     struct Shared {
         std::mutex mutex;
         Source lines;
+        std::optional<Error> failure;  // a source is not called again after an error
     };
     const auto shared = std::make_shared<Shared>();
     shared->lines = std::move(lines);
     const auto open = [shared]() -> Result<Source> {
         return [shared, piece = std::string()]() mutable -> Result<std::string_view> {
             const std::lock_guard lock(shared->mutex);
-            piece = shared->lines ? TRY(shared->lines()) : "";
+            if (shared->failure) return std::unexpected(*shared->failure);
+            const auto next = shared->lines ? shared->lines() : std::string_view();
+            if (!next) return std::unexpected(shared->failure.emplace(next.error()));
+            piece = *next;
             if (piece.empty()) shared->lines = nullptr;  // closes its connection
             return std::string_view(piece);
         };
@@ -177,16 +276,39 @@ Result<std::vector<Split>> splits_of(const std::vector<Location>& inputs,
             std::ranges::move(splits, std::back_inserter(found.splits));
         }
     }
-    uint64_t total = 0;
-    for (const InputFile& file : found.files) {
-        TRY(check_is_text(file.origin));
-        total += file.size;
-    }
-    const uint64_t split_bytes = std::clamp(total / (kSplitsOfAWorker * context.parallel) + 1,
-                                            kSplitBytesLeast, kSplitBytesMost);
+    warn_of_cuts(context.job, found.files);
+    const uint64_t split_bytes = split_bytes_of(context.job, found.files);
     for (const InputFile& file : found.files)
-        divide(file, split_bytes, found.splits);
+        divide(file, split_bytes, context.job, found.splits);
     return std::move(found.splits);
+}
+
+Result<> check_for_spark(const Job& job, const app::RedisDoors& doors) {
+    app::FileClient client(doors);
+    std::vector<InputFile> files;
+    for (const std::string& text : job.inputs) {
+        const Location input = TRY(location_of(text));
+        if (input.kind != Location::Kind::Files) continue;
+        for (const app::FileInfo& stored : TRY(stored_files(input, client))) {
+            const auto is_ending = [&](const char* ending) {
+                return stored.path.ends_with(ending);
+            };
+            // Spark unpacks these itself, and fails if their bytes are of another kind.
+            if (std::ranges::any_of(std::array{".bz2", ".deflate", ".lz4", ".snappy", ".zst"},
+                                    is_ending) &&
+                !fs::path(stored.path).stem().native().ends_with(".tar"))
+                continue;
+            InputFile& file = files.emplace_back(stored_file(stored, doors));
+            TRY(examine(file, reader_of(stored, client)));
+            if (file.layers > (is_ending(".gz") ? 1U : 0U))
+                return fail(Errc::InvalidArgument,
+                            "the input " + app::shown(file.origin) +
+                                " is compressed without the ending of its format, or is UTF-16 or "
+                                "UTF-32. Spark would misread it; use --engine embedded");
+        }
+    }
+    warn_of_cuts(job, files);
+    return {};
 }
 
 }  // namespace asterias::mapreduce

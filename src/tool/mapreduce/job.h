@@ -12,6 +12,7 @@ namespace asterias::mapreduce {
 
 inline constexpr size_t kLineBytesMax = 64 * 1024 * 1024;  // mapreduce-line-bytes-max
 inline constexpr uint32_t kReducersMax = 4096;             // mapreduce-reducers-max
+inline constexpr uint64_t kSplitBytes = 128 << 20;         // as a block of Hadoop
 
 struct Location {
     enum class Kind : uint8_t { Local, Files, Keyspace, Topic, Standard };
@@ -27,6 +28,10 @@ Result<Location> location_of(std::string_view text);
 
 struct Job {
     std::vector<std::string> inputs;  // see location_of()
+    // A larger file is cut among several mappers. If it is given, they also share a stream.
+    std::optional<uint64_t> split_bytes;
+    bool keeps_files_whole = false;
+    bool is_raw = false;  // the bytes of files are not decoded, and only LF ends a line
     std::string output = "-";
     // Commands for /bin/sh. An empty mapper or reducer passes its lines on.
     std::string mapper, combiner, reducer;

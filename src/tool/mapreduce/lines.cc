@@ -37,8 +37,28 @@ Result<std::string_view> LineBuffer::add(std::string_view piece) {
     return std::string_view(bytes_).substr(0, returned_);
 }
 
+Source with_plain_newlines(Source text) {
+    return [raw = std::move(text), plain = std::string(),
+            follows_cr = false]() mutable -> Result<std::string_view> {
+        for (;;) {
+            std::string_view piece = TRY(raw());
+            if (piece.empty()) return piece;
+            if (std::exchange(follows_cr, piece.ends_with('\r')) && piece.starts_with('\n'))
+                piece.remove_prefix(1);
+            if (piece.empty()) continue;
+            if (!piece.contains('\r')) return piece;
+            plain.clear();
+            for (size_t at = 0; (at = piece.find('\r')) != std::string_view::npos;) {
+                plain.append(piece.substr(0, at)).push_back('\n');
+                piece.remove_prefix(at + (piece.substr(at).starts_with("\r\n") ? 2 : 1));
+            }
+            return std::string_view(plain.append(piece));
+        }
+    };
+}
+
 Source lines_of_text(Source text) {
-    return [raw = std::move(text), buffer = LineBuffer(), cleaned = std::string(),
+    return [raw = std::move(text), buffer = LineBuffer(),
             has_ended = false]() mutable -> Result<std::string_view> {
         std::string_view lines;
         while (lines.empty() && !has_ended) {
@@ -46,13 +66,7 @@ Source lines_of_text(Source text) {
             has_ended = piece.empty();
             lines = TRY(buffer.add(piece));
         }
-        if (!lines.contains('\r')) return lines;
-        cleaned.clear();
-        for (size_t at = 0; (at = lines.find("\r\n")) != std::string_view::npos;) {
-            cleaned.append(lines.substr(0, at));
-            lines.remove_prefix(at + 1);
-        }
-        return std::string_view(cleaned.append(lines));
+        return lines;
     };
 }
 

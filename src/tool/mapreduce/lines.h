@@ -32,7 +32,9 @@ private:
     size_t returned_ = 0;
 };
 
-// The bytes of `text` as whole lines, without a CR before a newline.
+// As in Hadoop, a line ends with LF, CR LF or CR. Each becomes LF.
+Source with_plain_newlines(Source text);
+// The bytes of `text` as whole lines.
 Source lines_of_text(Source text);
 
 // Returns at least one byte at this offset, and at most `length`, or none at the end of the file.

@@ -45,12 +45,13 @@ TEST(Lines, RangesThatTouchHaveEachLineOnce) {
         std::string expected = text + (text.empty() || text.ends_with('\n') ? "" : "\n"), found;
         for (size_t at = 0; (at = expected.find("\r\n", at)) != std::string::npos; ++at)
             expected.erase(at, 1);
+        std::ranges::replace(expected, '\r', '\n');
         const auto read = [&](uint64_t offset, size_t) -> Result<std::string_view> {
             return std::string_view(text).substr(offset, 1 + chance.below(9));
         };
         for (uint64_t begin = 0, end = 0; begin < text.size(); begin = end) {
             end = std::min<uint64_t>(text.size(), begin + 1 + chance.below(12));
-            found += drained(lines_of_text(text_in_range(read, {begin, end})));
+            found += drained(lines_of_text(with_plain_newlines(text_in_range(read, {begin, end}))));
         }
         ASSERT_EQ(found, expected) << round;
     }

@@ -165,7 +165,7 @@ Result<std::vector<Split>> keyspace_splits(const Location& keyspace, const Input
     for (const resp::Value& number : partitions.items) {
         const std::string partition = std::to_string(number.integer);
         add_partition(splits, keyspace, partition, PartitionKeys(context, keyspace.name, partition),
-                      (context.parallel - 1) / partitions.items.size() + 1);
+                      (context.job.parallel - 1) / partitions.items.size() + 1);
     }
     return splits;
 }

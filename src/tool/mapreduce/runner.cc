@@ -129,6 +129,7 @@ Result<> Runner::map_split(size_t number, const Sink& sink) {
                    app::shown(split.origin) + (split.part.empty() ? "" : ", " + split.part),
                    environment(number, true)};
     mapper.environment.push_back("mapreduce_map_input_file=" + split.origin);
+    mapper.environment.push_back("mapreduce_map_input_start=" + std::to_string(split.start));
     Source source = TRY(split.open());
     const auto counted = [&]() -> Result<std::string_view> {
         auto lines = source();
@@ -239,7 +240,7 @@ void report(const Job& job, size_t mappers, JobState& state) {
 // Returns the number of mappers.
 Result<size_t> run_job(const Job& job, const std::vector<Location>& inputs, const Location& target,
                        const app::RedisDoors* doors, JobState& state) {
-    std::vector<Split> splits = TRY(splits_of(inputs, {doors, job.parallel, state}));
+    std::vector<Split> splits = TRY(splits_of(inputs, {doors, job, state}));
     const size_t mappers = splits.size();
     stop_on_signals();
     std::signal(SIGCHLD, SIG_DFL);  // if it were ignored, the exit codes would be lost

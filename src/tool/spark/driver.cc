@@ -5,7 +5,9 @@
 #include "client/console/json_output.h"
 #include "client/console/private_file.h"
 #include "client/console/version.h"
+#include "client/files/files.h"
 #include "client/login.h"
+#include "tool/mapreduce/input.h"
 #include "tool/spark/site.h"
 #include "tool/spark/spark.h"
 
@@ -123,6 +125,7 @@ Outcome<int> submit(const Options& options) {
 // The argument of mapreduce.py.
 Result<std::string> description_of(const mapreduce::Job& job) {
     using Kind = mapreduce::Location::Kind;
+    constexpr uint64_t kWholeFileBytes = uint64_t{1} << 44;  // Spark adds it up for all files
     json::Array inputs;
     for (const std::string& text : job.inputs) {
         const mapreduce::Location input = TRY(mapreduce::location_of(text));
@@ -141,6 +144,9 @@ Result<std::string> description_of(const mapreduce::Job& job) {
         environment.add(pair.substr(0, pair.find('=')), pair.substr(pair.find('=') + 1));
     return json::Object()
         .add("inputs", inputs)
+        .add("split_bytes", job.keeps_files_whole
+                                ? kWholeFileBytes
+                                : job.split_bytes.value_or(mapreduce::kSplitBytes))
         .add("output", output.name)
         .add("mapper", job.mapper)
         .add("combiner", job.combiner)
@@ -156,6 +162,8 @@ Outcome<int> map_and_reduce(const mapreduce::Job& job, const Options& options) {
     const auto description = description_of(job);
     if (!description) return std::unexpected(caller.fail(app::kUsage, description.error().context));
     Site site = TRY(Site::enter(job.access, caller));
+    if (const auto readable = mapreduce::check_for_spark(job, site.jobs().doors()); !readable)
+        return site.fail(app::exit_code_of(readable.error()), readable.error().context);
     const std::string own = app::JobClient::name_for("mapreduce");
     job::Spec spec = TRY(driver_of(site, options, own));
     spec.inputs.push_back({".job.json", Bytes::copy(*description)});

@@ -1,4 +1,5 @@
 """The commands FILE.*, asterias file, and asterias mapreduce over the data of a cluster."""
+import gzip
 import hashlib
 import json
 import os
@@ -198,6 +199,16 @@ def test_a_job_reads_files_keys_and_topics(node, cli):
     assert "exists already" in cli("mapreduce", *options, code=4)
     for missing in ("files:jobs/i", "topic:none", "keyspace:none"):
         assert missing in cli("mapreduce", "--input", missing, code=4)
+
+
+def test_a_stored_file_is_read_by_its_bytes_or_kept_from_spark(node, cli):
+    surely(node, "FILE.CREATE", "forms")
+    surely(node, "FILE.PUT", "forms/in/packed", gzip.compress(b"a\r\nb"))
+    surely(node, "FILE.PUT", "forms/in/wide", "c\n".encode("utf-16"))
+    assert cli("mapreduce", "--input", "files:forms/in", "--reducers", 1) == "a\nb\nc\n"
+    for name in ("packed", "wide"):
+        job = ["--input", f"files:forms/in/{name}", "--output", "files:forms/out"]
+        assert "--engine embedded" in cli("mapreduce", *job, "--engine", "spark", code=2)
 
 
 @pytest.mark.cluster(nodes=1)
