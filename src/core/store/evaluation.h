@@ -73,11 +73,6 @@ inline constexpr std::string_view kNotReleased =
     "ERR this cluster was upgraded, and stores only what the earlier version can read until "
     "asterias upgrade finalize is run; after that, the earlier version can no longer be started";
 
-// The beginning of the error for a failed CHECK in an evaluation.
-inline constexpr std::string_view kInconsistent =
-    "ERR nothing was done: the stored value contradicts itself, or this is a bug of asterias. "
-    "Delete the key, or restore it from a backup. ";
-
 inline constexpr size_t kKeyBytesMax = 64 * 1024;  // also of a field or member: member-bytes-max
 inline constexpr size_t kValueBytesMax = 16 * 1024 * 1024;
 inline constexpr size_t kStoredReplyBytesMax = 4 * 1024;
