@@ -7,7 +7,8 @@ import re
 
 from _cluster import ROOT
 
-WORDS_MAX = 44_800  # a new facet may add one page
+PAGE_WORDS_MAX = 3_000
+TABLE_PAGES = ("docs/reference/limits.md",)  # one row for each limit
 README_WORDS_MAX = 1_100
 NOT_FOR_USERS = ("docs/internals/", "docs/next.md")
 
@@ -27,11 +28,11 @@ def words_of(page):
     return sum(any(map(str.isalnum, word)) for word in text.split())
 
 
-def test_the_manual_is_short():
+def test_each_page_of_the_manual_is_short():
     pages = [str(path.relative_to(ROOT)) for path in sorted((ROOT / "docs").rglob("*.md"))]
     words = {p: words_of(p) for p in ["README.md", *pages] if not p.startswith(NOT_FOR_USERS)}
-    total = sum(words.values())
-    assert total <= WORDS_MAX, f"Shorten a page, or generate its tables: {words}"
+    long = {p: n for p, n in words.items() if n > PAGE_WORDS_MAX and p not in TABLE_PAGES}
+    assert not long, "Split a page by its topics, or generate its tables"
 
 
 def test_the_readme_is_short():
