@@ -1,3 +1,4 @@
+#include "core/recovery/plan.h"
 #include "core/store/well_formed.h"
 #include "facet/consumer/consumer_test_bench.h"
 
@@ -151,12 +152,23 @@ TEST_F(Consumers, OnlyTheProducerThatTimedOutMayAskForItsNextEpoch) {
 
 TEST_F(Consumers, TheLastEpochIsFencedBeforeItsProducerIdIsReplaced) {
     Writer writer = begin_epoch();
-    while (writer.producer.epoch < INT16_MAX - 1)
+    while (writer.producer.epoch < INT16_MAX - 2)
         writer = begin_epoch();
     call(Extend{writer, {{"t", 0}}}).value();
     EXPECT_GT(begin_epoch().producer.id, writer.producer.id);
     EXPECT_EQ(call(ReadDecided{"x"}).value().decisions.at(0).producer,
-              (Producer{writer.producer.id, INT16_MAX}));
+              (Producer{writer.producer.id, INT16_MAX - 1}));
+}
+
+TEST_F(Consumers, ARecoveryFencesProducersAndAbortsTheirTransactions) {
+    const Writer writer = begin_epoch();
+    call(Extend{writer, {{"t", 0}}}).value();
+    store.index += 2 * recovery::kIndexJump;
+    EXPECT_EQ(refusal(Decide{writer, true}), Refusal::FencedProducer);
+    const Writer next = begin_epoch();
+    EXPECT_GT(next.producer.id, writer.producer.id);
+    EXPECT_FALSE(call(ReadDecided{"x"}).value().decisions.at(0).commits);
+    EXPECT_EQ(refusal(Decide{writer, true}), Refusal::FencedProducer);
 }
 
 TEST_F(Consumers, AProducerIdIsNotGivenAgainAfterTheStoreIsLost) {

@@ -46,10 +46,12 @@ inline std::string take_name(std::string_view& rest) {
 struct Head {
     int64_t last_producer = 0;
     uint64_t groups = 0, transactional_ids = 0;
+    int64_t retired_producer = 0;  // the IDs up to this one were given before a recovery
 
     bool operator==(const Head&) const = default;
     auto fields(this auto& self) {
-        return std::tie(self.last_producer, self.groups, self.transactional_ids);
+        return std::tie(self.last_producer, self.groups, self.transactional_ids,
+                        self.retired_producer);
     }
 };
 

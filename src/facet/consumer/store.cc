@@ -1,9 +1,14 @@
 #include "facet/consumer/store.h"
 
+#include "core/recovery/jumps.h"
+
 namespace asterias::consumer {
 
-Store::Store(kv::Run& run)
-    : FacetStore(run), head(members::decode<Head>(stored_head()).value()), head_before_(head) {}
+Store::Store(kv::Run& run) : FacetStore(run), head(members::decode<Head>(stored_head()).value()) {
+    if (exists() && recovery::jumps_between(run.stored(0)->version, run.context.revision))
+        head.retired_producer = head.last_producer;
+    head_before_ = head;
+}
 
 void Store::finish() {
     if (writes() > 0 || head != head_before_) store_head(members::encode(head));

@@ -23,7 +23,7 @@ public:
     Head head;
 
 private:
-    const Head head_before_;
+    Head head_before_;
 };
 
 }  // namespace asterias::consumer

@@ -1,13 +1,13 @@
 #include "facet/consumer/transactions.h"
 
+#include "facet/consumer/going_back.h"
 #include "facet/consumer/offsets.h"
 
 namespace asterias::consumer {
 namespace {
 
 constexpr size_t kConnectionsKept = 8, kDecisionsOfRead = 16;
-// The epoch above this one is for the markers that fence it.
-constexpr int16_t kLastEpoch = INT16_MAX - 1;
+constexpr int16_t kLastEpoch = kRetiredEpoch - 1;
 
 // IDs follow the wall clock, so none is given again after a restore or a drop of the keyspace.
 Producer new_producer(Store& store) {
@@ -23,6 +23,7 @@ public:
         auto stored = store.get_as<TransactionRecord>(key_);
         exists = stored.has_value();
         if (stored) record = std::move(*stored);
+        if (stored && record.producer.id <= store.head.retired_producer) retire(record);
     }
     void save() { store_.put_as(key_, record); }
     void start_timer(int64_t ms) { kv::begin_lease(store_.run(), key_, ms); }

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "core/recovery/plan.h"
-#include "core/store/lease.h"
+#include "core/recovery/jumps.h"
+#include "core/store/restored_lease.h"
 
 namespace asterias::etcd {
 namespace {
@@ -34,22 +34,17 @@ std::optional<Head> read_head(wire::Reader in) {
     return is_sound ? std::optional(head) : std::nullopt;
 }
 
-// A recovery moves the index over two multiples of kIndexJump at least. Writes pass one at a time.
 void follow_recoveries(Head& head, kv::Revision stored, kv::Revision now) {
-    const auto multiples = [](kv::Revision revision) {
-        return static_cast<int64_t>((revision.value >> kv::kRevisionBits) / recovery::kIndexJump);
-    };
-    if (const int64_t passed = multiples(now) - multiples(stored); passed >= 2)
+    if (const int64_t passed = recovery::jumps_between(stored, now))
         jump(head, passed * (kRevisionJump / 2));
 }
 
 kv::Item restored(kv::Item item, int64_t age_ms) {
     if (item.space != kv::Space::Data || item.key.size() < 2) return item;
+    if (item.database() == kv::kLeaseDatabase) return kv::with_expired_lease(std::move(item));
     auto record = kv::decode_record(item.value);
     if (!record) return item;
-    if (item.database() == kv::kLeaseDatabase) {
-        record->value = kv::encode(kv::LeaseTimer{.ttl_ms = 1});
-    } else if (!kv::spread_id(*record).empty()) {
+    if (!kv::spread_id(*record).empty()) {
         auto head = read_head(wire::Reader(record->value.suffix(kv::kCollectionHeadBytes)));
         if (!head) return item;
         jump(*head, kRevisionJump + std::clamp<int64_t>(age_ms, 0, kRevisionMost) *

@@ -1,2 +1,3 @@
-module(DEPS base wire wire/json core/store core/collection proto/resp proto/amqp facet/parse
+module(DEPS base wire wire/json core/store core/collection core/recovery proto/resp proto/amqp
+            facet/parse
        TEST_DEPS facet/all)

@@ -1,5 +1,6 @@
 #include "facet/queue/store.h"
 
+#include "core/recovery/jumps.h"
 #include "core/store/lease.h"
 
 namespace asterias::queue {
@@ -16,7 +17,11 @@ Store::Store(kv::Run& run) : FacetStore(run), budget(kBudget) {
     head.now_ms = head.wall_ms = wall_ms;
     if (exists()) {
         head = decoded<Head>(stored_head());
-        head.epoch += head.label != run.stored(0)->commit_time.value;
+        const bool is_restored = head.label != run.stored(0)->commit_time.value;
+        head.epoch += is_restored;
+        // Consumers may know the IDs of messages that are lost, and take new ones for repetitions.
+        if (is_restored || recovery::jumps_between(run.stored(0)->version, run.context.revision))
+            head.last_number = std::max(head.last_number, static_cast<uint64_t>(wall_ms) * 1000);
         head.now_ms += std::max<int64_t>(0, wall_ms - std::exchange(head.wall_ms, wall_ms));
     }
     head.label = run.context.commit_time.value;

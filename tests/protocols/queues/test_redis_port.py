@@ -128,3 +128,16 @@ def test_a_backup_has_messages_wherever_they_are(cluster, start_cluster, tmp_pat
     assert soon(lambda: fields(surely(other, "QUEUE.INFO", "@shop/q"))["ready"] == 3)
     assert sorted(bodies(other, "@shop/q")) == [b"delayed", b"leased", b"routed"]
     assert take(other, "large")[0]["body"] == largest
+
+
+def test_no_id_of_a_message_is_given_again_after_a_restore(start_cluster, tmp_path):
+    def put_and_take(node):
+        surely(node, "QUEUE.PUT", "jobs", "x")
+        return max(fields(one)["id"] for one in surely(node, "QUEUE.TAKE", "jobs", "COUNT", 9))
+
+    (old,), (new,) = (start_cluster(nodes=1).nodes for _ in range(2))
+    put_and_take(old)
+    asterias(old, "backup", tmp_path / "b")
+    lost = [put_and_take(old) for _ in range(3)]
+    asterias(new, "restore", tmp_path / "b")
+    assert put_and_take(new) > max(lost)
