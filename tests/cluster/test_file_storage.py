@@ -115,21 +115,6 @@ def test_a_full_quota_refuses_uploads_until_deleted_chunks_are_gone(cluster):
     assert surely(node, "FILE.GET", "b/second") == content
 
 
-@pytest.mark.cluster(nodes=1)
-def test_dropped_keyspaces_give_errors_and_findings_and_no_wrong_bytes(cluster):
-    node, content = cluster.nodes[0], signed(8 * MIB - 16)
-    surely(node, "FILE.CREATE", "b")
-    put(node, "b/k", content)
-    asterias(cluster.nodes[0], "keyspace", "drop", "--force", "@files.3")
-    assert code_of(surely(node, "FILE.GET", "b/k")) == "CORRUPT"
-    asterias(cluster.nodes[0], "keyspace", "drop", "--force", "@files")
-    poll(lambda: "no file can reach these chunks" in fetch(node.http, "/v1/why", 30), 60, "why")
-    assert "@files" not in cluster.groups()
-    assert surely(node, "FILE.CREATE", "b") == 1
-    put(node, "b/k", content)
-    assert surely(node, "FILE.GET", "b/k") == content
-
-
 def test_each_arrival_is_queued_once_while_a_leader_dies_and_a_queue_is_full(cluster):
     node = cluster.nodes[0]
     surely(node, "FILE.CREATE", "b")

@@ -7,6 +7,7 @@
 #include "app/config/settings.h"
 #include "core/catalogue/partitions.h"
 #include "core/catalogue/restore.h"
+#include "core/catalogue/units.h"
 #include "core/dial/words.h"
 #include "core/feed/history.h"
 #include "proto/resp/arguments.h"
@@ -176,8 +177,10 @@ AdminReply plan_keyspace(const AdminTarget& target, const Arguments& arguments) 
     co_return json_or_error(co_await target.cluster.keyspaces().plan(*change));
 }
 
-AdminReply note_restore(const AdminTarget& target, const Arguments&) {
-    const auto era = co_await node::begin_era(target.cluster.access());
+AdminReply note_restore(const AdminTarget& target, const Arguments& arguments) {
+    const auto saved = arguments.number("after");
+    if (!saved) co_return std::unexpected(saved.error());
+    const auto era = co_await node::begin_restored_era(target.cluster.access(), *saved);
     if (!era) co_return std::unexpected(era.error());
     co_return json::Object().add("era", *era);
 }
@@ -253,6 +256,10 @@ private:
                 call_.caller.tell(found->name + ": " + found->state);
             return std::nullopt;
         }
+        if (op_ == "drop" && std::ranges::any_of(list.keyspaces, [this](const auto& k) {
+                return !k.settled && catalogue::unit_of(k.name) == call_.arguments.text("name");
+            }))
+            return std::nullopt;
         if (exists ? op_ != "drop" && is_as_ordered(*found) : op_ == "drop") return done();
         std::string why = "another order cancelled this one";
         for (const auto& refusal : list.refusals)
@@ -413,6 +420,9 @@ AdminCommand keyspace_command() {
              .help = "End all leases and fencing tokens; a step of asterias restore",
              .changes = true,
              .http_only = true,
+             .parameters = {{.name = "after",
+                             .type = Type::Number,
+                             .help = "An era of the backup, which the new one has to follow"}},
              .handler = note_restore}}};
 }
 

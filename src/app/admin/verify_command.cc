@@ -166,7 +166,7 @@ AdminCommand verify_command() {
             .footer =
                 "A copy is made anew only if a majority of the copies is healthy and equal.\n"
                 "Exit code 0 if all copies are equal in the end. Exit code 4 if a copy is still\n"
-                "faulty, or could not be compared.\n"
+                "faulty or could not be compared, or if a file lacks chunks.\n"
                 "Example: asterias verify orders --report-only",
             .operations = {{.parameters = std::move(to_follow),
                             .handler = answer_verify_progress,

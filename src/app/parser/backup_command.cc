@@ -122,7 +122,10 @@ void declare_backup_commands(Parser& parser) {
         ->default_str("latest")
         ->check(not_empty);
     auto* keyspace =
-        command->add_option("--keyspace", options.keyspace, "Restore only this keyspace")
+        command
+            ->add_option(
+                "--keyspace", options.keyspace,
+                "Restore only this keyspace; @files and @topics stand for all their keyspaces")
             ->check(not_empty);
     command
         ->add_option("--as", options.as,
@@ -132,6 +135,8 @@ void declare_backup_commands(Parser& parser) {
     command->add_flag(
         "--cancel", options.cancel,
         "Delete what unfinished restores have written; their keyspaces then serve, empty");
+    command->add_flag("--partial", options.partial,
+                      "Restore files or topics although the backup lacks some of their keyspaces");
     add_cluster(*command, options, options.restore_rate);
     command->footer(
         "No key is overwritten. A keyspace answers LOADING until it is complete. After an\n"

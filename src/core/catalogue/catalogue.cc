@@ -11,6 +11,7 @@
 #include "core/catalogue/nodes.h"
 #include "core/catalogue/partitions.h"
 #include "core/catalogue/rings.h"
+#include "core/catalogue/units.h"
 #include "core/store/fence.h"
 #include "core/store/record.h"
 
@@ -113,7 +114,10 @@ bool Catalogue::belongs_to(KeyspaceId id, std::string_view key) const {
 Settings Catalogue::settings_of(KeyspaceId id) const {
     const Keyspace* k = find(id);
     if (!k) k = ring_with(id);
-    return k ? find(k->owner_or_self())->settings : Settings();
+    if (!k) return {};
+    Settings own = find(k->owner_or_self())->settings;
+    if (k->name.starts_with('@')) own.bytes_max = limit_owner(*this, *k).settings.bytes_max;
+    return own;
 }
 
 bool Catalogue::has_removed(GroupId group) const {

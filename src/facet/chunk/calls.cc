@@ -2,6 +2,7 @@
 
 #include "base/crc32c.h"
 #include "base/hash.h"
+#include "facet/chunk/inventory.h"
 
 namespace asterias::chunk {
 namespace {
@@ -51,6 +52,10 @@ kv::Command get(Place place) {
 
 kv::Command drop(size_t number, const Drop& drop) {
     return call_of(number, Call::Drop, {members::encode(drop)});
+}
+
+kv::Command weigh(Place place) {
+    return call_of(group_number(place), Call::Measure, {members::encode(place)});
 }
 
 kv::Command measure(size_t number) { return call_of(number, Call::Measure, {Bytes()}); }

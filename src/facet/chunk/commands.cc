@@ -3,7 +3,7 @@
 #include "base/big_endian.h"
 #include "core/collection/facet_store.h"
 #include "core/store/lease.h"
-#include "facet/chunk/calls.h"
+#include "facet/chunk/inventory.h"
 
 namespace asterias::chunk {
 namespace {
@@ -102,6 +102,13 @@ Reply drop_blobs(Store& store, const Drop& drop) {
     return Reply::number(finished);
 }
 
+Reply weigh_blob(Store& store, const Place& place) {
+    int64_t bytes = 0;
+    for (const kv::Pair& size : store.with_prefix(key_of(Table::Size, {place.blob}), SIZE_MAX))
+        bytes += static_cast<int64_t>(members::decode<Size>(size.value).value().bytes);
+    return Reply::number(bytes);
+}
+
 template <typename Argument>
 Reply evaluate_call(kv::Run& run, Reply (*evaluate)(Store&, const Argument&)) {
     const auto argument = members::decode<Argument>(run.c.values[0]);
@@ -111,6 +118,16 @@ Reply evaluate_call(kv::Run& run, Reply (*evaluate)(Store&, const Argument&)) {
 }
 
 }  // namespace
+
+std::optional<Present> present_in(const kv::Item& item) {
+    const std::string_view key = item.key.view();
+    if (item.space != kv::Space::Elements || key.size() != 1 + 2 * sizeof(uint64_t) ||
+        key[0] != std::to_underlying(Table::Size))
+        return std::nullopt;
+    const Place place{from_big_endian(key.substr(1, 8)), from_big_endian(key.substr(9))};
+    return Present{place, members::decode<Size>(item.value).value_or(Size()).bytes};
+}
+
 }  // namespace asterias::chunk
 
 namespace asterias::kv {
@@ -124,6 +141,7 @@ Reply chunk_put(Run& run) { return chunk::evaluate_call(run, chunk::put_chunk); 
 Reply chunk_get(Run& run) { return chunk::evaluate_call(run, chunk::get_chunk); }
 Reply chunk_drop(Run& run) { return chunk::evaluate_call(run, chunk::drop_blobs); }
 Reply chunk_measure(Run& run) {
+    if (!run.c.values[0].empty()) return chunk::evaluate_call(run, chunk::weigh_blob);
     if (run.keys.size() != 1) return Reply::error(kSyntaxError);
     return Reply::bulk(members::encode(chunk::Store(run).head));
 }

@@ -58,6 +58,8 @@ struct Manifest {
     std::vector<Keyspace> keyspaces{};              // the first one is `default`
     std::vector<std::string> left_out{};            // keyspaces that could not be read
     std::vector<LateFile> late_files{};
+    // Of fencing tokens, if it is later than began_ms. Otherwise that time stands for it.
+    uint64_t era = 0;
     bool operator==(const Manifest&) const = default;
 
     std::vector<Chunk> chunks() const;

@@ -109,6 +109,7 @@ public:
                          " is read again, with all others, because its leader or its partitions "
                          "have changed, or it was out of reach");
         }
+        if (const uint64_t era = TRY(cluster_.era()); era > manifest_.began_ms) manifest_.era = era;
         manifest_.late_files = TRY(wal_.save(directory_));
         TRY(directory_.check_complete(manifest_));
         progress_.reset();

@@ -23,6 +23,7 @@ struct BackupOptions {
     bool dry_run = false;              // prune
     std::string keyspace, as;          // restore
     bool cancel = false;               // restore
+    bool partial = false;              // restore
 };
 
 // kCheckFailed: a keyspace was left out.

@@ -107,8 +107,12 @@ Result<std::string> BackupCluster::order(const std::string& path) {
     return answer.code == 200 ? "" : error_in(answer);
 }
 
-Result<uint64_t> BackupCluster::begin_era() {
-    const HttpAnswer answer = TRY(ask_http("POST", "/v1/keyspace?op=restored"));
+Result<uint64_t> BackupCluster::era() { return TRY(get("/v1/keyspace")).number("era"); }
+
+Result<uint64_t> BackupCluster::begin_era(uint64_t after) {
+    std::string path = "/v1/keyspace?op=restored";
+    if (TRY(get("/v1/keyspace")).has("era")) path += "&after=" + std::to_string(after);
+    const HttpAnswer answer = TRY(ask_http("POST", path));
     if (answer.code != 200) return fail(Errc::Conflict, error_in(answer));
     return TRY(json::parse(Bytes::copy(answer.body))).number("era");
 }

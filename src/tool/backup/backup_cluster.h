@@ -67,8 +67,11 @@ public:
     Result<std::map<std::string, std::string>> settings();
     // A POST that may be repeated. Returns why it was refused, or an empty text.
     Result<std::string> order(const std::string& path);
-    // Ends all leases and fencing tokens, and returns the new era.
-    Result<uint64_t> begin_era();
+    // Of fencing tokens, or 0 if none has begun or the node is of an earlier version.
+    Result<uint64_t> era();
+    // Ends all leases and fencing tokens, and returns the new era. It is later than `after`, unless
+    // the node is of an earlier version.
+    Result<uint64_t> begin_era(uint64_t after);
 
     struct Slice {
         std::string next;  // empty at the end

@@ -11,6 +11,7 @@
 #include "client/console/text.h"
 #include "client/console/version.h"
 #include "tool/backup/backup_directory.h"
+#include "tool/backup/backup_files.h"
 #include "tool/transfer/transfer_report.h"
 
 namespace asterias::app {
@@ -55,8 +56,13 @@ public:
 
     Result<bool> is_whole(const std::string& id) {
         const auto manifest = directory_.manifest(id);
+        has_damage_ |= !manifest;
         if (!manifest) return note(manifest.error());
         std::vector<archive::Chunk> unread;
+        std::map<std::string, std::string_view> keyspace_of;
+        for (const archive::Keyspace& keyspace : manifest->keyspaces)
+            for (const archive::Chunk& chunk : keyspace.chunks)
+                keyspace_of[chunk.file()] = keyspace.name;
         bool whole = true;
         for (const archive::Chunk& chunk : manifest->chunks()) {
             const auto [known, is_new] = sound_.try_emplace(chunk.file(), true);
@@ -65,15 +71,26 @@ public:
         }
         Progress progress("verifying", unread.size());
         for (size_t i = 0, keys = 0; i < unread.size(); ++i) {
-            if (const auto items = directory_.read(std::span(unread).subspan(i)))
+            if (const auto items = directory_.read(std::span(unread).subspan(i))) {
                 keys += std::ranges::count(*items, kv::Space::Data, &kv::Item::space);
-            else
+                files_.note(keyspace_of[unread[i].file()], unread[i], *items);
+            } else {
                 whole = sound_[unread[i].file()] = TRY(note(items.error()));
+            }
             progress.show(i + 1, keys);
         }
-        return whole;
+        has_damage_ |= !whole;
+        const uint64_t broken = whole ? files_.count_broken(*manifest) : 0;
+        if (broken > 0)
+            problems_.push_back(fmt::format(
+                "backup {} has {} without all chunks. Run asterias verify @files on the cluster, "
+                "and make a new backup",
+                id, count_text(broken, "file")));
+        return whole && broken == 0;
     }
     const std::vector<std::string>& problems() const { return problems_; }
+    // A file of the backup directory is missing or damaged.
+    bool has_damage() const { return has_damage_; }
 
 private:
     Result<bool> note(const Error& error) {
@@ -85,6 +102,8 @@ private:
     BackupDirectory& directory_;
     std::map<std::string, bool> sound_;
     std::vector<std::string> problems_;
+    FileInventory files_;
+    bool has_damage_ = false;
 };
 
 // Backups count for each cluster, so that those of a new, empty one do not push out the old data.
@@ -151,9 +170,11 @@ Result<int> verify_backups(const BackupOptions& options, const Caller& caller) {
                    .text();
     else if (!damaged.empty())
         text = fmt::format(
-            "{}\nDamaged backups: {}. Whole backups: {}.\n"
-            "Delete the damaged files, or new backups use them, too. Then make a new backup.",
-            fmt::join(verifier.problems(), "\n"), fmt::join(damaged, ", "), whole.size());
+            "{}\nDamaged backups: {}. Whole backups: {}.{}", fmt::join(verifier.problems(), "\n"),
+            fmt::join(damaged, ", "), whole.size(),
+            verifier.has_damage()
+                ? "\nDelete the damaged files, or new backups use them, too. Then make a new backup."
+                : "");
     std::puts(text.c_str());
     return damaged.empty() ? kDone : kCheckFailed;
 }

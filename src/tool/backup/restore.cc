@@ -12,9 +12,12 @@
 #include "client/console/version.h"
 #include "core/catalogue/catalogue.h"
 #include "core/catalogue/nodes.h"
+#include "core/catalogue/units.h"
 #include "core/store/fence.h"
 #include "core/store/request_result.h"
+#include "facet/consumer/going_back.h"
 #include "facet/etcd/head.h"
+#include "facet/topic/restored.h"
 #include "tool/backup/backup_cluster.h"
 #include "tool/backup/backup_directory.h"
 #include "tool/backup/backup_wal.h"
@@ -85,11 +88,34 @@ bool is_renamed(const BackupOptions& options) {
     return !options.as.empty() && options.as != options.keyspace;
 }
 
+// A part of the files or topics would not fit the rest.
+Result<> check_units(const archive::Manifest& manifest, const BackupOptions& options) {
+    const std::string_view wanted = options.keyspace;
+    if (catalogue::unit_of(wanted) != wanted)
+        return fail(
+            Errc::Conflict,
+            fmt::format("keyspace {} is one of the keyspaces that hold the {}, and they can "
+                        "only be restored together, with --keyspace {}",
+                        wanted, catalogue::content_of_unit(wanted), catalogue::unit_of(wanted)));
+    for (const std::string& name : manifest.left_out) {
+        const std::string_view content = catalogue::content_of_unit(name);
+        if (content.empty() || options.partial) continue;
+        if (wanted.empty() || wanted == catalogue::unit_of(name))
+            return fail(
+                Errc::Conflict,
+                fmt::format("backup {} lacks keyspace {}, so its {} are not whole. Choose "
+                            "another backup with --id, or add --partial to restore the rest",
+                            manifest.id, name, content));
+    }
+    return {};
+}
+
 Result<std::vector<Part>> parts_of(const archive::Manifest& manifest,
                                    const BackupOptions& options) {
     if (is_renamed(options)) TRY(catalogue::check_name(options.as));
     if (is_renamed(options) && kv::facet_of(options.keyspace) != kv::Facet::None)
         return fail(Errc::InvalidArgument, options.keyspace + " can only be restored as itself");
+    TRY(check_units(manifest, options));
     std::vector<Part> parts;
     std::vector<std::string> names;
     for (const archive::Keyspace& k : manifest.keyspaces) {
@@ -97,9 +123,9 @@ Result<std::vector<Part>> parts_of(const archive::Manifest& manifest,
         // The label of a whole restore differs from that of a single keyspace.
         if (options.keyspace.empty())
             parts.push_back({&k, k.name, manifest.id});
-        else if (k.name == options.keyspace)
-            parts.push_back(
-                {&k, options.as.empty() ? k.name : options.as, manifest.id + "/" + k.name});
+        else if (catalogue::unit_of(k.name) == options.keyspace)
+            parts.push_back({&k, is_renamed(options) ? options.as : k.name,
+                             manifest.id + "/" + options.keyspace});
     }
     if (!parts.empty()) return parts;
     return fail(
@@ -109,14 +135,18 @@ Result<std::vector<Part>> parts_of(const archive::Manifest& manifest,
                     manifest.id, options.keyspace, fmt::join(names, ", ")));
 }
 
+// The way out deletes nothing, since the operator may only want one old thing back.
+std::unexpected<Error> in_use(std::string_view keyspace) {
+    return fail(Errc::Conflict,
+                fmt::format("keyspace {} is in use, and a restore overwrites nothing. Restore into "
+                            "a new cluster, which may be a single node, and copy from there what "
+                            "you need. To replace all of {} instead, see docs/operate/backup.md, "
+                            "Files, topics and the other facets",
+                            keyspace, catalogue::unit_of(keyspace)));
+}
+
 std::unexpected<Error> not_empty(const Part& part) {
-    if (kv::facet_of(part.name) != kv::Facet::None)
-        return fail(
-            Errc::Conflict,
-            "keyspace " + part.name +
-                " is in use, and a restore overwrites nothing. Use a new cluster, or stop its "
-                "clients and run asterias keyspace drop --force " +
-                part.name);
+    if (kv::facet_of(part.name) != kv::Facet::None) return in_use(part.name);
     return fail(
         Errc::Conflict,
         "keyspace " + part.name +
@@ -127,11 +157,12 @@ std::unexpected<Error> not_empty(const Part& part) {
 
 // Tombstones would hide the restored keys, so it is not enough that a ring has no keys.
 std::unexpected<Error> not_new(const Part& part) {
-    return fail(Errc::Conflict,
-                fmt::format("keyspace {0} exists, and has the mode ap here or in the backup, so "
-                            "the restore has to create it. Run asterias keyspace drop {0}, or "
-                            "restore beside it with --keyspace {1} --as NEW_NAME",
-                            part.name, part.saved->name));
+    return fail(
+        Errc::Conflict,
+        fmt::format(
+            "keyspace {0} exists, and has the mode ap here or in the backup, so "
+            "the restore has to create it. Restore beside it with --keyspace {1} --as NEW_NAME. If its keys are no longer needed, run asterias keyspace drop {0} first",
+            part.name, part.saved->name));
 }
 
 std::unexpected<Error> taken(const Part& part, const Target& target) {
@@ -183,6 +214,7 @@ public:
                 if (TRY(cluster_.has_keys(target.group))) return not_empty(part);
             }
         }
+        if (!is_sealed()) TRY(check_rest_of_units(others));
         std::erase_if(others,
                       [](const auto& one) { return kv::facet_of(one.first) != kv::Facet::None; });
         if (parts_.front().name != "default" || others.empty()) return {};
@@ -218,7 +250,7 @@ public:
                                          : load(parts_[i], progress));
             TRY(apply_settings(manifest));
         }
-        const Bytes era = TRY(begin_era());
+        const Bytes era = TRY(begin_era(manifest));
         for (Part& part : std::views::reverse(parts_))
             for (Target& target : std::views::reverse(part.targets)) {
                 if (!target.state) continue;
@@ -238,9 +270,35 @@ private:
 
     // Ends all leases, and returns a token of the new era. A copy under another name takes back
     // nothing that a holder wrote, and a cluster that is not finalized has no tokens.
-    Result<Bytes> begin_era() {
+    Result<Bytes> begin_era(const archive::Manifest& manifest) {
         if (is_renamed(options_) || !parts_.front().live->knows_cuts) return Bytes();
-        return Bytes::copy(kv::token_of(TRY(cluster_.begin_era()), 0));
+        const uint64_t saved = std::max(manifest.began_ms, manifest.era);
+        const uint64_t era = TRY(cluster_.begin_era(saved));
+        if (era < saved)
+            note(
+                "this cluster runs an earlier version, so new fencing tokens may be lower than "
+                "those of the cluster that was saved");
+        return Bytes::copy(kv::token_of(era, 0));
+    }
+
+    // `others` are the keyspaces that the backup does not have.
+    Result<> check_rest_of_units(const std::map<std::string, LiveKeyspace, std::less<>>& others) {
+        for (const auto& [name, live] : others) {
+            const auto is_of_its_unit = [&name](const Part& part) {
+                return catalogue::unit_of(part.name) == catalogue::unit_of(name);
+            };
+            if (live.serves() && std::ranges::any_of(parts_, is_of_its_unit) &&
+                TRY(cluster_.has_keys(live.groups.front())))
+                return in_use(name);
+        }
+        return {};
+    }
+
+    // Clients may know later states of a facet than the saved one.
+    kv::Item as_loaded(const Part& part, kv::Facet facet, const kv::Item& saved) const {
+        if (facet == kv::Facet::Etcd) return etcd::restored(saved, age_ms_);
+        if (facet == kv::Facet::Consumers) return consumer::restored(saved, age_ms_);
+        return kv::is_log(facet) ? topic::restored(saved) : part.renamed(saved);
     }
 
     // The files serve by now, and the restore can still be continued. A refusal, as of a quota,
@@ -379,9 +437,9 @@ private:
     Result<> load_chunk(Part& part, const std::vector<kv::Item>& items,
                         std::vector<size_t>& takers) {
         std::map<size_t, std::vector<kv::Item>> shares;
-        const bool is_etcd = kv::facet_of(part.name) == kv::Facet::Etcd;
+        const kv::Facet facet = kv::facet_of(part.name);
         for (const kv::Item& saved : items) {
-            const kv::Item item = is_etcd ? etcd::restored(saved, age_ms_) : part.renamed(saved);
+            const kv::Item item = as_loaded(part, facet, saved);
             if (!std::ranges::count(kv::element_spaces(), item.space)) {
                 const auto slot = slot_of_item(item);
                 takers.clear();
@@ -512,15 +570,40 @@ Result<> drop_ring(BackupCluster& cluster, const std::string& name) {
     return fail(Errc::Conflict, refusal + ". Run asterias keyspace drop --force " + name);
 }
 
+// When one keyspace of a unit serves again, cancelling the others would leave it alone.
+Result<> check_cancellable(BackupCluster& cluster, const std::vector<LiveKeyspace>& chosen) {
+    std::set<std::string_view> restoring, serving;
+    bool is_sealed = false;
+    for (const LiveKeyspace& live : chosen) {
+        const std::string& name = live.settings.name;
+        const auto state = TRY(cluster.step(live.groups.front(), {What::Look, ""}));
+        is_sealed |= state.sealed;
+        if (catalogue::content_of_unit(name).empty()) continue;
+        if (state || TRY(cluster.has_keys(live.groups.front())))
+            (state ? restoring : serving).insert(catalogue::unit_of(name));
+    }
+    for (const std::string_view unit : restoring)
+        if (is_sealed && serving.contains(unit))
+            return fail(Errc::Conflict,
+                        fmt::format("all is loaded, and a part of {} serves already. Repeat the "
+                                    "restore without --cancel to finish it",
+                                    unit));
+    return {};
+}
+
 Result<int> cancel(const BackupOptions& options, const Caller& caller) {
     auto link = Link::open(options.link, caller);
     if (!link) return link.error();
     BackupCluster cluster(std::move(*link), options);
     const std::string& only = options.as.empty() ? options.keyspace : options.as;
     std::vector<std::string> names;
-    const auto all = TRY(cluster.keyspaces());
-    for (const LiveKeyspace& live : all) {
-        if (!live.serves() || (!only.empty() && live.settings.name != only)) continue;
+    auto chosen = TRY(cluster.keyspaces());
+    std::erase_if(chosen, [&only](const LiveKeyspace& live) {
+        return !live.serves() || (!only.empty() && catalogue::unit_of(live.settings.name) !=
+                                                       catalogue::unit_of(only));
+    });
+    TRY(check_cancellable(cluster, chosen));
+    for (const LiveKeyspace& live : chosen) {
         for (const LiveGroup& group : live.groups) {
             const auto state = TRY(cluster.step(group, {What::Look, ""}));
             if (!state) continue;

@@ -104,7 +104,8 @@ struct KeyspaceList {
     uint64_t generation = 0;
     std::vector<Keyspace> keyspaces;
     std::vector<Refusal> refusals;
-    JSON_FIELDS(generation, keyspaces, refusals)
+    uint64_t era = 0;  // of fencing tokens
+    JSON_FIELDS(generation, keyspaces, refusals, era)
 };
 
 // A change that is not done continues by itself.

@@ -71,7 +71,7 @@ def test_a_restore_ends_the_leases_and_keeps_the_other_keys(start_cluster, tmp_p
 def test_each_restore_jumps_over_the_revisions_that_clients_have_seen(cluster, saved, tmp_path):
     routes, granted, seen = saved
     refused = run("restore", tmp_path / "b", "--node", cluster.endpoints())
-    assert refused.returncode == 5 and "drop --force @etcd" in refused.stderr
+    assert refused.returncode == 5 and "@etcd is in use" in refused.stderr
     for _ in range(2):
         stream = routes.watch({"create_request": {"key": b64("c")}})
         assert stream.next()["created"] and stream.events_until(seen := routes.put("c"))

@@ -6,9 +6,12 @@ import confluent_kafka
 import pytest
 from _cluster import fetch, run
 from _kafka import PATIENCE, Wire, batch, new_name, read_all, servers, serving_topics
+from _released import FOLDER, Released
 from _tap import poll
 from confluent_kafka import KafkaError, KafkaException, TopicPartition
 from kafka.protocol import admin, commit, group, offset
+
+FENCED, UNKNOWN_PRODUCER = 47, 49
 
 
 def settings_of(nodes):
@@ -182,37 +185,42 @@ def test_records_are_copied_exactly_once_while_the_coordinator_is_killed():
         poll(lambda: values_in(cluster.nodes, "first", 8) == wanted, PATIENCE, "each record once")
 
 
-def test_a_backup_keeps_offsets_members_and_open_transactions(start_cluster, tmp_path):
-    def heartbeat(wire):
-        return wire.ask(group.HeartbeatRequest[0]("g", 1, member)).error_code
+def test_a_restore_keeps_offsets_and_ends_members_and_transactions(start_cluster, tmp_path):
+    def join(wire):
+        return wire.ask(group.JoinGroupRequest[0]("g", 600_000, "", "t", [("p", b"")]))
 
     old, new = (start_cluster(nodes=1, kafka=True).nodes[0] for _ in range(2))
     with Wire(old) as wire:
         topic = wire.create()
-        producer = new_producer([old], "x")
-        begin_with(producer, topic, b"open")
+        begin_with(new_producer([old], "x"), topic, b"open")
         wire.produce(topic, batch(b"plain"))
+        writers = [Writer(wire, name) for name in ("open", "committed")]
+        assert [writer.add(wire, topic, 0) for writer in writers] == [[0], [0]]
+        assert writers[1].end(wire, True) == 0
         wire.ask(commit.OffsetCommitRequest[2]("g", -1, "", -1, [(topic, [(0, 1, "")])]))
-        member = wire.ask(group.JoinGroupRequest[0]("g", 600_000, "", "t", [("p", b"")])).member_id
+        joined = join(wire)
     for node, word in ((old, "backup"), (new, "restore")):
         done = run(word, tmp_path / "backups", "--node", "%s:%d" % node.http)
         assert done.returncode == 0, done.stderr
     with Wire(new) as wire:
-        poll(lambda: heartbeat(wire) == 0, PATIENCE, "the session")
-        found = wire.ask(commit.OffsetFetchRequest[2]("g", None))
-        assert found.topics == [(topic, [(0, 1, "", 0)])]
-        assert values_in([new], topic) == []
-    new_producer([new], "x")
-    assert values_in([new], topic) == [b"plain"]
+        # Each of them may be in a later transaction, whose records the backup lacks.
+        assert {writer.end(wire, True) for writer in writers} <= {FENCED, UNKNOWN_PRODUCER}
+        member = ("g", joined.generation_id, joined.member_id)
+        assert wire.ask(group.HeartbeatRequest[0](*member)).error_code in (22, 25)
+        assert wire.ask(commit.OffsetFetchRequest[2]("g", None)).topics == [(topic, [(0, 1, "", 0)])]
+        poll(lambda: values_in([new], topic) == [b"plain"], PATIENCE, "the abort")
+        assert join(wire).generation_id > joined.generation_id + 1000
+    producer = new_producer([new], "x")
+    begin_with(producer, topic, b"later")
+    producer.commit_transaction(PATIENCE)
+    poll(lambda: values_in([new], topic) == [b"later", b"plain"], PATIENCE, "the commit")
 
 
-@pytest.mark.cluster(nodes=1, kafka=True)
-def test_only_a_transaction_that_a_dropped_coordinator_has_left_is_aborted(cluster):
+def test_only_a_transaction_that_a_lost_coordinator_has_left_is_aborted():
+    cluster, topic = Released(FOLDER / "ea56268-parts.tar.xz", "holes"), "stuck"
     (node,) = cluster.nodes
-    with Wire(node) as wire:
-        topic = wire.create()
-        begin_with(new_producer([node], "old"), topic, b"lost")
-        cluster.keyspace("drop", "@consumers", "--force")
+    node.open_doors("kafka")
+    with cluster, Wire(node) as wire:
         way_out = f"asterias topic groups {topic}"
         poll(lambda: way_out in fetch(node.http, "/v1/why", 30), PATIENCE, "the finding")
         assert stable_offset(wire, topic) == 0 and "@consumers" not in cluster.groups()

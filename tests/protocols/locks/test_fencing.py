@@ -1,7 +1,10 @@
 """Once a holder has used its token in a group, no earlier holder changes anything there."""
+import time
+
 import pytest
 from _cli import asterias
-from _cluster import kill_together, run
+from _clock import WallClock
+from _cluster import Cluster, kill_together, run
 from _http import Http
 from _locks import code_of, lease, next_token, surely
 from _released import FOLDER, Released
@@ -126,6 +129,22 @@ def test_a_restore_ends_all_leases_and_tokens(cluster, start_cluster, tmp_path):
         asterias(target, "restore", tmp_path / "b")
         assert surely(target, "GET", "k") == b"saved"
         assert_all_has_ended(target, holder, token)
+
+
+@pytest.mark.parametrize("days_ahead", [0, 1000])
+def test_tokens_rise_over_a_restore_into_an_older_cluster(start_cluster, tmp_path, days_ahead):
+    (standby,) = start_cluster(nodes=1).nodes
+    next_token(standby, "job")
+    production = Cluster(nodes=1)
+    (node,), clock = production.nodes, WallClock(production.directory)
+    node.prefix = clock.prefix()
+    with production:
+        clock.set(time.time() + days_ahead * 86400)
+        token = next_token(node, "job")
+        clock.set(time.time())
+        asterias(node, "backup", tmp_path / "b")
+    asterias(standby, "restore", tmp_path / "b")
+    assert next_token(standby, "job") > token
 
 
 @pytest.mark.cluster(nodes=1)

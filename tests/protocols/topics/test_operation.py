@@ -5,6 +5,7 @@ import json
 import pytest
 from _cluster import run
 from _locks import surely
+from _released import FOLDER, Released
 from _tap import poll
 from _topics import create, findings, is_error, read, read_all, values
 
@@ -56,25 +57,17 @@ def test_a_full_quota_refuses_only_appends_and_speaks_of_no_keys(cluster):
     poll(lambda: isinstance(surely(node, "TOPIC.APPEND", "full", "v"), list), 60, "there is room")
 
 
-@pytest.mark.cluster(nodes=1)
-def test_why_says_that_a_quota_on_the_list_of_topics_stops_no_producer(cluster):
-    (node,) = cluster.nodes
-    create(node, "free")
-    cluster.keyspace("set", "@topics", "--bytes-max", "1")
-    poll(lambda: "--bytes-max" in findings(node), 60, "why names the quota")
-    assert isinstance(surely(node, "TOPIC.APPEND", "free", "v"), list)
-    assert "refused" not in findings(node) and "@topics.1" in findings(node)
-    cluster.keyspace("set", "@topics", "--bytes-max", "0")
-    poll(lambda: "--bytes-max" not in findings(node), 60, "why is content")
+@pytest.fixture
+def in_parts(request):
+    """A cluster of a release that could drop a part of the topics."""
+    with Released(FOLDER / "ea56268-parts.tar.xz", request.param) as cluster:
+        yield cluster
+        cluster.expect_alive()
 
 
-@pytest.mark.cluster(nodes=1)
-def test_a_topic_that_has_lost_a_partition_is_named_with_the_way_out(cluster):
-    (node,) = cluster.nodes
-    create(node, "holed", "PARTITIONS", 2)
-    poll(lambda: len(logs_of(cluster)) == 2, 60, "the keyspaces of the partitions")
-    log = logs_of(cluster)[0]
-    cluster.keyspace("drop", log, "--force")
+@pytest.mark.parametrize("in_parts", ["holes"], indirect=True)
+def test_a_topic_that_has_lost_a_partition_is_named_with_the_way_out(in_parts):
+    (node,), log = in_parts.nodes, "@topics.7"
     poll(lambda: "holed has lost partitions" in findings(node), 60, "why names the topic")
     for command in ("TOPIC.READ", "TOPIC.INFO"):
         assert is_error(surely(node, command, "holed"), f"because the keyspace {log} was dropped")
@@ -86,15 +79,12 @@ def test_a_topic_that_has_lost_a_partition_is_named_with_the_way_out(cluster):
     poll(lambda: "holed" not in findings(node), 60, "why is content")
 
 
-@pytest.mark.cluster(nodes=1)
-def test_the_records_that_a_dropped_list_has_left_are_named_and_can_be_deleted(cluster):
-    (node,) = cluster.nodes
-    create(node, "left", "PARTITIONS", 2)
-    surely(node, "TOPIC.APPEND", "left", "v")
-    cluster.keyspace("drop", "@topics", "--force")
+@pytest.mark.parametrize("in_parts", ["headless"], indirect=True)
+def test_the_records_that_a_dropped_list_has_left_are_named_and_can_be_deleted(in_parts):
+    (node,) = in_parts.nodes
     poll(lambda: "asterias topic delete left" in findings(node), 60, "why names the topic")
     assert is_error(surely(node, "TOPIC.DELETE", "other"), "there is no topic")
-    assert len(logs_of(cluster)) == 2
+    assert len(logs_of(in_parts)) == 2
     assert surely(node, "TOPIC.DELETE", "left") == "OK"
     assert is_error(surely(node, "TOPIC.DELETE", "left"), "there is no topic")
     poll(lambda: "left" not in findings(node), 60, "why is content")

@@ -70,7 +70,7 @@ public:
                  {},
                  "an open transaction stops the readers of the topic " + stranded_->topic +
                      ", because the keyspace @consumers was dropped",
-                 "Restore @consumers, or run asterias topic groups " + stranded_->topic +
+                 "Run asterias topic groups " + stranded_->topic +
                      ", which makes it anew. The transactions that it does not know are then "
                      "aborted.",
                  admin::Severity::Warning}};

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdio>
 
+#include "core/catalogue/units.h"
 #include "core/store/facet.h"
 #include "service/cluster/health/modes.h"
 #include "service/cluster/membership/copies.h"
@@ -34,9 +35,12 @@ std::string list(const std::vector<NodeId>& nodes) {
 }
 
 // The keyspace of a facet has no keys that a user could delete, and evicts nothing.
-std::string way_below_quota(const std::string& keyspace) {
-    const std::string raise =
-        ", or run asterias keyspace set " + keyspace + " with a larger --bytes-max.";
+std::string way_below_quota(const catalogue::Catalogue& known, GroupId group) {
+    const std::string keyspace = keyspace_name(known, group);
+    const catalogue::Keyspace* own = known.of(group);
+    const std::string raise = ", or run asterias keyspace set " +
+                              (own ? limit_owner(known, *own).name : keyspace) +
+                              " with a larger --bytes-max.";
     if (kv::facet_of(keyspace) == kv::Facet::Files || kv::is_chunks(kv::facet_of(keyspace)))
         return "Downloads go on, and uploads are refused. Delete files" + raise;
     switch (kv::facet_of(keyspace)) {
@@ -93,15 +97,10 @@ public:
                     " is not finished",
                 "If asterias restore was interrupted, run it again, or take it back with "
                 "--cancel.");
-        if (g.over_quota && keyspace_name(scene_.catalogue, g.group) == "@topics")
-            say(g.group, Severity::Warning,
-                "--bytes-max has no effect, because this keyspace holds only the list of topics",
-                "Set it to 0 here, and limit the records in @topics.1 to @topics.8, or by "
-                "retention.bytes of each topic.");
-        else if (g.over_quota)
+        if (g.over_quota)
             say(g.group, Severity::Critical,
                 "writes are refused, because the keyspace has reached its maximum size",
-                way_below_quota(keyspace_name(scene_.catalogue, g.group)));
+                way_below_quota(scene_.catalogue, g.group));
         if (g.in_doubt >= kDoubtedFrom)
             say(g.group, Severity::Warning,
                 "a transaction has been in doubt for " + std::to_string(g.in_doubt / seconds(1)) +

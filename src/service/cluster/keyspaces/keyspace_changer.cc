@@ -5,6 +5,7 @@
 #include "core/catalogue/partitions.h"
 #include "core/catalogue/restore.h"
 #include "core/catalogue/rings.h"
+#include "core/catalogue/units.h"
 #include "core/dial/sentence.h"
 #include "core/dial/words.h"
 #include "core/feed/history.h"
@@ -61,6 +62,7 @@ void add_mode(admin::KeyspaceList::Keyspace& listed, const catalogue::Keyspace& 
 admin::KeyspaceList keyspace_list(const Catalogue& known, const std::string& name) {
     admin::KeyspaceList list;
     list.generation = known.generation;
+    list.era = era_of(known);
     for (const auto& k : known.keyspaces) {
         if (k.owner || (!name.empty() && k.name != name)) continue;
         std::vector<uint64_t> founders;
@@ -120,10 +122,13 @@ Result<Catalogue> settings_of(const KeyspaceChange& change, const Catalogue& now
         settings.history_bytes = settings.history_ms ? change.history_bytes.value_or(old.bytes) : 0;
     }
     settings.terms = terms_of(change, settings.terms);
-    if (!change.copies && !change.auto_copies) return catalogue::with(now, change.name, settings);
     // The copies first, because they bound the quorums.
-    const Catalogue next = TRY(with_copies(now, change.name, change.copies));
-    return catalogue::with(next, change.name, settings);
+    Catalogue next = now;
+    if (change.copies || change.auto_copies)
+        next = TRY(with_copies(now, change.name, change.copies));
+    next = TRY(catalogue::with(next, change.name, settings));
+    if (!change.bytes_max) return next;
+    return with_one_limit(std::move(next), change.name);
 }
 
 // Within a partition, all slots are taken to hold the same.
@@ -162,7 +167,7 @@ Result<admin::KeyspacePlan> plan_of(const Catalogue& now, const catalogue::Keysp
 Result<Catalogue> KeyspaceChanger::wished(const KeyspaceChange& change,
                                           const Catalogue& now) const {
     if (change.what == KeyspaceChange::What::Drop)
-        return catalogue::without(now, change.name, change.force);
+        return catalogue::without_unit(now, change.name, change.force);
     for (const NodeId node : change.excused.value_or(std::vector<NodeId>()))
         if (!now.find(node) || std::ranges::count(*change.excused, node) > 1)
             return fail(Errc::InvalidArgument,
@@ -170,6 +175,7 @@ Result<Catalogue> KeyspaceChanger::wished(const KeyspaceChange& change,
                         "numbers are " +
                             numbers_of(now));
     if (change.what == KeyspaceChange::What::Set) return settings_of(change, now);
+    TRY(check_unit_stays(now, change.name));
     std::vector<catalogue::Birth> nodes = access_.births(now);
     for (const NodeId node : change.on) {
         const catalogue::Member* member = now.find(node);
@@ -243,6 +249,9 @@ port::Task<Result<admin::KeyspaceProgress>> KeyspaceChanger::apply(KeyspaceChang
         });
     if (!next) co_return std::unexpected(next.error());
     const auto* made = next->find(change.name);
+    // An earlier version may have dropped the first keyspace of a unit alone.
+    if (const auto rest = members_of_unit(*next, change.name); !made && !rest.empty())
+        made = rest.front();
     CHECK(made, "an order leaves its keyspace in the catalogue");
     log_.info("keyspace " + change.name + ": accepted an order, now " +
               std::string(word_of(made->state)));
@@ -261,7 +270,7 @@ port::Task<Result<admin::KeyspaceProgress>> KeyspaceChanger::await_end(KeyspaceC
         seen = now.generation;
         const auto* k = now.find(id);
         const bool settled = !k || is_settled(now, *k);
-        if (!settled) continue;
+        if (!settled || (drop && !check_unit_stays(now, change.name))) continue;
         if (drop != (k == nullptr) ||
             (k && change.partitions.value_or(k->partitions) != k->partitions)) {
             std::string why = "another order cancelled this one";

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/catalogue/units.h"
 #include "service/cluster/calls.h"
 #include "service/cluster/home_shard.h"
 
@@ -69,9 +70,12 @@ Lender::Lender(ClusterAccess& access, Registry& registry)
                                "sizes, because one needed more of bytes-max.")) {}
 
 void Lender::on_claim(GroupId group) {
-    const catalogue::Keyspace* part = access_.catalogue()->of(group);
-    if (part && is_wanted_.insert_or_assign(part->owner_or_self(), true).second)
-        access_.scope().spawn("node.lend", lend(part->owner_or_self()));
+    const CataloguePtr known = access_.catalogue();
+    const catalogue::Keyspace* part = known->of(group);
+    if (!part) return;
+    const KeyspaceId owner = limit_owner(*known, *part).id;
+    if (is_wanted_.insert_or_assign(owner, true).second)
+        access_.scope().spawn("node.lend", lend(owner));
 }
 
 port::Task<> Lender::lend(KeyspaceId owner) {
@@ -131,23 +135,21 @@ std::vector<Sharer> Lender::sharers_of(KeyspaceId owner, const Reports& claims,
     const auto limit = static_cast<int64_t>(known->settings_of(owner).bytes_max);
     const bool evicts = known->settings_of(owner).evict;
     std::vector<Sharer> sharers;
-    for (const catalogue::Keyspace* holder : known->holders_of(owner)) {
-        const GroupId group = holder->group();
+    for (const auto& [group, slots] : groups_under_limit(*known, owner)) {
         const auto now = last.find(group), before = first.find(group), own = claims.find(group);
         if (now == last.end()) {
-            const int64_t even = catalogue::even_share(limit, holder->slots);
+            const int64_t even = catalogue::even_share(limit, slots);
             // No key is evicted for a guess.
             const int64_t guess = evicts ? 0 : last_sizes_.try_emplace(group, even).first->second;
             silent_since_.try_emplace(group, access_.now());
-            sharers.push_back({holder->slots, {.group = group, .bytes = guess}, false});
+            sharers.push_back({slots, {.group = group, .bytes = guess}, false});
             continue;
         }
         const ShareReport& report = now->second;
         last_sizes_[group] = report.bytes;
         silent_since_.erase(group);
         sharers.push_back(
-            {holder->slots, report,
-             has_measured(before == first.end() ? report : before->second, report),
+            {slots, report, has_measured(before == first.end() ? report : before->second, report),
              report.claim && own != claims.end() && own->second.claim == report.claim});
     }
     return sharers;
@@ -155,8 +157,8 @@ std::vector<Sharer> Lender::sharers_of(KeyspaceId owner, const Reports& claims,
 
 port::Task<Lender::Reports> Lender::exchange_here(KeyspaceId owner, Orders orders) {
     std::vector<GroupId> groups;
-    for (const catalogue::Keyspace* holder : access_.catalogue()->holders_of(owner))
-        groups.push_back(holder->group());
+    for (const catalogue::Limited& limited : groups_under_limit(*access_.catalogue(), owner))
+        groups.push_back(limited.group);
     std::ranges::sort(orders, {}, &ShareOrder::group);
     Reports reports;
     co_await visit_replicas(access_.first(), std::move(groups), [&](replica::Replica& held) {

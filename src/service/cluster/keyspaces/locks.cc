@@ -1,6 +1,7 @@
 #include "service/cluster/keyspaces/locks.h"
 
 #include "base/text.h"
+#include "core/store/fence.h"
 #include "core/store/reply/map.h"
 #include "facet/lock/requests.h"
 
@@ -92,6 +93,21 @@ port::Task<Result<uint64_t>> begin_era(ClusterAccess& access) {
     const auto next = co_await access.change_catalogue([&access](const catalogue::Catalogue& now) {
         return with_next_era(now, access.shard().clock().wall().millis());
     });
+    if (!next) co_return std::unexpected(next.error());
+    co_return era_of(*next);
+}
+
+port::Task<Result<uint64_t>> begin_restored_era(ClusterAccess& access, uint64_t saved_era) {
+    constexpr uint64_t kEraMost = kv::kTokenPartEnd / 4 * 3;
+    if (saved_era > kEraMost) co_return fail(Errc::InvalidArgument, "after: this is no era");
+    const auto next = co_await access.change_catalogue(
+        [&access, saved_era](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
+            const int64_t now_ms = access.shard().clock().wall().millis();
+            catalogue::Catalogue later = TRY(with_next_era(now, now_ms));
+            const auto by_clock = static_cast<uint64_t>(std::clamp<int64_t>(now_ms, 1, kEraMost));
+            set_era(later, std::max({era_of(later), saved_era + 1, by_clock}));
+            return later;
+        });
     if (!next) co_return std::unexpected(next.error());
     co_return era_of(*next);
 }

@@ -17,6 +17,9 @@ port::Task<Result<admin::Lock>> describe_lock(ClusterAccess& access, std::string
 port::Task<Result<uint64_t>> revoke_holders(ClusterAccess& access, std::string name);
 // Ends all leases and tokens, and returns the new era. Errors: also Conflict.
 port::Task<Result<uint64_t>> begin_era(ClusterAccess& access);
+// The same for a restore. The backup may be of another cluster, so the new era is also later than
+// `saved_era` and than every era that a cluster has begun by this time.
+port::Task<Result<uint64_t>> begin_restored_era(ClusterAccess& access, uint64_t saved_era);
 // Locks that one holder keeps from others for long, among the first that are listed.
 port::Task<std::vector<admin::Finding>> find_stuck_locks(ClusterAccess& access);
 

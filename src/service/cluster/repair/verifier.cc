@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "service/cluster/health/modes.h"
+#include "service/cluster/repair/file_check.h"
 
 namespace asterias::node {
 namespace {
@@ -91,11 +92,10 @@ port::Task<Verifier::Verified> Verifier::verify(GroupId group, ComparePlan plan,
     Verified out{report_about(name, *found)};
     if (out.report.state == Report::kEqual) {
         if (group == kSystemGroup) own_doubt_.reset();
-        if (ledger_of(*access_.catalogue()).doubt_about(group))
-            (void)co_await change_ledger(access_, [group](Ledger& ledger) -> Result<void> {
-                ledger.clear_doubt(group);
-                return {};
-            });
+        if (kv::facet_of(name) == kv::Facet::Files)
+            out.report = co_await check_files(group, plan.pace, out.report);
+        else
+            co_await clear_doubt(group);
     }
     if (!found->has_fault()) {
         await_open_repairs(ledger_of(*access_.catalogue()), *found, out);
@@ -121,6 +121,48 @@ port::Task<Verifier::Verified> Verifier::verify(GroupId group, ComparePlan plan,
         if (copy.is_faulty()) out.awaited.push_back(copy);
     }
     co_return out;
+}
+
+port::Task<> Verifier::clear_doubt(GroupId group) {
+    if (!ledger_of(*access_.catalogue()).doubt_about(group)) co_return;
+    (void)co_await change_ledger(access_, [group](Ledger& ledger) -> Result<void> {
+        ledger.clear_doubt(group);
+        return {};
+    });
+}
+
+port::Task<Report> Verifier::check_files(GroupId group, ComparePace pace, Report report) {
+    const auto broken = co_await find_broken_files(access_, std::move(pace));
+    if (!broken) {
+        report.state = Report::kIncomplete;
+        report.what = "the chunks of the files could not be checked: " + broken.error().context;
+        co_return report;
+    }
+    if (broken->count == 0) {
+        co_await clear_doubt(group);
+        co_return report;
+    }
+    // Every user may read the doubt, so it names no file.
+    const Doubt doubt{
+        .group = group,
+        .node = access_.self(),
+        .what =
+            (broken->count == 1 ? "1 file lacks" : std::to_string(broken->count) + " files lack") +
+            " chunks, and cannot be read",
+        .next =
+            "Run asterias verify @files, which names them. Upload them again or delete them, "
+            "and run it once more."};
+    report.state = Report::kFaulty;
+    report.what = doubt.what;
+    for (const std::string& path : broken->first)
+        report.what += (&path == &broken->first.front() ? ": " : ", ") + path;
+    if (broken->count > broken->first.size()) report.what += " and others";
+    log_.error("keyspace " + report.keyspace + ": " + report.what);
+    (void)co_await change_ledger(access_, [doubt](Ledger& ledger) -> Result<void> {
+        ledger.add(doubt);
+        return {};
+    });
+    co_return report;
 }
 
 // A change of the catalogue begins with what the leader of the system group reads. A leader that

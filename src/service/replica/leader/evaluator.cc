@@ -5,6 +5,7 @@
 
 #include "base/mutant.h"
 #include "core/catalogue/restore.h"
+#include "core/catalogue/units.h"
 #include "core/store/calls.h"
 #include "core/store/cut.h"
 #include "facet/all/evaluate.h"
@@ -82,7 +83,7 @@ kv::Reply refusal_of(Quota::Verdict verdict, const Group& group) {
     const auto known = group.parts.host.known_catalogue();
     const auto* own = known ? known->find(group.keyspace) : nullptr;
     if (known && !own) own = known->ring_with(group.keyspace);
-    const std::string name = own ? known->find(own->owner_or_self())->name : "NAME";
+    const std::string name = own ? limit_owner(*known, *own).name : "NAME";
     // The keyspace of a facet has no keys that a user could delete.
     const std::string way =
         own && own->facet() != kv::Facet::None ? "make room as asterias why says" : "delete keys";

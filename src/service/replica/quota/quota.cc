@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "core/catalogue/units.h"
+
 namespace asterias::replica {
 namespace {
 // In percent of the limit.
@@ -39,9 +41,10 @@ void Quota::follow(const catalogue::Boundary& boundary, HybridTime last_label) {
     shrunk_at_ = group_.now();
     if (!wants_meter(settings_, boundary)) return meter_.stop();
     const auto known = group_.parts.host.known_catalogue();
-    if (const auto* own = known ? known->find(group_.keyspace) : nullptr;
-        own && !own->slots.is_all())
-        share_.emplace(group_, catalogue::even_share(whole(), own->slots));
+    const auto* own = known ? known->find(group_.keyspace) : nullptr;
+    if (const kv::Slots slots = own ? slots_under_limit(*known, *own) : kv::Slots();
+        !slots.is_all())
+        share_.emplace(group_, catalogue::even_share(whole(), slots));
     if (meter_.is_started()) return;
     meter_.start(last_label);
     counts_since_ = group_.now();

@@ -17,14 +17,14 @@ const catalogue::Keyspace* keyspace_of_files(const CataloguePtr& known, kv::Face
 std::vector<admin::Finding> find_ownerless_chunks(ClusterAccess& access) {
     std::vector<admin::Finding> found;
     const CataloguePtr known = access.catalogue();
-    for (size_t number = 0; number < chunk::kGroups; ++number)
-        if (const auto* own = keyspace_of_files(known, chunk::group(number)))
-            found.push_back({access.self(), own->group(), own->name,
-                             "the keyspace @files is missing, so no file can reach these chunks",
-                             "Restore @files from the same backup, or free the room with asterias "
-                             "keyspace drop --force " +
-                                 own->name + ".",
-                             admin::Severity::Warning});
+    for (size_t number = 0; number < chunk::kGroups && found.empty(); ++number)
+        if (const auto* own = keyspace_of_files(known, chunk::group(number));
+            own && own->state == catalogue::State::Serving)
+            found.push_back(
+                {access.self(), own->group(), own->name,
+                 "the keyspace @files is missing, so no file can reach these chunks",
+                 "Before you create a bucket, free their room with asterias keyspace drop --force @files. A backup can then be restored with --keyspace @files.",
+                 admin::Severity::Warning});
     return found;
 }
 

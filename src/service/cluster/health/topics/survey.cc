@@ -219,7 +219,7 @@ port::Task<std::optional<admin::Finding>> finding_of_unlisted(ClusterAccess& acc
                              {},
                              {},
                              std::move(what),
-                             "Restore @topics, or run asterias topic delete " + name + "."};
+                             "To free the space, run asterias topic delete " + name + "."};
 }
 
 }  // namespace
@@ -285,7 +285,7 @@ port::Task<std::vector<admin::Finding>> TopicTroubles::find(ClusterAccess& acces
                       ? ", and so have " + std::to_string(lacking.size() - 1) + " more"
                       : ""),
              "Run asterias topic describe " + lacking[0] +
-                 ", which names the keyspace. Restore it, or delete the topic and create it again.",
+                 ", which names the keyspace. Copy the records of the other partitions, and then delete the topic and create it again.",
              admin::Severity::Warning});
     if (const std::string named = survey && own ? groups_that_missed(survey->lags) : "";
         !named.empty())

@@ -1,0 +1,123 @@
+#include "core/catalogue/units.h"
+
+#include <algorithm>
+
+namespace asterias::catalogue {
+namespace {
+
+using kv::Facet;
+
+constexpr uint32_t kBulkGroups = 8;
+
+Facet first_of_unit(Facet facet) {
+    if (facet == Facet::Files || kv::is_chunks(facet)) return Facet::Files;
+    if (facet == Facet::Topics || facet == Facet::Consumers || kv::is_log(facet))
+        return Facet::Topics;
+    return Facet::None;
+}
+
+// Small files lie in @files itself. The list of topics and the offsets of consumers do not count,
+// because shortening a retention must work when the limit is reached.
+bool holds_content(Facet facet) { return facet == Facet::Files || kv::is_bulk(facet); }
+
+// The first keyspace of its unit, if this keyspace shares the limit of that one.
+const Keyspace* limiting_unit(const Catalogue& catalogue, const Keyspace& keyspace) {
+    if (!keyspace.name.starts_with('@') || !holds_content(keyspace.facet())) return nullptr;
+    const Keyspace* first = catalogue.find(unit_of(keyspace.name));
+    return first && first->settings.bytes_max ? first : nullptr;
+}
+
+bool is_going(const Keyspace* keyspace) {
+    return keyspace->state == State::Closing || keyspace->state == State::Lifting;
+}
+
+}  // namespace
+
+std::string_view unit_of(std::string_view keyspace) {
+    const Facet first = first_of_unit(kv::facet_of(keyspace));
+    return first == Facet::None ? keyspace : kv::row_of(first).keyspace;
+}
+
+std::string_view content_of_unit(std::string_view keyspace) {
+    const Facet first = first_of_unit(kv::facet_of(keyspace));
+    if (first == Facet::None) return {};
+    return first == Facet::Files ? "buckets and files" : "topics and consumer groups";
+}
+
+std::vector<const Keyspace*> members_of_unit(const Catalogue& catalogue, std::string_view unit) {
+    std::vector<const Keyspace*> members;
+    for (const Keyspace& keyspace : catalogue.keyspaces)
+        if (!keyspace.owner && unit_of(keyspace.name) == unit) members.push_back(&keyspace);
+    return members;
+}
+
+Result<Catalogue> without_unit(const Catalogue& catalogue, std::string_view name, bool force) {
+    const std::string unit(unit_of(name)), content(content_of_unit(name));
+    const auto members = members_of_unit(catalogue, unit);
+    if (content.empty() || members.empty()) return without(catalogue, name, force);
+    // Without --force, the empty keyspaces would go and the others would stay.
+    if (name != unit || !force)
+        return fail(Errc::Conflict, "keyspace " + std::string(name) +
+                                        " is one of the keyspaces that hold the " + content +
+                                        ", and they can only be dropped together. The command " +
+                                        "asterias keyspace drop --force " + unit + " deletes ALL " +
+                                        content + " for good");
+    const auto is_doomed = [](const Keyspace* k) {
+        return k->state == State::Lifting || (k->state == State::Closing && k->force);
+    };
+    if (std::ranges::all_of(members, is_doomed))
+        return fail(Errc::Conflict, "keyspace " + unit + " is being dropped already");
+    Catalogue next = catalogue;
+    for (const Keyspace* member : members)
+        if (!is_doomed(member)) next = TRY(without(next, member->name, true));
+    next.generation = catalogue.generation + 1;
+    return next;
+}
+
+// An upload could otherwise put its name into a new keyspace, and its chunks into one that goes.
+Result<void> check_unit_stays(const Catalogue& catalogue, std::string_view name) {
+    if (content_of_unit(name).empty() ||
+        std::ranges::none_of(members_of_unit(catalogue, unit_of(name)), is_going))
+        return {};
+    return fail(Errc::Conflict, "keyspace " + std::string(unit_of(name)) +
+                                    " is being dropped. Wait until asterias keyspace list no "
+                                    "longer shows any part of it");
+}
+
+const Keyspace& limit_owner(const Catalogue& catalogue, const Keyspace& keyspace) {
+    const Keyspace* unit = limiting_unit(catalogue, keyspace);
+    return unit ? *unit : *catalogue.find(keyspace.owner_or_self());
+}
+
+kv::Slots slots_under_limit(const Catalogue& catalogue, const Keyspace& keyspace) {
+    if (!limiting_unit(catalogue, keyspace)) return keyspace.slots;
+    return {0, kv::kSlots / kBulkGroups};
+}
+
+std::vector<Limited> groups_under_limit(const Catalogue& catalogue, KeyspaceId owner) {
+    std::vector<const Keyspace*> holders = catalogue.holders_of(owner);
+    if (const Keyspace* own = catalogue.find(owner); own && own->settings.bytes_max &&
+                                                     first_of_unit(own->facet()) != Facet::None &&
+                                                     unit_of(own->name) == own->name) {
+        holders = members_of_unit(catalogue, own->name);
+        std::erase_if(holders, [](const Keyspace* k) { return !holds_content(k->facet()); });
+    }
+    std::vector<Limited> groups;
+    groups.reserve(holders.size());
+    for (const Keyspace* holder : holders)
+        groups.push_back({holder->group(), slots_under_limit(catalogue, *holder)});
+    return groups;
+}
+
+Result<Catalogue> with_one_limit(Catalogue catalogue, std::string_view name) {
+    const Keyspace* changed = catalogue.find(name);
+    if (!changed || !changed->settings.bytes_max) return catalogue;
+    if (const Keyspace* unit = limiting_unit(catalogue, *changed); unit && unit != changed)
+        return fail(Errc::Conflict, "the --bytes-max of " + unit->name + " applies to " +
+                                        changed->name + ", too. Change it there");
+    for (const Keyspace* member : members_of_unit(catalogue, name))
+        if (kv::is_bulk(member->facet())) in(catalogue, member->id).settings.bytes_max = 0;
+    return catalogue;
+}
+
+}  // namespace asterias::catalogue

@@ -1,0 +1,20 @@
+// facet/chunk/inventory.h: tells which chunks exist, without reading them. Threading: pure.
+#pragma once
+
+#include "core/store/items.h"
+#include "facet/chunk/calls.h"
+
+namespace asterias::chunk {
+
+// The reply is the number of bytes that the group of this chunk has of the whole blob. A leader of
+// version 0.2 answers as to measure().
+kv::Command weigh(Place place);
+
+struct Present {
+    Place place;
+    uint64_t bytes = 0;
+};
+// The chunk whose size this item of a backup of a group states, if any.
+std::optional<Present> present_in(const kv::Item& item);
+
+}  // namespace asterias::chunk
