@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A cluster of the last release is upgraded one node at a time while clients read and write. It
+"""A cluster of the last release is upgraded one node at a time while clients use all ports. It
 goes forward, back, and forward again, and is then finalized. Nothing acknowledged is lost, no read
 is stale, and no keyspace pauses for more than a second.
 `./dev soak upgrade` runs this.
@@ -11,6 +11,7 @@ import sys
 
 from _backup import content_of, done, http, refused, resp, same, write
 from _cluster import ASTERIAS, Cluster, Node, fetch_json, free_ports, last_lines
+from _door_load import PORTS, DoorLoad
 from _load import History, Load, judge, read_all
 from _released import differences
 from _tap import Claims, equal, expect, poll
@@ -29,7 +30,7 @@ class Mixed(Cluster):
     state of the cluster."""
 
     def __init__(self):
-        super().__init__(keyspaces=KEYSPACES[1:])
+        super().__init__(keyspaces=KEYSPACES[1:], **dict.fromkeys(PORTS, True))
         for node in self.nodes:
             node.program = EARLIER
         self.founders = list(self.nodes)
@@ -37,6 +38,7 @@ class Mixed(Cluster):
         self.keys = []
         self.collections = {}
         self.rounds = 0
+        self.doors = None  # the load on the other ports
         self.gaps = []  # for each step, the longest time in which a keyspace answered nobody
 
     def under_load(self, step, *arguments):
@@ -45,6 +47,7 @@ class Mixed(Cluster):
             load.wait_for(OPERATIONS, "before the step")
             step(self, load, *arguments)
             load.wait_for_everybody(20, "after the step")
+            self.doors.goes_on()
             self.expect_alive()
         load.end()
         self.keys += load.all_keys()
@@ -66,7 +69,8 @@ class Mixed(Cluster):
                 client.call(*command)
 
     def lead(self, node):
-        for keyspace in ("system", *KEYSPACES):
+        facets = [name for name in self.groups() if name[0] == "@" and node in self.founders]
+        for keyspace in ("system", *KEYSPACES, *facets):
             if self.leader(keyspace) is not node:
                 words = ("--keyspace", keyspace, "--node", node.index + 1)
                 done("replica", "transfer", *words, *http(self))
@@ -170,6 +174,8 @@ def main():
     print(f"  seed {SEED}", flush=True)
     with Mixed() as cluster:
         first, *others = cluster.founders
+        cluster.doors = DoorLoad(cluster)
+        cluster.doors.goes_on()
         level = cluster.levels(first)["level"]
         roll(claims, cluster, "forward", ASTERIAS, [first])
         has_new_level = cluster.levels(first)["newest"] > level
@@ -192,6 +198,8 @@ def main():
         with claims.claim("nothing acknowledged was lost, and no read was stale"):
             read_all(cluster.founders, cluster.history, cluster.keys, 0)
             judge(cluster.history, f"{cluster.directory}/history.txt", SEED)
+        with claims.claim("nothing that another port has acknowledged was lost"):
+            print(f"figure: acknowledged {cluster.doors.check()}")
         with claims.claim("no keyspace paused for more than a second"):
             expect(max(cluster.gaps) <= GAP_MAX, f"gaps of the steps: {cluster.gaps}")
         if claims.failed:

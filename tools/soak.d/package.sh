@@ -13,7 +13,7 @@ cp "$PACKAGE" "$BARE/new.deb"
 
 if [[ "$release" == 12 ]]; then # the last release builds on no other
     need_earlier_program
-    earlier_files "$STATE/earlier" packaging LICENSE
+    earlier_files "$STATE/earlier" packaging LICENSE CHANGELOG.md examples
     umask 022
     cp "$("$STATE/earlier/packaging/build.sh" "$ASTERIAS_EARLIER" "$STATE/earlier")" "$BARE/old.deb"
 fi

@@ -6,7 +6,7 @@ fail() {
     exit 1
 }
 
-EARLIER_RELEASE=ddb8215
+EARLIER_RELEASE=ea56268
 
 # earlier_files DIRECTORY [PATH...]: unpacks these files of the last release, or all of them.
 earlier_files() {

@@ -1,0 +1,71 @@
+"""The directories and the backup that ea56268 wrote have the content of every facet."""
+import random
+
+import _amqp
+import _s3
+import etcd3
+import pytest
+from _cli import asterias
+from _kafka import read_all, servers
+from _locks import fields, surely
+from _released import FOLDER, Released, unpack_backups
+from paho.mqtt import subscribe
+
+ARCHIVE = FOLDER / "ea56268.tar.xz"
+DOORS = ("etcd", "amqp", "mqtt", "kafka", "s3")
+
+
+def noise(size):
+    """The bytes that the archive has wherever it has a body of this size."""
+    return (random.Random(size).randbytes(1021) * (1 + size // 1021))[:size]
+
+
+@pytest.fixture(params=["directories", "backup"])
+def node(request, start_cluster, tmp_path):
+    if request.param == "backup":
+        (restored,) = start_cluster(nodes=1, **dict.fromkeys(DOORS, True)).nodes
+        asterias(restored, "restore", *unpack_backups(ARCHIVE, tmp_path))
+        yield restored
+        return
+    cluster = Released(ARCHIVE, "facets")
+    for one in cluster.nodes:
+        one.open_doors(*DOORS)
+        one.options = [*one.options, "--command-timeout", "60s"]
+    cluster.nodes[0].join = cluster.nodes[1]  # all have new addresses
+    with cluster:
+        yield cluster.nodes[1]
+        cluster.expect_alive()
+
+
+def test_the_content_of_every_facet_is_there(node):
+    for mode in "ap", "sync", "async":
+        assert surely(node, "GET", f"{mode}:count") == b"41"
+        assert sorted(surely(node, "SMEMBERS", f"{mode}:set")) == [b"a", b"b"]
+    assert surely(node, "MGET", "wide:0", "wide:499") == [b"0", b"499"]
+    assert (surely(node, "XLEN", "stream"), surely(node, "XPENDING", "stream", "workers")[0]) == (300, 7)
+    assert surely(node, "FCALL", "twice", 0, 4) == 8
+
+    with _amqp.connect(node.amqp) as connection:
+        channel = connection.channel()
+        bodies = iter(lambda: channel.basic_get("packing", auto_ack=True)[2], None)
+        assert sorted(bodies, key=len) == [noise(size) for size in range(0, 10_000, 50)]
+
+    kafka = {"bootstrap.servers": servers(node)}
+    sales = sorted((r.partition(), r.offset(), r.value()) for r in read_all(kafka, "sales", 5))
+    assert sales == [(partition, at, noise(at)) for partition in range(5) for at in range(400)]
+    assert [record.value() for record in read_all(kafka, "ledger")] == [b"first", b"second"]
+    assert b"2:123" in fields(surely(node, "TOPIC.READ", "sales", "GROUP", "mailer", "COUNT", 1))["cursor"]
+
+    s3 = _s3.client(node)
+    assert _s3.content(s3, "photos", "chunks") == noise(3 * _s3.MIB + 17)
+    assert _s3.content(s3, "photos", "parts") == noise(5 * _s3.MIB) + noise(999)
+    asterias(node, "verify", "@files")
+
+    with etcd3.client(*node.etcd) as client:
+        assert client.get("config/mode")[0] == b"green"
+    assert subscribe.simple("mode", hostname=node.host, port=node.mqtt[1]).payload == b"away"
+    assert "web-1" in asterias(node, "service", "find", "shop/web")
+    assert "/web" in asterias(node, "route", "list")
+    asterias(node, "flow", "signal", "order", 7, "approved")
+    asterias(node, "flow", "wait", "order", 7)
+    assert surely(node, "MGET", "flow:reserved", "flow:shipped") == [b"1", b"1"]
