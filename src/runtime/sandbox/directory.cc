@@ -1,5 +1,6 @@
 #include "runtime/sandbox/directory.h"
 
+#include <algorithm>
 #include <bit>
 #include <csignal>
 #include <cstddef>
@@ -55,8 +56,7 @@ Result<bool> tool_succeeds(std::vector<std::string> words, const runtime::Fd& fo
 }
 
 // A program may have taken the right to write from its own folders.
-Result<> remove_tree(const std::filesystem::path& path) {
-    const runtime::Fd folder(::open(path.parent_path().c_str(), O_PATH | O_CLOEXEC));
+Result<> remove_tree(const runtime::Fd& folder, const std::filesystem::path& path) {
     const std::string name = path.filename();
     const std::vector<std::string> removal{"rm", "-rf", "--one-file-system", "--", name};
     if (TRY(tool_succeeds(removal, folder))) return {};
@@ -105,12 +105,31 @@ Result<> erase_directories(const std::string& folder, const std::string& name) {
         ::unlink((path + ".lock").c_str());
         path += mark;
     }
+    const runtime::Fd opened(::open(folder.c_str(), O_PATH | O_CLOEXEC));
     for (const std::string& path : found)
-        TRY(remove_tree(path));
+        TRY(remove_tree(opened, path));
     return {};
 }
 
-std::string filter_of_allocations() {
+// What cannot be deleted counts against the limit, and does not itself prevent the start.
+Result<> delete_scratch(const runtime::Fd& directory, const std::string& path) {
+    const std::filesystem::path steps = path.substr(0, path.find_last_not_of('/') + 1);
+    if (steps.empty() || steps.is_absolute() ||
+        std::ranges::any_of(steps, [](const auto& step) { return step == "." || step == ".."; }))
+        return fail(Errc::InvalidArgument,
+                    "JOB_SCRATCH must name a folder below /data, such as cache/tmp");
+    runtime::Fd parent, folder(::fcntl(directory.get(), F_DUPFD_CLOEXEC, 0));
+    for (const std::filesystem::path& step : steps) {
+        parent = std::move(folder);
+        folder = runtime::Fd(
+            ::openat(parent.get(), step.c_str(), O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+        if (!folder.valid()) return {};
+    }
+    std::ignore = remove_tree(parent, steps);
+    return {};
+}
+
+std::string filter_of_calls(bool has_directory) {
     static_assert(std::endian::native == std::endian::little && sizeof(long) == 8);
     constexpr uint32_t kMode = offsetof(seccomp_data, args[1]);
     constexpr uint32_t kLength = offsetof(seccomp_data, args[3]);
@@ -126,7 +145,8 @@ std::string filter_of_allocations() {
                                       {BPF_JMP | BPF_JGT, 0, 1, kAllocationBytesMax},
                                       {BPF_RET, 0, 0, SECCOMP_RET_ERRNO | EOPNOTSUPP},
                                       {BPF_RET, 0, 0, SECCOMP_RET_ALLOW}};
-    return {reinterpret_cast<const char*>(kSteps), sizeof kSteps};
+    const std::string all(reinterpret_cast<const char*>(kSteps), sizeof kSteps);
+    return has_directory ? all : all.substr(all.size() - sizeof(sock_filter));
 }
 
 DiskWatch::~DiskWatch() {
@@ -135,9 +155,7 @@ DiskWatch::~DiskWatch() {
 
 Result<> DiskWatch::look(Instant now) {
     if (is_short_of_room(directory_))
-        return fail(Errc::NoSpace,
-                    "the disk of its node is nearly full; make room there, or "
-                    "delete directories with asterias kill NAME --erase");
+        return fail(Errc::NoSpace, "the disk of its node is nearly full; make room there");
     if (measuring_ != 0) TRY(take_measure(now));
     return measuring_ == 0 && now >= measure_at_ ? begin_measure() : Result<>();
 }
@@ -159,10 +177,10 @@ Result<> DiskWatch::take_measure(Instant now) {
     (void)!::pread(output_.get(), kibibytes, sizeof kibibytes - 1, 0);
     const bool is_over = std::strtoull(kibibytes, nullptr, 10) > bytes_most_ / 1024;
     if (std::exchange(was_over_, is_over) && is_over)
-        return fail(Errc::Limit,
-                    "its directory holds more than its " + std::to_string(bytes_most_ >> 20) +
-                        " MiB (job-disk-bytes-max); give it more with --disk, or delete it "
-                        "with asterias kill NAME --erase");
+        return fail(
+            Errc::Limit,
+            "its directory holds more than its " + std::to_string(bytes_most_ >> 20) +
+                " MiB (job-disk-bytes-max); its files are kept, so start it with a larger --disk");
     if (is_over) return {};
     has_passed_ = true;
     const Duration work = seconds(used.ru_utime.tv_sec + used.ru_stime.tv_sec) +

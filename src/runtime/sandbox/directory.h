@@ -15,9 +15,13 @@ Result<runtime::Fd> lock_directory(const std::string& path);
 // copy finds a part of it.
 Result<> erase_directories(const std::string& folder, const std::string& name);
 
-// A filter for seccomp(2). It makes fallocate(2) refuse large steps, which could take the whole
-// disk between two looks. The C library then writes the blocks instead.
-std::string filter_of_allocations();
+// Deletes a folder below the directory, if it exists and no link leads to it.
+// Requires: the caller holds the lock. Errors: InvalidArgument if the path could lead elsewhere.
+Result<> delete_scratch(const runtime::Fd& directory, const std::string& path);
+
+// A filter for seccomp(2). For a program with a directory, it makes fallocate(2) refuse large
+// steps, which could take the whole disk between two looks. The C library then writes the blocks.
+std::string filter_of_calls(bool has_directory);
 
 class DiskWatch {
 public:

@@ -117,7 +117,12 @@ private:
             handler_.on_output(message.number == STDERR_FILENO, message.bytes);
         if (message.kind == Message::Kind::Ended) end({message.number, message.bytes.str()});
     }
-    void on_end_of_stream() override { end({.reason = "its worker process was killed"}); }
+    // A sandbox that is half made would wait for ever, with the lock of its directory. It is still
+    // in the process group of the worker, whose number is not free before the worker is reaped.
+    void on_end_of_stream() override {
+        if (!has_ended_) ::kill(-pid_, SIGKILL);
+        end({.reason = "its worker process was killed"});
+    }
     void on_closed(const Error&) override { on_end_of_stream(); }
     void end(port::Ending ending) {
         if (!std::exchange(has_ended_, true)) handler_.on_ended(std::move(ending));

@@ -5,7 +5,9 @@
 #include <fcntl.h>
 #include <filesystem>
 #include <fstream>
+#include <poll.h>
 #include <sstream>
+#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -120,6 +122,24 @@ bool ProcessTree::ask_to_end() {
 }
 
 void ProcessTree::kill() const { send_signal(handle_, SIGKILL); }
+
+// Bubblewrap asks for the signal of its parent's death only after the program has begun, and
+// receives none if the parent is gone by then.
+Result<> ProcessTree::start_warden(const runtime::Fd& closed) const {
+    const runtime::Fd worker(static_cast<int>(::syscall(SYS_pidfd_open, ::getpid(), 0)));
+    const pid_t child = worker.valid() ? ::fork() : -1;
+    if (child < 0) return runtime::errno_fail(errno, "start the warden");
+    if (child > 0) return {};
+    ::prctl(PR_SET_NAME, "asterias-warden");
+    ::close(closed.get());
+    pollfd ends[] = {{handle_.get(), POLLIN}, {worker.get(), POLLIN}};
+    while (::poll(ends, 2, -1) < 0) {
+    }
+    kill();
+    while (::poll(ends, 1, -1) < 0) {
+    }
+    ::_exit(0);
+}
 
 // The kernel lists the sockets that listen before all others.
 bool is_listening(uint16_t port) {

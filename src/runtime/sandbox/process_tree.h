@@ -19,6 +19,9 @@ public:
     bool ask_to_end();
     // The kernel then kills all others.
     void kill() const;
+    // Starts a child, the warden, which kills the sandbox if this process dies, and ends with the
+    // sandbox. Until then it keeps all descriptors open, except `closed`.
+    Result<> start_warden(const runtime::Fd& closed) const;
 
 private:
     // Without process 1. Empty until the sandbox has its own file systems.

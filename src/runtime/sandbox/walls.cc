@@ -270,9 +270,11 @@ Result<Walls> prepare_walls(const Plan& plan) {
     }
     walls.bubblewrap = TRY(find_tool("bwrap", "bubblewrap"));
     add_system(walls, hidden);
-    if (walls.directory.valid()) {
-        const Fd& filter = walls.files.emplace_back(TRY(file_with(filter_of_allocations())));
-        add(walls, {"--seccomp", std::to_string(filter.get())});
+    // The first process keeps the lock, too, so that it lasts for as long as the sandbox.
+    if (walls.lock.valid()) {
+        const Fd& lock = walls.files.emplace_back(::fcntl(walls.lock.get(), F_DUPFD_CLOEXEC, 0));
+        if (!lock.valid()) return errno_fail(errno, "pass the lock of the directory on");
+        add(walls, {"--sync-fd", std::to_string(lock.get())});
     }
     add(walls, {"--proc", "/proc", "--dev", "/dev"});
     for (const char* folder : kMemoryFolders)

@@ -1,6 +1,8 @@
 // The worker of one program: it starts bubblewrap, carries the output, and keeps the limits.
 // 1. It never blocks on the node while the program runs, so a stopped node delays no deadline.
 // 2. It reports the end only when all processes of the sandbox are gone.
+// 3. No program outlives it. Bubblewrap waits at a gate, which is the pipe of its seccomp filter,
+//    and ends if that closes without a filter. From the opening of the gate on, a warden watches.
 #include <array>
 #include <csignal>
 #include <ctime>
@@ -91,6 +93,7 @@ private:
     void take_output(int stream);
     void take_status();
     void look();
+    Result<> open_gate();
     void kill(port::Ending ending);
     port::Ending finish();
     port::Ending failure_of_bubblewrap() const;
@@ -105,7 +108,7 @@ private:
 
     Walls walls_;
     pid_t bubblewrap_ = 0;
-    runtime::Fd exit_, status_, gate_;  // the program begins when the gate is closed
+    runtime::Fd exit_, status_, gate_;  // the program begins when the gate has delivered its filter
     std::array<runtime::Fd, 2> outputs_;
     std::string status_text_, complaint_;
     std::optional<ProcessTree> tree_;
@@ -151,14 +154,17 @@ port::Ending Worker::supervise() {
 
 Result<> Worker::start() {
     walls_ = TRY(prepare_walls(*plan_));
-    if (walls_.directory.valid())
+    if (walls_.directory.valid()) {
+        for (const auto& [name, value] : plan_->environment)
+            if (name == "JOB_SCRATCH") TRY(delete_scratch(walls_.directory, value.str()));
         disk_.emplace(walls_.directory, plan_->disk_bytes, TRY(find_tool("du", "coreutils")));
+    }
     plan_->inputs.clear();
     Pipe output = TRY(make_pipe()), errors = TRY(make_pipe());
     Pipe status = TRY(make_pipe()), gate = TRY(make_pipe());
     std::string words;
     for (auto [option, fd] :
-         {std::pair{"--json-status-fd", &status.to}, {"--block-fd", &gate.from}}) {
+         {std::pair{"--json-status-fd", &status.to}, {"--seccomp", &gate.from}}) {
         walls_.arguments.insert(walls_.arguments.end(), {option, std::to_string(fd->get())});
         walls_.files.push_back(std::move(*fd));
     }
@@ -254,7 +260,8 @@ void Worker::look() {
             return errno == ESRCH
                        ? void()
                        : kill({.reason = std::string(kNoSandbox) + limited.error().context});
-        gate_.reset();
+        if (const auto opened = open_gate(); !opened)
+            return kill({.reason = std::string(kNoSandbox) + opened.error().context});
         send({.kind = Message::Kind::Started, .ports = walls_.ports});
     }
     if (kill_at_ && !was_asked_) was_asked_ = tree_->ask_to_end();
@@ -269,6 +276,15 @@ void Worker::look() {
         send({Message::Kind::Listening});
     look_at_ =
         now + std::max<Duration>(kLook, kIdleTimesOfLook * microseconds(std::clock() - before));
+}
+
+// If the write fails, the first process is gone, and bubblewrap says why.
+Result<> Worker::open_gate() {
+    TRY(tree_->start_warden(gate_));
+    const std::string filter = filter_of_calls(walls_.directory.valid());
+    (void)!::write(gate_.get(), filter.data(), filter.size());
+    gate_.reset();
+    return {};
 }
 
 void Worker::kill(port::Ending ending) {

@@ -64,6 +64,7 @@ def test_a_directory_has_a_limit_and_can_be_erased_on_all_nodes(cluster):
     job(node, "run", *both, "--directory", *SH, fill)
     small = job(node, "run", *both, "--disk", "2MiB", "--", "echo", "ran", code=FAILED)
     assert "more than its 2 MiB" in small.stderr and not small.stdout
+    assert "--erase" not in small.stderr, "no other node has these files"
     grows = "head -c 9M /dev/urandom > /data/a; sleep 100"
     done = job(node, "run", "--name", "a", "--on", 1, "--disk", "8MiB", *SH, grows, code=KILLED)
     assert "--disk" in done.stderr
@@ -75,6 +76,20 @@ def test_a_directory_has_a_limit_and_can_be_erased_on_all_nodes(cluster):
     assert surely(node, "JOB.DELETE", "a") == 1
     job(node, "kill", "a", "--erase")
     assert directories(node) == []
+
+
+def test_scratch_files_are_deleted_before_a_start_and_no_link_is_followed(cluster):
+    def start(scratch, script, disk="64MiB", code=0):
+        words = ["--name", "s", "--on", 1, "--disk", disk, "--env", f"JOB_SCRATCH={scratch}"]
+        return job(cluster.nodes[0], "run", *words, *SH, f"cd /data; {script}", code=code)
+
+    start("a/tmp", "mkdir -p a/tmp b/tmp; ln -s b c; >b/tmp/f; head -c 3M /dev/urandom >a/tmp/f")
+    assert start("a/tmp", "find a", disk="2MiB").stdout == "a\n"
+    for linked in "c", "c/tmp":
+        assert start(linked, "ls c/tmp").stdout == "f\n"
+    for outside in "", ".", "/tmp", "b/../..":
+        assert "below /data" in start(outside, "true", code=FAILED).stderr
+    job(cluster.nodes[0], "kill", "s", "--erase")
 
 
 def test_no_single_call_takes_much_of_the_disk(cluster):
