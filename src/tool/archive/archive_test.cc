@@ -73,6 +73,15 @@ TEST(Manifest, KeepsLateFilesAndCountsTheirChunks) {
     EXPECT_EQ(manifest.chunks(), (std::vector{keys, wal}));
 }
 
+TEST(Manifest, NamesTheServersOfWhichItLacksCommits) {
+    Manifest manifest{"id", "cluster", "1.0", 7, {}, {{"default"}}};
+    EXPECT_TRUE(manifest.is_complete());
+    manifest.incomplete_sql = {"shop", "blog"};
+    EXPECT_FALSE(manifest.is_complete());
+    manifest.left_out = {"cart"};
+    EXPECT_EQ(decode_manifest(encode(manifest)).value(), manifest);
+}
+
 TEST(Manifest, NeedsTheThirdFormatOnlyForPartitions) {
     Manifest manifest{"id", "cluster", "1.0", 7, {}, {{"default"}, {"cart"}}};
     for (const uint64_t partitions : {0u, 1u, 8u}) {

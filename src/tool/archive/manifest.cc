@@ -10,7 +10,7 @@ namespace asterias::archive {
 namespace {
 // The lowest one that can hold the manifest is written, so that earlier versions read it.
 constexpr uint8_t kFormat = 1, kHistoryFormat = 2, kPartitionsFormat = 3, kModesFormat = 4,
-                  kLateFilesFormat = 5, kEraFormat = 6;
+                  kLateFilesFormat = 5, kEraFormat = 6, kIncompleteSqlFormat = 7;
 
 template <typename T>
 uint64_t sum(const std::vector<T>& all, uint64_t T::* field) {
@@ -53,6 +53,7 @@ Keyspace read_keyspace(wire::Reader& in, uint8_t format) {
 }
 
 uint8_t format_of(const Manifest& manifest) {
+    if (!manifest.incomplete_sql.empty()) return kIncompleteSqlFormat;
     if (manifest.era) return kEraFormat;
     if (!manifest.late_files.empty()) return kLateFilesFormat;
     const auto has_mode = [](const Keyspace& k) { return k.mode != "cp" || !k.terms.empty(); };
@@ -109,6 +110,9 @@ Bytes encode(const Manifest& manifest) {
     for (const LateFile& file : manifest.late_files)
         write_chunk(out.bytes(file.path), file.content);
     if (format >= kEraFormat) out.varint(manifest.era);
+    if (format >= kIncompleteSqlFormat) out.varint(manifest.incomplete_sql.size());
+    for (const std::string& name : manifest.incomplete_sql)
+        out.bytes(name);
     for (const std::string& name : manifest.left_out)
         out.bytes(name);
     return out.take();
@@ -117,7 +121,7 @@ Bytes encode(const Manifest& manifest) {
 Result<Manifest> decode_manifest(const Bytes& bytes) {
     wire::Reader in(bytes);
     const uint8_t format = in.u8();
-    if (in.ok() && (format < kFormat || format > kEraFormat))
+    if (in.ok() && (format < kFormat || format > kIncompleteSqlFormat))
         return fail(Errc::Unsupported, "it has format " + std::to_string(format) +
                                            "; use a newer version of asterias");
     Manifest manifest{in.bytes().str(), in.bytes().str(), in.bytes().str(), in.varint()};
@@ -128,6 +132,8 @@ Result<Manifest> decode_manifest(const Bytes& bytes) {
     for (uint64_t n = format >= kLateFilesFormat ? in.varint() : 0; n > 0 && in.ok(); --n)
         manifest.late_files.push_back({in.bytes().str(), read_chunk(in)});
     if (format >= kEraFormat) manifest.era = in.varint();
+    for (uint64_t n = format >= kIncompleteSqlFormat ? in.varint() : 0; n > 0 && in.ok(); --n)
+        manifest.incomplete_sql.push_back(in.bytes().str());
     while (in.ok() && !in.at_end())
         manifest.left_out.push_back(in.bytes().str());
     if (!in.ok() || manifest.keyspaces.empty() || manifest.keyspaces.front().name != "default")

@@ -60,9 +60,12 @@ struct Manifest {
     std::vector<LateFile> late_files{};
     // Of fencing tokens, if it is later than began_ms. Otherwise that time stands for it.
     uint64_t era = 0;
+    // PostgreSQL servers of which it may lack commits, or a star if their names are not known.
+    std::vector<std::string> incomplete_sql{};
     bool operator==(const Manifest&) const = default;
 
     std::vector<Chunk> chunks() const;
+    bool is_complete() const { return left_out.empty() && incomplete_sql.empty(); }
     uint64_t keys() const;
     uint64_t bytes() const;
 };

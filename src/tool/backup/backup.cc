@@ -97,6 +97,7 @@ public:
         manifest_ = {"", cluster_.id(), version(), static_cast<uint64_t>(cluster_.link().now_ms())};
         manifest_.id = backup_id(manifest_.began_ms);
         manifest_.settings = TRY(cluster_.settings());
+        wal_.begin(TRY(cluster_.keyspaces()));
         for (int attempt = 1;; ++attempt) {
             TRY(freeze_all());
             const auto lost = TRY(save_all());
@@ -111,6 +112,7 @@ public:
         }
         if (const uint64_t era = TRY(cluster_.era()); era > manifest_.began_ms) manifest_.era = era;
         manifest_.late_files = TRY(wal_.save(directory_));
+        manifest_.incomplete_sql = wal_.incomplete();
         TRY(directory_.check_complete(manifest_));
         progress_.reset();
         return std::move(manifest_);
@@ -407,7 +409,8 @@ Result<int> take_backup(const BackupOptions& options, const Caller& caller) {
                        .add("bytes", made->bytes())
                        .add("written_bytes", directory->written_bytes())
                        .add("encrypted", directory->is_encrypted())
-                       .add("left_out", json::Array::of(made->left_out)));
+                       .add("left_out", json::Array::of(made->left_out))
+                       .add("incomplete_sql", json::Array::of(made->incomplete_sql)));
     else
         std::puts(fmt::format("Backup {} has {} of {} ({}). Wrote {}{}.", made->id,
                               keys_text(made->keys()),
@@ -415,7 +418,7 @@ Result<int> take_backup(const BackupOptions& options, const Caller& caller) {
                               size_text(made->bytes()), size_text(directory->written_bytes()),
                               directory->is_encrypted() ? ", encrypted" : "")
                       .c_str());
-    return made->left_out.empty() ? kDone : kCheckFailed;
+    return made->is_complete() ? kDone : kCheckFailed;
 }
 
 }  // namespace asterias::app

@@ -26,7 +26,7 @@ struct BackupOptions {
     bool partial = false;              // restore
 };
 
-// kCheckFailed: a keyspace was left out.
+// kCheckFailed: a keyspace was left out, or commits of PostgreSQL may be missing.
 Result<int> take_backup(const BackupOptions& options, const Caller& caller);
 // kCheckFailed, of these two: a backup is damaged.
 Result<int> list_backups(const BackupOptions& options, const Caller& caller);

@@ -35,7 +35,8 @@ json::Object json_of(const archive::Manifest& m) {
         .add("keys", m.keys())
         .add("bytes", m.bytes())
         .add("keyspaces", json::Array::of(m.keyspaces, keyspace))
-        .add("left_out", json::Array::of(m.left_out));
+        .add("left_out", json::Array::of(m.left_out))
+        .add("incomplete_sql", json::Array::of(m.incomplete_sql));
 }
 
 std::string line_of(const archive::Manifest& m) {
@@ -45,6 +46,8 @@ std::string line_of(const archive::Manifest& m) {
         names.push_back(shown(k.name));
     for (const std::string& name : m.left_out)
         names.push_back("WITHOUT " + shown(name));
+    for (const std::string& name : m.incomplete_sql)
+        names.push_back("WITHOUT some commits of PostgreSQL " + shown(name));
     return fmt::format("{}  cluster {}  {}, {}  {}", m.id, shown(m.cluster), keys_text(m.keys()),
                        size_text(m.bytes()), fmt::join(names, ", "));
 }
@@ -121,7 +124,7 @@ Result<std::vector<std::string>> too_old(BackupDirectory& directory, const Backu
         const bool recent = options.keep_days ? static_cast<int64_t>(manifest->began_ms) >= since_ms
                                               : !options.keep;
         if (newer[manifest->cluster] >= std::max(options.keep, 1u) && !recent) old.push_back(*id);
-        newer[manifest->cluster] += manifest->left_out.empty();
+        newer[manifest->cluster] += manifest->is_complete();
     }
     std::ranges::reverse(old);
     return old;

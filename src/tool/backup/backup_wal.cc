@@ -1,6 +1,10 @@
 #include "tool/backup/backup_wal.h"
 
+#include <algorithm>
 #include <sys/mman.h>
+
+#include "core/store/facet.h"
+#include "facet/sql/archive.h"
 
 namespace asterias::app {
 namespace {
@@ -8,9 +12,14 @@ namespace {
 constexpr int kMarkMissesMost = 3;
 constexpr Duration kConfirmTime = seconds(30);
 
-std::string wal_folder_of(const sql::Server& server) {
-    return sql::files_of(server.name) + std::to_string(server.setting("generation")) + "/wal/";
+constexpr const char* kRights =
+    " (docs/operate/sql-restore.md has the causes, and the rights that a backup needs)";
+
+std::string folder_of(const sql::Server& server) {
+    return sql::files_of(server.name) + std::to_string(server.setting("generation")) + "/";
 }
+
+std::string wal_folder_of(const sql::Server& server) { return folder_of(server) + "wal/"; }
 
 Result<Bytes> content_of(FileClient& files, const FileInfo& file) {
     std::string content;
@@ -35,20 +44,62 @@ Result<> upload(FileClient& files, const std::string& path, const Bytes& content
 
 }  // namespace
 
-BackupWal::BackupWal(sql::Site& site) : site_(site) {
-    const auto servers = site.known_servers();
-    if (!servers) {
-        site.caller.tell("the backup may lack the last commits of PostgreSQL, if that runs here: " +
-                         servers.error().context);
-        return;
+// A server needs the registry, and its Patroni makes etcd's store before the first commit. The
+// question would create the registry, and needs a right that other backups do without.
+void BackupWal::begin(const std::vector<LiveKeyspace>& keyspaces) {
+    const auto has = [&](kv::Facet facet) {
+        return std::ranges::any_of(keyspaces, [&](const LiveKeyspace& keyspace) {
+            return kv::facet_of(keyspace.settings.name) == facet;
+        });
+    };
+    may_have_servers_ = has(kv::Facet::Names) && has(kv::Facet::Etcd);
+    for (const sql::Server& server : servers()) {
+        auto last = site_.try_archive(server);
+        if (const auto whole = last ? check_archive(server, *last) : std::unexpected(last.error());
+            !whole)
+            give_up(server.name, whole.error());
+        if (last) primaries_.push_back({server, std::move(*last)});
     }
-    for (const sql::Server& server : servers->all()) {
-        if (auto last = site.try_archive(server))
-            primaries_.push_back({server, std::move(*last)});
-        else
-            site.caller.tell("the backup may lack the last commits of the PostgreSQL server " +
-                             server.name + ": " + last.error().context);
+}
+
+// Without those that are being dropped.
+std::vector<sql::Server> BackupWal::servers() {
+    if (!may_have_servers_) return {};
+    const auto found = site_.try_servers();
+    may_have_servers_ = found.has_value();
+    if (!found) {
+        site_.caller.tell("the backup may lack commits of PostgreSQL, if that runs here: " +
+                          found.error().context + kRights);
+        incomplete_.emplace_back("*");
+        return {};
     }
+    std::vector<sql::Server> all = found->all();
+    std::erase_if(all, [](const sql::Server& server) { return server.is_dropped(); });
+    return all;
+}
+
+void BackupWal::give_up(const std::string& server, const Error& why) {
+    if (std::ranges::count(incomplete_, server) > 0) return;
+    incomplete_.push_back(server);
+    site_.caller.tell("the backup may lack commits of the PostgreSQL server " + server + ": " +
+                      why.context + kRights);
+}
+
+// The WAL is listed first. The primary deletes only what lies before its oldest base backup.
+Result<> BackupWal::check_archive(const sql::Server& server, const std::string& last) {
+    const auto names_in = [&](const std::string& folder) -> Result<std::vector<std::string>> {
+        std::vector<std::string> names;
+        TRY(site_.files.list(folder, false, [&](const FileInfo& file) {
+            names.push_back(file.path.substr(folder.size()));
+            return Result<>();
+        }));
+        return names;
+    };
+    const std::vector<std::string> wal = TRY(names_in(wal_folder_of(server)));
+    const std::vector<std::string> bases = TRY(names_in(folder_of(server) + "base/"));
+    const std::string lack = sql::lack_of_archive(bases, wal, last);
+    if (lack.empty()) return {};
+    return fail(Errc::NotFound, lack + "; run asterias sql backup " + server.name);
 }
 
 void BackupWal::prepare() {
@@ -80,6 +131,11 @@ void BackupWal::confirm() {
     for (Primary& primary : primaries_)
         if (primary.mark)
             if (const auto kept = primary.order->await(deadline); !kept) primary.mark = kept;
+    for (const sql::Server& server : servers())
+        if (std::ranges::none_of(primaries_, [&](const Primary& primary) {
+                return folder_of(primary.server) == folder_of(server);
+            }))
+            give_up(server.name, {Errc::Conflict, "it was created while the backup began"});
 }
 
 // The last one is the segment with the restore point.
@@ -96,23 +152,19 @@ Result<std::vector<FileInfo>> BackupWal::late_files_of(const Primary& primary) {
     }));
     if (late.empty() || late.back().path != last)
         return fail(Errc::NotFound, "its primary has changed");
+    TRY(check_archive(primary.server, primary.mark->string("segment")));
     return late;
-}
-
-void BackupWal::warn(const Primary& primary, const Error& why) const {
-    site_.caller.tell("the backup has the PostgreSQL server " + primary.server.name +
-                      " at an earlier moment than the keys: " + why.context);
 }
 
 Result<std::vector<archive::LateFile>> BackupWal::save(BackupDirectory& directory) {
     std::vector<archive::LateFile> saved;
     for (const Primary& primary : primaries_) {
         const auto late = late_files_of(primary);
-        if (!late) warn(primary, late.error());
+        if (!late) give_up(primary.server.name, late.error());
         for (const FileInfo& file : late.value_or(std::vector<FileInfo>())) {
             const auto content = content_of(site_.files, file);
             if (!content) {
-                warn(primary, content.error());
+                give_up(primary.server.name, content.error());
                 break;
             }
             // The segment goes on behind the point, so it must never be restored without this.

@@ -3,17 +3,19 @@
 // the backup keeps it as late files. Threading: one thread.
 #pragma once
 
+#include "tool/backup/backup_cluster.h"
 #include "tool/backup/backup_directory.h"
 #include "tool/sql/order.h"
 
 namespace asterias::app {
 
-// A server that does not take part costs a warning, and not the backup.
+// A server that does not take part makes the backup incomplete, but does not prevent it.
 class BackupWal {
 public:
-    // Has each primary archive its WAL, so that little of it is late.
-    explicit BackupWal(sql::Site& site);
+    explicit BackupWal(sql::Site& site) : site_(site) {}
 
+    // Has each primary archive its WAL, so that little of it is late.
+    void begin(const std::vector<LiveKeyspace>& keyspaces);
     // Before each try to stop the writers, so that mark() is quick.
     void prepare();
     // Errors: Cancelled; another try may succeed.
@@ -22,6 +24,8 @@ public:
     void confirm();
     // Saves the WAL up to the last marks. Errors: those of the directory.
     Result<std::vector<archive::LateFile>> save(BackupDirectory& directory);
+    // As in archive::Manifest. The reason for each has been told.
+    const std::vector<std::string>& incomplete() const { return incomplete_; }
 
 private:
     struct Primary {
@@ -33,10 +37,14 @@ private:
     };
 
     Result<std::vector<FileInfo>> late_files_of(const Primary& primary);
-    void warn(const Primary& primary, const Error& why) const;
+    Result<> check_archive(const sql::Server& server, const std::string& last);
+    std::vector<sql::Server> servers();
+    void give_up(const std::string& server, const Error& why);
 
     sql::Site& site_;
     std::vector<Primary> primaries_;
+    std::vector<std::string> incomplete_;
+    bool may_have_servers_ = false;
 };
 
 // Stores the late files in the cluster. It may run twice.

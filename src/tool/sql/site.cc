@@ -17,14 +17,12 @@ using Clock = std::chrono::steady_clock;
 
 constexpr Duration kNodeTime = seconds(3), kArchiveTime = seconds(60), kTellEvery = seconds(30);
 
-// Unless `is_fresh`, it reads the copy of the node, which creates no keyspace.
-Result<Servers> read_servers(app::RetryingLink& link, bool is_fresh) {
+Result<Servers> read_servers(app::RetryingLink& link) {
     names::Directory directory;
     std::string after;
     do {
         app::RespClient::Command command{"service.find", "UNDER", "sql"};
         if (!after.empty()) command.insert(command.end(), {"AFTER", after});
-        if (!is_fresh) command.emplace_back("STALE");
         const resp::Value page = TRY(link.ask(command));
         for (const resp::Value& found : app::part_of(page, "instances").items) {
             names::Instance one{
@@ -78,14 +76,9 @@ Outcome<std::vector<Node>> Site::nodes() {
     return all;
 }
 
-Outcome<Servers> Site::servers() { return checked(read_servers(files.link(), true)); }
+Outcome<Servers> Site::servers() { return checked(try_servers()); }
 
-Result<Servers> Site::known_servers() {
-    auto all = read_servers(files.link(), false);
-    if (all) return all;
-    const std::string& why = all.error().context;
-    return why.contains("unknown command") || why.contains("upgrade finalize") ? Servers() : all;
-}
+Result<Servers> Site::try_servers() { return read_servers(files.link()); }
 
 Outcome<Server> Site::server_of(const std::string& database) {
     const Servers all = TRY(servers());

@@ -49,8 +49,7 @@ public:
     // The node that the command has reached comes first.
     Outcome<std::vector<Node>> nodes();
     Outcome<Servers> servers();
-    // As the node knows them, which creates no keyspace. None in a cluster of an earlier version.
-    Result<Servers> known_servers();
+    Result<Servers> try_servers();
     // kCheckFailed: there is no such database, or it is not the one that its server is named after.
     Outcome<Server> server_of(const std::string& database);
     Outcome<Server> server(const std::string& name);
