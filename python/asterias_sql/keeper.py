@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from . import archive, backups, founding, orders, outbox, patroni_api, placing
+from . import archive, backups, founding, orders, outbox, parameters, patroni_api, placing, room
 from .cluster import Etcd, Settings, read_settings
 from .connection import AsteriasError
 from .home import LACKS_SECRETS, Home, Refusal, say, sync_folder, write_durably
@@ -107,6 +107,8 @@ def begin_duties(state: State) -> None:
     repeat(state, "report", "cannot report its role", 0.5, state.refresh)
     repeat(state, "orders", "takes no orders", 1, orders.Orders(state, stored, relays).listen)
     repeat(state, "placing", "cannot place its copies", 1, placing.Placing(state).run)
+    repeat(state, "settings", "cannot change Patroni", 1, lambda: parameters.keep_shared(state))
+    repeat(state, "room", "cannot watch its disk", 0.5, room.Room(state).run)
     repeat(state, "names", "cannot name a database", 10, lambda: placing.list_databases(state))
     repeat(state, "backup", "cannot make a base backup", 10, stored.run)
     repeat(state, "archive", "cannot archive its WAL", 5, lambda: backups.watch_archive(state))

@@ -1,8 +1,10 @@
-"""The parameters of PostgreSQL that `asterias sql set` changes on all copies."""
+"""The parameters of PostgreSQL and Patroni that `asterias sql set` changes on all copies."""
+import json
 import os
 from typing import Any
 
 from . import patroni_api
+from .cluster import Settings
 from .home import Home, Refusal
 from .postgres import Postgres
 from .state import State
@@ -55,3 +57,24 @@ def change(state: State, postgres: Postgres | None, order: dict[str, Any]) -> No
             check(state.home, postgres, name, value)
         changes[name] = value or defaults.get(name)
     patroni_api.ask(state.home, "PATCH", "/config", {"postgresql": {"parameters": changes}})
+
+
+def shared_changes(shared: dict[str, Any], settings: Settings, has_standby: bool) -> dict[str, Any]:
+    """What Patroni's shared settings lack. The limit of temporary files follows the disk, unless an
+    operator has chosen one. The first standby of a single copy is filled before commits need it."""
+    changes: dict[str, Any] = {}
+    limit, own = patroni_api.temp_file_limit(settings), patroni_api.OWN_LIMIT
+    present = shared.get("postgresql", {}).get("parameters", {}).get("temp_file_limit")
+    if present != limit and present in (None, shared.get(own)):
+        changes = {own: limit, "postgresql": {"parameters": {"temp_file_limit": limit}}}
+    is_strict, wants_strict = shared.get("synchronous_mode_strict"), int(settings["copies"]) > 1
+    if is_strict != wants_strict and (is_strict or has_standby):
+        changes["synchronous_mode_strict"] = wants_strict
+    return changes
+
+
+def keep_shared(state: State) -> None:
+    """Needs no commit, because this is how commits that wait go on after --copies 1."""
+    if state.leads() and (shared := json.loads(state.keys.get("config", "{}"))):
+        if changes := shared_changes(shared, state.settings, bool(state.synchronous())):
+            patroni_api.ask(state.home, "PATCH", "/config", changes)

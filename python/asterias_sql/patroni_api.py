@@ -16,6 +16,7 @@ RULES = [
     "hostssl replication asterias_replication all scram-sha-256",
     "host all all all scram-sha-256",
 ]
+OWN_LIMIT = "asterias_temp_file_limit"  # in the shared settings: the last one that a keeper has set
 
 
 def own_parameters(home: Home) -> dict[str, str]:
@@ -32,6 +33,11 @@ def own_parameters(home: Home) -> dict[str, str]:
         "full_page_writes": "on",
         "synchronous_commit": "on",
     }
+
+
+def temp_file_limit(settings: Settings) -> str:
+    """Half of the disk. PostgreSQL counts it in 31 bits of kB."""
+    return f"{min(int(settings['disk_bytes']) >> 21, 2**21 - 1)}MB"
 
 
 def first_shared_settings(settings: Settings) -> dict[str, Any]:
@@ -125,7 +131,9 @@ def configuration(home: Home, settings: Settings, etcd: str, memory_bytes: int) 
     }
     if home.data.exists():  # Patroni must never put an empty database in the place of a lost one
         never = {"method": "never", "never": {"command": "false"}}
-        whole["bootstrap"] = {"dcs": first_shared_settings(settings), **never}
+        shared, limit = first_shared_settings(settings), temp_file_limit(settings)
+        shared[OWN_LIMIT] = shared["postgresql"]["parameters"]["temp_file_limit"] = limit
+        whole["bootstrap"] = {"dcs": shared, **never}
     return whole
 
 

@@ -15,6 +15,8 @@ from .postgres import Postgres
 from .state import State
 
 RESTART_SECONDS = 30  # for which an ended program is left to `asterias sql restart`
+ALONE_SECONDS = 30  # in place of --replace-after, while commits wait for any standby
+PROOF_SECONDS = 5  # for which a commit proves that this copy is the primary
 
 
 @dataclasses.dataclass
@@ -24,6 +26,7 @@ class Node:
     room: int = 0  # bytes that remain beside a new copy
     program: str = ""  # or running, or ended
     follows: bool = False  # it is the primary, or a standby within the bound of lag
+    fails: bool = False  # its program has not stayed up for as long as a node may be away
 
 
 Step = tuple[Literal["add", "remove", "hand over"], int]
@@ -31,6 +34,7 @@ Step = tuple[Literal["add", "remove", "hand over"], int]
 
 def next_step(nodes: list[Node], wanted: int, primary: int, synchronous: set[int]) -> Step | None:
     counted = [n for n in nodes if n.program == "running" and n.state in ("up", "away")]
+    counted = [n for n in counted if not n.fails]
     spare = [n for n in nodes if n.program != "running" and n.state == "up" and n.room >= 0]
     if len(counted) < wanted and spare:
         return "add", max(spare, key=lambda n: (n.program, n.room, -n.number)).number
@@ -63,24 +67,21 @@ class Placing:
         if not state.leads():
             return self.since.clear()
         began, wanted = time.monotonic(), int(state.settings["copies"])
-        self._keep_strictness(wanted)
         synchronous = set(state.synchronous())
         step = next_step(self._survey(), wanted, self.home.node, synchronous)
         if step and step[0] == "remove":
-            # A copy that was frozen may only believe that it is the primary.
-            with Postgres(self.home) as postgres:
-                postgres.replicate()
-            if state.leads() and time.monotonic() - began < 5:
+            if self._is_primary() and time.monotonic() - began < PROOF_SECONDS:
                 self._remove(step[1])
         elif step:
             self._add(step[1]) if step[0] == "add" else hand_over(state, step[1])
 
-    def _keep_strictness(self, wanted: int) -> None:
-        """The first standby of a single copy is filled before commits depend on it."""
-        shared = json.loads(self.state.keys.get("config", "{}"))
-        is_strict = shared.get("synchronous_mode_strict")
-        if shared and is_strict != (wanted > 1) and (is_strict or self.state.synchronous()):
-            patroni_api.ask(self.home, "PATCH", "/config", {"synchronous_mode_strict": wanted > 1})
+    def _is_primary(self) -> bool:
+        """A copy that was frozen may only believe that it is. The commit that proves it must not
+        wait for long, since its standby may be one that this thread has yet to add."""
+        if self.state.commits_wait:
+            return False
+        with Postgres(self.home) as postgres:
+            return postgres.replicates_within(PROOF_SECONDS) and self.state.leads()
 
     def _survey(self) -> list[Node]:
         settings, now, before = self.state.settings, time.monotonic(), self.since
@@ -92,6 +93,9 @@ class Placing:
             self.since[key] = before.get(key, now)
             return now - self.since[key] >= seconds
 
+        patience = int(settings["replace_seconds"])
+        if self.state.commits_wait and not self.state.lags:
+            patience = min(patience, ALONE_SECONDS)
         nodes = {}
         # A node that has restarted is listed twice for a while.
         for host in sorted(page["nodes"], key=lambda host: host["state"] in ("up", "drained")):
@@ -99,8 +103,7 @@ class Placing:
             nodes[host["node"]] = Node(host["node"], host["state"], room)
         for node in nodes.values():
             if node.state not in ("up", "drained"):
-                is_lost = lasts(node, "down", int(settings["replace_seconds"]))
-                node.state = "lost" if is_lost else "away"
+                node.state = "lost" if lasts(node, "down", patience) else "away"
         bound, lags = int(settings["lag_seconds"]), {**self.state.lags, self.home.node: 0}
         for program in page["programs"]:
             if not (name := program["name"].removeprefix(self.home.names)).isdecimal():
@@ -110,6 +113,8 @@ class Placing:
             is_over = has_ended and lasts(node, "ended", RESTART_SECONDS)
             node.program = "ended" if is_over else "running"
             node.follows = program["state"] == "running" and lags.get(node.number, bound) < bound
+            if program["trouble"] and node.state == "up" and not node.follows:
+                node.fails = lasts(node, "failing", patience)
             if not has_ended and any(c["exit_code"] == LACKS_SECRETS for c in program["copies"]):
                 self.link.call("JOB.KILL", program["name"])
         return list(nodes.values())
@@ -119,10 +124,12 @@ class Placing:
         settings = self.state.settings
         description: dict[str, Any] = json.loads(os.environ["SQL_PROGRAM"])
         description |= {name: int(settings[name]) for name in ("memory_bytes", "disk_bytes")}
+        inherited = ("SQL_PROGRAM", "SQL_GENERATION", "JOB_SCRATCH")
         description |= {
             "node": node,
             "token": os.urandom(16).hex(),
-            "env": {name: os.environ[name] for name in ("SQL_PROGRAM", "SQL_GENERATION")},
+            "env": {name: os.environ[name] for name in inherited}
+            | {"SQL_DISK_BYTES": settings["disk_bytes"]},
             "secrets": {
                 "SQL_LOGIN": os.environ["SQL_LOGIN"],
                 "SQL_SECRETS": json.dumps(self.home.secrets),

@@ -67,6 +67,19 @@ class Postgres:
         if self.link.notices:  # a commit whose wait was cancelled succeeds with a warning
             raise Refusal(self.link.notices[0])
 
+    def replicates_within(self, seconds: float) -> bool:
+        """As replicate(), but gives up."""
+        timer = threading.Timer(seconds, self.link.cancel)
+        timer.start()
+        try:
+            self.replicate()
+        except (Refusal, extensions.QueryCanceledError):
+            return False
+        finally:
+            timer.cancel()
+            timer.join()
+        return True
+
     def has_role(self, name: str) -> bool:
         return bool(self.run("select from pg_roles where rolname = %s", name))
 

@@ -15,6 +15,8 @@ from .postgres import Postgres
 
 LEASE_SECONDS = 15
 POSITIONS_KEPT = 3600
+WAIT_SECONDS = 5  # of a commit, from which on it is reported
+DISK_PERCENT_REPORTED = 80
 POSITION = """
     select pg_current_wal_flush_lsn() - '0/0', left(pg_walfile_name(pg_current_wal_lsn()), 8)
     where not pg_is_in_recovery()"""
@@ -22,6 +24,17 @@ STANDBYS = """
     select application_name, replay_lsn - '0/0' from pg_stat_replication
     where state = 'streaming' and replay_lsn is not null and usename = 'asterias_replication'
         and application_name ~ '^node[0-9]+_'"""
+WAITING = """
+    select pid || ' ' || query_start from pg_stat_activity where wait_event = 'SyncRep'"""
+CONFIRMING = """
+    select current_setting('synchronous_standby_names'), count(*) from pg_stat_replication
+    where sync_state = 'sync'"""
+
+
+def standbys_needed(names: str) -> int:
+    """Patroni writes `2 (a,b)`, one name, a star, or nothing."""
+    count = names.partition(" (")[0]
+    return int(count) if count.isdecimal() else int(bool(names))
 
 
 def node_of(member: str) -> int:
@@ -45,6 +58,17 @@ class Positions:
         return next((int(self.seen[-1][1] - then) for then in times), None)
 
 
+class Waits:
+    """Since when each commit has been seen to wait. A busy server always has some short waits."""
+
+    def __init__(self) -> None:
+        self.since: dict[str, float] = {}
+
+    def is_any_long(self, waiting: list[str], now: float) -> bool:
+        self.since = {one: self.since.get(one, now) for one in waiting}
+        return any(now - then >= WAIT_SECONDS for then in self.since.values())
+
+
 class State:
     def __init__(self, home: Home, etcd: Etcd, settings: Settings) -> None:
         self.home, self.etcd, self.link = home, etcd, home.connect(2)
@@ -52,7 +76,8 @@ class State:
         self.keys: dict[str, str] = {}  # of Patroni
         self.role, self.timeline = "starting", 0
         self.lags: dict[int, int] = {}  # by node; only on the primary
-        self.backup_ms = 0
+        self.commits_wait, self.waits = False, Waits()  # likewise
+        self.backup_ms = self.disk_percent = 0
         self.troubles: dict[str, str] = {}
         self.naming = threading.Lock()  # held while the names of databases are changed
         self.postgres: Postgres | None = None
@@ -86,6 +111,7 @@ class State:
         self.role = role
         if role != "primary":
             self.lags, self.positions = {}, Positions()
+            self.commits_wait, self.waits = False, Waits()
         if not self.has_ended:
             self._report()
 
@@ -98,11 +124,20 @@ class State:
         self.timeline = int(rows[0][1], 16)
         lags = {node_of(name): self.positions.lag_of(at) for name, at in postgres.run(STANDBYS)}
         self.lags = {node: lag for node, lag in lags.items() if lag is not None}
+        waiting = [one for (one,) in postgres.run(WAITING)]
+        ((names, confirming),) = postgres.run(CONFIRMING)
+        if confirming < standbys_needed(names):
+            waiting.append("the next one")
+        self.commits_wait = self.waits.is_any_long(waiting, now)
         return "primary" if self.keys.get("leader") == self.home.member else "starting"
 
     def _report(self) -> None:
         report = {"node": self.home.node, "role": self.role, "backup_ms": self.backup_ms}
         report |= {f"trouble_{duty}": text for duty, text in self.troubles.copy().items()}
+        if self.disk_percent >= DISK_PERCENT_REPORTED:
+            report["disk_percent"] = self.disk_percent
+        if self.commits_wait:
+            report["commits_wait"] = 1
         if self.role == "primary":
             report |= {f"lag_{node}": lag for node, lag in self.lags.items()}
             report |= {f"synchronous_{node}": 1 for node in self.synchronous()}

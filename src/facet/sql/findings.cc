@@ -17,16 +17,24 @@ std::vector<admin::Finding> judge(const Server& server, int64_t now_ms) {
     const std::string look =
         "Run asterias sql list " + name + " and asterias logs sql/" + name + "/NODE to see more.";
     const uint64_t wanted = server.setting("copies"), missing = server.missing_copies();
-    if (!server.find(Role::Primary))
+    const Copy* primary = server.find(Role::Primary);
+    if (!primary)
         say(Severity::Critical, "has no primary, so new connections wait",
             "A failover takes half a minute, and needs the last primary or a synchronous "
             "standby. If the cluster has got users or another authority, run asterias sql "
-            "restart. Only if those copies are lost for good, run asterias sql restore. " +
-                look);
+            "restart. If those copies are lost for good, keep this server, and run asterias sql "
+            "restore " +
+                name + " --as NEW_NAME. " + look);
     else if (wanted > 1 && missing == wanted - 1)
         say(Severity::Critical, "has no standby, so its commits wait",
-            "Start a node of its other copies. To go on with one copy, run asterias sql set " +
+            "Start a node of its other copies, or add one with --jobs. To go on with one copy, "
+            "run asterias sql set " +
                 name + " --copies 1.");
+    else if (primary->commits_wait)
+        say(Severity::Critical, "has commits that wait for a standby",
+            "A standby that is lost is passed over within half a minute. If this lasts, look at "
+            "the disks and the network of the standbys. " +
+                look);
     else if (missing > 0)
         say(Severity::Warning,
             "has only " + to_string(wanted - missing) + " of its " + to_string(wanted) + " copies",
@@ -38,11 +46,17 @@ std::vector<admin::Finding> judge(const Server& server, int64_t now_ms) {
                 "lags by " + to_string(*copy.lag_seconds) + " s on " + node +
                     ", so that standby receives no reads",
                 "Look at the disk and the network of that node.");
+        if (copy.disk_percent != 0)
+            say(Severity::Warning,
+                "has used " + to_string(copy.disk_percent) + " % of its disk on " + node +
+                    ", and that copy stops at 100 %",
+                "Run asterias sql set " + name +
+                    " with a larger --disk, and then asterias sql restart " + name + ".");
         for (const std::string& trouble : copy.troubles)
             say(Severity::Warning, "on " + node + " " + trouble, look);
     }
     const uint64_t age = server.backup_age_seconds(now_ms);
-    if (server.find(Role::Primary) && age / 2 > server.setting("backup_seconds"))
+    if (primary && age / 2 > server.setting("backup_seconds"))
         say(Severity::Warning, "has made no base backup for " + to_string(age / 60) + " min",
             "Run asterias sql backup " + name + ".");
     return found;
@@ -55,8 +69,7 @@ std::string obstacle_to_removal(const Servers& servers, uint64_t node) {
             if (copy.node == node)
                 return "node " + number + " has a copy of the PostgreSQL server " + server.name +
                        ". Run asterias node drain " + number +
-                       ", and wait until asterias sql list no longer shows it. With --force, that "
-                       "copy is lost";
+                       ", and wait until asterias sql list no longer shows it";
     return {};
 }
 

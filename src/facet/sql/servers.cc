@@ -37,6 +37,8 @@ void read_copies(const names::Instances& all, Server& server) {
             if (primary->attribute("synchronous_" + std::to_string(copy.node)))
                 copy.role = Role::Synchronous;
         }
+        copy.commits_wait = one == primary && one->attribute("commits_wait") != nullptr;
+        copy.disk_percent = number_in(one->attribute("disk_percent")).value_or(0);
         for (const auto& [name, value] : one->attributes)
             if (name.starts_with("trouble_")) copy.troubles.push_back(value);
         server.backup_ms =

@@ -31,6 +31,8 @@ struct Copy {
     Role role = Role::Starting;
     std::optional<uint64_t> lag_seconds{};  // of a standby that follows the primary
     std::vector<std::string> troubles{};
+    bool commits_wait = false;  // on the primary: for some seconds, or the next one would
+    uint64_t disk_percent = 0;  // of its limit, or 0 while that is far away
 
     bool is_at(const Copy& other) const { return address == other.address && port == other.port; }
 };

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "facet/sql/archive.h"
 #include "facet/sql/findings.h"
 
 namespace asterias::sql {
@@ -93,6 +94,37 @@ TEST_F(SqlServers, FindingsFollowTheCopiesAndTheLastBackup) {
     report(1, "primary", {{"lag_2", "0"}, {"lag_3", "0"}, {"backup_ms", "60000"}});
     EXPECT_EQ(said(180'000), "");
     EXPECT_TRUE(said(240'000).contains("no base backup for 3 min"));
+}
+
+TEST_F(SqlServers, CommitsThatWaitAreCriticalAlthoughAStandbyFollows) {
+    report(2, "standby", {{"commits_wait", "1"}});
+    report(1, "primary", {{"lag_2", "0"}});
+    EXPECT_EQ(judge(shop(), 0).at(0).severity, admin::Severity::Warning);
+    report(1, "primary", {{"lag_2", "0"}, {"commits_wait", "1"}});
+    EXPECT_EQ(judge(shop(), 0).at(0).severity, admin::Severity::Critical);
+    EXPECT_TRUE(said().contains("commits that wait"));
+}
+
+TEST_F(SqlServers, ADiskThatFillsIsNamedBeforeItsCopyStops) {
+    report(2, "standby", {{"disk_percent", "83"}});
+    EXPECT_TRUE(said().contains("83 % of its disk on node 2"));
+}
+
+TEST(SqlArchive, NeedsABaseBackupAndAllWalBehindIt) {
+    using Names = std::vector<std::string>;
+    const Names bases{"100-000000010000000000000002.tar.gz", "200-0000000100000000000000FF.tar.gz"};
+    const Names wal{"0000000100000000000000FF.gz", "00000002.history.gz",
+                    "000000020000000100000000.gz", "000000020000000100000001.gz"};
+    const std::string last = "000000020000000100000001";
+    EXPECT_EQ(lack_of_archive(bases, wal, last), "");
+    EXPECT_EQ(lack_of_archive({}, wal, last), "it has no base backup");
+    EXPECT_EQ(lack_of_archive({"stray"}, wal, last), "it has no base backup");
+    EXPECT_NE(lack_of_archive(bases, wal, ""), "");
+    for (size_t lost = 0; lost < wal.size(); ++lost) {
+        Names rest = wal;
+        rest[lost].insert(rest[lost].size() - 3, ".partial");
+        EXPECT_NE(lack_of_archive(bases, rest, last), "") << wal[lost];
+    }
 }
 
 }  // namespace

@@ -34,9 +34,7 @@ bool is_whole(const Server& server) {
 Outcome<> expect_unused(Site& site, const std::string& name) {
     TRY(site.checked(check_name(name)));
     if (!TRY(site.servers()).of_database(name)) return {};
-    return site.fail(
-        app::kCheckFailed,
-        "the database " + name + " exists; choose another name, or run asterias sql drop first");
+    return site.fail(app::kCheckFailed, "the database " + name + " exists; choose another name");
 }
 
 // No node has the number 0, so this only fails if the user lacks the right.
@@ -261,14 +259,17 @@ Outcome<> restart_copy(Site& site, const Server& server, const Login& login, uin
 Outcome<std::vector<uint64_t>> nodes_to_restart(Site& site, const Server& server) {
     const json::Value all = TRY(site.jobs.list(prefix_of(server.name), true));
     std::map<uint64_t, uint64_t> room;
-    for (const json::Value& node : all.array("nodes"))
+    std::set<uint64_t> members;  // the program of a removed node cannot start again
+    for (const json::Value& node : all.array("nodes")) {
+        members.insert(node.number("node"));
         if (node.string("state") == "up")
             room[node.number("node")] = node.number("memory_bytes") - node.number("used_bytes");
+    }
     std::vector<uint64_t> nodes;
     for (const json::Value& program : all.array("programs")) {
         const uint64_t node =
             std::atoll(program.string("name").c_str() + prefix_of(server.name).size());
-        if (!program.boolean("restart") || node == 0) continue;
+        if (!program.boolean("restart") || !members.contains(node)) continue;
         const uint64_t held =
             program.string("state") == "running" ? program.number("memory_bytes") : 0;
         if (!room.contains(node) && held != 0)
@@ -303,9 +304,11 @@ Outcome<> restore(Site& site, const Options& options) {
     const Servers all = TRY(site.servers());
     const Server* source = all.of_database(options.name);
     if (source && server.name == options.name)
-        return site.fail(app::kCheckFailed, options.name +
-                                                " exists; restore it beside itself with --as "
-                                                "NAME, or run asterias sql drop first");
+        return site.fail(
+            app::kCheckFailed,
+            options.name +
+                " exists; restore it beside itself with --as NAME. If only its name has come back "
+                "with asterias restore, see docs/operate/sql-restore.md");
     TRY(expect_unused(site, server.name));
     if (const auto kept = source ? site.try_archive(*source) : ""; !kept)
         site.caller.tell("the backups may lack the last commits: " + kept.error().context);
@@ -389,9 +392,11 @@ Outcome<> drop(Site& site, const Options& options) {
         TRY(site.order(server.name, json::Object().add("verb", "drop").add("database", name)));
     if (is_server && !options.with_backups && !server.is_dropped())
         if (const auto kept = site.try_archive(server); !kept && !options.is_forced)
-            return site.fail(app::kRefused,
-                             "the backups may lack the last commits: " + kept.error().context +
-                                 ". Mend that, or add --force");
+            return site.fail(
+                app::kRefused,
+                "the backups may lack the last commits: " + kept.error().context +
+                    ". Mend that first, since only the copies have those commits. With --force, "
+                    "they are lost for good");
     if (is_server && !only_backups) TRY(remove_server(site, server));
     if (options.with_backups) TRY(site.checked(site.files.remove_all(files_of(name))));
     site.print(json::Object().add("dropped", name),

@@ -78,8 +78,11 @@ job::Spec program_of(const Server& server, const Login& login, uint64_t node) {
         .grace_ms = kGraceMs,
         .disk_bytes = server.setting("disk_bytes")};
     // With the first, the primary starts further copies.
+    const std::string generation = std::to_string(server.setting("generation"));
     spec.environment = {{"SQL_PROGRAM", job::json_of(spec)},
-                        {"SQL_GENERATION", std::to_string(server.setting("generation"))}};
+                        {"SQL_GENERATION", generation},
+                        {"SQL_DISK_BYTES", std::to_string(spec.disk_bytes)},
+                        {"JOB_SCRATCH", generation + "/postgres/base/pgsql_tmp"}};
     spec.secrets = {{"SQL_LOGIN", login.document}};
     for (const auto& [name, text] : package())
         spec.inputs.push_back({name, Bytes::literal(text)});

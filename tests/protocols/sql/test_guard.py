@@ -71,6 +71,38 @@ for guard.plain_call in (plain, behind_a_failover):
     assert done.stdout == "old\nfree\n", done.stderr
 
 
+def test_commits_stop_waiting_only_for_a_standby_that_is_gone_and_cannot_be_promoted(cluster):
+    script = """
+import json
+from types import SimpleNamespace as Some
+guard.plain_choice = lambda ha: None
+own = member("node1_a")
+for names, leader, recorded, is_strict in (
+    ("2 (node2_b,node3_c)", "node1_a", "node2_b", True),
+    ("2 (node2_b,node3_c)", "node1_a", "node2_b,node3_c", True),
+    ("2 (node2_b,node3_c)", "node3_c", None, True),
+    ("node2_b", "node1_a", None, True),
+    ("node3_c", "node1_a", None, True),
+    ("*", "node1_a", None, True),
+    ("*", "node1_a", None, False),
+):
+    own._client.put(own.sync_path, json.dumps({"leader": leader, "sync_standby": recorded}))
+    changes = []
+    postgres = Some(
+        name="node1_a",
+        synchronous_standby_names=lambda: names,
+        pg_stat_replication=lambda: [{"application_name": "node2_b"}],
+        sync_handler=Some(set_synchronous_standby_names=changes.append),
+    )
+    shared = Some(config=Some(data={"synchronous_mode_strict": is_strict}))
+    guard.Ha.process_sync_replication(Some(state_handler=postgres, cluster=shared, dcs=own))
+    print(*changes or ["stays"])
+"""
+    done = play(cluster.nodes[0], script)
+    expected = ["['node2_b']", "stays", "stays", "stays", "['*']", "stays", "[]"]
+    assert done.stdout.split() == expected, done.stderr
+
+
 def test_a_lease_outlives_its_token(cluster):
     script = """
 import redis

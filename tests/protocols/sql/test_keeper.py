@@ -1,15 +1,18 @@
 """The decisions of a keeper, and its outbox without a PostgreSQL."""
+import json
 import random
 import sys
+from types import SimpleNamespace
+from typing import Any
 
 import pytest
 from _cluster import ROOT
 
 sys.path.insert(0, str(ROOT / "python"))
-from asterias_sql import backups, outbox  # noqa: E402
+from asterias_sql import backups, outbox, parameters, placing, room  # noqa: E402
 from asterias_sql.connection import Access, AsteriasError, Connection, fields  # noqa: E402
 from asterias_sql.placing import Node, next_step  # noqa: E402
-from asterias_sql.state import Positions  # noqa: E402
+from asterias_sql.state import Positions, Waits, standbys_needed  # noqa: E402
 
 
 def test_a_copy_goes_only_when_enough_others_follow(seed):
@@ -40,6 +43,94 @@ def test_a_copy_goes_only_when_enough_others_follow(seed):
         assert not step, "the steps come to an end"
         placed = sum(n.program == "running" and n.state in ("up", "away") for n in nodes)
         assert placed >= min(wanted, sum(node.state == "up" for node in nodes))
+
+
+class Registry:
+    """The programs of a server whose primary is on node 1, as JOB.LIST shows them."""
+
+    def __init__(self, nodes: dict[int, str], programs: dict[int, str | None]) -> None:
+        memory = {"memory_bytes": 9, "used_bytes": 0}
+        running = {"state": "running", "copies": []}
+        self.page = {
+            "nodes": [{"node": node, "state": state, **memory} for node, state in nodes.items()],
+            "programs": [{"name": f"s/{n}", "trouble": t, **running} for n, t in programs.items()],
+        }
+
+    def call(self, *words: str) -> str:
+        assert words[0] == "JOB.LIST", "nothing is removed"
+        return json.dumps(self.page)
+
+
+def nodes_added(monkeypatch: Any, registry: Registry, times: list[int], waits: bool) -> list[int]:
+    """By a primary without a standby, which places its copies at each of the times."""
+    state: Any = SimpleNamespace(
+        home=SimpleNamespace(node=1, names="s/", connect=lambda: registry),
+        settings={"copies": 2, "memory_bytes": 1, "lag_seconds": 5, "replace_seconds": 300},
+        **{"leads": lambda: True, "synchronous": dict, "keys": {}, "lags": {}},
+        commits_wait=waits,
+    )
+    added: list[int] = []
+    monkeypatch.setattr(placing, "Postgres", lambda _: pytest.fail("this commit would wait"))
+    monkeypatch.setattr(placing.Placing, "_add", lambda _, node: added.append(node))
+    keeper = placing.Placing(state)
+    for now in times:
+        monkeypatch.setattr(placing, "time", SimpleNamespace(monotonic=lambda at=now: at))
+        keeper.run()
+    return added
+
+
+def test_a_primary_without_standbys_waits_for_no_commit_before_it_adds_one(monkeypatch):
+    programs = dict.fromkeys([1, 2, 3])
+    assert nodes_added(monkeypatch, Registry({1: "up"}, programs), [0], True) == []
+    assert nodes_added(monkeypatch, Registry({1: "up", 4: "up"}, programs), [0], True) == [4]
+
+
+@pytest.mark.parametrize("state, trouble", [("down", None), ("up", "ends again and again")])
+def test_a_standby_that_stays_away_is_replaced_and_sooner_if_commits_wait(
+    monkeypatch, state, trouble
+):
+    registry = Registry({1: "up", 2: state, 3: "up"}, {1: None, 2: trouble})
+    for waits, seconds in (False, 300), (True, 30):
+        assert nodes_added(monkeypatch, registry, [0, seconds - 1], waits) == []
+        assert nodes_added(monkeypatch, registry, [0, seconds], waits) == [3]
+
+
+def test_only_a_commit_that_waits_for_long_is_reported():
+    waits = Waits()
+    assert not any(waits.is_any_long([f"commit {now}"], now) for now in range(20))
+    assert [waits.is_any_long(["a", f"{now}"], now) for now in (20, 24, 25)] == [False, False, True]
+    assert not waits.is_any_long([], 26)
+    assert [standbys_needed(names) for names in ("", "*", "node2_a", "2 (a,b)")] == [0, 1, 1, 2]
+
+
+def test_patronis_settings_follow_those_of_the_server():
+    def changes(limit, copies=3, has_standby=True, is_strict=True):
+        shared = {"synchronous_mode_strict": is_strict, "asterias_temp_file_limit": "1024MB"}
+        shared["postgresql"] = {"parameters": {"temp_file_limit": limit}}
+        settings = {"copies": copies, "disk_bytes": 4 << 30}
+        return parameters.shared_changes(shared, settings, has_standby)
+
+    for own in None, "1024MB":
+        assert changes(own)["postgresql"] == {"parameters": {"temp_file_limit": "2048MB"}}
+    assert changes("2048MB") == changes("-1") == {}
+    assert changes("-1", copies=1, has_standby=False) == {"synchronous_mode_strict": False}
+    assert changes("-1", has_standby=False, is_strict=False) == {}
+    assert changes("-1", is_strict=False) == {"synchronous_mode_strict": True}
+
+
+def test_only_growth_that_is_about_to_fill_the_disk_ends_a_statement(tmp_path):
+    for name in "base/5/1259", "base/pgsql_tmp/pgsql_tmp7.0", "base/pgsql_tmp/pgsql_tmp7.1.set/a":
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_bytes(random.randbytes(65536))
+    use = room.measure(tmp_path, 4 * 65536)
+    assert (use.lasting, use.temporary) == (65536, {7: 2 * 65536}) and use.room <= 65536
+    large = 100 << 20
+    before = room.Use(0, 0, 0, {7: large, 8: large})
+    grown = {7: 2 * large, 8: large, 9: 4096}
+    assert room.spilling(before, room.Use(1, 0, 0, grown)) == [7]
+    assert room.fills_soon(before, room.Use(1, 3 * large, 0, grown), 1)
+    assert not room.fills_soon(before, room.Use(1, 9 * large, 0, grown), 1)
+    assert not room.fills_soon(before, room.Use(1, -1, 0, before.temporary), 1)
 
 
 def test_lag_counts_from_when_the_primary_went_on():

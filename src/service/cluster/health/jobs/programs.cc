@@ -4,6 +4,17 @@
 #include "wire/json/json.h"
 
 namespace asterias::node {
+namespace {
+
+// The copies of PostgreSQL are the programs sql/SERVER/NODE.
+const char* way_for(const std::string& program) {
+    return program.starts_with("sql/")
+               ? ". To give a PostgreSQL server more --disk or --memory, run asterias sql set, "
+                 "and then asterias sql restart."
+               : " or kill the program.";
+}
+
+}  // namespace
 
 port::Task<std::vector<admin::Finding>> find_troubled_programs(ClusterAccess& access) {
     constexpr uint64_t kProgramsNamed = 5;
@@ -20,7 +31,7 @@ port::Task<std::vector<admin::Finding>> find_troubled_programs(ClusterAccess& ac
         found.push_back({access.self(), own->group(), own->name,
                          "the program " + name + " " + program.string("trouble"),
                          "Run asterias ps " + name + " and asterias logs " + name +
-                             " to see more, and remove the cause or kill the program.",
+                             " to see more, and remove the cause" + way_for(name),
                          admin::Severity::Warning});
     }
     co_return found;

@@ -1,0 +1,141 @@
+#!/usr/bin/python3
+"""Whatever stalls a PostgreSQL server, it goes on by itself or after the step that `why` names, and
+has every commit. The arguments choose among the scenarios."""
+import contextlib
+import glob
+import pathlib
+import signal
+import sys
+import time
+
+import psycopg2
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests"))
+from _cluster import Cluster, Node, kill_together  # noqa: E402
+from _machines import send  # noqa: E402
+from _sql import PATIENCE, Ledger, Site, ask, at, family_of  # noqa: E402
+from _tap import poll  # noqa: E402
+
+SPILL = """
+    with wide as materialized (select repeat('x', 100000) || g from generate_series(1, 30000) g)
+    select count(*), pg_sleep(30) from wide"""
+FILL = """
+    create temp table wide as select repeat('x', 1900) from generate_series(1, 20) a, generate_series(1, 80000) b"""
+
+
+def await_finding(site: Site, words: str) -> str:
+    def look() -> str:
+        said = str(site.run("why", code=None).stdout)
+        return said if words in said else ""
+
+    return str(poll(look, PATIENCE, f"the finding '{words}'"))
+
+
+def open_ledger(site: Site, url: str, node: Node) -> Ledger:
+    site.run("sql", "outbox", "shop", "--queue", "paid")
+    return Ledger(psycopg2.extensions.make_dsn(url, **at(node.sql)), [node.sql], pause=0.2)
+
+
+def check(ledger: Ledger, node: Node) -> None:
+    with node.resp_client(60) as client:
+        ledger.check(client)
+
+
+def lose_standbys(site: Site) -> None:
+    """One is lost as it joins, and then the last one, whose node has no successor."""
+    url = site.create("shop", "--copies", 2, "--memory", "512MiB")
+    roles = site.whole()
+    (third,) = set(site.nodes) - set(roles.values())
+    with open_ledger(site, url, roles["primary"]) as ledger:
+        site.run("sql", "set", "shop", "--copies", 3)
+        names = "show synchronous_standby_names"
+        poll(lambda: ask(ledger.url, names)[0].startswith("2 "), PATIENCE, "the second standby")
+        send(family_of(third.process.pid), signal.SIGKILL)
+        third.kill()
+        ledger.goes_on()
+        third.start()
+        site.whole()
+        standbys = [node.process.pid for node in site.nodes if node is not roles["primary"]]
+        frozen = [pid for node in standbys for pid in family_of(node)[2:]]
+        send(frozen, signal.SIGSTOP)
+        try:
+            await_finding(site, "commits")
+            assert "--copies 1" in await_finding(site, "has no standby")
+            poll(lambda: ask(ledger.url, names) == ["*"], PATIENCE, "the star")
+            site.run("sql", "set", "shop", "--copies", 1)
+            ledger.goes_on()
+        finally:
+            send(frozen, signal.SIGKILL)
+    check(ledger, roles["primary"])
+
+
+def recover(site: Site, role: str) -> None:
+    url = site.create("shop", "--memory", "512MiB")
+    survivor = site.whole()[role]
+    lost = [number for number in (1, 2, 3) if number != survivor.number]
+    nodes = [site.numbered(number) for number in lost]
+    with open_ledger(site, url, survivor) as ledger:
+        ledger.goes_on()
+        kill_together(nodes)
+        await_finding(site, "asterias recover")
+        site.run("recover", "--stopped", ",".join(map(str, lost)))
+        assert "add one with --jobs" in await_finding(site, "its commits wait")
+        site.add_node()
+        ledger.goes_on()
+        site.run("sql", "set", "shop", "--copies", 2)
+        site.whole()
+        site.run("sql", "restart", "shop")
+        ledger.goes_on()
+    # The recovery may have lost messages of the queue, but no row.
+    assert not {number for number, _, _ in ledger.acknowledged} - set(ask(ledger.url, "table paid"))
+
+
+def recover_the_primary(site: Site) -> None:
+    recover(site, "primary")
+
+
+def recover_a_standby(site: Site) -> None:
+    recover(site, "synchronous")
+
+
+def expect_failure(url: str, text: str) -> None:
+    try:
+        ask(url, text)
+    except psycopg2.Error as error:
+        return print(f"figure: a query has failed with: {str(error).splitlines()[0]}")
+    raise AssertionError(f"this has fitted: {text}")
+
+
+def fill_the_disk(site: Site) -> None:
+    url = site.create("shop", "--copies", 1, "--disk", "2GiB", "--memory", "512MiB")
+    node = site.whole()["primary"]
+    with open_ledger(site, url, node) as ledger:
+        started = ask(url, "select pg_postmaster_start_time()")
+        assert ask(url, "show temp_file_limit") == ["1GB"]
+        expect_failure(url, SPILL)
+        site.run("sql", "set", "shop", "--parameter", "temp_file_limit=-1")
+        poll(lambda: ask(url, "show temp_file_limit") == ["-1"], PATIENCE, "no limit")
+        for text in SPILL, FILL:
+            expect_failure(url, text)
+        assert ask(url, "select pg_postmaster_start_time()") == started, "the copy was killed"
+        # Temporary files that no query gives back.
+        (folder,) = glob.glob(f"{node.data}/programs/*/*/postgres/base/pgsql_tmp")
+        with contextlib.suppress(FileNotFoundError), open(f"{folder}/left", "wb") as left:
+            for _ in range(2100):
+                left.write(bytes(1 << 20))
+        poll(lambda: not glob.glob(f"{folder}/left"), PATIENCE, "the deletion")
+        ledger.goes_on()
+    check(ledger, node)
+
+
+def main() -> None:
+    for scenario in lose_standbys, recover_the_primary, recover_a_standby, fill_the_disk:
+        if scenario.__name__ in sys.argv or len(sys.argv) == 1:
+            began = time.monotonic()
+            with Site(Cluster(nodes=1 if scenario is fill_the_disk else 3)) as site:
+                scenario(site)
+            print(f"figure: {scenario.__name__}: {time.monotonic() - began:.0f} s")
+
+
+if __name__ == "__main__":
+    main()
