@@ -100,7 +100,7 @@ Result<void> expect_no_profile(const std::string& path) {
     if (::stat(path.c_str(), &facts) != 0) return {};
     return fail(Errc::AlreadyExists, "the profile " + path +
                                          " exists, and may hold the only password of another "
-                                         "cluster. Remove it, or name a new file with --profile");
+                                         "cluster. Rename it, or name a new file with --profile");
 }
 
 }  // namespace asterias::app

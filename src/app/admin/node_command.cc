@@ -169,7 +169,10 @@ private:
             caller.tell(name + " holds no copies. Next: asterias node remove " + number_ +
                         ", or, to use it again, asterias node cancel " + number_);
         if (op_ == "remove")
-            caller.tell(name + " is removed. Its process ends, and its directory can be deleted");
+            caller.tell(
+                name +
+                " is removed. Its process ends. Before you delete its directory, save what you "
+                "need from the folder `programs` there, which no other node has");
         if (op_ == "move")
             caller.tell("now start " + name + " with its directory at " +
                         call_.arguments.text("to"));

@@ -217,11 +217,14 @@ Result<void> Bootstrap::use_own_key() {
     const auto pinned = trust.keys.find(identity_.node);
     if (pinned == trust.keys.end()) return {};
     if (!keyring || keyring->node_key() != pinned->second)
-        return fail(Errc::Corrupt,
-                    options_.directory + "/tls/node.key is missing, or is not the key of node " +
-                        to_string(identity_.node) +
-                        ". Put the file back, or start on an empty directory with --replace " +
-                        to_string(identity_.node) + " and a token of asterias secure token.");
+        return fail(
+            Errc::Corrupt,
+            options_.directory + "/tls/node.key is missing, or is not the key of node " +
+                to_string(identity_.node) +
+                ". Put the file back, or start on another, empty directory with --replace " +
+                to_string(identity_.node) +
+                " and a token of asterias secure token. Keep this directory, since it may hold "
+                "data that no other node has.");
     keyring->follow(policy_of(trust, identity_));
     return {};
 }

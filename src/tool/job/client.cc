@@ -253,7 +253,8 @@ JobClient::Outcome<void> JobClient::erase(const std::string& name) {
         text += "node " + std::to_string(node) + " may still have a directory (" + why + "); ";
     if (text.empty()) return {};
     return std::unexpected(
-        caller_.fail(kFailed, text + "repeat asterias kill " + name + " --erase later"));
+        caller_.fail(kFailed, text + "repeat asterias kill " + name +
+                                  " --erase later, unless a new program has that name by then"));
 }
 
 }  // namespace asterias::app

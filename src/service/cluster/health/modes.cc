@@ -137,9 +137,9 @@ private:
                        "Before anything else, stop this node and back up its directory. Then see "
                        "docs/operate/recover.md, A copy of an ap keyspace is damaged.");
         say(Severity::Warning, what,
-            "The other owners serve its keys. To make the copy anew, let an empty directory take "
-            "the place of this node (docs/operate/recover.md, A copy of an ap keyspace is "
-            "damaged).");
+            "The other owners serve its keys. To make the copy anew, see docs/operate/recover.md, "
+            "A copy of an ap keyspace is damaged. Keep the directory of this node, since it may "
+            "hold other data that no other node has.");
     }
 
     void ring_copies_away(const ap::CopyState& state) {
@@ -227,7 +227,8 @@ std::string ring_obstacle(const catalogue::Catalogue& catalogue, const Keyspace&
                ". Start each, or run asterias node remove " + to_string(awaited.front());
     if (given_up.empty() || given_up.size() + lost < k.ring.owners) return {};
     return "some keys of " + k.name + " have their only copies on " + named_nodes(given_up) +
-           ". Start each. To give these keys up, let an empty directory take its place (asterias "
+           ". Start each. Only if its disk is lost, and these keys with it, let an empty "
+           "directory take its place (asterias "
            "serve --replace " +
            to_string(given_up.front()) + ")";
 }

@@ -197,8 +197,9 @@ port::Task<Result<std::string>> free_folder(port::Disk& disk, std::string direct
             !std::ranges::binary_search(*names, name))
             co_return name;
     co_return fail(Errc::Conflict, "it already holds the files of " + std::to_string(kSetAsideMax) +
-                                       " repairs. Check the disk, and delete the folders " +
-                                       directory + "/" + std::string(kSetAsidePrefix) + "*");
+                                       " repairs. Check the disk, and move the folders " +
+                                       directory + "/" + std::string(kSetAsidePrefix) +
+                                       "* to another one");
 }
 
 port::Task<Result<void>> decide_renewal(port::Shard& shard, std::string directory,

@@ -67,21 +67,23 @@ void IdentityStore::fence(NodeId by, const std::string& why) {
 std::string IdentityStore::fenced_text() const {
     if (is_removal(identity_.fenced))
         return identity_.fenced +
-               ", and its data is on other nodes. This directory can be deleted. To use the "
+               ", and the cluster no longer uses this directory. Before you delete it, save what "
+               "you need from its folder `programs`, which no other node has. To use the "
                "machine again, start it on an empty directory with --join HOST.";
     if (identity_.fenced == was_left_out(identity_.node))
         return identity_.fenced +
                " (asterias recover). The cluster has gone on without this directory, which can "
-               "never take part again. To use the machine, start it on an empty directory with "
+               "never take part again. Keep it, since it may hold writes that reached no "
+               "survivor. To use the machine, start it on another, empty directory with "
                "--join HOST.";
     const std::string node = to_string(identity_.node);
     return identity_.fenced +
            "\nThis directory must not take part again, and restarting it does not help. If node " +
            node +
            " has another directory that it used last, start the node on that one. Otherwise, end "
-           "every process that uses a copy of this directory. Then start the node on an empty "
-           "directory with --join HOST:PORT --replace " +
-           node + ".";
+           "every process that uses a copy of this directory. Then start the node on another, "
+           "empty directory with --join HOST:PORT --replace " +
+           node + ". Keep this one, since it may hold data that no other node has.";
 }
 
 }  // namespace asterias::node

@@ -10,13 +10,13 @@ bool Quarantine::judge(LogIndex index) {
         poison_.reset();
     }
     if (!poison_ || index < poison_->index || poison_->failures < kPoisonFailuresMax) return false;
-    group_.stop(
-        "entry " + to_string(index) + " could not be applied here in " +
-        std::to_string(poison_->failures) + " attempts: " + poison_->why +
-        ". It is not tried again, and the group continues without this replica. Remove this "
-        "replica and add it again. Or delete the file " +
-        group_.parts.directory + "/" + poison_name(group_.id()) +
-        ", and start a version of asterias that can apply the entry.");
+    group_.stop("entry " + to_string(index) + " could not be applied here in " +
+                std::to_string(poison_->failures) + " attempts: " + poison_->why +
+                ". It is not tried again, and the group continues without this replica. If "
+                "another replica has applied the entry, remove this one and add it again. "
+                "Otherwise keep it, delete the file " +
+                group_.parts.directory + "/" + poison_name(group_.id()) +
+                ", and start a version of asterias that can apply the entry.");
     return true;
 }
 

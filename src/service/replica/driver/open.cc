@@ -23,14 +23,16 @@ bool install_happened(const journal::RecoveredGroup& recovered, const Applied& a
 Result<void> check_together(GroupId group, const raft::Recovered& core) {
     const LogIndex last = core.entries.empty() ? core.log_start : core.entries.back().index;
     if (core.applied > last)
-        return fail(Errc::Corrupt,
-                    "the journal of this node ends at entry " + to_string(last) + " of group " +
-                        to_string(group) + ", but its engine has already applied entry " +
-                        to_string(core.applied) +
-                        ". The journal was damaged, or belongs to another directory. Put back the "
-                        "directory `journal-*` that the node used last. If it is lost, remove the "
-                        "copies of this node from their keyspaces (asterias replica remove), and "
-                        "start it on an empty directory with --replace");
+        return fail(
+            Errc::Corrupt,
+            "the journal of this node ends at entry " + to_string(last) + " of group " +
+                to_string(group) + ", but its engine has already applied entry " +
+                to_string(core.applied) +
+                ". The journal was damaged, or belongs to another directory. Put back the "
+                "directory `journal-*` that the node used last. If it is lost, remove the "
+                "copies of this node from their keyspaces (asterias replica remove), and "
+                "start it on another, empty directory with --replace. Keep this one, since it may "
+                "hold data that no other node has");
     if (core.applied < core.log_start)
         return fail(Errc::Corrupt,
                     "the engine of this node ends at entry " + to_string(core.applied) +
