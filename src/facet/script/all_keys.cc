@@ -1,4 +1,5 @@
-// DBSIZE, KEYS, RANDOMKEY and SCAN in a script. They see the keys of its keyspace, with its writes.
+// DBSIZE, KEYS, RANDOMKEY and SCAN in a script. They see the keys of its group, with its writes.
+// They end the script if the answer could depend on the keys of another group.
 #include <charconv>
 
 #include "base/glob.h"
@@ -23,6 +24,54 @@ struct Walk {
     size_t most = SIZE_MAX;   // keys to look at
     std::string_view type{};  // or empty for all
 };
+
+// What all keys that match have at their beginning.
+struct Stem {
+    std::string text;
+    bool is_whole = true;  // the pattern has no wildcard
+};
+
+Stem stem_of(std::string_view pattern) {
+    Stem stem;
+    for (size_t i = 0; i < pattern.size(); ++i) {
+        if (std::string_view("*?[").contains(pattern[i])) return {stem.text, false};
+        i += pattern[i] == '\\' && i + 1 < pattern.size();
+        stem.text += pattern[i];
+    }
+    return stem;
+}
+
+bool serves_all(const ScriptHost& host, const Stem& stem) {
+    if (stem.is_whole) return host.sequence->records().serves(stem.text);
+    return !host.serves_all_with || host.serves_all_with(stem.text);
+}
+
+// KEYS and SCAN show a user only the keys that its rights name.
+bool serves_all_of_user(const ScriptRun& script, const Stem& asked) {
+    if (!script.rules) return false;
+    const auto selectors = users::decode_selectors(Bytes::copy(script.limits.rights));
+    for (const users::Selector& selector : selectors.value_or(users::Selectors()))
+        for (const users::Pattern& pattern : selector.patterns) {
+            const Stem own = stem_of(pattern.glob);
+            const bool meets = own.text.starts_with(asked.text) || asked.text.starts_with(own.text);
+            if (pattern.space == users::Space::Key && meets && !serves_all(script.host, own))
+                return false;
+        }
+    return true;
+}
+
+// The pattern is that of KEYS or SCAN.
+void require_all_keys(const ScriptRun& script, resp::CommandId command,
+                      std::optional<std::string_view> pattern = {}) {
+    if (script.host.is_on_loop) throw MustWait{};
+    const Stem stem = stem_of(pattern.value_or("*"));
+    if (serves_all(script.host, stem) || (pattern && serves_all_of_user(script, stem))) return;
+    throw Aborted{error_of(
+        "CROSSKEYSPACE nothing was done: the '" + std::string(resp::command_spec(command).name) +
+        "' of the script would miss the keys of another keyspace or partition. Send it as a command "
+        "of its own, or use a pattern that begins with the keyspace and the hash tag of the "
+        "script's KEYS")};
+}
 
 // Calls `take` with each key that is wanted. Returns the user key to go on with, unless it is done.
 template <typename Take>
@@ -63,6 +112,7 @@ std::optional<Bytes> walk_keys(ScriptRun& script, Walk walk, Take take) {
 std::pair<Reply, std::optional<Bytes>> list_keys(ScriptRun& script, resp::CommandId command,
                                                  const Walk& walk) {
     if (walk.pattern.size() > kGlobBytesMax) return {Reply::error(kGlobTooLong), {}};
+    require_all_keys(script, command, walk.pattern);
     Reply keys = Reply::list();
     size_t bytes = 0;
     auto next = walk_keys(script, walk, [&](const Bytes& key) {
@@ -129,12 +179,15 @@ Reply read_all_keys(ScriptRun& script, const resp::CommandSpec& spec, const resp
     if (spec.id == resp::CommandId::Scan) return scan_keys(script, words);
     if (spec.id == resp::CommandId::Keys)
         return list_keys(script, spec.id, {.pattern = words[1].view()}).first;
+    if (spec.id == resp::CommandId::DbSize) require_all_keys(script, spec.id);
     Prng random(script.seed());
     uint64_t count = 0;
     Reply chosen = Reply::nil();
     walk_keys(script, {}, [&](const Bytes& key) {
         if (random.below(++count) == 0) chosen = Reply::bulk(key);
     });
+    // Any key is a right answer of RANDOMKEY, but "none" may be a wrong one.
+    if (count == 0) require_all_keys(script, spec.id);
     return spec.id == resp::CommandId::DbSize ? Reply::number(static_cast<int64_t>(count)) : chosen;
 }
 

@@ -29,6 +29,8 @@ struct ScriptHost {
     bool is_on_loop = false;
     bool stores_sources = true;   // the keyspace is `default`
     bool serves_all_keys = true;  // there is no other keyspace
+    // Whether the group has every key that begins so. Null if it has all keys, and on the loop.
+    std::function<bool(std::string_view prefix)> serves_all_with{};
     std::function<uint64_t(const Published&)> count_listeners{};
     std::shared_ptr<const ScanPlaces> known_places{};
 

@@ -99,6 +99,9 @@ Reply ScriptRun::call_other(const resp::CommandSpec& spec, const resp::Request& 
         case CommandId::Echo:
             return Reply::bulk(words[1]);
         case CommandId::Info:
+            if (std::ranges::any_of(words.arguments(),
+                                    [](const Bytes& word) { return is_word(word, "keyspace"); }))
+                return Reply::error("ERR INFO keyspace is not allowed from script; use DBSIZE");
             return Reply::bulk(
                 Bytes::copy("# Server\r\nredis_version:" + std::string(lua::kRedisVersion) +
                             "\r\nredis_mode:standalone\r\n"));

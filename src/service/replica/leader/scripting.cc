@@ -11,6 +11,21 @@ constexpr size_t kCountedChannelsMost = 64;
 constexpr size_t kScriptLogLinesMax = 100;  // script-log-lines-max, in a second
 constexpr Duration kTimeoutRemembered = seconds(300);
 
+// The boundary may name a new keyspace that the catalogue of this node does not have yet.
+bool has_all_keys_with(std::string_view prefix, KeyspaceId own, const catalogue::Boundary& bounds,
+                       const catalogue::Catalogue* known) {
+    const bool decides_keyspace = catalogue::prefix_of(prefix).has_value();
+    const auto may_be_meant = [&](const std::string& name) { return name.starts_with(prefix); };
+    if (bounds.fences(prefix) || std::ranges::any_of(bounds.fenced, may_be_meant)) return false;
+    if (!known) return true;
+    if (!known->belongs_to(own, prefix)) return false;
+    const bool decides_slot = kv::hash_tag_of(prefix).size() < prefix.size();
+    if (!decides_slot && !known->find(own)->slots.is_all()) return false;
+    return decides_keyspace || std::ranges::all_of(known->keyspaces, [&](const auto& other) {
+               return !may_be_meant(other.name) || known->belongs_to(own, other.name + ':');
+           });
+}
+
 }  // namespace
 
 std::unique_ptr<kv::ScriptHost> Scripting::lend(const kv::Command& command,
@@ -36,6 +51,9 @@ std::unique_ptr<kv::ScriptHost> Scripting::lend(const kv::Command& command,
                             (!known || std::ranges::all_of(known->keyspaces, takes_no_keys));
     host->known_places = places_;
     if (!on_loop) {
+        host->serves_all_with = [known, bounds, own = group_.keyspace](std::string_view prefix) {
+            return has_all_keys_with(prefix, own, bounds, known.get());
+        };
         host->count_listeners = [counted = listeners_](const kv::Published& message) {
             const auto found = counted.find(message.channel);
             return found == counted.end() ? 0 : found->second;
