@@ -91,7 +91,7 @@ void Session::on_outcome(const mqtt::Step& step, const mqtt::Outcome& outcome) {
         is_replaying_ = false;
         if (outcome.is_replaying) replays_.insert(step.name);
     } else if (step.verb == Verb::Release && connection_.is_open()) {
-        connection_.replies().ack(Type::PubComp, static_cast<uint16_t>(step.number));
+        on_released(static_cast<uint16_t>(step.number));
     } else if (step.verb == Verb::Receive && connection_.is_open()) {
         if (!MUTANT(mqtt_pubrel_before_commit))
             send({step.number, mqtt::Delivery::State::Received});
@@ -201,8 +201,17 @@ void Session::on_published(const mqtt::Step& step, const Fault& result) {
         connection_.fail(result);
     }
     if (!connection_.is_open()) return;
-    connection_.replies().ack(qos == 1 ? Type::PubAck : Type::PubRec,
-                              static_cast<uint16_t>(step.number), result);
+    const auto id = static_cast<uint16_t>(step.number);
+    if (qos == 2 && is_failure(result.reason)) is_refused_.resize(UINT16_MAX + 1);
+    if (qos == 2 && !is_refused_.empty()) is_refused_[id] = is_failure(result.reason);
+    connection_.replies().ack(qos == 1 ? Type::PubAck : Type::PubRec, id, result);
+}
+
+// paho sends PUBREL even after a refusal, and tells its program only the reason of the PUBCOMP.
+void Session::on_released(uint16_t id) {
+    constexpr Fault kWasRefused{Reason::UnknownPacketId, "the PUBREC has refused this message"};
+    const bool is_refused = !is_refused_.empty() && is_refused_[id];
+    connection_.replies().ack(Type::PubComp, id, is_refused ? kWasRefused : Fault());
 }
 
 // --- subscribing ---------------------------------------------------------------------------------

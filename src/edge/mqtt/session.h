@@ -58,6 +58,7 @@ private:
     Checked<> take_publish(mqtt::Publish publish);
     bool is_stored(const mqtt::Message& message);
     void on_published(const mqtt::Step& step, const Fault& result);
+    void on_released(uint16_t id);
     void take_filters(Type type, mqtt::Subscribe packet);
     bool listen(const mqtt::Subscribed& subscribed);
     void on_filter(const mqtt::Step& step, const mqtt::Outcome& outcome);
@@ -76,6 +77,7 @@ private:
     bool was_accepted_ = false, has_put_off_ = false, has_ended_ = false, discards_will_ = false;
     std::map<uint16_t, Bytes> aliases_;
     std::set<uint16_t> retained_topics_;  // a part of the checksum of each
+    std::vector<bool> is_refused_;  // by the packet id of QoS 2; empty until the first refusal
     std::set<std::string> filters_;
     std::list<Answer> answers_;
     std::set<std::string> replays_;  // filters that have further retained messages

@@ -59,6 +59,7 @@ enum class Reason : uint8_t {
     TakenOver = 0x8E,
     BadFilter = 0x8F,
     BadTopic = 0x90,
+    UnknownPacketId = 0x92,
     BadAlias = 0x94,
     TooLarge = 0x95,
     QuotaExceeded = 0x97,

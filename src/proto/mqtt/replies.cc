@@ -26,7 +26,7 @@ int old_code_of(Reason reason) {
     if (reason == BadVersion) return 1;
     if (reason == BadClientId) return 2;
     if (reason == NotAuthorized) return 5;
-    return reason == Unavailable || reason == Busy || reason == QuotaExceeded ? 3 : 0;
+    return reason == QuotaExceeded ? 3 : 0;
 }
 
 }  // namespace
@@ -63,8 +63,9 @@ void Replies::accept(bool has_session, std::string_view assigned_id) {
 
 void Replies::refuse(const Fault& fault) {
     using enum Reason;
-    const bool is_for_disconnect = fault.reason == ShuttingDown || fault.reason == TakenOver;
-    const Reason reason = is_for_disconnect ? Unavailable : fault.reason;
+    const Reason reason = fault.reason;
+    if (reason == Unavailable || reason == Busy || reason == ShuttingDown || reason == TakenOver)
+        return;
     if (terms_.is_v5())
         write(Type::ConnAck, byte_of(0) + byte_of(reason) + explanation(fault.why));
     else if (const int code = old_code_of(reason))

@@ -25,7 +25,8 @@ public:
     Replies(Chain& out, const Terms& terms) : out_(out), terms_(terms) {}
 
     void accept(bool has_session, std::string_view assigned_id);
-    // These two write nothing if the version has no packet for the fault.
+    // These two write nothing if the version has no packet for the fault. Neither does refuse() for
+    // a fault that passes, because libmosquitto and MQTT.js never connect again after a refusal.
     void refuse(const Fault& fault);
     void disconnect(const Fault& fault);
     // PUBACK, PUBREC, PUBREL or PUBCOMP.

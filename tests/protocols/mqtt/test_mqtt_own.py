@@ -6,7 +6,20 @@ import pytest
 from _cluster import run
 from _etcd import certificates
 from _locks import fields, surely
-from _mqtt import DISCONNECT, PATIENCE, PUBACK, Client, eventually, roaming
+from _mqtt import (
+    DISCONNECT,
+    PATIENCE,
+    PUBACK,
+    PUBCOMP,
+    PUBREL,
+    Client,
+    Wire,
+    eventually,
+    hello,
+    packet,
+    roaming,
+    u16,
+)
 from _secure import SecureCluster
 from _tap import poll
 from _users import add_user, close, logged_in, order, password_of
@@ -60,9 +73,12 @@ def test_over_a_killed_node_qos_1_is_not_lost_and_qos_2_is_not_doubled(cluster):
     assert fields(surely(others[0], "QUEUE.INFO", "fed"))["ready"] == count
 
     others[1].kill()
+    newcomer = Wire(others[0].mqtt)
+    newcomer.send(hello())
     mourner.send(mourner.encoded("n/1", "without a majority"))
     [(kind, _, body)] = mourner.rest()
     assert kind == DISCONNECT and b"mqtt-lease-timeout" in body
+    assert newcomer.rest() == [], "after a CONNACK, libmosquitto and MQTT.js would not try again"
 
 
 @one_node
@@ -121,7 +137,13 @@ def test_a_full_quota_refuses_publishers_while_subscribers_go_on(cluster):
     reader.leave()
     cluster.keyspace("set", "@mqtt", "--bytes-max", "1MiB")
     poll(lambda: codes.append(writer.publish("t", 10**5 * "x")) or codes[-1], PATIENCE, "a refusal")
-    assert codes[-1] == 0x97
+
+    def completion():
+        writer.send(packet(PUBREL, u16(1)))
+        return sum(writer.expect(PUBCOMP)[2:3])
+
+    assert codes[-1] == writer.publish("t", 10**5 * "z", 2) == 0x97
+    assert completion() == 0x92, "paho goes on after a refusal, and reports this code"
     old = Client(node.mqtt, version=4)
     old.send(old.encoded("t", 10**5 * "y"))
     assert old.rest() == []
@@ -129,6 +151,7 @@ def test_a_full_quota_refuses_publishers_while_subscribers_go_on(cluster):
     reader.payloads(len(codes) - 1)
     poll(lambda: writer.publish("t", "room again") == 0, PATIENCE, "room")
     assert reader.payloads(1) == ["room again"]
+    assert writer.publish("t", "the same packet id", 2) == completion() == 0
 
 
 @one_node
