@@ -226,6 +226,10 @@ void Channel::reply(amqp::Writer method) {
     recount();
 }
 
+void Channel::close_with(const amqp::Fault& fault) {
+    if (state_ == State::Open) fail(fault, Method{});
+}
+
 void Channel::recount() {
     const size_t bytes = session_ ? session_->queued_bytes() : 0;
     line_.count_queued(std::exchange(queued_bytes_, bytes), bytes);

@@ -51,6 +51,7 @@ private:
     void order(Session::Item item) override;
     Checked<> order_in_transaction(Session::Item item) override;
     void reply(amqp::Writer method) override;
+    void close_with(const amqp::Fault& fault) override;
 
     Line& line_;
     const uint16_t number_;

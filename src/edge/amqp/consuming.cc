@@ -1,11 +1,21 @@
 #include "edge/amqp/consuming.h"
 
+#include "base/ascii.h"
 #include "edge/amqp/declarations.h"
+#include "edge/shared/gateway.h"
 #include "facet/queue/settings.h"
 
 namespace asterias::edge_amqp {
+namespace {
+
+constexpr uint64_t kTimeoutStepMs = 250;
+
+}  // namespace
 
 using resp::CommandId;
+
+Consuming::Consuming(Line& line, Outbox& outbox, uint16_t channel)
+    : line_(line), outbox_(outbox), channel_(channel), timeout_timer_(line.parts().gateway.shard) {}
 
 Consuming::~Consuming() { line_.parts().metrics.consumers.add(-std::ssize(consumers_)); }
 
@@ -50,6 +60,7 @@ Checked<> Consuming::consume(amqp::Reader& in, const Bytes& last_queue) {
               .number = ++last_consumer_,
               .count = prefetch_,
               .priority = TRY(queue::consumer_priority_of(arguments))};
+    const std::optional<uint64_t> ack_timeout_ms = TRY(queue::ack_timeout_ms_of(arguments));
     if (tag.empty()) tag = line_.random_name("amq.ctag-");
     if (tags_.contains(tag))
         return fault(Code::NotAllowed, "attempt to reuse consumer tag '" + tag + "'");
@@ -65,13 +76,17 @@ Checked<> Consuming::consume(amqp::Reader& in, const Bytes& last_queue) {
         TRY(line_.permit(CommandId::QueueTake, step));
     }
     tags_.emplace(tag, step.number);
-    consumers_.emplace(step.number, Consumer{tag, step.name, is_no_ack, is_for_replies});
+    consumers_.emplace(step.number,
+                       Consumer{tag, step.name, is_no_ack, is_for_replies, ack_timeout_ms});
     line_.parts().metrics.consumers.add(1);
     // The reply to the same command may bring its first messages.
-    outbox_.order({std::move(step), [this, tag, is_no_wait](const Step&, const Outcome&) {
-                       if (!is_no_wait)
-                           outbox_.send(amqp::method(Method::BasicConsumeOk).short_text(tag));
-                   }});
+    outbox_.order(
+        {std::move(step), [this, tag, is_no_wait](const Step& done, const Outcome& outcome) {
+             const auto own = consumers_.find(done.number);
+             if (own != consumers_.end() && !own->second.ack_timeout_ms)
+                 own->second.ack_timeout_ms = to_number(outcome.text.view());
+             if (!is_no_wait) outbox_.send(amqp::method(Method::BasicConsumeOk).short_text(tag));
+         }});
     return {};
 }
 
@@ -108,7 +123,8 @@ Checked<> Consuming::get(amqp::Reader& in, const Bytes& last_queue) {
     TRY(line_.permit(CommandId::QueueTake, step));
     outbox_.order({std::move(step), [this, is_no_ack](const Step&, const Outcome& outcome) {
                        if (outcome.first)
-                           gettings_[outcome.first] = {outcome.second, is_no_ack};
+                           gettings_[outcome.first] = {outcome.second, is_no_ack,
+                                                       to_number(outcome.text.view())};
                        else
                            outbox_.send(amqp::method(Method::BasicGetEmpty).short_text(""));
                    }});
@@ -118,8 +134,8 @@ Checked<> Consuming::get(amqp::Reader& in, const Bytes& last_queue) {
 Checked<> Consuming::settle_range(Verb verb, Deliveries::iterator from, Deliveries::iterator to,
                                   bool may_wait_for_commit) {
     while (from != to) {
-        Step step{.verb = verb, .number = from->second};
-        for (; from != to && from->second == step.number + step.count &&
+        Step step{.verb = verb, .number = from->second.claim};
+        for (; from != to && from->second.claim == step.number + step.count &&
                step.count < queue::kSettledMax;
              ++step.count) {
             auto delivery = unacked_.extract(from++);
@@ -184,14 +200,45 @@ bool Consuming::deliver(const Claim& claim) {
     if (is_consumed ? consumer->second.is_no_ack : getting->second.is_no_ack)
         order_one(Verb::Ack, claim.number);
     else
-        unacked_.emplace_hint(unacked_.end(), last_tag_, claim.number);
+        await_ack(claim.number,
+                  is_consumed ? consumer->second.ack_timeout_ms : getting->second.ack_timeout_ms);
     if (!is_consumed) gettings_.erase(getting);
     return true;
 }
 
+// A part of the present step of the clock has passed already, and does not count.
+void Consuming::await_ack(uint64_t claim, std::optional<uint64_t> timeout_ms) {
+    const uint64_t due_ms = timeout_ms ? listened_ms_ + kTimeoutStepMs + *timeout_ms : queue::kNone;
+    unacked_.emplace_hint(unacked_.end(), last_tag_, Delivery{claim, due_ms});
+    first_due_ms_ = std::min(first_due_ms_, due_ms);
+    if (timeout_ms && !timeout_timer_.running())
+        timeout_timer_.start(milliseconds(kTimeoutStepMs), [this] { check_timeouts(); });
+}
+
+void Consuming::check_timeouts() {
+    if (!line_.is_paused()) listened_ms_ += kTimeoutStepMs;
+    if (unacked_.empty() && settling_.empty()) first_due_ms_ = queue::kNone;
+    if (first_due_ms_ <= listened_ms_) {
+        first_due_ms_ = queue::kNone;
+        for (const auto& [tag, delivery] : unacked_) {
+            if (delivery.due_ms <= listened_ms_)
+                return outbox_.close_with(
+                    {Code::PreconditionFailed,
+                     "the acknowledgement of delivery " + std::to_string(tag) +
+                         " timed out; acknowledge sooner, or raise x-consumer-timeout"});
+            first_due_ms_ = std::min(first_due_ms_, delivery.due_ms);
+        }
+        // A rollback would make these unacknowledged again.
+        for (const auto& [tag, delivery] : settling_)
+            first_due_ms_ = std::min(first_due_ms_, delivery.due_ms);
+    }
+    if (first_due_ms_ != queue::kNone)
+        timeout_timer_.start(milliseconds(kTimeoutStepMs), [this] { check_timeouts(); });
+}
+
 uint64_t Consuming::oldest_claim() const {
-    return std::min(unacked_.empty() ? UINT64_MAX : unacked_.begin()->second,
-                    settling_.empty() ? UINT64_MAX : settling_.begin()->second);
+    return std::min(unacked_.empty() ? UINT64_MAX : unacked_.begin()->second.claim,
+                    settling_.empty() ? UINT64_MAX : settling_.begin()->second.claim);
 }
 
 Checked<> Consuming::review_rights() {

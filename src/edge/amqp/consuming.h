@@ -11,8 +11,7 @@ namespace asterias::edge_amqp {
 class Consuming {
 public:
     // Both outlive it.
-    Consuming(Line& line, Outbox& outbox, uint16_t channel)
-        : line_(line), outbox_(outbox), channel_(channel) {}
+    Consuming(Line& line, Outbox& outbox, uint16_t channel);
     Consuming(const Consuming&) = delete;
     ~Consuming();
 
@@ -41,12 +40,18 @@ private:
         std::string tag;
         Bytes queue;  // its full name
         bool is_no_ack = false, is_for_replies = false;
+        std::optional<uint64_t> ack_timeout_ms{};
     };
     struct Getting {
         uint64_t messages_left = 0;
         bool is_no_ack = false;
+        std::optional<uint64_t> ack_timeout_ms{};
     };
-    using Deliveries = std::map<uint64_t, uint64_t>;  // the number of the claim, by delivery tag
+    struct Delivery {
+        uint64_t claim = 0;
+        uint64_t due_ms = queue::kNone;  // by `listened_ms_`
+    };
+    using Deliveries = std::map<uint64_t, Delivery>;  // by delivery tag
 
     Checked<Step> reply_queue_step(const Step& consume);
     void forget(uint64_t consumer);
@@ -55,6 +60,8 @@ private:
     }
     Checked<> settle_range(Verb verb, Deliveries::iterator from, Deliveries::iterator to,
                            bool may_wait_for_commit);
+    void await_ack(uint64_t claim, std::optional<uint64_t> timeout_ms);
+    void check_timeouts();
 
     Line& line_;
     Outbox& outbox_;
@@ -67,6 +74,10 @@ private:
     Deliveries unacked_, settling_;         // the second ones wait for a commit
     bool has_transactions_ = false;
     Bytes reply_queue_;
+    // The clock of x-consumer-timeout. It stands still while no acknowledgement can be read.
+    uint64_t listened_ms_ = 0;
+    uint64_t first_due_ms_ = queue::kNone;  // no delivery is due earlier
+    edge::Timer timeout_timer_;
 };
 
 }  // namespace asterias::edge_amqp

@@ -29,6 +29,8 @@ public:
     virtual void send_content(uint16_t channel, const queue::Content& content) = 0;
     // False if the client has too much to read. Channel::on_room() follows.
     virtual bool may_send(uint16_t channel, size_t bytes) = 0;
+    // True while the frames of the client are left in the socket.
+    virtual bool is_paused() const = 0;
     // The step counts as this command, for the rights and the rate of the user.
     virtual Checked<> permit(resp::CommandId command, const Step& step) = 0;
     // The memory of a channel has changed.

@@ -14,6 +14,8 @@ public:
     virtual Checked<> order_in_transaction(Session::Item item) = 0;
     // Sends the method when the earlier steps have run.
     virtual void reply(amqp::Writer method) = 0;
+    // For a fault that no method of the client has caused.
+    virtual void close_with(const amqp::Fault& fault) = 0;
 
 protected:
     ~Outbox() = default;

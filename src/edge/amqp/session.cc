@@ -249,6 +249,10 @@ void Session::on_error(std::string_view error) {
                 std::from_chars(&error[queue::kFaultPrefix.size()], error.end(), code).ptr;
             fault = {static_cast<amqp::Code>(code),
                      std::string(std::min(end + 1, error.end()), error.end())};
+        } else if (is_in_doubt_) {
+            // Clients take a closed channel for a refusal, and a closed connection for a doubt.
+            fault = {amqp::Code::ConnectionForced,
+                     "the last methods may or may not have taken effect: " + std::string(error)};
         }
         command_.reset();
         is_in_doubt_ = false;

@@ -41,14 +41,14 @@ Checked<Reply> put_message(Store& store, const Request& request) {
     Step step = request.step;
     step.name = name.beside("");
     step.key = Bytes::copy(name.local);
-    const Published published = put_into(store, {queue.id}, step);
+    const Published published = put_into(store, {queue.id}, step, IfFull::RefuseAll);
     if (!published.refusal.empty()) return fault(kQueueFull, published.refusal);
     return reply_with(published.id);
 }
 
 Checked<Reply> publish_message(Store& store, const Request& request) {
     LastRoute none;
-    const Published published = TRY(publish(store, request.step, none));
+    const Published published = TRY(publish(store, request.step, IfFull::RefuseAll, none));
     if (!published.refusal.empty()) return fault(kQueueFull, published.refusal);
     return reply_with(published.queues);
 }
@@ -109,10 +109,6 @@ Checked<Reply> retry_named(Store& store, const Request& request) {
 }
 
 void change_settings(Settings& settings, const Request& request) {
-    // The default of AMQP is to drop messages, which a first limit from here must not do unasked.
-    if ((request.max_length || request.max_bytes) && !settings.has_limit() &&
-        !settings.has_chosen_overflow)
-        settings.overflow = Overflow::Reject;
     settings.has_chosen_overflow |= request.overflow.has_value();
     settings.lease_ms = request.lease_ms.value_or(settings.lease_ms);
     settings.backoff_ms = request.backoff_ms.value_or(settings.backoff_ms);
@@ -124,7 +120,8 @@ void change_settings(Settings& settings, const Request& request) {
     settings.max_age_ms = request.max_age_ms.value_or(settings.max_age_ms);
     settings.dedup_ms = request.dedup_ms.value_or(settings.dedup_ms);
     settings.overflow = request.overflow.value_or(settings.overflow);
-    if (request.attempts && settings.dead_letters == DeadLetters::Nowhere)
+    // A message that runs out of these attempts would be deleted otherwise.
+    if (request.attempts.value_or(kNone) != kNone && settings.dead_letters == DeadLetters::Nowhere)
         settings.dead_letters = DeadLetters::Beside;
     if (request.dead_queue.empty()) return;
     settings.dead_letters = DeadLetters::ToQueue;

@@ -11,6 +11,8 @@ namespace {
 
 // The copies of one dead letter, without their content: queue-copies-bytes-max.
 constexpr size_t kCopiesBytesMax = 16 * 1024 * 1024;
+// Between the tries of a dead letter that has no route.
+constexpr uint64_t kRoutePauseMsMin = 1000, kRoutePauseMsMax = 60'000;
 
 struct Arrival {
     uint64_t ttl_ms = kNone, delay_ms = 0;
@@ -87,13 +89,17 @@ bool is_cycle(const Message& message, const Queue& target) {
     return message.deaths.size() == kDeathsMax;
 }
 
+bool has_place(DeadLetters where, Reason reason) {
+    const bool has_failed = reason == Reason::Rejected || reason == Reason::Exhausted;
+    return where != DeadLetters::Nowhere && (where != DeadLetters::Beside || has_failed);
+}
+
 // Also gives the message the exchange and the key with which it goes there.
 std::vector<uint64_t> dead_letter_queues(Store& store, const Queue& from, Message& message,
                                          Reason reason, DeadLetters where) {
     const Settings& settings = from.settings();
     const Name name = Name::of(from.definition.name);
-    const bool has_failed = reason == Reason::Rejected || reason == Reason::Exhausted;
-    if (where == DeadLetters::Nowhere || (where == DeadLetters::Beside && !has_failed)) return {};
+    if (!has_place(where, reason)) return {};
     note_death(store, message, name, reason);
     message.exchange = settings.dead_exchange;
     if (where == DeadLetters::Beside)
@@ -119,14 +125,31 @@ std::vector<uint64_t> dead_letter_queues(Store& store, const Queue& from, Messag
     return queues;
 }
 
+// A queue does not keep what it has no room for.
+bool awaits_route(const Queue& from, Reason reason) {
+    return reason != Reason::Overflowed && has_place(from.settings().dead_letters, reason) &&
+           keeps_dead_letters(from.definition.arguments);
+}
+
+// The pause doubles. It also grows with their number, so a queue makes about 1,000 tries a second
+// at most.
+uint64_t next_route_pause_ms(const Queue& from, uint64_t last_pause_ms) {
+    return std::max(std::clamp(2 * last_pause_ms, kRoutePauseMsMin, kRoutePauseMsMax),
+                    from.state.unrouted);
+}
+
 // A queue that rejects publishers still takes dead letters, because they would be lost otherwise.
-void bury(Store& store, const Queue& from, Message message, Reason reason,
-          DeadLetters otherwise = DeadLetters::Nowhere) {
+void bury(Store& store, const Queue& from, Message original, Reason reason,
+          DeadLetters otherwise = DeadLetters::Nowhere, uint64_t last_pause_ms = 0) {
     const DeadLetters set = from.settings().dead_letters;
+    Message message = original;
     const std::vector<uint64_t> queues = dead_letter_queues(
         store, from, message, reason, set == DeadLetters::Nowhere ? otherwise : set);
-    ++(queues.empty() ? from.state.dropped : from.state.dead);
     store.spend(1 + queues.size());
+    if (queues.empty() && awaits_route(from, reason))
+        return shelve_dead(store, from,
+                           {std::move(original), reason, next_route_pause_ms(from, last_pause_ms)});
+    ++(queues.empty() ? from.state.dropped : from.state.dead);
     if (queues.size() > 1 && !message.apart)
         attach_content(store, message, std::exchange(message.content, {}), queues.size());
     else
@@ -145,6 +168,18 @@ Message message_of(Store& store, const Step& step, size_t copies) {
     return message;
 }
 
+// The dead letters beyond the budget are left to their timers.
+void bury_refused(Store& store, const std::vector<Queue>& queues, Message message) {
+    for (const Queue& queue : queues) {
+        message.queue = queue.id;
+        message.position = store.next_number();
+        message.since_ms = store.now();
+        &queue == &queues.front() || store.has_budget()
+            ? bury(store, queue, message, Reason::Overflowed)
+            : shelve_dead(store, queue, {message, Reason::Overflowed});
+    }
+}
+
 uint64_t backoff_of(const Settings& settings, uint64_t deliveries) {
     uint64_t delay_ms = settings.backoff_ms;
     for (uint64_t n = 1; n < deliveries && delay_ms > 0 && delay_ms < settings.backoff_max_ms; ++n)
@@ -161,10 +196,10 @@ std::optional<Queue> end_delivery(Store& store, const Message& message) {
 
 }  // namespace
 
-Checked<Published> publish(Store& store, const Step& step, LastRoute& last) {
+Checked<Published> publish(Store& store, const Step& step, IfFull if_full, LastRoute& last) {
     if (last.step && last.step->name == step.name && last.step->key == step.key &&
         step.keys.empty())
-        return put_into(store, last.queues, step);
+        return put_into(store, last.queues, step, if_full);
     if (TRY(find_exchange(store, step.name)).exchange.flags & flag::kInternal)
         return fault(Code::AccessRefused,
                      "cannot publish to internal " + Name::of(step.name).shown("exchange"));
@@ -178,26 +213,30 @@ Checked<Published> publish(Store& store, const Step& step, LastRoute& last) {
     };
     last.queues = TRY(route(store, {step.name, keys, headers}));
     last.step = is_general ? &step : nullptr;
-    return put_into(store, last.queues, step);
+    return put_into(store, last.queues, step, if_full);
 }
 
-Published put_into(Store& store, const std::vector<uint64_t>& queues, const Step& step) {
+Published put_into(Store& store, const std::vector<uint64_t>& queues, const Step& step,
+                   IfFull if_full) {
     Published published{.queues = queues.size()};
-    std::vector<Queue> takers;
+    std::vector<Queue> takers, buriers;
     for (const uint64_t id : queues) {
         const auto seen = step.dedup.empty()
                               ? std::nullopt
                               : store.get_as<Number>(key_of(Kind::Seen, id, step.dedup));
-        seen ? void(published.id = seen->value) : takers.push_back(*store.queue(id));
+        const Queue queue = *store.queue(id);
+        if (seen) {
+            published.id = seen->value;
+        } else if (!refuses(queue, step.content.body.size())) {
+            takers.push_back(queue);
+        } else {
+            if (published.refusal.empty()) published.refusal = refusal_of(queue);
+            if (if_full == IfFull::RefuseAll) return published;
+            if (queue.settings().overflow == Overflow::RejectAsDead) buriers.push_back(queue);
+        }
     }
-    for (const Queue& queue : takers) {
-        if (!refuses(queue, step.content.body.size())) continue;
-        if (queue.settings().overflow == Overflow::RejectAsDead)
-            bury(store, queue, message_of(store, step, 1), Reason::Overflowed);
-        return {.refusal = refusal_of(queue)};
-    }
-    if (takers.empty()) return published;
-    const Message message = message_of(store, step, takers.size());
+    if (takers.empty() && buriers.empty()) return published;
+    const Message message = message_of(store, step, takers.size() + buriers.size());
     published.id = message.id;
     for (const Queue& queue : takers) {
         arrive(store, queue, message, {step.ttl_ms, step.delay_ms, step.has(flag::kAnyPriority)});
@@ -206,6 +245,7 @@ Published put_into(Store& store, const std::vector<uint64_t>& queues, const Step
         store.put(key, encode(Number{message.id}));
         store.set_timer(store.now() + static_cast<int64_t>(queue.settings().dedup_ms), key);
     }
+    bury_refused(store, buriers, message);
     return published;
 }
 
@@ -264,14 +304,20 @@ void give_back(Store& store, Message message, Return why, uint64_t delay_ms) {
 }
 
 void on_shelf_timer(Store& store, std::string_view key) {
-    auto message = store.get_as<Message>(key);
-    CHECK(message.has_value(), "a timer goes with its message");
+    auto shelved = store.get_as<Shelved>(key);
+    CHECK(shelved.has_value(), "a timer goes with its message");
+    Message* const message = &shelved->message;
     const auto queue = store.queue(message->queue);
     const bool is_present =
         queue && key.starts_with(key_of(Kind::Shelf, queue->id, queue->state.generation));
     const bool was_delayed = is_present && key == queue->shelf(kDelayedRank, message->position);
     unshelve(store, is_present ? &*queue : nullptr, key, *message);
     if (!is_present) return release_content(store, *message);
+    if (shelved->dead_for) {
+        queue->state.unrouted -= queue->state.unrouted > 0;
+        return bury(store, *queue, std::move(*message), *shelved->dead_for, DeadLetters::Nowhere,
+                    shelved->pause_ms);
+    }
     if (!was_delayed) {
         tighten_lane(store, *queue, rank_of(*message));
         return bury(store, *queue, std::move(*message), Reason::Expired);

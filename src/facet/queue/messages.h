@@ -9,16 +9,19 @@ namespace asterias::queue {
 struct Published {
     // A message with a known id of deduplication counts as added, and has the id of the first one.
     uint64_t id = 0, queues = 0;
-    std::string refusal{};  // if a queue was full, and so none has the message
+    std::string refusal{};  // if a queue was full
 };
+// What a full queue means for the other queues of a message.
+enum class IfFull : bool { RefuseAll, ServeOthers };
 // The queues of the last message. They hold for the next one with the same exchange and key, if no
 // other step comes between the two.
 struct LastRoute {
     const Step* step = nullptr;  // null if the route depends on more than that
     std::vector<uint64_t> queues;
 };
-Checked<Published> publish(Store& store, const Step& step, LastRoute& last);
-Published put_into(Store& store, const std::vector<uint64_t>& queues, const Step& step);
+Checked<Published> publish(Store& store, const Step& step, IfFull if_full, LastRoute& last);
+Published put_into(Store& store, const std::vector<uint64_t>& queues, const Step& step,
+                   IfFull if_full);
 
 // Counts the next message of the queue as handed out. Nothing if only expired ones were in the way.
 std::optional<Message> hand_out(Store& store, const Queue& queue, Front& front,

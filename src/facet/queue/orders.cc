@@ -19,7 +19,23 @@ bool is_large(const Store& store, const Orders& orders) {
            store.written_bytes() > (orders.is_atomic ? kAtomicBytesEnough : kBytesEnough);
 }
 
-Checked<Outcome> run_on_queue(Store& store, const Orders& orders, const Step& step) {
+// The text of the result of Get and Consume.
+Bytes ack_timeout_text(const Queue& queue) {
+    const auto ms = ack_timeout_ms_of(queue.definition.arguments).value_or(std::nullopt);
+    return ms ? Bytes::copy(std::to_string(*ms)) : Bytes();
+}
+
+// If only expired messages were in the way, the queue is not empty, and the step runs again.
+Outcome get_one(Store& store, const Orders& orders, Session& session, const Queue& queue) {
+    const uint64_t claim = claim_one(store, orders.session, queue);
+    if (claim)
+        return {.first = claim, .second = queue.state.ready, .text = ack_timeout_text(queue)};
+    session.steps_run -= queue.state.ready > 0;
+    return {};
+}
+
+Checked<Outcome> run_on_queue(Store& store, const Orders& orders, Session& session,
+                              const Step& step) {
     const auto found = step.verb == Verb::DeclareQueue
                            ? declare_queue(store, step, orders.connection)
                            : find_queue(store, step.name, orders.connection);
@@ -41,11 +57,10 @@ Checked<Outcome> run_on_queue(Store& store, const Orders& orders, const Step& st
         case Verb::Purge:
             return Outcome{.first = purge(store, queue)};
         case Verb::Get:
-            return Outcome{.first = claim_one(store, orders.session, queue),
-                           .second = queue.state.ready};
+            return get_one(store, orders, session, queue);
         default:
             TRY(consume(store, orders.session, queue, step));
-            return Outcome();
+            return Outcome{.text = ack_timeout_text(queue)};
     }
 }
 
@@ -62,7 +77,7 @@ Checked<Outcome> run_step(Store& store, const Orders& orders, Session& session, 
         case Verb::Get:
         case Verb::Consume:
             do_wanted(store);
-            return run_on_queue(store, orders, step);
+            return run_on_queue(store, orders, session, step);
         case Verb::DeclareExchange:
             TRY(declare_exchange(store, step));
             break;
@@ -76,7 +91,8 @@ Checked<Outcome> run_step(Store& store, const Orders& orders, Session& session, 
             TRY(unbind(store, step, orders.connection));
             break;
         case Verb::Publish: {
-            const Published published = TRY(publish(store, step, route));
+            const IfFull if_full = orders.is_atomic ? IfFull::RefuseAll : IfFull::ServeOthers;
+            const Published published = TRY(publish(store, step, if_full, route));
             if (published.refusal.empty())
                 return Outcome{.code = published.queues > 0 ? Code::Success : kUnroutable};
             if (orders.is_atomic) return fault(Code::PreconditionFailed, published.refusal);
@@ -122,7 +138,8 @@ Checked<> run_steps(Store& store, const Orders& orders, Session& session) {
         if (!result)
             result = Outcome{at, result.error().code, 0, 0, Bytes::copy(result.error().text)};
         result->step = at;
-        if (result->code != Code::Success || result->first || result->second)
+        if (result->code != Code::Success || result->first || result->second ||
+            !result->text.empty())
             session.outcomes.push_back(*result);
         if (result->is_fatal() || session.is_closing) break;
         if (!is_large(store, orders) || session.steps_run == orders.steps.size()) continue;

@@ -149,7 +149,8 @@ struct Orders {
 // These two codes of a Publish close no channel.
 inline constexpr Code kUnroutable = Code::NoRoute, kQueueFull = Code::ContentTooLarge;
 
-// A step that has succeeded with two zeros has none.
+// A step that has succeeded with two zeros and no text has none. The text of a Get or a Consume
+// that has succeeded is the x-consumer-timeout of its queue in decimal digits, if there is one.
 struct Outcome {
     uint64_t step = 0;
     Code code = Code::Success;

@@ -100,6 +100,88 @@ TEST_F(Queues, DeadLettersThatWouldGoRoundForEverAreDropped) {
     EXPECT_EQ(head().timers, 0U);
 }
 
+constexpr const char* kAtLeastOnce =
+    R"( ARGUMENTS {"x-dead-letter-strategy":"at-least-once","x-dead-letter-exchange":"x",)";
+
+TEST_F(Queues, ADeadLetterOfAtLeastOnceStaysAndCountsUntilItHasARoute) {
+    run(Call::Create,
+        std::string("q") + kAtLeastOnce +
+            R"("x-max-length":3,"x-overflow":"reject-publish","x-delivery-limit":0})");
+    const std::string large(5000, 'r');
+    run(Call::Put, "q " + large);
+    run(Call::Put, "q exhausted");
+    take_all("q");
+    run(Call::Nack, "q " + receipts[0] + " DEAD");
+    run(Call::Nack, "q " + receipts[1]);
+    run(Call::Put, "q expired TTL 5");
+    for (int minutes = 0; minutes < 10; ++minutes)
+        pass(60'000);
+    EXPECT_EQ(take_all("q"), "");
+    EXPECT_EQ(figure("q", "unrouted"), 3);
+    EXPECT_TRUE(say(Call::Put, "q more").contains("FULL"));
+    run(Call::CreateExchange, "x fanout");
+    run(Call::Create, "parked");
+    run(Call::Bind, "x parked key");
+    pass(60'000);
+    EXPECT_TRUE(say(Call::Peek, "parked").contains("reason, delivery_limit, count, 1"));
+    EXPECT_EQ(take_all("parked"), large + " exhausted expired");
+    EXPECT_EQ(figure("q", "dead"), 3);
+    EXPECT_EQ(figure("q", "unrouted") + figure("q", "delayed") + figure("q", "dropped"), 0);
+}
+
+TEST_F(Queues, DeadLettersWithoutARouteNeitherPassALimitNorOutliveAPurge) {
+    run(Call::Create, std::string("q") + kAtLeastOnce + R"("x-max-length":1})");
+    run(Call::Put, "q pushed-out");
+    run(Call::Put, "q " + std::string(5000, 'm') + " TTL 5");
+    pass(5);
+    EXPECT_EQ(figure("q", "dropped"), 1);
+    EXPECT_EQ(say(Call::Purge, "q"), "1");
+    EXPECT_EQ(figure("q", "unrouted"), 0);
+    EXPECT_EQ(kinds(), "dnq");
+}
+
+TEST_F(Queues, AnEarlierVersionReadsAWaitingDeadLetterAsItsMessage) {
+    const Message message{.id = 7, .content = {{}, Bytes::literal("m")}};
+    EXPECT_EQ(encode(decoded<Message>(encode(Shelved{message, Reason::Expired, 9}))),
+              encode(message));
+    EXPECT_FALSE(decoded<Shelved>(encode(message)).dead_for);
+}
+
+TEST_F(Queues, EachOfManyFullQueuesMakesItsDeadLetter) {
+    constexpr int kFull = 400;
+    run(Call::Create, "dead");
+    for (int i = 0; i < kFull; ++i) {
+        const std::string name = "q" + std::to_string(i);
+        run(Call::Create, name +
+                              R"( ARGUMENTS {"x-max-length":0,"x-overflow":"reject-publish-dlx",)"
+                              R"("x-dead-letter-exchange":"","x-dead-letter-routing-key":"dead"})");
+        run(Call::Bind, "amq.fanout " + name + " key");
+    }
+    TestChannel channel(*this, 1);
+    const Report report = channel.send({publish_step("amq.fanout", "", std::string(2000, 'm'))});
+    EXPECT_EQ(report.outcomes.at(0).code, kQueueFull);
+    EXPECT_LT(figure("dead", "ready"), kFull);
+    pass(1);
+    EXPECT_EQ(say(Call::Purge, "dead"), std::to_string(kFull));
+    pass(1);
+    EXPECT_FALSE(kinds().contains('c'));
+}
+
+TEST_F(Queues, AGetFindsTheMessageBehindManyExpiredOnes) {
+    TestChannel channel(*this, 1);
+    for (int i = 0; i < 700; ++i)
+        run(Call::Put, "q old TTL 10");
+    run(Call::Put, "q fresh");
+    store.now_ms += 10;
+    EXPECT_EQ(channel.send({{Verb::Get, 0, Bytes::literal("q")}}).steps_run, 1U);
+    EXPECT_EQ(channel.bodies(), "fresh");
+}
+
+TEST_F(Queues, TheTypeOfAQueueDoesNotOverrideItsHighestPriority) {
+    const Bytes json = Bytes::literal(R"({"x-max-priority":3,"x-queue-type":"quorum"})");
+    EXPECT_EQ(settings_of(amqp::table_from_json(json).value()).value().max_priority, 3);
+}
+
 TEST_F(Queues, LargeWorkIsDoneInBoundedCommands) {
     for (int i = 0; i < 6000; ++i)
         run(Call::Put, i % 2 ? "purged m TTL 90000" : "aged m TTL 10");

@@ -128,13 +128,23 @@ struct State {
     bool is_consumed_alone = false;
     int64_t unused_at_ms = 0;  // its timer, or 0
     uint64_t put = 0, delivered = 0, acked = 0, dead = 0, dropped = 0;
+    uint64_t unrouted = 0;  // the delayed messages that are dead letters; it may be too low
 
     auto fields(this auto& m) {
         return std::tie(m.generation, m.lanes, m.ready, m.delayed, m.unacked, m.bytes,
                         m.delayed_bytes, m.consumers, m.idle, m.last_served, m.active,
                         m.is_consumed_alone, m.unused_at_ms, m.put, m.delivered, m.acked, m.dead,
-                        m.dropped);
+                        m.dropped, m.unrouted);
     }
+};
+
+// A message on a shelf. Only the record of a dead letter that could not leave yet has the members
+// behind the message. That one is delayed until its next try.
+struct Shelved {
+    Message message;
+    std::optional<Reason> dead_for{};
+    uint64_t pause_ms = 0;  // before this try
+    auto fields(this auto& m) { return std::tie(m.message, m.dead_for, m.pause_ms); }
 };
 
 struct Leased {

@@ -64,7 +64,7 @@ Fields figures_of(Store& store, const Queue& queue) {
     fields.add("unacked", state.unacked).add("bytes", state.bytes);
     fields.add("oldest_ms", oldest_age_ms(store, queue)).add("consumers", state.consumers);
     fields.add("put", state.put).add("delivered", state.delivered).add("acked", state.acked);
-    fields.add("dead", state.dead).add("dropped", state.dropped);
+    fields.add("dead", state.dead).add("dropped", state.dropped).add("unrouted", state.unrouted);
     fields.add("full", is_full(queue)).add("has_dead_letters", has_dead_letters(store, queue));
     return fields;
 }

@@ -30,9 +30,10 @@ constexpr std::string_view kHints[] = {"x-queue-mode",
                                        "x-quorum-initial-group-size",
                                        "x-quorum-target-group-size",
                                        "x-max-in-memory-length",
-                                       "x-max-in-memory-bytes",
-                                       "x-dead-letter-strategy",
-                                       "x-consumer-timeout"};
+                                       "x-max-in-memory-bytes"};
+// A further declaration of the queue may leave these out.
+constexpr std::string_view kStrategy = "x-dead-letter-strategy", kAckTimeout = "x-consumer-timeout";
+constexpr std::string_view kAtLeastOnce = "at-least-once";
 
 std::unexpected<amqp::Fault> invalid(const Field& field, std::string_view expected) {
     return fault(Code::PreconditionFailed,
@@ -42,6 +43,8 @@ std::unexpected<amqp::Fault> invalid(const Field& field, std::string_view expect
 Checked<> pass_over(const Field& field) {
     const std::string_view name = field.name.view();
     if (!name.starts_with("x-") || std::ranges::count(kHints, name) > 0) return {};
+    // Where these two have a meaning, they are read before this point.
+    if (name == kStrategy || name == kAckTimeout) return {};
     return fault(Code::PreconditionFailed,
                  "the argument '" + field.name.str() + "' is not supported; leave it out");
 }
@@ -87,7 +90,11 @@ Checked<> read_argument(const Field& field, Settings& settings) {
     } else if (name == "x-queue-type") {
         if (text != "classic" && text != "quorum")
             return invalid(field, "classic or quorum; queues of the type stream are not supported");
-        if (text == "quorum") settings.max_priority = UINT8_MAX;
+    } else if (name == kStrategy) {
+        if (text != kAtLeastOnce && text != "at-most-once")
+            return invalid(field, "at-most-once or at-least-once");
+    } else if (name == kAckTimeout) {
+        TRY(number_of(field, 0, INT64_MAX));
     } else {
         return pass_over(field);
     }
@@ -116,6 +123,9 @@ Checked<Settings> settings_of(const Bytes& arguments) {
     Settings settings{.overflow = Overflow::DropHead, .max_priority = 0};
     amqp::Table table = TRY(arguments_in(arguments));
     std::erase_if(table, [](const Field& field) { return field.type == 'V'; });
+    if (const Field* type = find_field(table, "x-queue-type");
+        type && type->value.view() == "quorum")
+        settings.max_priority = UINT8_MAX;
     for (const Field& field : table)
         TRY(read_argument(field, settings));
     const Field* key = find_field(table, "x-dead-letter-routing-key");
@@ -128,7 +138,7 @@ Checked<Settings> settings_of(const Bytes& arguments) {
 }
 
 Settings combined(Settings created, const Settings& declared) {
-    if (!created.has_chosen_overflow && !created.has_limit()) {
+    if (!created.has_chosen_overflow && (declared.has_chosen_overflow || !created.has_limit())) {
         created.overflow = declared.overflow;
         created.has_chosen_overflow = declared.has_chosen_overflow;
     }
@@ -146,11 +156,14 @@ Settings combined(Settings created, const Settings& declared) {
     return created;
 }
 
-std::optional<std::string> differing_argument(const Bytes& arguments, const Bytes& others) {
-    if (arguments == others) return std::nullopt;
-    const amqp::Table mine = amqp::read_table(arguments), theirs = amqp::read_table(others);
+std::optional<std::string> differing_argument(const Bytes& asked, const Bytes& stored) {
+    if (asked == stored) return std::nullopt;
+    const amqp::Table mine = amqp::read_table(asked), theirs = amqp::read_table(stored);
+    std::vector<std::string_view> names(std::begin(kQueueArguments), std::end(kQueueArguments));
+    if (keeps_dead_letters(asked)) names.push_back(kStrategy);
+    if (ack_timeout_ms_of(asked).value_or(std::nullopt)) names.push_back(kAckTimeout);
     const Field absent;
-    for (const std::string_view name : kQueueArguments) {
+    for (const std::string_view name : names) {
         const Field *one = find_field(mine, name), *other = find_field(theirs, name);
         if (!one) one = &absent;
         if (!other) other = &absent;
@@ -159,6 +172,20 @@ std::optional<std::string> differing_argument(const Bytes& arguments, const Byte
                    to_json(*other);
     }
     return std::nullopt;
+}
+
+bool keeps_dead_letters(const Bytes& arguments) {
+    const amqp::Table table = amqp::read_table(arguments);
+    const Field* field = find_field(table, kStrategy);
+    return field && field->value.view() == kAtLeastOnce;
+}
+
+Checked<std::optional<uint64_t>> ack_timeout_ms_of(const Bytes& arguments) {
+    const amqp::Table table = amqp::read_table(arguments);
+    const Field* field = find_field(table, kAckTimeout);
+    if (!field || field->type == 'V') return std::nullopt;
+    const uint64_t ms = TRY(number_of(*field, 0, INT64_MAX));
+    return std::min(ms, kTimeMsMax);
 }
 
 Checked<std::optional<Bytes>> alternate_of(const Bytes& arguments) {

@@ -50,8 +50,14 @@ Checked<Settings> settings_of(const Bytes& arguments);
 // The settings of a queue that QUEUE.CREATE has made, after its first declaration. The arguments
 // decide only what the command has left at its default.
 Settings combined(Settings created, const Settings& declared);
-// The first argument with a meaning in which the two tables differ, or nothing.
-std::optional<std::string> differing_argument(const Bytes& arguments, const Bytes& others);
+// The first argument with a meaning in which a declaration differs from the queue, or nothing.
+std::optional<std::string> differing_argument(const Bytes& asked, const Bytes& stored);
+
+// These two are no part of Settings, so they also hold for the queues of earlier versions.
+// Whether a dead letter without a route stays in its queue.
+bool keeps_dead_letters(const Bytes& arguments);
+// The time in which a delivery has to be acknowledged. The arguments may be those of a consumer.
+Checked<std::optional<uint64_t>> ack_timeout_ms_of(const Bytes& arguments);
 
 // The name of the alternate exchange, if the arguments of an exchange have one.
 Checked<std::optional<Bytes>> alternate_of(const Bytes& arguments);

@@ -11,11 +11,19 @@ constexpr size_t kFrontStepMax = 128;
 constexpr size_t kSweptPerUnit = 2;  // of the budget
 constexpr size_t kRankAt = 13;       // in the key of a shelf
 
-void place(Store& store, const Queue& queue, uint16_t rank, const Message& message) {
+// The record is the message, or begins with it.
+void place(Store& store, const Queue& queue, uint16_t rank, const Message& message,
+           const auto& record) {
     const std::string key = queue.shelf(rank, message.position);
     if (message.timer_ms) store.set_timer(message.timer_ms, key);
     queue.state.bytes += message.body_bytes;
-    store.put(key, encode(message, message.bytes_expected()));
+    store.put(key, encode(record, message.bytes_expected()));
+}
+
+void count_delayed(const Queue& queue, Message& message, int64_t until_ms) {
+    ++queue.state.delayed;
+    queue.state.delayed_bytes += message.body_bytes;
+    message.timer_ms = until_ms;
 }
 
 std::vector<kv::Pair> read_lane(Store& store, const Queue& queue, const Lane& lane, size_t count) {
@@ -77,14 +85,18 @@ void shelve(Store& store, const Queue& queue, Message message) {
     lane->last = std::max(lane->last, message.position);
     ++queue.state.ready;
     message.timer_ms = message.expires_ms ? std::max(message.expires_ms, store.now()) : 0;
-    place(store, queue, rank, message);
+    place(store, queue, rank, message, message);
 }
 
 void shelve_until(Store& store, const Queue& queue, Message message, int64_t at_ms) {
-    ++queue.state.delayed;
-    queue.state.delayed_bytes += message.body_bytes;
-    message.timer_ms = at_ms;
-    place(store, queue, kDelayedRank, message);
+    count_delayed(queue, message, at_ms);
+    place(store, queue, kDelayedRank, message, message);
+}
+
+void shelve_dead(Store& store, const Queue& queue, Shelved letter) {
+    ++queue.state.unrouted;
+    count_delayed(queue, letter.message, store.now() + static_cast<int64_t>(letter.pause_ms));
+    place(store, queue, kDelayedRank, letter.message, letter);
 }
 
 void unshelve(Store& store, const Queue* queue, std::string_view key, Message& message) {
@@ -160,7 +172,7 @@ uint64_t purge(Store& store, const Queue& queue) {
     if (messages == 0) return 0;
     store.want(Chore::Sweep, key_of(Kind::Shelf, queue.id, state.generation++));
     state.lanes.clear();
-    state.ready = state.delayed = state.bytes = state.delayed_bytes = 0;
+    state.ready = state.delayed = state.unrouted = state.bytes = state.delayed_bytes = 0;
     return messages;
 }
 

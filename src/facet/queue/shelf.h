@@ -18,6 +18,8 @@ void load_content(Store& store, Message& message);
 
 void shelve(Store& store, const Queue& queue, Message message);
 void shelve_until(Store& store, const Queue& queue, Message message, int64_t at_ms);
+// Requires: it is a dead letter.
+void shelve_dead(Store& store, const Queue& queue, Shelved letter);
 // Takes the message at this key away, with its timer. `queue` is null if it was purged or deleted.
 void unshelve(Store& store, const Queue* queue, std::string_view key, Message& message);
 // Moves the bound of a lane to its first message, after that has expired.

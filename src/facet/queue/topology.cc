@@ -58,11 +58,12 @@ Checked<Queue> create_queue(Store& store, Definition definition) {
     return *store.queue(id);
 }
 
-// A queue that was never declared has no flags to compare.
+// A queue that was never declared is durable, and so is good enough for a transient declaration.
 Checked<> compare_queue(const Definition& asked, const Definition& stored) {
     const std::string thing = Name::of(stored.name).shown("queue");
     if (asked.owner != stored.owner) return locked(stored.name);
-    if (stored.origin == Origin::Declared) TRY(compare_flags(thing, asked.flags, stored.flags));
+    const uint16_t granted = stored.origin == Origin::Declared ? uint16_t{0} : flag::kDurable;
+    TRY(compare_flags(thing, asked.flags | granted, stored.flags));
     if (const auto what = differing_argument(asked.arguments, stored.arguments))
         return inequivalent(thing, *what);
     return {};

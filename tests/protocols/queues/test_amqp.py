@@ -429,6 +429,35 @@ def test_a_full_queue_drops_or_refuses(channel, limit, overflow, refused, kept, 
     assert (unconfirmed, drain(channel, queue), drain(channel, dead)) == (refused, kept, buried)
 
 
+def test_a_full_queue_takes_no_message_from_the_other_queues(channel):
+    exchange, limit = new_exchange(channel, "fanout"), {"x-max-length": 1}
+    roomy = bound_queue(channel, exchange)
+    narrow = new_queue(channel, limit | {"x-overflow": "reject-publish"})
+    burying = [with_dead_letters(channel, limit | {"x-overflow": "reject-publish-dlx"}) for _ in "ab"]
+    for queue in narrow, *(full for full, _ in burying):
+        channel.queue_bind(queue, exchange)
+    first, second = "fits", 2000 * "too many"
+    channel.basic_publish(exchange, "", first)
+    with pytest.raises(NackError):
+        channel.basic_publish(exchange, "", second, mandatory=True)
+    await_depth(channel, roomy, 2)
+    assert (drain(channel, roomy), drain(channel, narrow)) == ([first, second], [first])
+    for full, dead in burying:
+        await_depth(channel, dead, 1)
+        assert (drain(channel, full), drain(channel, dead)) == ([first], [second])
+
+
+def test_a_strategy_for_dead_letters_is_checked_like_other_arguments(channel):
+    quorum = {"x-queue-type": "quorum", "x-dead-letter-exchange": "", "x-overflow": "reject-publish"}
+    queue, name = new_queue(channel, quorum), "x-dead-letter-strategy"
+    for action in [
+        lambda c: c.queue_declare(queue, durable=True, arguments=quorum | {name: "at-least-once"}),
+        lambda c: new_queue(c, quorum | {name: "at_least_once"}),
+    ]:
+        code, text = refusal(channel.connection, action)
+        assert code == 406 and name in text
+
+
 def test_messages_expire_by_their_queue_or_by_themselves(channel):
     for arguments, expiration in ({"x-message-ttl": 20}, None), ({}, "20"), ({}, "0"):
         queue, dead = with_dead_letters(channel, arguments)

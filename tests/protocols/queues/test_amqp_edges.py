@@ -106,7 +106,7 @@ def test_a_dead_letter_is_routed_by_its_cc_keys(channel):
 
 def test_commands_of_the_redis_port_lose_nothing_of_a_declared_queue(node, channel):
     queue = new_queue(channel)
-    surely(node, "QUEUE.CREATE", queue, "MAXLEN", 1)
+    surely(node, "QUEUE.CREATE", queue, "MAXLEN", 1, "OVERFLOW", "reject-publish")
     surely(node, "QUEUE.PUT", queue, "kept")
     assert code_of(surely(node, "QUEUE.PUT", queue, "refused")) == "FULL"
     (message,) = surely(node, "QUEUE.TAKE", queue)
@@ -123,6 +123,39 @@ def test_a_declaration_completes_the_settings_of_a_created_queue(node, channel):
     shown = fields(surely(node, "QUEUE.INFO", queue))
     assert (shown["max_length"], shown["max_age_ms"]) == (5, 7000)
     assert shown["overflow"] == b"reject-publish"
+
+
+@pytest.mark.parametrize("arguments", [{}, {"x-overflow": "reject-publish"}], ids=str)
+def test_each_setting_of_a_declared_queue_changes_only_itself(node, channel, arguments):
+    for option, value, name in [
+        ("MAXLEN", 3, "max_length"),
+        ("MAXBYTES", 3, "max_bytes"),
+        ("MAXAGE", 3, "max_age_ms"),
+        ("LEASE", 300, "lease_ms"),
+        ("BACKOFF", 3, "backoff_ms"),
+        ("BACKOFFMAX", 3, "backoff_max_ms"),
+        ("DEDUPWINDOW", 3, "dedup_window_ms"),
+        ("ATTEMPTS", 0, "attempts"),
+    ]:
+        queue = new_queue(channel, arguments)
+        before = fields(surely(node, "QUEUE.INFO", queue))
+        surely(node, "QUEUE.CREATE", queue, option, value)
+        assert fields(surely(node, "QUEUE.INFO", queue)) == before | {name: value or None}
+
+
+def test_no_part_of_a_late_declaration_is_accepted_without_effect(node, channel):
+    created, implicit = new_name(), new_name()
+    surely(node, "QUEUE.CREATE", created, "MAXLEN", 5)
+    channel.queue_declare(created, arguments={"x-overflow": "drop-head"})
+    assert fields(surely(node, "QUEUE.INFO", created))["overflow"] == b"drop-head"
+    surely(node, "QUEUE.PUT", implicit, "m")
+    Inbox(channel, implicit)
+    channel.queue_declare(implicit)
+    for name, more in [
+        ("auto_delete", {"auto_delete": True}),
+        ("x-consumer-timeout", {"arguments": {"x-consumer-timeout": 5000}}),
+    ]:
+        assert name in refusal(channel.connection, lambda c: c.queue_declare(implicit, **more))[1]
 
 
 def test_delayed_messages_do_not_push_ready_ones_out(node, channel):

@@ -24,7 +24,7 @@ from _amqp import (
     until,
 )
 from _etcd import certificates
-from _locks import code_of, surely
+from _locks import code_of, fields, surely
 from _secure import SecureCluster
 from _tap import poll
 from _users import add_user, close, logged_in, order, password_of
@@ -32,7 +32,6 @@ from pika.exceptions import (
     AMQPConnectionError,
     ChannelClosedByBroker,
     ConnectionClosedByBroker,
-    NackError,
     ProbableAuthenticationError,
 )
 
@@ -42,8 +41,8 @@ def test_both_ports_reach_the_same_queue_of_a_virtual_host(node):
         channel = confirming(shop)
         queue = new_queue(channel)
         put(channel, queue, "from AMQP", content_type="text/plain")
-        [fields] = client.call("QUEUE.TAKE", f"@shop/{queue}", "LEASE", 600_000)
-        taken = dict(zip(fields[::2], fields[1::2]))
+        [items] = client.call("QUEUE.TAKE", f"@shop/{queue}", "LEASE", 600_000)
+        taken = dict(zip(items[::2], items[1::2]))
         assert taken[b"body"] == b"from AMQP"
         assert json.loads(taken[b"properties"]) == {"content_type": "text/plain"}
         inbox = Inbox(channel, queue)
@@ -51,15 +50,55 @@ def test_both_ports_reach_the_same_queue_of_a_virtual_host(node):
         assert (inbox.wait_for(1), inbox.properties[0].headers) == (["from Redis"], {"n": 1})
 
 
-def test_a_message_reaches_all_its_queues_or_none(channel):
+def test_a_transaction_reaches_all_its_queues_or_none(channel):
     exchange = new_exchange(channel, "fanout")
     roomy = bound_queue(channel, exchange)
     narrow = new_queue(channel, {"x-max-length": 1, "x-overflow": "reject-publish"})
     channel.queue_bind(narrow, exchange)
     channel.basic_publish(exchange, "", "fits")
-    with pytest.raises(NackError):
-        channel.basic_publish(exchange, "", "too many")
+
+    def commit(other):
+        other.tx_select()
+        other.basic_publish(exchange, "", "too many")
+        other.tx_commit()
+
+    assert refusal(channel.connection, commit)[0] == 406
     assert drain(channel, roomy) == drain(channel, narrow) == ["fits"]
+
+
+def test_a_dead_letter_of_at_least_once_waits_for_its_route(node, channel):
+    exchange = new_exchange(channel, "fanout")
+    arguments = {"x-dead-letter-exchange": exchange, "x-dead-letter-strategy": "at-least-once"}
+    queue = new_queue(channel, arguments)
+    put(channel, queue, "order")
+    channel.basic_reject(next_message(channel, queue)[0].delivery_tag, requeue=False)
+    assert depth(channel, queue) == 0
+    assert fields(surely(node, "QUEUE.INFO", queue))["dropped"] == 0
+    _, properties, body = next_message(channel, bound_queue(channel, exchange))
+    [death] = properties.headers["x-death"]
+    assert (body, death["reason"], death["count"]) == (b"order", "rejected", 1)
+
+
+@pytest.mark.parametrize("way", ["consume", "get", "argument of the consumer"])
+def test_a_consumer_timeout_closes_the_channel_and_returns_its_messages(channel, way):
+    short, long = ({"x-consumer-timeout": ms} for ms in (1, 3_600_000))
+    queue = new_queue(channel, short if way in ("consume", "get") else long)
+    patient, settled = new_queue(channel, long), new_queue(channel, short)
+    for name in queue, patient, settled:
+        put(channel, name, "job")
+    assert Inbox(channel, patient).wait_for(1) == Inbox(channel, settled, auto_ack=True).wait_for(1)
+
+    def hang(worker):
+        if way == "get":
+            worker.basic_get(queue)
+        else:
+            Inbox(worker, queue, arguments=None if way == "consume" else short)
+        poll(lambda: depth(worker, queue) < 0, PATIENCE, "the broker to close the channel")
+
+    code, text = refusal(channel.connection, hang)
+    assert code == 406 and "x-consumer-timeout" in text
+    await_depth(channel, queue, 1)
+    assert depth(channel, patient) == 0
 
 
 def test_a_transaction_that_fails_at_its_commit_leaves_nothing(channel):

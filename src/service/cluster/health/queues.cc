@@ -30,6 +30,7 @@ constexpr QueueColumn kQueueColumns[] = {
     {"dropped", &QueueFigures::dropped, "dropped_total", "Messages that were dropped."},
     {"full", &QueueFigures::full},
     {"has_dead_letters", &QueueFigures::has_dead_letters},
+    {"unrouted", &QueueFigures::unrouted},
 };
 
 const catalogue::Keyspace* keyspace_of_queues(const catalogue::Catalogue& known) {
@@ -117,6 +118,10 @@ std::vector<admin::Finding> judge_queues(const std::vector<QueueFigures>& queues
         "Start more consumers, or run asterias queue create NAME with a larger --max-length or "
         "--max-bytes.",
         [](const QueueFigures& one) { return one.full != 0; });
+    say(admin::Severity::Warning, "dead letters have no route out of ",
+        "Run asterias queue describe NAME to see its exchange for dead letters, and bind a queue "
+        "to that exchange.",
+        [](const QueueFigures& one) { return one.unrouted != 0; });
     say(admin::Severity::Advice, "dead letters wait in ",
         "Run asterias queue peek NAME to see why. Send them back with asterias queue retry NAME, "
         "or delete them with asterias queue purge NAME.",

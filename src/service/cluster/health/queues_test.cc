@@ -20,6 +20,12 @@ TEST(QueueFindings, AnOldBacklogIsReportedOnlyIfNoClientWorksOnIt) {
     EXPECT_TRUE(judge_queues({jobs}).empty());
 }
 
+TEST(QueueFindings, DeadLettersWithoutARouteAreReported) {
+    const auto found = judge_queues({{.name = "jobs", .delayed = 2, .unrouted = 2}});
+    ASSERT_EQ(found.size(), 1u);
+    EXPECT_EQ(found[0].what, "dead letters have no route out of queue 'jobs' (2 messages)");
+}
+
 TEST(QueueFindings, ManyQueuesMakeOneFindingThatNamesTheLongest) {
     std::vector<QueueFigures> queues;
     for (uint64_t i = 1; i <= 100; ++i)
