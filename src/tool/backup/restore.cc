@@ -627,6 +627,9 @@ Result<int> restore_backup(const BackupOptions& options, const Caller& caller) {
     const auto manifest = TRY(choose(*directory, options));
     const std::string& id = manifest.id;
     const auto parts = TRY(parts_of(manifest, options));
+    for (const std::string& server : manifest.incomplete_sql)
+        caller.tell("backup " + id + " may lack commits of PostgreSQL (" + shown(server) +
+                    "); asterias backup list shows which backups are complete");
     auto link = Link::open(options.link, caller);
     if (!link) return link.error();
     BackupCluster cluster(std::move(*link), options);

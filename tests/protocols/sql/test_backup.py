@@ -82,6 +82,7 @@ def test_each_way_to_lack_commits_ends_with_exit_code_4_and_displaces_no_backup(
     assert run("backup", "prune", str(tmp_path), "--keep", "1").returncode == DONE
     listed = run("backup", "list", str(tmp_path)).stdout
     assert whole in listed and "WITHOUT some commits of PostgreSQL shop" in listed
+    assert b"may lack commits" in finished(node, "restore", tmp_path).stderr
     register(node, "sql/shop/databases", "sql-db-shop", generation=1, dropped=1)
     back_up({}, "")
 
