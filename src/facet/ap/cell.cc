@@ -167,6 +167,24 @@ int64_t Cell::deadline_ms() const {
     return std::max(at_ms, kFirstDeadlineMs);
 }
 
+// The label of a deadline is at least those that its writer had seen.
+HybridTime Cell::lapse() const {
+    return std::max(crdt::label_of(WallTime{deadline_ms() * 1000}), deadline.latest());
+}
+
+void remove_expired(std::map<Bytes, Cell>& cells, int64_t now_ms) {
+    Bytes expired;
+    HybridTime lapse;
+    for (auto& [id, cell] : cells) {
+        if (const int64_t at_ms = cell.deadline_ms(); at_ms && at_ms <= now_ms) {
+            expired = id;
+            lapse = cell.lapse();
+            cell.deadline.siblings.clear();
+        }
+        if (key_of(id) == expired) cell.remove_value(lapse);
+    }
+}
+
 Bytes encode(const Cell& cell) {
     const int parts = (cell.versions.seen.counters().empty() ? 0 : kHasVersions) |
                       (cell.added.slots().empty() ? 0 : kHasCounters) |

@@ -37,9 +37,14 @@ struct Cell {
     std::string value(Kind kind) const;
     // 0 for none. A deadline does not hold for a string that was set later.
     int64_t deadline_ms() const;
+    // The deadline takes the values of the key up to this label. Requires: deadline_ms() is not 0.
+    HybridTime lapse() const;
     // The latest label of its value, or 0.
     HybridTime written() const;
 };
+
+// Removes the deadlines that have passed, and the values that they take. `cells` are by id.
+void remove_expired(std::map<Bytes, Cell>& cells, int64_t now_ms);
 
 // The dot of the latest version, or the end.
 std::map<crdt::Dot, quorum::Version>::const_iterator latest_of(const quorum::Versions& versions);

@@ -92,7 +92,7 @@ TEST(Copy, Rules10And12ChangesInAnyOrderGiveEqualCellsAndEqualValues) {
             copy.store.now_ms = 1000 + 120;
         for (int round = 0; round < 3; ++round)
             for (size_t i = 0; i < 3; ++i) {
-                copies[i].sweep();
+                shown_by(copies[i]);  // a read ends the deadline of a revived key
                 meet(copies[i], copies[(i + 1) % 3]);
             }
         copies[3].take_all_of(copies[0]);  // it shows the cells without their history

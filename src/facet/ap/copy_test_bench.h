@@ -43,12 +43,16 @@ struct TestCopy {
             return {kv::Reply::Kind::Error, 0, Bytes::copy(*refusal), {}};
         Order order{command.is_write() ? Verb::Write : Verb::Read, {encode(command)}};
         order.rules = rules;
-        order.rules.has_read = true;
+        order.rules.has_read = has_read;
+        order.is_minority = is_minority;
         for (;; order.from = last.next) {
             last = ask(order);
             if (!last.items.empty()) changes.push_back(last.items);
             if (last.stop == Stop::Unsynced) return kv::Reply::status("UNSYNCED");
-            if (last.replies.empty() && order.verb == Verb::Read) sweep();
+            if (last.stop == Stop::Unread) return kv::Reply::status("UNREAD");
+            if (last.replies.empty() && order.verb == Verb::Read)
+                ask({.verb = Verb::Sweep,
+                     .items = {{key_id(command.database, main_of(command).keys[0].view())}}});
             if (last.replies.empty()) continue;
             wire::Reader in(last.replies[0]);
             return kv::decode_reply(in);
@@ -110,6 +114,7 @@ struct TestCopy {
 
     kv::Store store;
     Rules rules;
+    bool has_read = true, is_minority = false;
     Report last;
     std::vector<std::vector<Item>> changes;
 };

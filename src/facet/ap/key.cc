@@ -41,6 +41,7 @@ Key::Key(Copy& copy, Bytes id) : copy_(copy), id_(std::move(id)) {
     digest_before_ = record_.digest;
     living_before_ = record_.living;
     kind_before_ = kind();
+    was_revived_ = is_revived();
 }
 
 void Key::note_head(Cell head) {
@@ -48,15 +49,16 @@ void Key::note_head(Cell head) {
     deadline_ms_ = head_.deadline_ms();
 }
 
-// Requires: is_expired(). The label of a deadline is at least those that its writer had seen.
-HybridTime Key::lapse() const {
-    return std::max(crdt::label_of(WallTime{deadline_ms_ * 1000}), head_.deadline.latest());
-}
-
 Kind Key::kind() const {
     for (size_t i = record_.living.size(); i-- > 0;)
         if (record_.living[i] > 0) return static_cast<Kind>(i + 2);
     return head_.has_value() ? Kind::String : Kind::None;
+}
+
+bool Key::has_other_than(Kind kind) const {
+    for (const Kind other : {Kind::Hash, Kind::Set, Kind::SortedSet})
+        if (other != kind && count(other) > 0) return true;
+    return kind != Kind::String && head_.has_value();
 }
 
 kv::Reply Key::version() const {
@@ -175,7 +177,8 @@ std::optional<Bytes> Key::remove_all(const Bytes& from, bool is_tracked, HybridT
 
 // A removal has no dot, so copies that do this by themselves arrive at the same cells.
 bool Key::expire() {
-    const auto next = is_expired() ? remove_all(record_.expired_to, false, lapse()) : std::nullopt;
+    const auto next =
+        is_expired() ? remove_all(record_.expired_to, false, head_.lapse()) : std::nullopt;
     record_.expired_to = next.value_or(Bytes());
     return !next;
 }
@@ -228,13 +231,14 @@ void Key::rebuild(Kind kind) {
 }
 
 void Key::show() {
-    const Kind kind = is_expired() ? Kind::None : this->kind();
+    const Kind kind = is_expired() && !is_revived() ? Kind::None : this->kind();
+    const int64_t deadline_ms = is_revived() ? 0 : deadline_ms_;
     // The leader deletes the ordinary key at its deadline, and its clock may go back afterwards.
     const bool is_there = kind_before_ != Kind::None &&
                           (!deadline_before_ || run({.op = kv::Op::Exists}).integer != 0);
     const bool is_whole = is_there || (kind_before_ != Kind::None && !record_.built_to.empty() &&
-                                       deadline_before_ > copy_.context().now_ms);
-    const bool is_anew = !is_whole || kind != kind_before_;
+                                       (deadline_before_ > copy_.context().now_ms || was_revived_));
+    const bool is_anew = !is_whole || kind != kind_before_ || (was_revived_ && !is_revived());
     if (is_anew) record_.built_to = {};
     if (is_there && is_anew) run({.op = kv::Op::Del});
     if (kind == Kind::None) return;
@@ -242,26 +246,25 @@ void Key::show() {
         if (!is_anew && !string_) return;
         if (!string_) string_ = Bytes::copy(head_.value(kind));
         run({.op = kv::Op::Set,
-             .flags = deadline_ms_ ? kv::flag::kExpire : uint16_t{0},
-             .number = deadline_ms_,
+             .flags = deadline_ms ? kv::flag::kExpire : uint16_t{0},
+             .number = deadline_ms,
              .values = {*string_}});
         return;
     }
     if (is_anew && living_before_[static_cast<size_t>(kind) - 2] > 0) record_.built_to = id_;
     if (!record_.built_to.empty()) rebuild(kind);
     show_elements(kind);
-    if (deadline_ms_)
-        run({.op = kv::Op::ExpireAt, .number = deadline_ms_});
+    if (deadline_ms)
+        run({.op = kv::Op::ExpireAt, .number = deadline_ms});
     else if (deadline_before_)
         run({.op = kv::Op::Persist});
 }
 
 void Key::finish() {
-    if (is_revived()) expire();
     if (record_.digest != digest_before_ || !record_.built_to.empty()) show();
     copy_.add_to_segment(segment_of(id_), record_.digest - digest_before_);
     if (!is_expired()) record_.expired_to = {};
-    const int64_t due_ms = is_unfinished() ? kFirstDeadlineMs - 1 : deadline_ms_;
+    const int64_t due_ms = is_built() ? deadline_ms_ : kFirstDeadlineMs - 1;
     if (due_ms != record_.due_ms) {
         if (record_.due_ms) copy_.remove(Shelf::Due, due_id(record_.due_ms, id_));
         if (due_ms) copy_.put(Shelf::Due, due_id(due_ms, id_), kv::kPresent);

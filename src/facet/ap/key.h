@@ -4,9 +4,10 @@
 // 1. The sums of its segment and of its buckets, and the indexes of unsynchronised cells,
 //    tombstones and deadlines, agree with its cells.
 // 2. The ordinary key shows the cells that have a value, of the kind that wins. It is absent once
-//    its deadline has passed. A long rebuild goes on with the next sweeps.
-// 3. A deadline only hides the cells, because another copy may have renewed it. They are removed
-//    when all owners agree, or when the key is written after its deadline.
+//    its deadline has passed, unless the key is revived. Sweeps go on with a long rebuild.
+// 3. A deadline only hides the cells, because another copy may have renewed it, or may have more of
+//    them. No merge removes them. They are removed when all owners agree, or for a client's command
+//    after the whole key was read from the other copies.
 #pragma once
 
 #include <map>
@@ -67,11 +68,19 @@ public:
     const KeyRecord& record() const { return record_; }
     // What its cells make of it, also behind its deadline.
     Kind kind() const;
+    // It has a value of another kind, shown or not.
+    bool has_other_than(Kind kind) const;
+    // The number of its elements of this kind that have a value. Requires: a kind of collections.
+    uint64_t count(Kind kind) const { return record_.living[static_cast<size_t>(kind) - 2]; }
+    // Also one that has passed, or that does not hold for the string.
+    bool has_deadline() const { return !head_.deadline.siblings.empty(); }
     bool is_expired() const { return deadline_ms_ && deadline_ms_ <= copy_.context().now_ms; }
-    // A copy that did not know the deadline has written it afterwards.
-    bool is_revived() const { return is_expired() && record_.written > lapse(); }
-    // The ordinary key lacks values until a sweep has gone on.
-    bool is_unfinished() const { return !record_.built_to.empty() || is_revived(); }
+    // A copy that did not know the deadline has written it afterwards. The ordinary key then has
+    // the expired values too, and serves only to be listed and counted.
+    bool is_revived() const { return is_expired() && record_.written > head_.lapse(); }
+    bool is_built() const { return record_.built_to.empty(); }
+    // The ordinary key cannot be read until a sweep has gone on.
+    bool is_unfinished() const { return !is_built() || is_revived(); }
     // As Op::Version answers, and the same in all copies with the same cells.
     kv::Reply version() const;
 
@@ -96,7 +105,6 @@ private:
     };
 
     uint64_t& living(Kind kind) { return record_.living[static_cast<size_t>(kind) - 2]; }
-    HybridTime lapse() const;
     void note_head(Cell head);
     void index(const Open& open, const Stored& now);
     void count_element(const Open& open, const Stored& now, uint64_t change);
@@ -116,6 +124,7 @@ private:
     std::array<uint64_t, 3> living_before_{};
     Kind kind_before_ = Kind::None;
     int64_t deadline_before_ = 0;
+    bool was_revived_ = false;
     // Since then.
     std::map<Bytes, Bytes> changed_;  // the states of elements
     std::map<Bytes, Shown> to_show_;  // by cell

@@ -46,17 +46,54 @@ Reply siblings_of(Key& key, const Rules& rules) {
     return {Reply::Kind::Array, 0, {}, {Reply::bulk(context), std::move(values)}};
 }
 
+// The digest of the first element that has a value and is not among `removed`, or 0.
+uint64_t witness_of(Copy& copy, const Key& key, const std::vector<Bytes>& removed) {
+    uint64_t witness = 0;
+    size_t seen = 0, bytes = 0;
+    if (key.kind() <= Kind::String) return 0;
+    copy.each_below(Shelf::Elements, key.id(), {}, [&](const Bytes& id, const Bytes& value) {
+        const Bytes state = decoded<Stored>(value).state;
+        const auto cell = decode_cell(state);
+        if (cell && cell->has_value() && std::ranges::count(removed, id) == 0)
+            witness = digest_of(id, state);
+        bytes += value.size();
+        return !witness && ++seen < kPageCells && bytes < kPageBytes;
+    });
+    return witness;
+}
+
+// Returns the digest and the outline.
+Report digests_for(Copy& copy, Key& key, const std::vector<kv::Command>& commands) {
+    Report report{.is_large = key.record().has_buckets};
+    const uint64_t head = digest_of(key.id(), key.record().head.state);
+    bool is_whole = false, has_other_type = false;
+    std::vector<Bytes> removed;
+    for (const kv::Command& command : commands)
+        for (Bytes& part : parts_of(command)) {
+            if (part == key.id()) {
+                report.number += key.record().digest;
+                is_whole = true;
+                continue;
+            }
+            report.number += head + digest_of(part, key.stored(part).state);
+            has_other_type |= key.has_other_than(kind_of(part));
+            if (key.has_deadline() && removes(command)) removed.push_back(std::move(part));
+        }
+    if (is_whole) return report;
+    report.outline = {.digest = key.record().digest, .is_unsure = has_other_type};
+    if (key.has_deadline() && commands.front().is_write()) {
+        report.outline.witness = witness_of(copy, key, removed);
+        report.outline.is_unsure |= report.outline.witness == 0;
+    }
+    return report;
+}
+
 Report read(Copy& copy, const Order& order) {
     const std::vector<kv::Command> commands = commands_of(order);
     const kv::Command& first = main_of(commands.front());
     Key key(copy, key_id(first.database, first.keys[0].view()));
-    Report report{.is_large = key.record().has_buckets};
     if (order.verb == Verb::Read && key.is_unfinished()) return {.stop = Stop::More};
-    const uint64_t head = digest_of(key.id(), key.record().head.state);
-    for (const kv::Command& command : commands)
-        for (const Bytes& part : parts_of(command))
-            report.number += part == key.id() ? key.record().digest
-                                              : head + digest_of(part, key.stored(part).state);
+    Report report = digests_for(copy, key, commands);
     if (order.verb == Verb::Digest) return report;
     for (const kv::Command& command : commands) {
         if (!report.replies.empty() && !copy.has_budget()) break;
@@ -117,6 +154,11 @@ Bytes due_at(int64_t at_ms) {
     return id.take();
 }
 
+Bytes digest_bytes(const Key& key) {
+    wire::Writer out(sizeof(uint64_t));
+    return out.u64(key.record().digest).take();
+}
+
 Report expired_keys(Copy& copy, const Order& order) {
     const Mask mask(order.mask);
     const Bytes end = due_at(copy.context().now_ms + 1);
@@ -127,9 +169,10 @@ Report expired_keys(Copy& copy, const Order& order) {
         const Bytes id = due.suffix(kTimeBytes);
         copy.spend(++seen % 8 == 0, id.size());
         if (!mask.has(segment_of(id))) return true;
-        const Bytes head = Key(copy, id).record().head.state;
+        const Key key(copy, id);
+        const Bytes& head = key.record().head.state;
         copy.spend(0, head.size());
-        report.items.push_back({id, {}, digest_of(id, head)});
+        report.items.push_back({id, digest_bytes(key), digest_of(id, head)});
         return true;
     };
     const auto next =
@@ -139,14 +182,19 @@ Report expired_keys(Copy& copy, const Order& order) {
     return report;
 }
 
-bool agrees(const Key& key, const Item& expired) {
+bool has_expired_alike(const Key& key, const Item& expired) {
     return key.is_expired() && digest_of(key.id(), key.record().head.state) == expired.mark;
 }
 
 Report agree(Copy& copy, const Order& order) {
     Report report;
-    for (const Item& item : order.items)
-        if (agrees(Key(copy, key_of(item.id)), item)) report.items.push_back(item);
+    for (const Item& item : order.items) {
+        const Key key(copy, key_of(item.id));
+        // An element that only some owners have would outlive a deadline that another one removes.
+        // An earlier version sends no state.
+        if (has_expired_alike(key, item) && (item.state.empty() || item.state == digest_bytes(key)))
+            report.items.push_back(item);
+    }
     return report;
 }
 
@@ -155,7 +203,8 @@ Report sweep(Copy& copy, const Order& order) {
     for (const Item& item : order.items) {
         if (!copy.has_budget()) return {.stop = Stop::More, .number = report.number};
         Key key(copy, key_of(item.id));
-        const bool is_finished = !agrees(key, item) || key.expire();
+        const bool ends = item.mark ? has_expired_alike(key, item) : key.is_revived();
+        const bool is_finished = !ends || key.expire();
         key.finish();
         if (!is_finished) return {.stop = Stop::More, .number = report.number};
         ++report.number;
@@ -165,7 +214,7 @@ Report sweep(Copy& copy, const Order& order) {
         if (!copy.has_budget()) return false;
         Key key(copy, due.suffix(kTimeBytes));
         key.finish();
-        return !key.is_unfinished();
+        return key.is_built();
     };
     if (copy.each_below(Shelf::Due, due_at(kFirstDeadlineMs - 1), {}, go_on))
         report.stop = Stop::More;

@@ -23,7 +23,8 @@ struct Item {
 uint64_t digest_of(const Bytes& id, const Bytes& state);
 
 enum class Verb : uint8_t {
-    // `commands` of one key: their replies, and as `number` the digest of what they concern.
+    // `commands` of one key: their replies, as `number` the digest of what they concern, and the
+    // outline of the key if they concern only elements.
     Read,
     Digest,  // the same without the replies
     // The Merkle tree, from its top. A digest is the sum of those below it, and 0 is left out.
@@ -35,16 +36,17 @@ enum class Verb : uint8_t {
     Fetch,       // those below the ids in `items`; `number` says how many ids are finished
     Unsynced,    // in `mask`, with the marks for Confirm; `number` counts the writes of all
     Tombstones,  // in `mask`, unchanged since the time `number`, or the present if that is 0
-    // The keys in `mask` behind `from` that have expired, each with the digest of its head.
+    // The keys in `mask` behind `from` that have expired. Each has the digest of its head as the
+    // mark, and that of all its cells as the state.
     Expired,
-    Agree,  // those of `items` that have expired here, too, with the same head
+    Agree,  // those of `items` that have expired here, too, with the same cells
     // The following write.
     Write,    // `commands` of one key: their replies, and the cells that they changed
     Merge,    // `items`; `number` says how many brought news
     Confirm,  // all owners have these cells, as they were at their marks
     Drop,     // forgets these cells, unless their digests differ from their marks
-    // Deletes the keys in `items`, if it agrees; `number` says how many are finished. Without items
-    // it goes on with the keys that it has left unfinished.
+    // Ends the expired keys in `items` that still have that head, or are revived and have no mark;
+    // `number` says how many are finished. Without items it goes on with unfinished rebuilds.
     Sweep,
     Flush,  // deletes the keys of the database `number`, or all for kCopyDatabase
     Seal,   // if it has no cell, it takes none from now on, and reports Stop::Sealed
@@ -58,7 +60,8 @@ struct Rules {
     bool reaches_all = false;              // all owners can be reached
     uint64_t writes_max = 0;               // unsynchronised in this copy, or 0 for no limit
     std::optional<uint64_t> weight_max{};  // of the unsynchronised increments of one counter
-    bool has_read = false;                 // the copy knows what R copies have of the key
+    // The copy has merged the whole key from all copies that can be reached.
+    bool has_read = false;
     auto fields(this auto& m) {
         return std::tie(m.keeps_siblings, m.context, m.is_tracked, m.reaches_all, m.writes_max,
                         m.weight_max, m.has_read);
@@ -76,9 +79,10 @@ struct Order {
     // The generation of the catalogue by which cells are handed over, or 0. After such a Merge, a
     // Drop by an older catalogue does nothing. Else two copies could both drop a cell.
     uint64_t generation = 0;
+    bool is_minority = false;  // Write: at most half of the owners can be reached
     auto fields(this auto& m) {
         return std::tie(m.verb, m.commands, m.items, m.from, m.mask, m.number, m.rules,
-                        m.generation);
+                        m.generation, m.is_minority);
     }
 };
 
@@ -86,8 +90,25 @@ enum class Stop : uint8_t {
     Done,
     More,      // give the rest of the order again, with `next`
     Unsynced,  // the next command would exceed a bound, unless `unsynced` is confirmed first
-    Unread,    // the key has expired, unless R copies know better
+    Unread,    // the next command judges the whole key, so it needs Rules::has_read
     Sealed,
+};
+
+// A command on some elements also depends on the type of its key. If the key has a deadline, a
+// write depends on whether the key is empty, too. Outlines show whether two copies agree on these,
+// without a comparison of all elements. An earlier version reports the default.
+struct Outline {
+    uint64_t digest = 0;  // of all cells
+    // If emptiness matters: the digest of an element that has a value, and that no command removes.
+    uint64_t witness = 0;
+    bool is_unsure = false;  // it has values of another type, or lacks the witness that it needs
+
+    // True if neither copy has cells that could change the other's answer, beyond those elements.
+    bool agrees_with(const Outline& other) const {
+        return digest == other.digest ||
+               (!is_unsure && !other.is_unsure && witness == other.witness);
+    }
+    auto fields(this auto& m) { return std::tie(m.digest, m.witness, m.is_unsure); }
 };
 
 struct Report {
@@ -98,9 +119,10 @@ struct Report {
     uint64_t number = 0;
     bool is_large = false;   // Read, Digest: the key has buckets
     bool needs_all = false;  // Write: it is within its bound only when all owners have it
+    Outline outline{};
     auto fields(this auto& m) {
         return std::tie(m.stop, m.replies, m.items, m.unsynced, m.next, m.number, m.is_large,
-                        m.needs_all);
+                        m.needs_all, m.outline);
     }
 };
 

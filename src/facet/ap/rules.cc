@@ -104,9 +104,11 @@ bool removes(const kv::Command& whole) {
     return name == "hdel" || name == "srem" || name == "zrem";
 }
 
-bool replaces(const kv::Command& whole) {
-    const std::string_view name = name_of(main_of(whole));
-    return name == "set" || name == "hset" || name == "hmset" || name == "zadd";
+Kind kind_written_by(const kv::Command& whole) {
+    const kv::Command& command = main_of(whole);
+    if (command.op != Op::Call) return removes(command) ? Kind::None : Kind::String;
+    const std::string_view name = name_of(command);
+    return name.starts_with('h') ? Kind::Hash : name.starts_with('s') ? Kind::Set : Kind::SortedSet;
 }
 
 std::vector<Bytes> parts_of(const kv::Command& whole) {

@@ -25,8 +25,8 @@ const kv::Command& main_of(const kv::Command& command);
 std::string_view name_of(const kv::Command& command);
 // Its effect is to take something away, so it depends on what its copy has seen.
 bool removes(const kv::Command& command);
-// It takes the place of what its copy has seen.
-bool replaces(const kv::Command& command);
+// The type of key that a write is for, or Kind::None if it is for all types.
+Kind kind_written_by(const kv::Command& command);
 // The ids below which the cells lie that the command reads or changes. Requires: it has one key.
 std::vector<Bytes> parts_of(const kv::Command& command);
 

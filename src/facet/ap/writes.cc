@@ -1,6 +1,8 @@
 #include "facet/ap/writes.h"
 
+#include <algorithm>
 #include <cmath>
+#include <utility>
 
 #include "base/mutant.h"
 #include "facet/ap/pages.h"
@@ -47,7 +49,12 @@ Reply arity_error(const kv::Command& command) {
 class Writer {
 public:
     Writer(Copy& copy, Key& key, const Order& order, Report& report)
-        : copy_(copy), key_(key), rules_(order.rules), report_(report), from_(order.from) {}
+        : copy_(copy),
+          key_(key),
+          rules_(order.rules),
+          is_minority_(order.is_minority),
+          report_(report),
+          from_(order.from) {}
 
     Result run(const kv::Command& command) {
         if (rules_.writes_max && copy_.head.unsynced >= rules_.writes_max) {
@@ -56,18 +63,53 @@ public:
             copy_.spend(2 * kPageCells, 0);  // the other orders of this call would list the same
             return stop(Stop::Unsynced);
         }
-        if (key_.is_expired() && removes(command) && command.op != kv::Op::Del)
-            return Reply::number(0);
-        if (key_.is_expired() && !rules_.has_read && command.op != kv::Op::Set)
+        if (!rules_.has_read && judges_whole_key(command) && !MUTANT(ap_part_judges_key))
             return stop(Stop::Unread);
+        if (key_.is_expired() && !key_.is_revived() && removes(command) &&
+            command.op != kv::Op::Del)
+            return Reply::number(0);
         if (!key_.expire()) return stop(Stop::More);
+        const bool was_empty = key_.kind() == Kind::None;
+        if (was_empty && key_.has_deadline() && from_.empty()) {
+            // Concurrent removals have left the deadline, or it came ahead of the elements. A
+            // minority cannot tell which, and the second is more common.
+            if (!is_minority_ || kind_written_by(command) == Kind::String)
+                set_deadline(0);
+            else if (removes(command))
+                return Reply::number(0);
+        }
         Result reply = command.op == kv::Op::Call ? on_elements(command) : on_key(command);
-        if (key_.kind() == Kind::None) set_deadline(0);
+        if (!was_empty && key_.kind() == Kind::None) set_deadline(0);
         if (reply) from_ = {};
         return reply;
     }
 
 private:
+    bool judges_whole_key(const kv::Command& command) {
+        const Kind kind = key_.kind(), wanted = kind_written_by(command);
+        if (kind != Kind::None && wanted != Kind::None && kind != wanted) return true;
+        if (command.op == kv::Op::Set) {
+            if (command.flags & kv::flag::kKeepTtl) return true;
+            // It replaces the string and its deadline, whether that has passed or not.
+            if (kind == Kind::String && !rules_.keeps_siblings) return false;
+        }
+        return key_.has_deadline() &&
+               (key_.is_expired() || kind == Kind::None || may_leave_nothing(command));
+    }
+
+    // Requires: the key has a value, of the type that the command is for.
+    bool may_leave_nothing(const kv::Command& command) {
+        if (command.op == kv::Op::Del) return !rules_.context.empty();
+        if (command.op != kv::Op::Call || !removes(command)) return false;
+        const Kind kind = key_.kind();
+        const auto has_value = [&](const Bytes& element) {
+            return key_.open(cell_id(key_.id(), kind, element.view())).had_value;
+        };
+        return key_.count(kind) <= command.values.size() &&
+               std::cmp_less_equal(key_.count(kind),
+                                   std::ranges::count_if(command.values, has_value));
+    }
+
     Result stop(Stop why, Bytes next = {}) {
         report_.stop = why;
         report_.next = std::move(next);
@@ -102,9 +144,7 @@ private:
         key_.save(head, rules_.is_tracked);
     }
 
-    // A key that is made anew does not inherit the deadline of an empty one.
-    std::optional<Reply> type_error(Kind kind) {
-        if (key_.kind() == Kind::None) set_deadline(0);
+    std::optional<Reply> type_error(Kind kind) const {
         if (key_.kind() == Kind::None || key_.kind() == kind) return std::nullopt;
         return Reply::error(kv::kWrongType);
     }
@@ -261,9 +301,7 @@ private:
             if (!kv::parse_integer(words[1].view(), whole)) return Reply::error(kv::kNotInteger);
             return increment(Kind::Hash, words[0], {.whole = whole});
         }
-        const Kind kind = name[0] == 'h'   ? Kind::Hash
-                          : name[0] == 's' ? Kind::Set
-                                           : Kind::SortedSet;
+        const Kind kind = kind_written_by(command);
         if (removes(command)) return remove_elements(kind, words);
         const size_t step = kind == Kind::Hash ? 2 : 1;
         if (name.contains("incr") || words.empty() || words.size() % step != 0)
@@ -337,6 +375,7 @@ private:
     Copy& copy_;
     Key& key_;
     const Rules& rules_;
+    const bool is_minority_;
     Report& report_;
     Bytes from_;  // for the first command
 };

@@ -106,6 +106,7 @@ private:
                 if (!cell) co_return false;
                 cells[item.id].merge(*cell);
             }
+        remove_expired(cells, now_ms_);
         save(cells);
         const bool is_at_end = end == bucket_id(key_of(end), kHeadBucket);
         keys.erase(keys.begin(), keys.lower_bound(is_at_end ? end : key_of(end)));
@@ -119,8 +120,7 @@ private:
             const Bytes key = key_of(id);
             const auto found = cells.find(key);
             const Cell& head = found == cells.end() ? none : found->second;
-            const int64_t deadline_ms = head.deadline_ms();
-            if (!cell.has_value() || (deadline_ms && deadline_ms <= now_ms_)) {
+            if (!cell.has_value()) {
                 passed_bytes_ += id.size();
                 continue;
             }

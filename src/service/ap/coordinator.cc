@@ -69,12 +69,12 @@ private:
 }  // namespace
 
 Coordinator::Coordinator(port::Shard& shard, router::Router& router, port::Scope& scope,
-                         NodeId self, Links::IsUp is_up, Registry& registry)
+                         NodeId self, Links::PresenceOf presence_of, Registry& registry)
     : shard_(shard),
       scope_(scope),
       self_(self),
       figures_(registry),
-      links_(shard, router, std::move(is_up)) {}
+      links_(shard, router, std::move(presence_of)) {}
 
 void Coordinator::set_catalogue(const catalogue::Catalogue& catalogue) {
     const catalogue::Member* own = catalogue.find(self_);
@@ -105,24 +105,21 @@ std::map<GroupId, CopyState> Coordinator::states() const {
     return states;
 }
 
-void Coordinator::look_for_returns() {
+void Coordinator::look_at_copies() {
     constexpr Duration kLookPause = milliseconds(100);
-    std::set<KeyspaceId> away;
-    for (const auto& [keyspace, view] : views_)
-        for (const RingCopy& copy : view->placement->ring().copies) {
-            if (!links_.can_reach(&copy))
-                away.insert(copy.id);
-            else if (away_.contains(copy.id) || view->placement->is_changing())
-                quorums_.expect_stale_copies();
-        }
-    away_ = std::move(away);
-    // A copy that returns is asked at once, so then every tick looks.
-    next_look_ = links_.now() + (away_.empty() ? kLookPause : Duration());
+    Copies copies;
+    for (const auto& [keyspace, view] : views_) {
+        if (view->placement->is_changing()) links_.expect_stale_copies();
+        for (const RingCopy& copy : view->placement->ring().copies)
+            copies.push_back(&copy);
+    }
+    const bool is_any_away = links_.look_at(copies);
+    next_look_ = links_.now() + (is_any_away ? Duration() : kLookPause);
 }
 
 void Coordinator::tick() {
     links_.tick();
-    if (links_.now() >= next_look_) look_for_returns();
+    if (links_.now() >= next_look_) look_at_copies();
     if (!std::exchange(has_new_views_, false) || links_.is_closed()) return;
     for (const auto& [keyspace, view] : views_)
         for (const RingCopy& copy : view->placement->ring().copies) {
@@ -210,6 +207,10 @@ port::Task<> Coordinator::serve_all_keys(ViewPtr view, execute::Request request,
                                          execute::Completion done) {
     const kv::Command& command = request.command;
     const Instant deadline = links_.now() + request.remaining;
+    const auto is_awaited = [this](const RingCopy& copy) { return links_.awaits(&copy); };
+    for (Duration left = std::min(kTryingTime, request.remaining / 2);
+         left > Duration() && std::ranges::any_of(view->placement->ring().copies, is_awaited);)
+        left -= co_await links_.pause_for_awaited();
     const int64_t now_ms = shard_.clock().wall().millis();
     auto work = command.op == kv::Op::Backup
                     ? read_for_backup(links_, view->placement, command.values[0], now_ms, deadline)

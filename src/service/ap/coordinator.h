@@ -7,8 +7,6 @@
 // Threading: one shard.
 #pragma once
 
-#include <set>
-
 #include "service/ap/upkeep.h"
 
 namespace asterias::ap {
@@ -17,7 +15,7 @@ class Coordinator final : public router::Rings {
 public:
     // The references outlive this. `scope` is closed before this is destroyed.
     Coordinator(port::Shard& shard, router::Router& router, port::Scope& scope, NodeId self,
-                Links::IsUp is_up, Registry& registry);
+                Links::PresenceOf presence_of, Registry& registry);
 
     // Before the router gets the same catalogue.
     void set_catalogue(const catalogue::Catalogue& catalogue);
@@ -25,6 +23,8 @@ public:
     void flush() { links_.flush(); }
     bool has_unsent() const { return links_.has_unsent(); }
     void tick();
+    // Notes which copies are away. The ticks do so too, but they may miss a short break.
+    void look_at_copies();
     // All that runs ends soon.
     void close() { links_.close(); }
 
@@ -38,7 +38,6 @@ public:
 private:
     using Chains = std::map<std::pair<execute::StreamId, Bytes>, Operations>;
 
-    void look_for_returns();
     void refuse(execute::Completion done, std::string_view error);
     void add(KeyspaceId keyspace, execute::StreamId stream, Operation operation);
     void split(execute::Request request, execute::Completion done);
@@ -55,7 +54,6 @@ private:
     Quorums quorums_{shard_, scope_, links_, exchange_, figures_};
     std::map<KeyspaceId, ViewPtr> views_;
     bool has_new_views_ = false;
-    std::set<KeyspaceId> away_;  // copies
     Instant next_look_;
     Chains chains_;  // by connection and key
     std::map<GroupId, Upkeep> upkeeps_;

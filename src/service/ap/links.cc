@@ -1,11 +1,14 @@
 #include "service/ap/links.h"
 
+#include "base/mutant.h"
+
 namespace asterias::ap {
 namespace {
 
 constexpr Duration kAvoidedFor = seconds(1);
 // For a copy of which the router knows no leader: it is starting, or has stopped.
 constexpr Duration kLeaderlessTime = seconds(1);
+constexpr Duration kAwaitingPauseMax = milliseconds(100);
 constexpr uint64_t kLinkStreams = uint64_t{3} << 61;  // above those of connections and transactions
 
 Heard unknown() { return {.reply = kv::Reply::error(execute::kUnknown)}; }
@@ -49,8 +52,25 @@ Links::Sent Links::prepare(const Order& order) {
     return prepare(order, order.verb < Verb::Write ? Call::Read : Call::Upkeep);
 }
 
-bool Links::can_reach(const RingCopy* copy) const {
-    return is_up_(*copy) && !avoided_.contains(copy->id);
+Presence Links::presence(const RingCopy& copy) const {
+    const Presence of_node = presence_of_(copy);
+    return of_node == Presence::Up && avoided_.contains(copy.id) ? Presence::Silent : of_node;
+}
+
+bool Links::awaits(const RingCopy* copy) const {
+    if (MUTANT(ap_unconnected_is_unreachable)) return false;
+    return !is_closed_ && absences_.is_awaited(now(), copy->id, presence(*copy));
+}
+
+bool Links::look_at(const Copies& copies) {
+    std::map<KeyspaceId, Presence> absent;
+    for (const RingCopy* copy : copies) {
+        // The failure of an order says nothing about the next connection.
+        if (presence_of_(*copy) != Presence::Up) avoided_.erase(copy->id);
+        if (!can_reach(copy)) absent[copy->id] = presence(*copy);
+    }
+    absences_.look(now(), absent);
+    return !absent.empty();
 }
 
 void Links::send(const RingCopy& to, const Sent& order, Instant deadline, Done done) {
@@ -107,8 +127,8 @@ void Links::end(uint64_t number, execute::Outcome outcome) {
             batch.to.standing != RingCopy::Standing::Left)
             heard = {.reply = kv::Reply::error(execute::kKeyspaceChanged)};
         const bool has_failed = heard.is_unavailable() || heard.is_in_doubt();
-        if (has_failed && heard.reply.text.view() != execute::kDiskFull)
-            avoided_[batch.to.id] = now() + kAvoidedFor;
+        const bool is_full = heard.reply.text.view() == execute::kDiskFull;
+        if (has_failed) (is_full ? full_ : avoided_)[batch.to.id] = now() + kAvoidedFor;
         batch.done[i](std::move(heard));
     }
 }
@@ -148,13 +168,24 @@ port::Task<> Links::pause(Duration time) {
     co_await signal->wait();
 }
 
+port::Task<Duration> Links::pause_for_awaited() {
+    const Instant begun = now();
+    co_await pause(milliseconds(1));
+    co_return std::min(now() - begun, kAwaitingPauseMax);
+}
+
 void Links::tick() {
-    std::erase_if(avoided_, [this](const auto& entry) { return entry.second <= now(); });
+    absences_.tick(now());
+    for (auto* copies : {&avoided_, &full_})
+        std::erase_if(*copies, [this](const auto& entry) { return entry.second <= now(); });
     while (!pauses_.empty() && (is_closed_ || pauses_.begin()->first <= now()))
         pauses_.extract(pauses_.begin()).mapped()->notify();
     std::vector<uint64_t> cut_off;
-    for (const auto& [number, batch] : under_way_)
-        if (is_closed_ || !is_up_(batch.to)) cut_off.push_back(number);
+    for (const auto& [number, batch] : under_way_) {
+        const bool may_arrive = presence_of_(batch.to) == Presence::Up ||
+                                (batch.call == Call::Upkeep && awaits(&batch.to));
+        if (is_closed_ || !may_arrive) cut_off.push_back(number);
+    }
     for (const uint64_t number : cut_off)
         end(number, {unknown().reply, {}});
 }

@@ -2,6 +2,7 @@
 // leave in a few calls, and so share a log entry there.
 //
 // 1. An order to a copy that can no longer be reached ends at once, as one that may have happened.
+//    Only cells on their way to an awaited copy wait for its next connection.
 // 2. No order leaves after its deadline. So no old state of a cell arrives much later than
 //    kOrderTime after it was read, which is what the end of tombstones waits for.
 // Threading: one shard.
@@ -11,6 +12,7 @@
 
 #include "facet/ap/orders.h"
 #include "port/sync.h"
+#include "service/ap/absences.h"
 #include "service/ap/placement.h"
 #include "service/router/router.h"
 
@@ -30,8 +32,8 @@ struct Heard {
 
 class Links {
 public:
-    // True if the node of the copy is connected and not suspected, and still has its directory.
-    using IsUp = std::function<bool(const RingCopy&)>;
+    // As the node sees the node of the copy.
+    using PresenceOf = std::function<Presence(const RingCopy&)>;
     // Called once, never inside send().
     using Done = std::move_only_function<void(Heard)>;
     struct Sent {
@@ -43,11 +45,23 @@ public:
     static Sent prepare(const Order& order);
 
     // The references outlive this object.
-    Links(port::Shard& shard, router::Router& router, IsUp is_up)
-        : shard_(shard), router_(router), is_up_(std::move(is_up)) {}
+    Links(port::Shard& shard, router::Router& router, PresenceOf presence_of)
+        : shard_(shard), router_(router), presence_of_(std::move(presence_of)) {}
 
     // It is up, and has not failed lately.
-    bool can_reach(const RingCopy* copy) const;
+    bool can_reach(const RingCopy* copy) const { return presence(*copy) == Presence::Up; }
+    // It cannot be reached, but it is too early to go on without it (absences.h).
+    bool awaits(const RingCopy* copy) const;
+    // It or this node has been away lately. Requires: it can be reached.
+    bool may_be_stale(const RingCopy* copy) const {
+        return absences_.may_be_stale(now(), copy->id);
+    }
+    // It has lately refused an order, because its disk is full.
+    bool is_full(const RingCopy* copy) const { return full_.contains(copy->id); }
+    // Notes which of these are away. They are all copies of all rings. Returns whether any is.
+    bool look_at(const Copies& copies);
+    void expect_stale_copies() { absences_.expect_stale_copies(now()); }
+
     void send(const RingCopy& to, const Sent& order, Instant deadline, Done done);
     // All at once. The results are in the same order. The copies outlive the task.
     using Questions = std::vector<std::pair<const RingCopy*, Sent>>;
@@ -58,6 +72,8 @@ public:
                                                Instant deadline);
     // Ends at a tick, and early when the links close.
     port::Task<> pause(Duration time);
+    // Waits a moment for awaited copies. Returns how long, without a standstill of this shard.
+    port::Task<Duration> pause_for_awaited();
 
     void flush();
     bool has_unsent() const { return !unsent_.empty(); }
@@ -79,16 +95,19 @@ private:
     };
     struct Gathered;
 
+    Presence presence(const RingCopy& copy) const;
     void depart(Batch batch, kv::Command command);
     void end(uint64_t number, execute::Outcome outcome);
 
     port::Shard& shard_;
     router::Router& router_;
-    const IsUp is_up_;
+    const PresenceOf presence_of_;
+    Absences absences_;
     std::vector<Batch> unsent_;
     std::map<uint64_t, Batch> under_way_;
     uint64_t departed_ = 0;
     std::map<KeyspaceId, Instant> avoided_;  // copies that have failed, and until when
+    std::map<KeyspaceId, Instant> full_;
     std::multimap<Instant, std::shared_ptr<port::Signal>> pauses_;
     bool is_closed_ = false;
 };

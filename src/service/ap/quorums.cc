@@ -7,7 +7,6 @@ namespace asterias::ap {
 namespace {
 
 constexpr size_t kRepairsMax = 64;  // at a time; the comparison of trees finds the others
-constexpr Duration kCatchingUp = seconds(60);
 constexpr Duration kRetryPause = milliseconds(20);
 
 constexpr std::string_view kNoCopy =
@@ -28,6 +27,25 @@ constexpr std::string_view kQuorumMissed =
 
 dial::Choice choice_of(const View& view, const execute::Wish* wish) {
     return wish ? wish->choice.over(view.terms.usual) : view.terms.usual;
+}
+
+// Requires: the commands are as encode() has made them.
+std::vector<Bytes> parts_concerned(const Order& order) {
+    std::vector<Bytes> parts;
+    for (const Bytes& command : order.commands) {
+        wire::Reader in(command);
+        std::ranges::move(parts_of(kv::decode_command(in)), std::back_inserter(parts));
+    }
+    return parts;
+}
+
+// True if a read of the key with this token has to ask the copy. A stand-in may still have a write
+// that a partial token stands for.
+bool is_named_by(const dial::Token& token, const Placement& placement, const Bytes& key,
+                 const RingCopy* copy) {
+    const auto needed = token.needs(copy->group());
+    if (needed && !*needed) return false;
+    return token.is_partial() || is_among(placement.owners(segment_of(key)), copy);
 }
 
 kv::Reply reply_in(const Bytes& bytes) {
@@ -71,8 +89,11 @@ struct Quorums::Turn {
     dial::Choice choice{};
     Copies passed_over{};  // they have refused it
     std::optional<kv::Reply> refusal{};
-    Bytes from{};  // where the first one goes on, if it is half done
-    bool wants_read = false, has_read = false, has_failed = false;
+    Bytes from{};            // where the first one goes on, if it is half done
+    Duration trying_left{};  // for which it may still wait for awaited copies
+    bool removes = false, needs_whole_key = false, has_failed = false;
+    // The copies that have merged what the commands concern, and the whole key.
+    const RingCopy *has_parts = nullptr, *has_whole_key = nullptr;
 
     Order order(Verb verb) const {
         Order order{.verb = verb, .from = from};
@@ -87,6 +108,10 @@ struct Quorums::Turn {
         --count;
         return first;
     }
+    void pass_over(const RingCopy* full) {
+        passed_over.push_back(full);
+        refusal = kv::Reply::error(execute::kDiskFull);
+    }
     Instant deadline() const { return queue.front().deadline; }
 };
 
@@ -98,6 +123,7 @@ struct Quorums::Route {
     bool reaches_all = false;      // all holders are among the targets
 
     const RingCopy* first() const { return targets.front(); }
+    size_t majority() const { return owners.size() / 2 + 1; }
     bool is_stand_in(size_t at) const { return at >= owners_up && at < owners_up + stand_ins; }
     execute::Evidence evidence(LogIndex index) const {
         // A stand-in forgets what it hands over, so a token cannot name it.
@@ -157,7 +183,19 @@ bool Quorums::fail(Turn& turn, const kv::Reply& error, size_t count) {
     return true;
 }
 
-void Quorums::expect_stale_copies() { stale_until_ = links_.now() + kCatchingUp; }
+// Whatever R and W are, a write may have to judge the whole key, which needs a majority.
+bool Quorums::awaits_copies(const Turn& turn, const Route& route) const {
+    const auto is_awaited = [this](const RingCopy* copy) { return links_.awaits(copy); };
+    const bool writes = turn.queue.front().command.is_write();
+    size_t wanted = std::max(route.reads, writes ? route.writes : 0);
+    if (writes || turn.needs_whole_key) wanted = std::max(wanted, route.majority());
+    if (route.owners_up < wanted && std::ranges::any_of(route.owners, is_awaited)) return true;
+    if (writes || !turn.wish || !turn.wish->token) return false;
+    return std::ranges::any_of(turn.view->placement->present(), [&](const RingCopy* copy) {
+        return is_named_by(*turn.wish->token, *turn.view->placement, turn.key, copy) &&
+               is_awaited(copy);
+    });
+}
 
 port::Task<> Quorums::advance(ViewPtr view, Bytes key, Operations& queue) {
     Turn turn{std::move(view), std::move(key), queue};
@@ -165,7 +203,7 @@ port::Task<> Quorums::advance(ViewPtr view, Bytes key, Operations& queue) {
     turn.choice = choice_of(*turn.view, turn.wish.get());
     const kv::Command& first = queue.front().command;
     const bool writes = first.is_write(), grows = first.grows();
-    const bool is_careful = turn.choice.is_strict.value_or(false) || links_.now() < stale_until_;
+    turn.trying_left = std::min(kTryingTime, queue.front().patience / 2);
     for (size_t cells = 0, bytes = 0; turn.count < queue.size(); ++turn.count) {
         const Operation& next = queue[turn.count];
         cells += 1 + next.command.values.size() / 2;
@@ -173,8 +211,7 @@ port::Task<> Quorums::advance(ViewPtr view, Bytes key, Operations& queue) {
         const bool is_alike = next.wish == turn.wish && next.command.is_write() == writes &&
                               next.command.grows() == grows;
         if (turn.count > 0 && (!is_alike || cells > kPageCells || bytes > kPageBytes)) break;
-        turn.wants_read |=
-            writes && (removes(next.command) || (is_careful && replaces(next.command)));
+        turn.removes |= writes && removes(next.command);
     }
     Gate& gate = writes && turn.view->terms.unsynced_max ? bounded_turns_ : turns_;
     if (!gate.try_enter()) {
@@ -191,9 +228,18 @@ port::Task<> Quorums::advance(ViewPtr view, Bytes key, Operations& queue) {
 
 port::Task<> Quorums::run(Turn& turn) {
     const bool writes = turn.queue.front().command.is_write();
+    size_t owners_up = 0;
     while (!links_.is_closed() && links_.now() < turn.deadline()) {
         Route route = route_of(turn);
-        const size_t needed = writes ? route.writes : route.reads;
+        if (turn.trying_left > Duration() && awaits_copies(turn, route)) {
+            turn.trying_left -= co_await links_.pause_for_awaited();
+            continue;
+        }
+        // An owner that has come back may know better than those that were read.
+        if (route.owners_up > std::exchange(owners_up, route.owners_up))
+            turn.has_parts = turn.has_whole_key = nullptr;
+        const size_t needed =
+            std::max(writes ? route.writes : 0, !writes || turn.needs_whole_key ? route.reads : 0);
         if (route.owners_up + route.stand_ins == 0 && turn.refusal) break;
         if (turn.choice.is_strict.value_or(false) && route.owners_up < needed) {
             turn.refusal = turn.refusal.value_or(kv::Reply::error(kTooFewOwners));
@@ -219,8 +265,9 @@ port::Task<> Quorums::repair(ViewPtr, const RingCopy* from, const RingCopy* to,
 }
 
 // Asks all targets of the route. Afterwards the first has what any of them had for these commands.
-port::Task<Heard> Quorums::read_repaired(const Turn& turn, const Route& route, Verb verb) {
-    Order order = turn.order(verb);
+// The order is Read or Digest. The caller awaits the task, so the references outlive it.
+port::Task<Heard> Quorums::read_repaired(const Turn& turn, const Route& route, Order order) {
+    const Verb verb = order.verb;
     const Links::Sent to_first = Links::prepare(order);
     Links::Questions questions{{route.first(), to_first}};
     order.verb = Verb::Digest;
@@ -234,23 +281,23 @@ port::Task<Heard> Quorums::read_repaired(const Turn& turn, const Route& route, V
     for (size_t i = 1; i < heard.size(); ++i) {
         const Report& other = *heard[i].report;
         const bool is_owner = is_among(route.owners, route.targets[i]);
-        if (other.number == own.number || (other.number == 0 && !is_owner)) continue;
+        const bool has_cells = other.number != 0 || other.outline.digest != 0;
+        const bool agrees = own.outline.agrees_with(other.outline) || MUTANT(ap_outline_ignored);
+        if ((other.number == own.number && agrees) || (!has_cells && !is_owner)) continue;
         figures_.read_repairs.add();
-        std::optional<std::vector<Bytes>> parts(std::in_place);
-        for (size_t at = 0; at < turn.count; ++at)
-            std::ranges::move(parts_of(turn.queue[at].command), std::back_inserter(*parts));
-        if (std::ranges::count(*parts, turn.key) > 0) {
+        std::optional<std::vector<Bytes>> parts = parts_concerned(order);
+        if (!agrees || std::ranges::count(*parts, turn.key) > 0) {
             parts = std::vector{turn.key};
             if (own.is_large || other.is_large)
                 parts =
                     co_await exchange_.differing_buckets(route.first(), route.targets[i], turn.key);
         }
         std::optional<uint64_t> news = 0;
-        if (parts && other.number != 0)
+        if (parts && (has_cells || !agrees))
             news = co_await exchange_.transfer(route.targets[i], route.first(), *parts);
         if (!parts || !news) co_return Heard{.reply = kv::Reply::error(execute::kTryAgain)};
         // Another repair may have been quicker, so the read is repeated without news, too.
-        has_news |= other.number != 0;
+        has_news |= has_cells || !agrees;
         if (is_owner && repairs_ < kRepairsMax)
             scope_.spawn("ap.read_repair",
                          repair(turn.view, route.first(), route.targets[i], std::move(*parts)));
@@ -259,29 +306,55 @@ port::Task<Heard> Quorums::read_repaired(const Turn& turn, const Route& route, V
     co_return co_await links_.ask(route.first(), to_first, turn.deadline());
 }
 
+port::Task<bool> Quorums::read_parts(Turn& turn, Route route) {
+    route.targets.resize(std::min(route.reads, route.owners_up + route.stand_ins));
+    Order order = turn.order(Verb::Digest);
+    const Heard seen = co_await read_repaired(turn, route, std::move(order));
+    if (seen.report) turn.has_parts = route.first();
+    co_return seen.report.has_value();
+}
+
+port::Task<bool> Quorums::read_whole_key(Turn& turn, Route route) {
+    route.targets.resize(route.owners_up + route.stand_ins);
+    const kv::Command on_whole_key{
+        .op = kv::Op::Type, .database = database_of(turn.key), .keys = {user_key_of(turn.key)}};
+    Order order{.verb = Verb::Digest};
+    order.commands.push_back(encode(on_whole_key));
+    const Heard seen = co_await read_repaired(turn, route, std::move(order));
+    if (seen.report) turn.has_parts = turn.has_whole_key = route.first();
+    co_return seen.report.has_value();
+}
+
 port::Task<bool> Quorums::read(Turn& turn, Route route) {
     const Placement& placement = *turn.view->placement;
+    if (turn.needs_whole_key) {
+        // The first copy has found the key unfinished.
+        if (turn.has_whole_key != route.first()) co_await read_whole_key(turn, route);
+        if (turn.has_whole_key == route.first()) {
+            Order finish{.verb = Verb::Sweep, .items = {{turn.key}}};
+            const auto swept = co_await exchange_.ask(route.first(), std::move(finish));
+            turn.needs_whole_key = !swept;
+        }
+        if (turn.needs_whole_key) co_await links_.pause({});
+        co_return false;
+    }
     route.targets.resize(std::min(route.reads, route.owners_up + route.stand_ins));
     if (const dial::Token* token = turn.wish && turn.wish->token ? &*turn.wish->token : nullptr)
         for (const RingCopy* copy : placement.present()) {
-            const bool is_owner = is_among(placement.owners(segment_of(turn.key)), copy);
-            const auto needed = token->needs(copy->group());
-            if (is_among(route.targets, copy) || (needed && !*needed)) continue;
-            if (links_.can_reach(copy) && (is_owner || token->is_partial()))
-                route.targets.push_back(copy);
-            else if (is_owner || token->is_partial())  // a stand-in may still have the write
+            if (is_among(route.targets, copy) || !is_named_by(*token, placement, turn.key, copy))
+                continue;
+            if (!links_.can_reach(copy))
                 co_return fail(turn, kv::Reply::error(kTokenAway), turn.count);
+            route.targets.push_back(copy);
         }
-    const Heard heard = co_await read_repaired(turn, route, Verb::Read);
+    Order order = turn.order(Verb::Read);
+    const Heard heard = co_await read_repaired(turn, route, std::move(order));
     if (heard.is_unavailable() || heard.is_in_doubt()) {
         co_await links_.pause({});
         co_return false;
     }
     if (!heard.report) co_return fail(turn, heard.reply, turn.count);
-    if (heard.report->stop == Stop::More) {
-        Order finish{.verb = Verb::Sweep, .items = {{turn.key}}};
-        co_await exchange_.ask(route.first(), std::move(finish));
-    }
+    turn.needs_whole_key = heard.report->stop == Stop::More;
     execute::Evidence evidence = route.evidence(heard.index);
     evidence.copies = static_cast<uint8_t>(route.targets.size());
     evidence.is_strict = route.owners_up >= route.reads;
@@ -384,6 +457,16 @@ port::Task<bool> Quorums::synchronise(const Turn& turn, const RingCopy* copy,
     co_return confirmed > 0;
 }
 
+bool Quorums::has_to_read(const Turn& turn, const Route& route) const {
+    if (turn.needs_whole_key) return turn.has_whole_key != route.first();
+    if (turn.has_parts == route.first() ||
+        std::min(route.reads, route.owners_up + route.stand_ins) < 2)
+        return false;
+    return turn.removes || turn.choice.is_strict.value_or(false) ||
+           std::ranges::any_of(route.targets,
+                               [this](const RingCopy* copy) { return links_.may_be_stale(copy); });
+}
+
 port::Task<bool> Quorums::write(Turn& turn, Route route) {
     if (const auto busy = synchronising_.find(route.first()->id); busy != synchronising_.end()) {
         const auto ended = busy->second.emplace_back(std::make_shared<port::Signal>(shard_));
@@ -403,17 +486,18 @@ port::Task<bool> Quorums::write(Turn& turn, Route route) {
         std::any_of(turn.queue.begin(), turn.queue.begin() + static_cast<ptrdiff_t>(turn.count),
                     is_increment);
     if (is_bounded && route.owners_up == 0) co_return fail(turn, kv::Reply::error(kBeyondBound), 1);
-    if (turn.wants_read && route.reads > 1 && !turn.has_read) {
-        Route readers = route;
-        readers.targets.resize(std::min(route.reads, route.owners_up + route.stand_ins));
-        const Heard seen = co_await read_repaired(turn, readers, Verb::Digest);
-        turn.has_read = seen.report.has_value();
-        if (!seen.report) co_await links_.pause({});
-        if (!seen.report) co_return false;
+    if (has_to_read(turn, route)) {
+        auto reading = turn.needs_whole_key ? read_whole_key(turn, route) : read_parts(turn, route);
+        if (!co_await std::move(reading)) {
+            if (links_.is_full(route.first())) turn.pass_over(route.first());
+            co_await links_.pause({});
+            co_return false;
+        }
     }
     Order order = turn.order(Verb::Write);
     if (turn.wish) order.rules.context = turn.wish->context;
-    order.rules.has_read = turn.has_read || route.reads == 1;
+    order.is_minority = route.owners_up < route.majority();
+    order.rules.has_read = turn.has_whole_key == route.first();
     order.rules.reaches_all = route.reaches_all;
     order.rules.is_tracked = !route.reaches_all || is_bounded || terms.unsynced_max > 0;
     order.rules.writes_max = terms.unsynced_max;
@@ -423,10 +507,7 @@ port::Task<bool> Quorums::write(Turn& turn, Route route) {
     const Instant spread_by = links_.now() + kOrderTime;
     Heard heard = co_await links_.ask(route.first(), Links::prepare(order, call), turn.deadline());
     if (heard.is_unavailable() && turn.from.empty()) {
-        if (heard.reply.text.view() == execute::kDiskFull) {
-            turn.passed_over.push_back(route.first());
-            turn.refusal = heard.reply;
-        }
+        if (heard.reply.text.view() == execute::kDiskFull) turn.pass_over(route.first());
         co_return false;
     }
     if (MUTANT(ap_write_in_doubt_repeated) && heard.is_in_doubt()) co_return false;
@@ -438,7 +519,7 @@ port::Task<bool> Quorums::write(Turn& turn, Route route) {
     if (report.stop == Stop::Done) co_return true;
     if (has_answers) turn.from = {};
     if (report.stop == Stop::More) turn.from = report.next;
-    turn.wants_read |= report.stop == Stop::Unread;
+    turn.needs_whole_key |= report.stop == Stop::Unread;
     if (report.stop == Stop::Unread) co_return false;
     if (report.stop == Stop::Unsynced) {
         const bool has_room =

@@ -6,9 +6,13 @@
 //    twice. Its reply is UNKNOWN.
 // 3. A read is evaluated by the same copy. R - 1 others send a digest. If one differs, its cells
 //    are merged and the read is repeated. Copies that were behind are repaired after the reply.
-// 4. A removal is such a read first, so that it sees what R copies have. So is a write that finds
-//    its key expired. A write that replaces a value is, if it is strict or copies may be behind.
-// 5. Unless a command is strict, R and W shrink to the copies that can be reached.
+//    A command on some elements compares only these, unless the outlines of the key disagree.
+// 4. A removal is such a read first, so that it sees what R copies have. So is any other write, if
+//    it is strict or copies may be behind.
+// 5. Before a copy takes a key for expired, empty or of another type, it merges the whole key from
+//    all copies that can be reached, whatever R is.
+// 6. Unless a command is strict, R and W shrink to the copies that can be reached. But a command
+//    that lacks owners first waits for those that are awaited (absences.h).
 // Threading: one shard.
 #pragma once
 
@@ -55,8 +59,6 @@ public:
     // Takes at least one operation from the front, and returns when later ones may begin. Writes
     // are answered afterwards. The queue outlives the task, and others only add to its end.
     port::Task<> advance(ViewPtr view, Bytes key, Operations& queue);
-    // Copies have come back or joined, and may lack writes for a while.
-    void expect_stale_copies();
 
 private:
     struct Turn;
@@ -70,10 +72,15 @@ private:
     port::Task<bool> synchronise(const Turn& turn, const RingCopy* copy, std::vector<Item> cells,
                                  Instant deadline);
     Route route_of(const Turn& turn) const;
+    bool awaits_copies(const Turn& turn, const Route& route) const;
+    bool has_to_read(const Turn& turn, const Route& route) const;
     // False: no answer was given, and the turn begins again.
     port::Task<bool> read(Turn& turn, Route route);
     port::Task<bool> write(Turn& turn, Route route);
-    port::Task<Heard> read_repaired(const Turn& turn, const Route& route, Verb verb);
+    // These two bring the first copy up to date. False: they have failed.
+    port::Task<bool> read_parts(Turn& turn, Route route);
+    port::Task<bool> read_whole_key(Turn& turn, Route route);
+    port::Task<Heard> read_repaired(const Turn& turn, const Route& route, Order order);
     port::Task<> repair(ViewPtr view, const RingCopy* from, const RingCopy* to,
                         std::vector<Bytes> parts);
     std::shared_ptr<Spread> spread(Turn& turn, const Route& route, Heard& heard, Instant deadline);
@@ -86,7 +93,7 @@ private:
     Exchange& exchange_;
     Figures& figures_;
     size_t repairs_ = 0;
-    Instant stale_until_, last_served_;
+    Instant last_served_;
     Gate turns_{shard_, kTurnsMax}, bounded_turns_{shard_, kBoundedTurnsMax};
     // The copies that are being synchronised for a bound, each with the writes that wait for that.
     std::map<KeyspaceId, std::vector<std::shared_ptr<port::Signal>>> synchronising_;

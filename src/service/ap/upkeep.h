@@ -1,7 +1,7 @@
 // service/ap/upkeep.h: the background work for one copy on this node, in rounds.
 //
-// 1. The first owner of a key deletes it on all owners, once they agree that it has expired, and
-//    no other copy may have renewed it.
+// 1. The first owner of a key deletes it on all owners, once they have the same cells and agree
+//    that it has expired, and no other copy may have renewed it.
 // 2. Hints: cells that were written while an owner was away go to all holders.
 // 3. Cells of segments that the copy does not hold go to their holders, and are then forgotten.
 //    That serves stand-ins and changes of the ring alike.

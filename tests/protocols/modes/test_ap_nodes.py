@@ -1,4 +1,6 @@
 """A keyspace of the mode ap while nodes are killed and come back."""
+import time
+
 import pytest
 from _modes import (
     PATIENCE,
@@ -171,6 +173,71 @@ def test_a_node_that_was_away_undoes_nothing(cluster):
         write_everywhere(client, *(("SET", key, 0) for key in counters[::20]))
         reads = [("ASTERIAS.WITH", "r=3", "GET", key) for key in ["cart:k", *counters[::20]]]
         assert pipeline(client, *reads) == [b"v"] + [b"0"] * 100
+
+
+def first_client(node):
+    """Starts the node, and connects as soon as its port opens."""
+    node.start()
+    deadline = time.monotonic() + PATIENCE
+    while True:
+        try:
+            return node.resp_client(PATIENCE)
+        except OSError:
+            assert time.monotonic() < deadline, f"{node} does not listen"
+
+
+def everywhere(client, *commands):
+    """The replies of reads that have asked all three owners."""
+    return [patiently(client, "ASTERIAS.WITH", "r=3,strict", *words)[0] for words in commands]
+
+
+def test_a_starting_node_asks_its_peers_before_it_serves(cluster):
+    first, _, third = cluster.nodes
+    create(cluster, "cart", "--mode", "ap")
+    with first.resp_client(PATIENCE) as client:
+        write_everywhere(
+            client,
+            ("HSET", "cart:session", "item", "tea"),
+            ("EXPIRE", "cart:session", 2),
+            ("SET", "cart:clock", 1, "EX", 2),
+        )
+        third.kill()
+        if attempt(client, "EXPIRE", "cart:session", 9000) != 1:
+            patiently(client, "HSET", "cart:session", "item", "tea")  # this process stood still
+        patiently(client, "SET", "cart:token", "valid")
+        patiently(client, "SET", "cart:listed", "v")
+        poll(lambda: attempt(client, "GET", "cart:clock") is None, PATIENCE, "the old deadline")
+        with first_client(third) as early:
+            replies = pipeline(
+                early, ("HSET", "cart:session", "seen", 1), ("DEL", "cart:token"), ("KEYS", "*:l*")
+            )
+        assert replies == [1, 1, [b"cart:listed"]]
+        reads = ("HGET", "cart:session", "item"), ("GET", "cart:token")
+        assert everywhere(client, *reads) == [b"tea", None]
+
+
+@pytest.mark.parametrize("choice", ["strict", "default"])
+def test_a_copy_that_catches_up_judges_no_key_by_a_part(cluster, choice):
+    first, _, third = cluster.nodes
+    create(cluster, "cart", "--mode", "ap")
+
+    def each(*lines):
+        return [line.replace("#", str(i)).split() for i in range(100) for line in lines]
+
+    def run(client, *lines):
+        return pipeline(client, *(("ASTERIAS.WITH", choice, *words) for words in each(*lines)))
+
+    with first.resp_client(PATIENCE) as client:
+        write_everywhere(client, *each("SADD cart:s# a b", "EXPIRE cart:s# 9000", "SADD cart:k# a"))
+        third.kill()
+        await_absence(client, "w=3")
+        run(client, "HSET cart:h# user ann", "EXPIRE cart:h# 9000", "SREM cart:s# b")
+        run(client, "DEL cart:k#", "HSET cart:k# f v")
+        with first_client(third) as early:
+            lines = "HSET cart:h# seen 1", "SREM cart:s# a", "SADD cart:s# c", "HSET cart:k# g v"
+            assert run(early, *lines) == 400 * [1]
+        assert min(everywhere(client, *each("TTL cart:h#"))) > 0
+        assert set(everywhere(client, *each("TTL cart:s#"))) == {-1}
 
 
 def test_long_pipelines_and_many_keys_get_their_time(start_cluster):

@@ -58,7 +58,7 @@ NodeShard::NodeShard(port::Shard& shard, const Identity& identity, CataloguePtr 
       coordinator_(
           shard, router_, engine, scope_, {identity.node, shard.id(), identity.incarnation},
           [this](GroupId group) { return catalogue_.known()->has_removed(group); }, registry),
-      rings_(shard, router_, scope_, identity.node, std::bind_front(&NodeShard::is_up, this),
+      rings_(shard, router_, scope_, identity.node, std::bind_front(&NodeShard::presence_of, this),
              registry),
       scope_(shard) {
     router_.set_crossings(coordinator_);
@@ -66,12 +66,13 @@ NodeShard::NodeShard(port::Shard& shard, const Identity& identity, CataloguePtr 
     rings_.set_catalogue(*catalogue_.known());
 }
 
-bool NodeShard::is_up(const catalogue::RingCopy& copy) const {
-    if (catalogue::is_lost(*catalogue_.known(), copy)) return false;
-    if (copy.node == context_.identity.node) return true;
+ap::Presence NodeShard::presence_of(const catalogue::RingCopy& copy) const {
+    if (catalogue::is_lost(*catalogue_.known(), copy)) return ap::Presence::Lost;
+    if (copy.node == context_.identity.node) return ap::Presence::Up;
+    if (replicas_.suspects(copy.node)) return ap::Presence::Silent;
     const auto contact = peers_.contacts().find(copy.node);
-    return contact != peers_.contacts().end() && contact->second.connected &&
-           !replicas_.suspects(copy.node);
+    const bool is_connected = contact != peers_.contacts().end() && contact->second.connected;
+    return is_connected ? ap::Presence::Up : ap::Presence::Unconnected;
 }
 
 NodeShard::~NodeShard() {
@@ -222,6 +223,7 @@ void NodeShard::on_peer_down(const rpc::Peer& peer, bool outgoing) {
     }
     if (outgoing && peer.lane == rpc::Lane::Normal) {
         peers_.on_disconnected(peer.node);
+        rings_.look_at_copies();
         messages_.node_down(peer.node);
         router_.on_peer_down(peer.node);
         feed_.channel().on_peer_down(peer.node);

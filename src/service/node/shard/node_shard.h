@@ -74,7 +74,7 @@ private:
     // port::TurnHook
     void on_turn_end() override;
 
-    bool is_up(const catalogue::RingCopy& copy) const;
+    ap::Presence presence_of(const catalogue::RingCopy& copy) const;
     void tick();
     void on_catalogue(bool newer);
     void receive_call(const rpc::Peer& from, const rpc::Frame& frame);
