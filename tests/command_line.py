@@ -112,7 +112,7 @@ def usage(directory):
         (["serve", "--insecure", "--host", "0.0.0.0", "--advertise", "n1"], "Keep --advertise"),
         (["dev", "--shards", "0"], "--shards"),
         (["dev", "--log-level", "loud"], "--log-level"),
-        (["sim", "--scenario", "swam"], "one of aba, ap, ap_nodes,"),
+        (["sim", "--scenario", "swam"], "one of aba, ap, ap_expiry,"),
         (["sim", "--nonsense"], "--nonsense"),
         (["sim", "--trace"], "--seed"),
         (["sim", "--mutant", "raft_double_vote"], "mutants"),

@@ -23,7 +23,8 @@ using Words = std::span<const std::string_view>;
 
 inline constexpr std::string_view kCores[] = {"all", "majority"};
 inline constexpr std::string_view kRosters[] = {"fixed", "changing", "disaster", "growing"};
-inline constexpr std::string_view kTrials[] = {"none", "ap", "bounded", "sync", "async", "files"};
+inline constexpr std::string_view kTrials[] = {"none", "ap",    "ap_connected", "bounded",
+                                               "sync", "async", "files"};
 // `none`, and the words after `fault`, in the order of FaultSpec.
 inline constexpr std::string_view kFaultWords[] = {
     "none",    "partition", "crash",     "pause",   "disk",     "slow",   "full",

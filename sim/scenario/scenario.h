@@ -71,8 +71,8 @@ struct WorldSpec {
     Counts flows{0, 0};     // merchants, who run sagas (sim/world/flows); per seed
     Counts topics{0, 0};    // clients of Kafka, of each kind (sim/world/topics); per seed
     Counts programs{0, 0};  // machines that start programs (sim/world/programs); per seed
-    // A further keyspace with its own clients (sim/world/modes): ap, bounded, sync or async.
-    // The trial `files` has clients of files instead (sim/world/files).
+    // A further keyspace with its own clients (sim/world/modes): ap, ap_connected, bounded, sync or
+    // async. The trial `files` has clients of files instead (sim/world/files).
     std::string trial = "none";
 
     bool operator==(const WorldSpec&) const = default;

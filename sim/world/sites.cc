@@ -146,6 +146,7 @@ std::vector<std::string> expected_sites(const Scenario& scenario) {
     if (scenario.world.trial == "ap")
         add_sites(sites, {"ap.sloppy", "ap.by_stand_in", "ap.unknown", "ap.refused_by_bound",
                           "ap.removed"});
+    if (scenario.world.trial == "ap_connected") add_sites(sites, {"ap.exact", "ap.expired"});
     if (scenario.world.trial == "bounded")
         add_sites(sites, {"bounded.by_follower", "bounded.stale", "bounded.with_lag"});
     if (scenario.world.trial == "sync") sites.emplace_back("sync.went_on");

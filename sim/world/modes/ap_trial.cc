@@ -1,13 +1,16 @@
 #include "sim/world/modes/ap_trial.h"
 
 #include <algorithm>
+#include <set>
 
+#include "service/ap/absences.h"
 #include "service/ap/placement.h"
 
 namespace asterias::sim {
 namespace {
 
 constexpr size_t kApCounters = 16, kIncrementsMax = 31, kPlaces = 150, kCollections = 8;
+constexpr size_t kStoriesAtOnce = 12, kStorySteps = 20;
 constexpr uint64_t kDeviation = 12;
 constexpr Duration kEqualWithin = seconds(30);
 
@@ -26,9 +29,21 @@ std::string key_of_place(size_t place) {
 ApTrial::ApTrial(Cluster& cluster, const WorldSpec& world)
     : Trial(cluster, world, std::max<Duration>(world.duration / 1200, milliseconds(10))),
       counters_(kApCounters),
-      places_(kPlaces) {}
+      places_(kPlaces) {
+    const auto offset_of = [&](const auto& machine) {
+        return Duration(microseconds(cluster.world().wall(machine->index).micros)) - now();
+    };
+    wall_offset_ = offset_of(cluster.machines().front());
+    // A scenario with faults of clocks has them wrong from its start.
+    for (const auto& machine : cluster.machines())
+        are_clocks_right_ &= std::chrono::abs(offset_of(machine) - wall_offset_) < milliseconds(1);
+    while (told_.size() < kStoriesAtOnce)
+        told_.push_back(begin_story());
+}
 
 void ApTrial::step() {
+    if (is_connected()) break_connections();
+    continue_story();
     const uint64_t drawn = prng_.below(100);
     if (drawn < 30) return increment();
     if (drawn < 75) return change_place();
@@ -46,6 +61,7 @@ void ApTrial::write(kv::Command command, dial::Choice choice, Answered answered)
             if (fate == Fate::Refused && !is_bounded && world_.roster == "fixed")
                 breach(name_of(machine) + " has refused a write of " + time_text(begun) + ": " +
                        outcome.reply.text.str());
+            judge_quorum(machine, begun, outcome, fate);
             count("ap.refused_by_bound", fate == Fate::Refused && is_bounded);
             count("ap.unknown", fate == Fate::Unknown);
             count("ap.sloppy", fate == Fate::Done && !outcome.evidence.is_strict);
@@ -53,6 +69,146 @@ void ApTrial::write(kv::Command command, dial::Choice choice, Answered answered)
             const bool may_be_lost = loses_nodes() && outcome.evidence.copies < 2;
             answered(outcome, fate == Fate::Done && may_be_lost ? Fate::Unknown : fate);
         });
+}
+
+void ApTrial::break_connections() {
+    if (now() < next_break_) return;
+    next_break_ = now() + milliseconds(prng_.between(1000, 2000));
+    const auto& machines = cluster_.machines();
+    const size_t one = prng_.below(machines.size());
+    cluster_.world().break_connections(machines[one]->index,
+                                       machines[(one + 1) % machines.size()]->index);
+}
+
+void ApTrial::judge_quorum(uint32_t machine, Duration begun, const execute::Outcome& outcome,
+                           Fate fate) {
+    if (is_connected() && fate == Fate::Done && !outcome.evidence.is_strict)
+        breach(name_of(machine) + " has served a command of " + time_text(begun) +
+               " without the owners that it could have reached");
+}
+
+// ------------------------------------------------------------------------------- stories
+
+size_t ApTrial::begin_story() {
+    const auto quorums = static_cast<Quorums>(prng_.below(3));
+    const KeyStory::Manner manner{
+        .type = prng_.chance(0.5) ? KeyStory::Type::Hash : KeyStory::Type::Set,
+        .changes_type = quorums != Quorums::Any && prng_.chance(0.4),
+        .has_near_deadlines = prng_.chance(are_clocks_right_ ? 0.7 : 0.2),
+        .deletes = prng_.chance(0.5)};
+    stories_.push_back({KeyStory(manner), quorums});
+    return stories_.size() - 1;
+}
+
+kv::Command ApTrial::command_of(size_t story, const KeyStory::Step& step) {
+    using Verb = KeyStory::Verb;
+    const std::string key = "story" + std::to_string(story), element = std::to_string(step.element);
+    const bool is_hash = step.type == KeyStory::Type::Hash;
+    const bool is_counter = step.type == KeyStory::Type::Counter;
+    switch (step.verb) {
+        case Verb::Add:
+            if (is_counter) return command(kv::Op::IncrBy, key, 1);
+            return is_hash ? call("hset", key, {element, "v"}) : call("sadd", key, {element});
+        case Verb::Remove:
+            return call(is_hash ? "hdel" : "srem", key, {element});
+        case Verb::Has:
+            return call(is_hash ? "hexists" : "sismember", key, {element});
+        case Verb::List:
+            return is_counter ? command(kv::Op::Get, key)
+                              : call(is_hash ? "hkeys" : "smembers", key);
+        case Verb::Delete:
+            return command(kv::Op::Del, key);
+        case Verb::Expire:
+            return command(kv::Op::ExpireAt, key, step.deadline_ms);
+        case Verb::Persist:
+            return command(kv::Op::Persist, key);
+        case Verb::Deadline: {
+            kv::Command read = command(kv::Op::Ttl, key);
+            read.flags = kv::flag::kAbsolute;
+            return read;
+        }
+        default: {
+            kv::Command set = command(kv::Op::Set, key);
+            set.values = {Bytes::copy("0")};
+            if (step.verb == Verb::ResetKeepingDeadline) set.flags = kv::flag::kKeepTtl;
+            return set;
+        }
+    }
+}
+
+std::string ApTrial::answer_in(const kv::Reply& reply) {
+    using Kind = kv::Reply::Kind;
+    if (reply.kind == Kind::Error) return "WRONGTYPE";
+    if (reply.kind == Kind::Ok) return "OK";
+    if (reply.kind == Kind::Nil) return "nil";
+    if (reply.kind == Kind::Integer) return std::to_string(reply.integer);
+    std::set<int64_t> elements;
+    for (const kv::Reply& item : reply.items)
+        elements.insert(number_in(item));
+    std::string text = reply.text.str();
+    for (const int64_t element : elements)
+        text += std::to_string(element) + " ";
+    return text;
+}
+
+void ApTrial::continue_story() {
+    size_t& told = told_[prng_.below(told_.size())];
+    if (stories_[told].key.steps.size() == kStorySteps) told = begin_story();
+    ToldKey& story = stories_[told];
+    if (now() < story.busy_until) return;
+    if (story.quorums != Quorums::Any) story.busy_until = now() + seconds(6);
+    const auto quorums =
+        story.quorums == Quorums::Any ? static_cast<Quorums>(prng_.below(3)) : story.quorums;
+    dial::Choice choice;
+    if (quorums == Quorums::Strict) choice.is_strict = true;
+    if (quorums == Quorums::Any) choice.reads = choice.writes = 1;
+    const size_t at = story.key.draw(prng_, wall_ms());
+    story.key.steps[at].has_majority =
+        is_connected() || (quorums == Quorums::Strict && !loses_nodes());
+    const uint32_t machine = any_running();
+    ask(machine, command_of(told, story.key.steps[at]), execute::Wish{choice},
+        [this, number = told, at, quorums, machine, begun = now()](const auto& outcome, Fate fate) {
+            stories_[number].busy_until = now() + milliseconds(2);
+            KeyStory::Step& step = stories_[number].key.steps[at];
+            judge_quorum(machine, begun, outcome, fate);
+            const bool may_be_lost = loses_nodes() && outcome.evidence.copies < 2;
+            if (fate == Fate::Unknown || (fate == Fate::Done && may_be_lost)) return;
+            step.ended_ms = wall_ms();
+            step.is_refused = fate == Fate::Refused;
+            if (step.is_refused) return;
+            step.answer = answer_in(outcome.reply);
+            // In the first minute of a node, its writes with the usual quorums read first, too.
+            const bool has_read = quorums == Quorums::Strict ||
+                                  (quorums == Quorums::Usual && now() < ap::kCatchingUp);
+            step.is_sure = has_read && outcome.evidence.is_strict && !loses_nodes();
+            step.has_majority |= step.is_sure;
+        });
+}
+
+std::string ApTrial::judge_stories() {
+    std::vector<kv::Command> reads;
+    for (size_t story = 0; story < stories_.size(); ++story)
+        for (const KeyStory::Step& step : stories_[story].key.last_reads())
+            reads.push_back(command_of(story, step));
+    const int64_t begun_ms = wall_ms();
+    const auto replies = read_all(reads);
+    if (!replies) return "the keys cannot be read";
+    auto reply = replies->begin();
+    for (size_t story = 0; story < stories_.size(); ++story) {
+        std::vector<KeyStory::Step> last = stories_[story].key.last_reads();
+        for (KeyStory::Step& step : last) {
+            step.begun_ms = begun_ms;
+            step.ended_ms = wall_ms();
+            step.answer = answer_in(*reply++);
+            step.is_sure = true;
+        }
+        const KeyStory::Verdict verdict = stories_[story].key.judge(last, are_clocks_right_);
+        count("ap.exact", verdict.exact);
+        count("ap.expired", verdict.expired);
+        if (!verdict.breach.empty())
+            breach("story" + std::to_string(story) + ": " + verdict.breach);
+    }
+    return {};
 }
 
 // ------------------------------------------------------------------------------- counters
@@ -259,7 +415,7 @@ std::string ApTrial::judge_values() {
         judge_counter(counter, number_in((*replies)[counter]));
     for (size_t place = 0; place < kPlaces; ++place)
         judge_place(place, (*replies)[kApCounters + place]);
-    return {};
+    return judge_stories();
 }
 
 std::string ApTrial::conclude() {

@@ -8,10 +8,14 @@
 // 5. All tombstones end, and 3 and 4 hold afterwards, too.
 // 6. No owner of a counter with a deviation lacks more than that.
 // 7. A read with the token of a write sees that write.
+// 8. Keys that get deadlines, and are emptied and made again, keep the rules of key_story.h.
+// 9. The trial `ap_connected` is for scenarios without cuts, where one node at most is away. It
+//    breaks connections, and no command may be sloppy.
 //
 // Where nodes are lost for good, a write counts as acknowledged only if two copies had it.
 #pragma once
 
+#include "sim/world/modes/key_story.h"
 #include "sim/world/modes/trial.h"
 
 namespace asterias::sim {
@@ -33,9 +37,17 @@ private:
     // Increment n adds 4 to the power of n, so each digit says how often one has counted.
     using Counter = std::vector<Fate>;
 
+    enum class Quorums : uint8_t { Strict, Usual, Any };
+    struct ToldKey {
+        KeyStory key;
+        Quorums quorums;  // with Any, its commands do not wait for each other
+        Duration busy_until{};
+    };
+
     node::KeyspaceChange creation() const override { return {.mode = dial::Mode::Ap}; }
     void step() override;
     std::string conclude() override;
+    bool is_result(std::string_view error) const override { return error.starts_with("WRONGTYPE"); }
 
     void write(kv::Command command, dial::Choice choice, Answered answered);
     void increment();
@@ -43,6 +55,13 @@ private:
     void increment_bounded();
     void read_bounded();
     void write_and_read();
+    void break_connections();
+    void judge_quorum(uint32_t machine, Duration begun, const execute::Outcome& outcome, Fate fate);
+    size_t begin_story();
+    void continue_story();
+    static kv::Command command_of(size_t story, const KeyStory::Step& step);
+    static std::string answer_in(const kv::Reply& reply);
+    int64_t wall_ms() const { return (now() + wall_offset_) / milliseconds(1); }
     static kv::Command read_of_counter(size_t counter);
     static kv::Command read_of_place(size_t place);
 
@@ -51,12 +70,18 @@ private:
     std::string judge_values();
     void judge_counter(size_t counter, int64_t value);
     void judge_place(size_t place, const kv::Reply& shown);
+    std::string judge_stories();
     bool loses_nodes() const { return world_.roster == "changing"; }
+    bool is_connected() const { return world_.trial == "ap_connected"; }
 
     std::vector<Counter> counters_;
     std::vector<Place> places_;
     int64_t bounded_sum_ = 0;  // acknowledged
     uint64_t own_writes_ = 0;
+    std::vector<ToldKey> stories_;
+    std::vector<size_t> told_;  // the stories that go on
+    Duration wall_offset_{}, next_break_{};
+    bool are_clocks_right_ = true;
 };
 
 }  // namespace asterias::sim

@@ -19,7 +19,8 @@ constexpr uint64_t kTrialStreams = uint64_t{1} << 60;  // above those of connect
 }  // namespace
 
 std::unique_ptr<Trial> Trial::make(Cluster& cluster, const WorldSpec& world) {
-    if (world.trial == "ap") return std::make_unique<ApTrial>(cluster, world);
+    if (world.trial == "ap" || world.trial == "ap_connected")
+        return std::make_unique<ApTrial>(cluster, world);
     if (world.trial == "bounded") return std::make_unique<BoundedTrial>(cluster, world);
     if (world.trial == "sync") return std::make_unique<SyncTrial>(cluster, world);
     if (world.trial == "async") return std::make_unique<AsyncTrial>(cluster, world);
@@ -121,9 +122,10 @@ void Trial::ask(uint32_t machine, kv::Command command, std::optional<execute::Wi
         std::move(request),
         [this, open, machine, answered = std::move(answered)](execute::Outcome outcome) {
             const std::string_view text = outcome.reply.text.view();
-            const Fate fate = outcome.reply.kind != kv::Reply::Kind::Error ? Fate::Done
-                              : text.starts_with("UNKNOWN")                ? Fate::Unknown
-                                                                           : Fate::Refused;
+            const Fate fate = outcome.reply.kind != kv::Reply::Kind::Error || is_result(text)
+                                  ? Fate::Done
+                              : text.starts_with("UNKNOWN") ? Fate::Unknown
+                                                            : Fate::Refused;
             if (fate == Fate::Refused && !text.starts_with("CLUSTERDOWN") &&
                 !text.starts_with("TRYAGAIN"))
                 breach(name_of(machine) + " has answered " + std::string(text));

@@ -40,6 +40,8 @@ protected:
     // Called at the pace, until the trial is stopped.
     virtual void step() = 0;
     virtual std::string conclude() = 0;
+    // True for an error that is a command's result, and no refusal.
+    virtual bool is_result(std::string_view /*error*/) const { return false; }
 
     static kv::Command command(kv::Op op, std::string_view key, int64_t number = 0);
     static kv::Command call(std::string_view name, std::string_view key,
