@@ -256,9 +256,8 @@ void EtcdWatcher::take(const etcd::WatchResponse& response) {
         revisions[event.kv.mod_revision].seen = seen_.now();
         revisions[event.kv.mod_revision].changes.push_back(watch.events.back());
     }
-    const int64_t reached = revisions.empty()
-                                ? response.header.value_or(etcd::ResponseHeader()).revision
-                                : revisions.rbegin()->first;
+    // As some clients do, it resumes behind the revision in the header.
+    const int64_t reached = response.header.value_or(etcd::ResponseHeader()).revision;
     if (prefix_.empty()) history_.log.merge(revisions);
     watch.until = std::max(watch.until, reached);
     next_ = watch.until + 1;

@@ -1,6 +1,8 @@
 #include "edge/etcd/call.h"
 
 #include "edge/etcd/connection.h"
+#include "edge/etcd/large_range.h"
+#include "edge/etcd/services.h"
 #include "edge/etcd/watch_stream.h"
 #include "edge/shared/gateway.h"
 #include "wire/json/writer.h"
@@ -76,6 +78,11 @@ bool Call::may_send(size_t bytes) const { return connection_.may_send(bytes); }
 WatchStream& Call::watches() {
     if (!watches_) watches_ = std::make_unique<WatchStream>(*this);
     return *watches_;
+}
+
+LargeRange& Call::large_range() {
+    if (!large_range_) large_range_ = std::make_unique<LargeRange>(*this);
+    return *large_range_;
 }
 
 Status Call::denial(std::string_view key) const {
@@ -229,15 +236,37 @@ void Call::answer(int64_t revision, const Bytes& message) {
     done();
 }
 
+void Call::answer_in_pieces(std::deque<Bytes> pieces) {
+    if (is_finished_) return;
+    if (!is_json_) {
+        size_t bytes = 0;
+        for (const Bytes& piece : pieces)
+            bytes += piece.size();
+        BytesBuilder prefix(grpc::kPrefixBytes);
+        grpc::append_prefix(prefix, bytes);
+        pieces.push_front(prefix.take());
+    }
+    grpc::Transport& transport = connection_.transport();
+    has_begun_ = true;
+    transport.begin(stream_, content_type(is_json_ ? kJsonType : kGrpcType));
+    for (Bytes& piece : pieces)
+        transport.send(stream_, std::move(piece));
+    done();
+}
+
 void Call::answer_page(int status, std::string_view type, std::string_view text) {
     if (is_finished_) return;
     connection_.transport().answer(stream_, status, content_type(type), Bytes::copy(text));
     abandon();
 }
 
-// The Go client gives up all watches of a stream, unless its error is Unavailable.
+// The Go client and jetcd give up all watches of a stream, unless its error is Unavailable. They
+// also do so after kNoLeader, which etcd sends only to a watch that has asked for it.
 void Call::fail(const Status& status) {
     parts_.metrics.errors.add(!is_finished_);
+    if (method_ && method_->run == serve_watch && !needs_leader_ &&
+        status == etcd::kNoLeader.status())
+        return finish({Code::Unavailable, "asterias: this node reaches no majority; watch again"});
     const bool is_overload = is_stream() && status == etcd::kTooManyRequests.status();
     finish(is_overload ? Status{Code::Unavailable, status.message} : status);
 }

@@ -16,6 +16,7 @@ inline constexpr size_t kMessageBytesMax = etcd::kRequestBytesMax + 512 * 1024;
 inline constexpr size_t kJsonBytesMax = 3 * 1024 * 1024;  // etcd-json-bytes-max
 
 class Connection;
+class LargeRange;
 class WatchStream;
 
 class Call {
@@ -42,7 +43,9 @@ public:
     const edge::User& user() const { return user_; }
     // The client wants an error if the cluster has no leader.
     bool needs_leader() const { return needs_leader_; }
+    bool is_json() const { return is_json_; }
     WatchStream& watches();
+    LargeRange& large_range();
     // Records the refusal in the audit log.
     Status denial(std::string_view key) const;
     bool is_full();
@@ -54,6 +57,8 @@ public:
     // Once for each request, behind its responses.
     void done();
     void answer(int64_t revision, const Bytes& message);
+    // Together, the pieces are one whole response in the encoding of the client.
+    void answer_in_pieces(std::deque<Bytes> pieces);
     void answer_page(int status, std::string_view type, std::string_view text);
     // Ends the call, unless it has ended.
     void fail(const Status& status);
@@ -100,6 +105,7 @@ private:
     bool needs_leader_ = false, has_input_ended_ = false, has_begun_ = false;
     bool is_pumping_ = false, is_finished_ = false;
     std::unique_ptr<WatchStream> watches_;
+    std::unique_ptr<LargeRange> large_range_;
     edge::Anchor<Call> anchor_{*this};
 };
 

@@ -23,11 +23,29 @@ void ask_timer(Call& call, kv::LeaseStep step, int64_t id, Action action) {
         }));
 }
 
+// The header has a revision from before the renewal, because a later one may have ended the lease.
 void renew(Call& call, int64_t id) {
-    ask_timer(call, kv::LeaseStep::Renew, id, [id](Call& same, std::optional<int64_t> left_ms) {
-        const etcd::LeaseResponse response{.id = id, .ttl = left_ms.value_or(0) / 1000};
-        same.answer(same.parts().backend.revision(), etcd::encode(response));
+    const int64_t revision = call.parts().backend.revision();
+    ask_timer(call, kv::LeaseStep::Renew, id,
+              [id, revision](Call& same, std::optional<int64_t> left_ms) {
+                  const etcd::LeaseResponse response{.id = id, .ttl = left_ms.value_or(0) / 1000};
+                  same.answer(revision, etcd::encode(response));
+              });
+}
+
+// A lease with many keys ends in several steps, and its client is answered after the last one.
+void revoke_all_keys(Call& call, const etcd::LeaseOrder& order) {
+    auto go_on = call.then<etcd::Stepped>([id = order.id](Call& same, const etcd::Stepped& step) {
+        if (etcd::decode<etcd::Revoked>(step.message).value_or(etcd::Revoked()).has_more)
+            return revoke_all_keys(same, {.id = id, .is_continued = true});
+        same.answer(step.revision, {});
     });
+    call.parts().backend.step(etcd::Step::Revoke, etcd::Effect::Frees, etcd::encode(order),
+                              [has_begun = order.is_continued,
+                               then = std::move(go_on)](Answered<etcd::Stepped> step) mutable {
+                                  if (!step && has_begun) return then(etcd::kTimedOut());
+                                  then(std::move(step));
+                              });
 }
 
 }  // namespace
@@ -45,8 +63,7 @@ void serve_revoke(Call& call, const Bytes& bytes) {
     const auto request = read_request<etcd::LeaseName>(call, bytes);
     if (!request) return;
     if (!may_hold_leases(call.user())) return call.fail(call.denial({}));
-    pass_on(call, etcd::Step::Revoke, etcd::Effect::Frees,
-            etcd::encode(order_of(call, request->id, etcd::Use::Delete)));
+    revoke_all_keys(call, order_of(call, request->id, etcd::Use::Delete));
 }
 
 void serve_keep_alive(Call& call, const Bytes& bytes) {

@@ -10,7 +10,7 @@ namespace asterias::edge_etcd {
 // Of one shard.
 inline constexpr size_t kConnectionsMax = 16'384;  // etcd-connections-max
 inline constexpr size_t kCallsMax = 65'536;        // etcd-calls-max
-// Of unfinished requests, of unread responses, and of the keys of watches, each.
+// Of unfinished requests, of unfinished and of unread responses, and of the keys of watches, each.
 inline constexpr size_t kBuffersBytesMax = 256 * 1024 * 1024;  // etcd-buffers-bytes-max
 // A connection may hold so much in any case, so that large messages never keep out small ones.
 inline constexpr size_t kSmallBytes = 64 * 1024;
@@ -31,7 +31,7 @@ struct Parts {
     Backend backend{gateway};
     Access access{gateway, backend};
     Watches watches{gateway, backend};
-    size_t calls = 0, request_bytes = 0, unread_bytes = 0, watched_bytes = 0;
+    size_t calls = 0, request_bytes = 0, gathered_bytes = 0, unread_bytes = 0, watched_bytes = 0;
 };
 
 }  // namespace asterias::edge_etcd

@@ -33,6 +33,12 @@ Answered<etcd::Changes> changes_in(const Answered<etcd::Stepped>& stepped) {
 
 const Bytes& key_of(const etcd::Change* change) { return change->event.kv.key; }
 
+// For the header of a response with these changes. Some clients resume behind it, so it is not the
+// revision of the store if the read has ended before that.
+int64_t last_revision_of(const etcd::Changes& changes) {
+    return etcd::revision_at(changes.until) - 1;
+}
+
 }  // namespace
 
 Watches::Watches(edge::Gateway& gateway, Backend& backend)
@@ -142,9 +148,8 @@ void Watches::on_event(KeyspaceId, const feed::Event& event) {
                        ? etcd::changes_in_records(*event.value, wanting_previous_ > 0)
                        : std::nullopt;
     if (!changes || changes->changes.front().position != tail_) return wake();
-    const int64_t revision = etcd::revision_at(tail_);
     is_reading_tail_ = true;
-    begin_spreading(std::move(*changes), revision);
+    begin_spreading(std::move(*changes));
 }
 
 std::vector<etcd::KeyRange> Watches::tail_ranges() const {
@@ -201,7 +206,7 @@ void Watches::take_tail(const Answered<etcd::Stepped>& stepped) {
         is_tail_due_ = true;
     } else {
         is_tail_due_ |= changes->until < end;
-        return begin_spreading(std::move(*changes), stepped->revision);
+        return begin_spreading(std::move(*changes));
     }
     conclude_tail(std::nullopt, {});
 }
@@ -231,8 +236,8 @@ void Watches::leave_tail(bool with_live) {
             enter(*watch, State::Behind);
 }
 
-void Watches::begin_spreading(etcd::Changes changes, int64_t revision) {
-    auto& [kept, _, by_key, serials] = spreading_.emplace(std::move(changes), revision);
+void Watches::begin_spreading(etcd::Changes changes) {
+    auto& [kept, by_key, serials] = spreading_.emplace(std::move(changes));
     by_key.reserve(kept.changes.size());
     for (const etcd::Change& change : kept.changes)
         by_key.push_back(&change);
@@ -250,7 +255,7 @@ void Watches::begin_spreading(etcd::Changes changes, int64_t revision) {
 }
 
 void Watches::spread() {
-    auto& [changes, revision, by_key, serials] = *spreading_;
+    auto& [changes, by_key, serials] = *spreading_;
     for (size_t bytes = 0; !serials.empty(); serials.pop_back()) {
         if (bytes >= kTurnBytesMost) return tail_timer_.start(kTurnPause, [this] { spread(); });
         Watch* watch = find(serials.back());
@@ -263,7 +268,7 @@ void Watches::spread() {
         }
         bytes += batch.empty() ? 0 : kWatchWorkBytes;
         std::ranges::sort(batch, {}, &etcd::Change::position);
-        deliver(*watch, std::move(batch), revision);
+        deliver(*watch, std::move(batch), last_revision_of(changes));
     }
     const etcd::Position until = changes.until;
     spreading_.reset();
@@ -302,7 +307,7 @@ void Watches::take_behind(uint64_t serial, const Answered<etcd::Stepped>& steppe
         batch.reserve(changes->changes.size());
         for (const etcd::Change& change : changes->changes)
             batch.push_back(&change);
-        if (deliver(*watch, std::move(batch), stepped->revision)) {
+        if (deliver(*watch, std::move(batch), last_revision_of(*changes))) {
             watch->next = std::max(watch->next, changes->until);
             enter(*watch, etcd::revision_at(watch->next) > stepped->revision ? State::Joining
                                                                              : State::Behind);

@@ -7,6 +7,7 @@
 // 3. A watch that begins in the past, or whose client did not read, catches up by reads of its own,
 //    and then joins the tail.
 // 4. A turn sends a bounded number of bytes, and the other watches follow in later turns.
+// 5. After a response with events, the watch has all its changes up to the revision in the header.
 // Threading: one shard.
 #pragma once
 
@@ -64,7 +65,6 @@ private:
     // Changes on their way to the watches of the tail.
     struct Spreading {
         etcd::Changes changes;
-        int64_t revision = 0;  // of the store
         Batch by_key{};
         std::vector<uint64_t> serials{};  // of the watches that have not had them, the next last
     };
@@ -85,7 +85,7 @@ private:
     void read_tail();
     std::vector<etcd::KeyRange> tail_ranges() const;
     void take_tail(const Answered<etcd::Stepped>& stepped);
-    void begin_spreading(etcd::Changes changes, int64_t revision);
+    void begin_spreading(etcd::Changes changes);
     void spread();
     void conclude_tail(std::optional<etcd::Position> until, const Status& status);
     void leave_tail(bool with_live);

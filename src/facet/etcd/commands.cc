@@ -31,6 +31,9 @@ Answered<Bytes> run_step(kv::Run& run, Store& store, Step step, const Bytes& mes
         return Operations(store, run.c.values.size() > 2 ? run.c.values[2] : Bytes()).run(request);
     };
     switch (step) {
+        case Step::Page:
+            return with<RangeRequest>(
+                message, [&](auto& request) { return Operations(store).page(request); });
         case Step::Range:
             return with<RangeRequest>(message, operate);
         case Step::Put:

@@ -23,7 +23,7 @@ std::unexpected<Status> list_too_long() {
 }
 
 // If keys are left, the timer of the lease goes on with them.
-void delete_keys(kv::Run& run, Store& store, int64_t id) {
+Revoked delete_keys(kv::Run& run, Store& store, int64_t id) {
     std::vector<Bytes> keys;
     size_t bytes = 0;
     bool has_more = false;
@@ -40,10 +40,12 @@ void delete_keys(kv::Run& run, Store& store, int64_t id) {
     }
     if (has_more) {
         store.put_lease(id, {});
-        return kv::begin_lease(run, timer_name(id).view(), 1);
+        kv::begin_lease(run, timer_name(id).view(), 1);
+    } else {
+        store.remove_lease(id);
+        kv::end_lease(run, timer_name(id).view());
     }
-    store.remove_lease(id);
-    kv::end_lease(run, timer_name(id).view());
+    return {has_more};
 }
 
 }  // namespace
@@ -61,12 +63,14 @@ Answered<LeaseResponse> grant(kv::Run& run, Store& store, const LeaseOrder& orde
     return granted;
 }
 
-Answered<Empty> revoke(kv::Run& run, Store& store, const LeaseOrder& order) {
+Answered<Revoked> revoke(kv::Run& run, Store& store, const LeaseOrder& order) {
     const auto lease = store.find_lease(order.id);
+    // The timer may have finished the work, and the id may have been granted again since.
+    if (order.is_continued)
+        return lease && lease->ttl == 0 ? delete_keys(run, store, order.id) : Revoked();
     if (!lease || lease->ttl == 0) return kLeaseNotFound();
     if (is_denied(*lease, order)) return kPermissionDenied();
-    delete_keys(run, store, order.id);
-    return {};
+    return delete_keys(run, store, order.id);
 }
 
 void expire(kv::Run& run, Store& store, int64_t id) {

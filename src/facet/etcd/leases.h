@@ -10,7 +10,7 @@ namespace asterias::etcd {
 inline constexpr size_t kRevokedTogetherMax = 16'384;  // etcd-revoked-keys-max
 
 Answered<LeaseResponse> grant(kv::Run& run, Store& store, const LeaseOrder& order);
-Answered<Empty> revoke(kv::Run& run, Store& store, const LeaseOrder& order);
+Answered<Revoked> revoke(kv::Run& run, Store& store, const LeaseOrder& order);
 // The time of the lease is up. The leader calls this again until the timer has ended.
 void expire(kv::Run& run, Store& store, int64_t id);
 // Its granted_ttl is 0 if there is no such lease.

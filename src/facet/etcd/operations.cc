@@ -6,6 +6,7 @@ namespace asterias::etcd {
 namespace {
 
 constexpr size_t kKeyValueBytes = 56;  // beside key and value, at most
+constexpr size_t kPageBytes = size_t{2} * 1024 * 1024;
 
 struct Found {
     Bytes key;
@@ -70,10 +71,8 @@ bool is_related(Compare::Relation relation, std::strong_ordering order) {
     return order == 0;
 }
 
-std::unexpected<Status> response_too_long() {
-    return grpc::refused(Code::ResourceExhausted,
-                         "the response would exceed 30 MiB (etcd-response-bytes-max); set a limit, "
-                         "or name a smaller range");
+size_t loaded_bytes(const Bytes& key, const Version& version, bool with_value) {
+    return kKeyValueBytes + (with_value ? static_cast<size_t>(version.bytes) : key.size());
 }
 
 // The keys that a range may return, in their order: one more than its limit, if there are more.
@@ -105,7 +104,7 @@ Answered<std::vector<Found>> search(const Store& store, const RangeRequest& requ
     };
     store.visit(KeyRange::of(request.key, request.range_end),
                 request.revision > 0 ? request.revision : store.revision(), take);
-    if (bytes > kResponseBytesMax) return response_too_long();
+    if (bytes > kResponseBytesMax) return kResponseTooLong();
     sort_and_cut(request, found, most);
     return found;
 }
@@ -114,11 +113,11 @@ Answered<std::vector<Found>> search(const Store& store, const RangeRequest& requ
 
 Answered<> Operations::spend(size_t bytes) {
     response_bytes_ += bytes;
-    return response_bytes_ > kResponseBytesMax ? response_too_long() : Answered<>();
+    return response_bytes_ > kResponseBytesMax ? kResponseTooLong() : Answered<>();
 }
 
 Answered<KeyValue> Operations::load(const Bytes& key, const Version& version, bool with_value) {
-    TRY(spend(kKeyValueBytes + (with_value ? static_cast<size_t>(version.bytes) : key.size())));
+    TRY(spend(loaded_bytes(key, version, with_value)));
     return KeyValue{key,
                     version.create_revision,
                     version.mod_revision(),
@@ -157,6 +156,33 @@ Answered<RangeResponse> Operations::run(const RangeRequest& request) {
     TRY(count_visit(store_.visited() - before));
     response.more = request.limit > 0 && std::cmp_greater(found.size(), request.limit);
     if (response.more) found.pop_back();
+    // The gateway asks for pages after this refusal, so no value is read before it.
+    size_t bytes = 0;
+    for (const Found& one : found)
+        bytes += loaded_bytes(one.key, one.version, !request.keys_only);
+    if (bytes > kResponseBytesMax) return kResponseTooLong();
+    response.kvs.reserve(found.size());
+    for (const Found& one : found)
+        response.kvs.push_back(TRY(load(one.key, one.version, !request.keys_only)));
+    return response;
+}
+
+Answered<RangeResponse> Operations::page(const RangeRequest& request) {
+    TRY(check_revision(request.revision));
+    RangeResponse response;
+    std::vector<Found> found;
+    size_t bytes = 0;
+    const auto take = [&](const Bytes& key, const Version& version) {
+        if (!passes(request, version)) return true;
+        response.more =
+            bytes >= kPageBytes || (request.limit > 0 && std::ssize(found) == request.limit);
+        if (response.more) return false;
+        found.push_back({key, version});
+        bytes += loaded_bytes(key, version, !request.keys_only);
+        return true;
+    };
+    store_.visit(KeyRange::of(request.key, request.range_end),
+                 request.revision > 0 ? request.revision : store_.revision(), take);
     response.kvs.reserve(found.size());
     for (const Found& one : found)
         response.kvs.push_back(TRY(load(one.key, one.version, !request.keys_only)));

@@ -24,6 +24,9 @@ public:
     Answered<DeleteRangeResponse> run(const DeleteRangeRequest& request);
     Answered<TxnResponse> run(const TxnRequest& request);
     Answered<Empty> run(const CompactionRequest& request);
+    // The first keys of a range in ascending order, as many as make a short reply, and at least
+    // one. The response has `more`, but no count.
+    Answered<RangeResponse> page(const RangeRequest& request);
 
 private:
     // The branch that a transaction takes, and those of the transactions in that branch.

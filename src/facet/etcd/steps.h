@@ -16,7 +16,7 @@ enum class Step : uint8_t {
     Txn = 4,
     Compact = 5,
     Grant = 6,      // LeaseOrder; LeaseResponse
-    Revoke = 7,     // LeaseOrder
+    Revoke = 7,     // LeaseOrder; Revoked
     LeaseInfo = 8,  // LeaseOrder; LeaseTimeToLiveResponse without the time that is left
     Leases = 9,     // LeaseOrder without an id
     Revision = 10,  // nothing else
@@ -25,6 +25,7 @@ enum class Step : uint8_t {
     // These two are on the directory (directory.h), and have no revision.
     Directory = 13,  // Directory
     Announce = 14,   // Announcement; Directory
+    Page = 15,       // RangeRequest; RangeResponse, as Operations::page() describes it
 };
 
 // What a step may do. A full disk or quota refuses only what grows.
@@ -32,6 +33,10 @@ enum class Effect : uint8_t { Reads, Frees, Grows };
 
 // A response has to fit into one frame between nodes.
 inline constexpr size_t kResponseBytesMax = 30 * 1024 * 1024;  // etcd-response-bytes-max
+inline constexpr KnownError kResponseTooLong{
+    Code::ResourceExhausted,
+    "the response would exceed 30 MiB (etcd-response-bytes-max); set a limit, or name a smaller "
+    "range"};
 
 // With `only_user`, a Put or Txn may name only the leases of that user.
 kv::Command command_of(Step step, Effect effect, Bytes message = {}, Bytes only_user = {});
@@ -51,7 +56,13 @@ struct LeaseOrder {
     int64_t id = 0, ttl = 0;
     bool wants_keys = false;
     Bytes user{};
-    bool is_only_own = false;  // the leases of other users are closed to this one
+    bool is_only_own = false;   // the leases of other users are closed to this one
+    bool is_continued = false;  // a revocation that only goes on with one that has begun
+};
+
+struct Revoked {
+    static const Table kTable;
+    bool has_more = false;  // the lease has ended, but some of its keys are left
 };
 
 struct Announcement {

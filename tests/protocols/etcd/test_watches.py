@@ -1,8 +1,10 @@
 """Watches and leases over lost leaders and slow clients."""
 import contextlib
+import json
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from _etcd import ALL_KEYS, PATIENCE, WITH_PORT, Refused, b64, plain, prefix, serving
+from _etcd import ALL_KEYS, PATIENCE, WITH_PORT, Refused, Routes, b64, plain, prefix, serving
 from _tap import poll
 
 one_node = pytest.mark.cluster(nodes=1, **WITH_PORT)
@@ -77,6 +79,37 @@ def test_progress_comes_behind_the_events_of_all_watches(cluster):
 
 
 @one_node
+def test_a_watch_that_resumes_behind_a_header_misses_nothing(cluster):
+    routes = serving(cluster.nodes[0].etcd)
+    written = []
+    for number in range(4):
+        written.append(routes.put(f"k{number}"))
+        routes.put("other", "x" * 1_100_000)  # one read of changes ends behind it
+    seen, start = [], 1
+    while written[-1] not in seen and start <= written[-1]:
+        stream = routes.watch({"create_request": prefix("k") | {"start_revision": start}})
+        assert stream.next()["created"]
+        response = stream.next()
+        stream.link.close()
+        seen += revisions(response["events"])
+        start = int(response["header"]["revision"]) + 1
+    assert seen == written
+
+
+@one_node
+def test_a_revocation_is_answered_when_all_keys_of_the_lease_are_gone(cluster):
+    routes = serving(cluster.nodes[0].etcd)
+    lease = routes.ask("lease/grant", {"TTL": 600})["ID"]
+    for batch in range(5):
+        keys = [b64(f"{batch}/{i}".ljust(65_000)) for i in range(16)]
+        puts = [{"request_put": {"key": key, "lease": lease}} for key in keys]
+        last = int(routes.ask("kv/txn", {"success": puts})["header"]["revision"])
+    revoked = int(routes.ask("lease/revoke", {"ID": lease})["header"]["revision"])
+    assert "count" not in routes.ask("kv/range", ALL_KEYS | {"revision": revoked})
+    assert revoked > last + 1, "the keys were too few for several steps"
+
+
+@one_node
 def test_a_large_revision_comes_in_fragments(cluster):
     routes = serving(cluster.nodes[0].etcd)
     for key in "ab":
@@ -143,5 +176,10 @@ def test_watches_end_with_their_node_and_if_asked_with_the_majority(cluster):
     with pytest.raises(Refused, match="server stopped"):
         streams[1].next()
     cluster.nodes[2].kill()
-    with pytest.raises(Refused, match="no leader"):
-        streams[0].next()
+    with ThreadPoolExecutor() as pool:
+        unasked = pool.submit(Routes(last.address).watch, {"create_request": ALL_KEYS})
+        with pytest.raises(Refused, match="no leader"):
+            streams[0].next()
+        # Clients resume after any other error of this code.
+        answer = json.load(unasked.result().response)
+        assert answer["code"] == 14 and answer["message"] != "etcdserver: no leader"
