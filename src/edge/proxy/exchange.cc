@@ -54,6 +54,7 @@ void Exchange::start(Plan plan) {
     has_host_ = plan.has_host;
     upgrades_ = plan.upgrades;
     asks_http2_ = plan.asks_http2;
+    retries_503_ = !plan.is_routed || policy.routes_retry_503;
     is_kept_ = !request || request->length <= kKeptBytesMax || !plan.has_body;
     has_request_ended_ = !plan.has_body;
     was_sent_ = has_response_ended_ = false;
@@ -102,7 +103,10 @@ port::Task<> Exchange::dial(Parts& parts, edge::Weak<Exchange> self, uint64_t se
     } else if (made.error().code == Errc::Limit) {
         exchange->fail(503, "busy", "cannot be called, because this node has no socket left",
                        false);
-    } else if (!exchange->retry({Outcome::Unreachable, made.error().describe(), true})) {
+    } else if (!exchange->retry({.outcome = Outcome::Unreachable,
+                                 .why = made.error().describe(),
+                                 .may_retry = true,
+                                 .may_pass = made.error().code == Errc::Timeout})) {
         exchange->fail(502, "unreachable", "cannot be reached. Run asterias why", true);
     }
 }
@@ -203,7 +207,7 @@ bool Exchange::read_head(const Bytes& input, size_t& at) {
             wrong->code == 431
                 ? "its head has too many headers, or is longer than proxy-head-bytes-max"
                 : std::string(wrong->why);
-        retry({Outcome::Failed, why});
+        retry({.outcome = Outcome::Failed, .why = why, .is_answer = true});
         fail(502, "bad-response", "has sent a response that cannot be passed on: " + why, true);
     } else if (response.status >= 200 || response.status == 101) {
         take_head(response, **text);
@@ -215,8 +219,11 @@ bool Exchange::read_head(const Bytes& input, size_t& at) {
 void Exchange::take_head(const http::Message& response, std::string_view text) {
     const int status = response.status;
     const bool has_failed = status >= 502 && status <= 504;
-    if (has_failed && retry({Outcome::Failed, "status " + std::to_string(status),
-                             status == 503 && may_repeat(), true}))
+    if (has_failed && retry({.outcome = Outcome::Failed,
+                             .why = "status " + std::to_string(status),
+                             .may_retry = status == 503 && retries_503_,
+                             .needs_fresh = true,
+                             .is_answer = true}))
         return;
     target_->service->judge(call_, has_failed, parts_.now());
     const bool has_body = !is_head_ && status != 204 && status != 304 && response.length != 0;
@@ -309,7 +316,8 @@ void Exchange::on_time() {
     const Duration slow = policy.breaker.slow > Duration() ? policy.breaker.slow : Duration::max();
     const bool counts =
         stage_ <= Stage::Head && (due_ <= deadline_ || parts_.now() - call_.began > slow);
-    if (counts) retry({Outcome::Failed, "no response in time"});
+    if (counts)
+        retry({.outcome = Outcome::Failed, .why = "no response in time", .is_answer = true});
     fail(504, "timeout", "has not answered in time", counts);
 }
 

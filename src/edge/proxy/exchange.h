@@ -41,6 +41,7 @@ public:
         bool has_body = false;  // send() and end_request() follow
         Bytes body{};           // or else the whole body is here
         bool upgrades = false;
+        bool is_routed = false;   // it is no call by name
         bool is_once = false;     // it is not repeated, whatever its method
         bool asks_http2 = false;  // of a TCP route, which has no Sender::request
     };
@@ -103,7 +104,7 @@ private:
     Bytes body_;
     std::string kept_;  // what was streamed, with its framing
     bool is_tcp_ = false, is_head_ = false, is_chunked_ = false, is_idempotent_ = false;
-    bool has_host_ = false, upgrades_ = false, asks_http2_ = false;
+    bool has_host_ = false, upgrades_ = false, asks_http2_ = false, retries_503_ = false;
     bool is_kept_ = true, was_sent_ = false;
     bool has_request_ended_ = false, has_response_ended_ = false;
     edge::Anchor<Exchange> anchor_{*this};

@@ -208,7 +208,8 @@ void Passage::forward() {
                     .deadline = deadline_,
                     .has_host = has_host,
                     .has_body = has_body(),
-                    .upgrades = upgrades_});
+                    .upgrades = upgrades_,
+                    .is_routed = true});
 }
 
 void Passage::refuse(const Refusal& refusal) {

@@ -119,6 +119,7 @@ void read_http_route(Form& form, Route& route) {
 void read_breaker_policy(Form& owner, balance::BreakerPolicy& breaker) {
     auto form = owner.table("breaker");
     if (!form) return;
+    breaker = {};
     form->number("failure-percent", breaker.failure_percent, 0, 100);
     form->number("calls-min", breaker.calls_min, 1, 1'000'000);
     form->duration("window", breaker.window, milliseconds(100), seconds(3600));
@@ -219,6 +220,8 @@ Read<Policy> read_policy(const json::Value& document) {
         form.number("retry-percent", policy.retry_percent, 0, 100);
         form.number("eject-after", policy.eject_after, 0, 1'000'000);
         form.duration("eject-for", policy.eject_for, milliseconds(10), seconds(3600));
+        policy.routes_retry_503 = form.has("retries") || form.has("retry-percent");
+        policy.ejects_for_answers = form.has("eject-after") || form.has("eject-for");
         read_breaker_policy(form, policy.breaker);
         policy.limit = read_limits(form);
         read_tls(form, policy.tls);

@@ -69,7 +69,7 @@ struct Policy {
 
     balance::Method balance = balance::Method::Fewest;
     Trait hash_by{};
-    Duration connect_timeout = seconds(1);  // connect-timeout
+    Duration connect_timeout = seconds(5);  // connect-timeout
     Duration timeout = seconds(60);         // for the head of the response
     Duration idle_timeout = seconds(600);   // idle-timeout, for a body or tunnel
     uint32_t calls_max = 0;                 // at a time on each node; 0 for no limit
@@ -77,7 +77,11 @@ struct Policy {
     uint32_t retry_percent = 20;  // of the calls of a caller
     uint32_t eject_after = 5;     // failures in a row; 0 for never
     Duration eject_for = seconds(10);
-    balance::BreakerPolicy breaker{};
+    // One path of a healthy service may fail or be slow. So these three act on the answers of a
+    // service only if the document has their members.
+    bool routes_retry_503 = false;    // with retries or retry-percent
+    bool ejects_for_answers = false;  // with eject-after or eject-for
+    balance::BreakerPolicy breaker{.failure_percent = 0};
     std::vector<Limit> limit{};
     std::optional<Tls> tls{};
 };

@@ -3,6 +3,7 @@ import collections
 import concurrent.futures
 import contextlib
 import itertools
+import re
 import socket
 import threading
 
@@ -98,6 +99,62 @@ def test_retries_stay_within_their_budget(site):
     retries = sum(len(backend.seen) for backend in site.backends) - 150
     # A slow run may see the budget of a second window.
     assert retries == site.stats()["retries"] and 100 <= retries <= 2 * 100 + 15
+
+
+def test_without_a_policy_a_path_that_fails_affects_no_other(site):
+    def act(handler):
+        handler.answer(int(handler.path[1:] or 200), handler.server.id.encode())
+
+    for _ in range(2):
+        site.add().act = act
+    statuses = 10 * [502, 503, 504]
+    answers = [site.ask("GET", f"/{status}") for status in statuses]
+    assert [(one.status, one.cause) for one in answers] == [(one, None) for one in statuses]
+    assert sum(len(backend.seen) for backend in site.backends) == len(statuses)
+    assert site.stats()["ejected"] == [] and site.ask().status == 200
+
+
+def test_a_slow_path_ejects_no_instance_and_opens_no_breaker(site):
+    waits = [holding(site.add()) for _ in range(2)]
+    site.policy(timeout="20ms")
+    assert set(at_once(40, lambda: site.ask().cause)) == {"timeout"}
+    assert (site.stats()["ejected"], site.stats()["breaker"]) == ([], "closed")
+    for go in waits:
+        go.set()
+
+
+def test_a_policy_can_ask_for_retries_ejections_and_a_breaker_after_503(site):
+    bad, good = site.add(), site.add()
+    bad.act = lambda handler: handler.answer(503)
+    site.policy(balance="round-robin", retries=1, eject_after=2, eject_for="1h", breaker={})
+    assert {site.ask().status for _ in range(6)} == {200}
+    assert site.stats()["ejected"] == [bad.id]
+    good.act = bad.act
+    assert "breaker-open" in [site.ask().cause for _ in range(30)]
+
+
+def test_an_instance_that_is_gone_fails_no_request_when_the_budget_is_spent(site):
+    site.add()
+    site.add().kill()
+    site.policy(balance="round-robin", retry_percent=0, eject_after=0)
+    assert set(at_once(300, lambda: site.ask("POST").status)) == {200}
+
+
+def test_an_instance_with_a_full_backlog_is_tried_again(site):
+    with socket.create_server((HOST, 0), backlog=0) as listener:
+        listener.settimeout(30)
+        site.register(site.name, listener.getsockname()[1])
+        site.policy(connect_timeout="500ms", retries=10)
+        counted = f'asterias_proxy_retries_total{{service="{site.name}"}} [1-9]'
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            with socket.create_connection(listener.getsockname()):
+                asked = pool.submit(site.ask)
+                poll(lambda: re.search(counted, fetch(site.node.http, "/metrics")), 30, "a retry")
+            while not (accepted := listener.accept()[0]).recv(2**16):
+                accepted.close()
+            with accepted:
+                accepted.sendall(b"HTTP/1.1 204 No Content\r\n\r\n")
+                assert asked.result().status == 204
 
 
 def test_a_breaker_opens_closes_after_a_trial_and_obeys_an_operator(site):

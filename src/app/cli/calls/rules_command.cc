@@ -205,7 +205,7 @@ private:
         }
         return report(json::Object().add("state", state),
                       "The breaker of " + key_.second +
-                          (state == "auto" ? " opens and closes by itself."
+                          (state == "auto" ? " opens and closes by itself, if the policy has one."
                                            : " is held " + shown(state) + "."));
     }
 

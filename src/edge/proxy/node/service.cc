@@ -91,17 +91,20 @@ bool Service::retry(Admission& call, const Failure& failure, Instant now) {
     const balance::Ejection ejection{policy_.eject_after, policy_.eject_for};
     if (failure.outcome) {
         last_error_.assign(call.member->id).append(": ").append(failure.why);
-        if (balancer_.record(*call.member, *failure.outcome, ejection, now))
+        if ((!failure.is_answer || policy_.ejects_for_answers) &&
+            balancer_.record(*call.member, *failure.outcome, ejection, now))
             metrics_.ejections.add();
     }
     if (!failure.may_retry || call.tried.size() >= policy_.retries) return false;
     call.tried.push_back(call.member);
     if (failure.needs_fresh && !balancer_.has_fresh(call.tried, now)) return false;
     balance::MemberPtr next = balancer_.choose(policy_.balance, call.number, call.tried, now);
-    // An instance that could not be reached a moment ago is not worth the budget.
-    const bool is_hopeless = failure.outcome == Outcome::Unreachable &&
-                             std::ranges::find(call.tried, next) != call.tried.end();
-    if (!next || is_hopeless || !call.budget->take(now, policy_.retry_percent)) return false;
+    // An attempt without a connection has put no load on the service, so the next one is free.
+    const bool is_free = failure.outcome == Outcome::Unreachable;
+    const bool is_hopeless =
+        is_free && !failure.may_pass && std::ranges::find(call.tried, next) != call.tried.end();
+    if (!next || is_hopeless || (!is_free && !call.budget->take(now, policy_.retry_percent)))
+        return false;
     --call.member->active;
     call.member = std::move(next);
     ++call.member->active;

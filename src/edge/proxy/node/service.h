@@ -54,6 +54,8 @@ public:
         std::string_view why;
         bool may_retry = false;
         bool needs_fresh = false;  // a retry is worth it only with a member that is not ejected
+        bool is_answer = false;    // or the lack of one in time, which may be due to the request
+        bool may_pass = false;     // a member that is unreachable may only have a full backlog
     };
     bool retry(Admission& call, const Failure& failure, Instant now);
     // The call has its outcome. A success counts for its member, too.
