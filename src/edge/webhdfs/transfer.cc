@@ -29,8 +29,9 @@ Answered<> redirect(const Visit& visit, const std::string& added) {
 
 }  // namespace
 
-// The second URL names the version. The client uses it again for each seek, and so never reads
-// parts of two versions.
+// The second URL names the version, and Hadoop's client uses it again for each seek. After an error
+// there, the client silently asks the first URL with its offset, and so would go on in the new
+// version. Only UnsupportedOperationException reaches its caller.
 port::Task<Answered<>> open_file(const Visit& visit) {
     const Place& place = visit.request.place;
     const uint64_t version = CO_TRY(visit.request.number("version", 0));
@@ -41,12 +42,13 @@ port::Task<Answered<>> open_file(const Visit& visit) {
     const file::Stat stat{place.file()};
     const auto object = co_await visit.tree.files().ask(stat);
     if (!object) co_return problem_of(object.error(), place);
+    const bool has_version = visit.request.parameters.contains("version");
+    if (has_version && version != object->entry.version)
+        co_return problem(Trouble::Unsupported,
+                          place.shown() + " was replaced while it was read; open it again");
     if (range.offset > object->entry.bytes)
         co_return problem(Trouble::Invalid, "the offset is behind the end of " + place.shown());
-    if (!visit.request.parameters.contains("version"))
-        co_return redirect(visit, "version=" + std::to_string(object->entry.version));
-    if (version != object->entry.version)
-        co_return problem(Trouble::Failed, place.shown() + " was replaced while it was read");
+    if (!has_version) co_return redirect(visit, "version=" + std::to_string(object->entry.version));
 
     edge::Download download(visit.tree.files(), *object, range);
     const uint64_t length = download.left();

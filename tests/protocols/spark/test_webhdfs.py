@@ -88,7 +88,10 @@ def test_files_and_folders_behave_as_in_hdfs(cluster):
     )  # noqa: E731
     assert (exactly("NONE"), exactly("OVERWRITE")) == ("FileAlreadyExistsException", 200)
     assert hdfs("OPEN", "/data/b") == b"a"
-    assert b"was replaced" in hdfs.send("GET", second)[2]
+    for offset in (0, 2):  # after any other exception, Hadoop's client reads on in the new file
+        stale = json.loads(hdfs.send("GET", f"{second}&offset={offset}")[2])["RemoteException"]
+        assert stale["javaClassName"] == "java.lang.UnsupportedOperationException"
+        assert "was replaced" in stale["message"]
 
     assert hdfs("DELETE", "/data/out") == "PathIsNotEmptyDirectoryException"
     assert (
