@@ -13,6 +13,7 @@
 #include "edge/shared/feed/notifications.h"
 #include "facet/names/address.h"
 #include "proto/dns/message.h"
+#include "proto/http/request.h"
 #include "runtime/epoll/tls/join_token.h"
 
 namespace asterias::config {
@@ -35,6 +36,18 @@ Result<std::string> checked_networks(std::string_view text) {
 
 Result<std::string> checked_broker_address(std::string_view text) {
     if (!text.empty()) TRY(edge_kafka::parse_advertised(text));
+    return std::string(text);
+}
+
+Result<std::string> checked_domains(std::string_view text) {
+    for (const std::string_view domain : http::items_of(text))
+        if (domain.starts_with('.') || domain.ends_with('.') ||
+            http::lower(domain).find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.-_") !=
+                std::string::npos)
+            return fail(Errc::InvalidArgument,
+                        "takes host names such as s3.example.com, without a scheme, a port or a "
+                        "wildcard, not '" +
+                            std::string(domain) + "'");
     return std::string(text);
 }
 
@@ -66,6 +79,7 @@ const Row kRows[] = {
     {"Node", "mqtt-port", Kind::Number, 0, 65535, "", kStart, "Port for MQTT 3.1.1 and 5, usually 1883, or 0 for none", AT(mqtt_port)},
     {"Node", "kafka-port", Kind::Number, 0, 65535, "", kStart, "Port for the clients of Kafka, usually 9092, or 0 for none", AT(kafka_port)},
     {"Node", "s3-port", Kind::Number, 0, 65535, "", kStart, "Port for the clients of S3 and of WebHDFS, usually 9000, or 0 for none", AT(s3_port)},
+    {"Node", "s3-domain", Kind::Text, 0, 0, "", kStart, "Host names of the S3 port before which clients may put a bucket, as in BUCKET.s3.example.com, separated by commas; the certificates of a secure cluster include these names", AT(s3.domains), checked_domains},
     {"Node", "sql-port", Kind::Number, 0, 65535, "", kStart, "Port that leads to the primaries of asterias sql, usually 5432, or 0 for none", AT(sql_port)},
     {"Node", "sql-read-port", Kind::Number, 0, 65535, "", kStart, "Port that leads to their standbys, usually 5442, or 0 for none; needs sql-port", AT(sql.read_port)},
     {"Node", "proxy-port", Kind::Number, 0, 65535, "", kStart, "Port of the reverse proxy, usually 8000, or 0 for none; without it the node opens no TCP routes either", AT(proxy_port)},

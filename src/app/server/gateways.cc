@@ -234,6 +234,7 @@ edge::DoorHost Gateways::host(ShardId shard) {
     s3.idle_timeout = proxy.idle_timeout;
     s3.head_bytes_max = host.settings.http.head_bytes_max;
     s3.names = host.settings.http.names;
+    s3.advertised_host = parts_.settings.advertise;
     s3.takes_plain = proxy.takes_plain_password;
     if (shard == ShardId(0))
         host.settings.jobs = job_options(parts_.settings, parts_.settings_file,

@@ -22,6 +22,9 @@ std::vector<std::string> hosts_of(const config::Settings& settings) {
         hosts.push_back(broker->host);
     for (const std::string_view name : http::items_of(settings.http.names))
         if (!name.empty()) hosts.emplace_back(name);
+    for (const std::string_view domain : http::items_of(settings.s3.domains))
+        if (!domain.empty())
+            hosts.insert(hosts.end(), {std::string(domain), "*." + std::string(domain)});
     return hosts;
 }
 

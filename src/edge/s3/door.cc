@@ -1,9 +1,12 @@
 #include "edge/s3/door.h"
 
+#include <algorithm>
+
 #include "edge/s3/operations.h"
 #include "edge/shared/gateway.h"
 #include "edge/web/server.h"
 #include "edge/webhdfs/handler.h"
+#include "proto/http/host.h"
 
 namespace asterias::edge_s3 {
 namespace {
@@ -53,6 +56,36 @@ Served start(Call& call, s3::Operation operation) {
     std::unreachable();
 }
 
+// If an unknown host name begins with one bucket and the path with another, the request may mean
+// either, and so it is refused. The references outlive the task.
+Served check_host(Call& call, const s3::Hosts& hosts) {
+    const std::string_view host = call.request.header("host").value_or("");
+    const std::vector<std::string> names = s3::possible_buckets(host, hosts);
+    if (std::ranges::count(names, call.request.name.bucket) > 0) co_return Checked<>();
+    std::string next;  // the first bucket from an earlier name on, which mostly settles them all
+    for (const std::string& name : names) {
+        if (!file::is_bucket_name(name)) break;
+        if (next < name) {
+            file::ListBuckets question{.after = name, .count = 1};
+            --question.after.back();
+            question.after += '~';
+            const file::Buckets found = CO_TRY(checked(co_await call.files.ask(question)));
+            if (found.buckets.empty()) break;
+            next = found.buckets.front().name;
+        }
+        if (next != name) continue;
+        const std::string whole = http::host_name_of(host);
+        co_return s3::fault(400, "InvalidRequest",
+                            "the host name begins with the bucket " + name +
+                                ". If the client means that bucket, add " +
+                                whole.substr(name.size() + 1) +
+                                " to the setting s3-domain of the nodes. If it has the bucket in "
+                                "the path, add " +
+                                whole + " to the setting http-names");
+    }
+    co_return Checked<>();
+}
+
 void send_fault(edge_web::Exchange& exchange, const s3::Fault& fault) {
     exchange.respond(fault.status, {{"Content-Type", "application/xml"}},
                      s3::document_of(fault, exchange.head().path));
@@ -60,10 +93,11 @@ void send_fault(edge_web::Exchange& exchange, const s3::Fault& fault) {
 
 class S3Handler final : public edge_web::Handler {
 public:
-    explicit S3Handler(edge::Gateway& gateway)
+    S3Handler(edge::Gateway& gateway, const edge_web::Options& options)
         : parts_{*gateway.files,
                  {gateway.shard, gateway.options.guard, "s3"},
-                 edge::WrongPasswordLog(gateway.log.named("s3"))} {}
+                 edge::WrongPasswordLog(gateway.log.named("s3"))},
+          hosts_{options.domains, options.names + "," + options.advertised_host} {}
 
     port::Task<> serve(edge_web::Exchange& exchange) override {
         const Checked<> served = co_await run(exchange);
@@ -80,9 +114,10 @@ public:
 private:
     // The exchange outlives the task.
     Served run(edge_web::Exchange& exchange) {
-        s3::Request request = CO_TRY(s3::read_request(exchange.head()));
+        s3::Request request = CO_TRY(s3::read_request(exchange.head(), hosts_));
         Call call(parts_, exchange, std::move(request));
         CO_TRY(call.log_in());
+        CO_TRY(co_await check_host(call, hosts_));
         const s3::Operation operation = CO_TRY(s3::operation_of(call.request));
         if (call.request.name.key.size() > file::kKeyBytesMax)
             co_return std::unexpected(fault_of(file::failure_of(file::Refusal::BadKey)));
@@ -90,13 +125,14 @@ private:
     }
 
     Parts parts_;
+    const s3::Hosts hosts_;
 };
 
 // A bucket may be named webhdfs. Its requests differ in that they have no parameter op.
 class PortHandler final : public edge_web::Handler {
 public:
-    explicit PortHandler(edge::Gateway& gateway)
-        : s3_(gateway), webhdfs_(edge_webhdfs::make_handler(gateway)) {}
+    PortHandler(edge::Gateway& gateway, const edge_web::Options& options)
+        : s3_(gateway, options), webhdfs_(edge_webhdfs::make_handler(gateway)) {}
 
     port::Task<> serve(edge_web::Exchange& exchange) override {
         return handler_of(exchange.head()).serve(exchange);
@@ -119,8 +155,8 @@ private:
 }  // namespace
 
 std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, edge_web::Options options) {
-    return edge_web::make_server(gateway, std::move(options),
-                                 std::make_unique<PortHandler>(gateway));
+    auto handler = std::make_unique<PortHandler>(gateway, options);
+    return edge_web::make_server(gateway, std::move(options), std::move(handler));
 }
 
 }  // namespace asterias::edge_s3

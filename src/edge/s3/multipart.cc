@@ -102,26 +102,37 @@ std::optional<s3::Checksum> checksum_of_all(const std::vector<file::Part>& parts
                                        std::to_string(parts.size())};
 }
 
-// Checks what the request states about the whole object, and returns its checksum.
+// Checks what the request states about the whole object.
+Checked<> check_statements(const s3::Request& request, const Headers& headers, uint64_t bytes,
+                           const std::optional<s3::Checksum>& found) {
+    if (const auto size = request.header("x-amz-mp-object-size");
+        size && http::number_of(*size) != bytes)
+        return s3::fault(400, "InvalidRequest", "the parts do not add up to x-amz-mp-object-size");
+    const auto type = request.header(kChecksumType), begun = find_header(headers, kChecksumType);
+    if (type && begun && type != begun)
+        return s3::fault(400, "BadDigest", "the upload began with another x-amz-checksum-type");
+    const auto stated = TRY(s3::checksum_in(request));
+    const auto without_count = [](std::string_view text) { return http::cut(text, "-"); };
+    if (stated && (!found || found->algorithm != stated->algorithm ||
+                   without_count(found->text) != without_count(stated->text)))
+        return s3::fault(400, "BadDigest",
+                         "the parts do not give the value of " + stated->header());
+    return {};
+}
+
+// Returns the checksum of the object that these parts make.
 Checked<std::optional<s3::Checksum>> check_whole(const s3::Request& request,
                                                  const file::Multipart& upload,
                                                  const std::vector<file::Part>& parts) {
     uint64_t bytes = 0;
     for (const file::Part& part : parts)
         bytes += part.extent.bytes;
-    if (const auto size = request.header("x-amz-mp-object-size");
-        size && http::number_of(*size) != bytes)
-        return s3::fault(400, "InvalidRequest", "the parts do not add up to x-amz-mp-object-size");
     const auto stated = TRY(s3::checksum_in(request));
     auto algorithm = algorithm_of(upload);
     if (!algorithm && stated && is_crc(stated->algorithm)) algorithm = stated->algorithm;
     const bool is_composite = find_header(upload.headers, kChecksumType) == "COMPOSITE";
     auto found = algorithm ? checksum_of_all(parts, *algorithm, is_composite) : std::nullopt;
-    const auto without_count = [](std::string_view text) { return http::cut(text, "-"); };
-    if (stated && (!found || found->algorithm != stated->algorithm ||
-                   without_count(found->text) != without_count(stated->text)))
-        return s3::fault(400, "BadDigest",
-                         "the parts do not give the value of " + stated->header());
+    TRY(check_statements(request, upload.headers, bytes, found));
     return found;
 }
 
@@ -132,11 +143,59 @@ std::string tag_of_all(const std::vector<s3::ChosenPart>& parts) {
     return to_hex(md5.finish()) + "-" + std::to_string(parts.size());
 }
 
+// minio-go states the condition of an upload only as it begins, so the upload keeps it.
+void keep_condition(Headers& headers, const file::Condition& condition) {
+    if (condition.is_absent) headers.push_back({"if-none-match", "*"});
+    if (condition.is_present) headers.push_back({"if-match", condition.etag});
+}
+
+Checked<> add_kept_condition(file::Condition& condition, const Headers& headers) {
+    if (find_header(headers, "if-none-match")) condition.is_absent = true;
+    const auto tag = find_header(headers, "if-match");
+    if (tag) condition.is_present = true;
+    if (!tag || tag->empty()) return {};
+    if (!condition.etag.empty() && condition.etag != *tag)
+        return s3::fault(412, "PreconditionFailed", "the upload began with another If-Match");
+    condition.etag = *tag;
+    return {};
+}
+
+Checked<> respond_completed(Call& call, const file::Entry& entry,
+                            const std::optional<s3::Checksum>& checksum) {
+    const std::string origin = (call.exchange.is_encrypted() ? "https://" : "http://") +
+                               std::string(call.request.header("host").value_or(""));
+    return call.respond(s3::Document("CompleteMultipartUploadResult")
+                            .text("Location", origin + call.request.path)
+                            .text("Bucket", call.request.name.bucket)
+                            .text("Key", call.request.name.key)
+                            .text("ETag", in_quotes(entry.etag))
+                            .checksum(checksum));
+}
+
+// The upload has ended. The request succeeds if it describes the object that the upload has made,
+// as it does when a client repeats it. The references outlive the task.
+Served repeat_completion(Call& call, const file::CompleteMultipart& completion) {
+    const file::Stat question{completion.path};
+    auto found = co_await call.files.ask(question);
+    if (found ? found->entry.version != completion.id || found->entry.etag != completion.etag
+              : found.error().why == file::Refusal::NoObject)
+        co_return std::unexpected(fault_of(file::failure_of(file::Refusal::NoMultipart)));
+    const file::Object object = CO_TRY(checked(std::move(found)));
+    std::optional<s3::Checksum> checksum;
+    for (const auto& [name, value] : checksum_headers(object.manifest.headers))
+        if (const auto algorithm = s3::checksum_named(name.substr(name.rfind('-') + 1)))
+            checksum = s3::Checksum{*algorithm, value};
+    CO_TRY(check_statements(call.request, object.manifest.headers, object.entry.bytes, checksum));
+    co_return respond_completed(call, object.entry, checksum);
+}
+
 }  // namespace
 
 Served create_upload(Call& call) {
     CO_TRY(call.permit(Right::Put, call.path()));
     file::BeginMultipart question{call.path(), headers_to_store(call.request), call.user_name()};
+    const file::Condition condition = CO_TRY(condition_of(call.request));
+    keep_condition(question.headers, condition);
     http::Pairs fields;
     if (const auto algorithm = CO_TRY(algorithm_in(call.request))) {
         const std::string type(
@@ -211,23 +270,15 @@ Served complete_upload(Call& call) {
 
     const file::ListParts listing{.path = call.path(), .id = question.id, .count = s3::kPartsMax};
     auto listed = co_await call.files.ask(listing);
-    std::optional<s3::Checksum> checksum;
-    // Without the upload, the request may repeat one that has succeeded. The store knows that.
-    if (listed || listed.error().why != file::Refusal::NoMultipart) {
-        const file::Parts stored = CO_TRY(checked(std::move(listed)));
-        const auto parts = CO_TRY(chosen_parts(chosen, stored.parts));
-        checksum = CO_TRY(check_whole(call.request, stored.upload, parts));
-    }
+    if (!listed && listed.error().why == file::Refusal::NoMultipart)
+        co_return co_await repeat_completion(call, question);
+    const file::Parts stored = CO_TRY(checked(std::move(listed)));
+    const auto parts = CO_TRY(chosen_parts(chosen, stored.parts));
+    const auto checksum = CO_TRY(check_whole(call.request, stored.upload, parts));
+    CO_TRY(add_kept_condition(question.condition, stored.upload.headers));
     if (checksum) question.headers.push_back({checksum->header(), checksum->text});
     const file::Entry entry = CO_TRY(checked(co_await call.files.ask(question)));
-    const std::string origin = (call.exchange.is_encrypted() ? "https://" : "http://") +
-                               std::string(call.request.header("host").value_or(""));
-    co_return call.respond(s3::Document("CompleteMultipartUploadResult")
-                               .text("Location", origin + call.request.path)
-                               .text("Bucket", question.path.bucket)
-                               .text("Key", question.path.key)
-                               .text("ETag", in_quotes(entry.etag))
-                               .checksum(checksum));
+    co_return respond_completed(call, entry, checksum);
 }
 
 Served abort_upload(Call& call) {

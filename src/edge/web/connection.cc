@@ -187,10 +187,12 @@ port::Task<> Connection::wait_for_room(size_t unsent_max) {
 // No response allows another origin to read it, so a request that changes nothing is harmless.
 std::optional<std::string> Connection::doubt_about_page() const {
     const std::string_view host = head().header("host").value_or("");
-    if (!http::is_own_host(host, parts_.options.names))
+    if (!http::is_own_host(host, parts_.options.names) &&
+        !http::subdomain_of(host, parts_.options.domains))
         return "'" + http::host_name_of(host) +
                "' is not a name of this node. Use its numeric address and path-style requests, or "
-               "add the name to the setting http-names";
+               "add the name to the setting http-names. If it begins with a bucket, add the rest "
+               "of it to the setting s3-domain instead";
     if (head().changes() && head().header("origin"))
         return "a web page may not change files without an access key";
     return std::nullopt;

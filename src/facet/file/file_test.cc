@@ -93,6 +93,9 @@ TEST_F(Objects, ACompletionChecksItsPartsAndMayBeRepeated) {
     const CompleteMultipart completion{path, id, {{1, "tag"}, {3}}, 1, "etag", {{"b", "3"}}};
     const Entry entry = ask(completion).value();
     EXPECT_EQ(ask(completion).value(), entry);
+    EXPECT_EQ(refusal(CompleteMultipart{path, id, {{1}, {2}, {3}}, 1, "etag"}),
+              Refusal::NoMultipart);
+    EXPECT_EQ(refusal(CompleteMultipart{path, id, {{1}, {2}}, 1, "other"}), Refusal::NoMultipart);
     collect();
     EXPECT_EQ(get("k"), "13");
     EXPECT_EQ(chunks(), 2u);

@@ -88,6 +88,13 @@ Outcome<std::vector<Extent>> extents_of(Store& store, const CompleteMultipart& c
     return extents;
 }
 
+// A repetition succeeds only if a completion with its ETag and number of parts has made the object.
+bool has_made(Store& store, const CompleteMultipart& call, const Entry& entry) {
+    const Manifest manifest = store.get_as<Manifest>(key_of(Table::Manifest, call.id)).value();
+    return entry.etag == etag_or_own(call.etag, call.id) &&
+           manifest.extents.size() == call.parts.size();
+}
+
 }  // namespace
 
 Outcome<Count> serve(Store& store, const BeginMultipart& call) {
@@ -118,6 +125,7 @@ Outcome<Part> serve(Store& store, const CommitPart& call) {
 Outcome<Entry> serve(Store& store, const CompleteMultipart& call) {
     StoredBucket* bucket = TRY(check_target(store, call.path, call.headers, call.etag));
     if (auto done = store.get_as<Name>(key_of(call.path)); done && done->entry.version == call.id) {
+        if (!has_made(store, call, done->entry)) return refuse(Refusal::NoMultipart);
         done->entry.key = call.path.key;
         return done->entry;
     }

@@ -24,4 +24,20 @@ inline bool is_own_host(std::string_view host, std::string_view names) {
            std::ranges::any_of(items_of(names), [&](auto n) { return host_name_of(n) == name; });
 }
 
+// What the name of the host has before the longest of these domains, which are separated by commas.
+// It is empty for a domain itself, and nullopt for a name under none of them.
+inline std::optional<std::string> subdomain_of(std::string_view host, std::string_view domains) {
+    const std::string name = host_name_of(host);
+    std::optional<std::string> found;
+    for (const std::string_view item : items_of(domains)) {
+        const std::string domain = host_name_of(item);
+        if (domain.empty()) continue;
+        if (name == domain) return "";
+        if (!name.ends_with("." + domain)) continue;
+        const size_t size = name.size() - domain.size() - 1;
+        if (!found || size < found->size()) found = name.substr(0, size);
+    }
+    return found;
+}
+
 }  // namespace asterias::http

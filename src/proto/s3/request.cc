@@ -103,6 +103,8 @@ constexpr Unsupported kUnsupportedHeaders[] = {
     {"x-amz-write-offset-bytes"},
     {"x-amz-rename-source"},
     {"x-amz-if-match-"},
+    {"x-amz-expected-bucket-owner"},  // buckets have no owners
+    {"x-amz-source-expected-bucket-owner"},
     {"content-range"},  // a piece would replace the whole object
 };
 
@@ -145,11 +147,16 @@ Checked<uint64_t> Request::number(std::string_view wanted, uint64_t otherwise) c
     return invalid(std::string(wanted) + " must be a whole number that is not negative");
 }
 
-Checked<Request> read_request(const http::Head& head) {
+Checked<Request> read_request(const http::Head& head, const Hosts& hosts) {
     auto query = http::parse_query(head.query_text);
     if (!query) return fault(400, "InvalidURI", "a % in the query is not followed by two digits");
-    Request request{head.method,       head.path,   TRY(name_in(head.path)),
+    const std::string bucket = bucket_in_host(head.header("host").value_or(""), hosts);
+    const std::string_view key = std::string_view(head.path).substr(head.path.starts_with('/'));
+    Name name = TRY(name_in(
+        bucket.empty() ? head.path : http::percent_encoded(bucket).append("/").append(key)));
+    Request request{head.method,       head.path,   std::move(name),
                     std::move(*query), head.fields, head.fields.size()};
+    request.has_bucket_in_host = !bucket.empty();
     if (!head.chunked) request.length = head.length;
     // A signature of version 4 does not cover the order of the parameters.
     std::ranges::sort(request.query);
@@ -157,9 +164,9 @@ Checked<Request> read_request(const http::Head& head) {
         std::ranges::adjacent_find(request.query, {}, &http::Pairs::value_type::first);
     if (twice != request.query.end()) return invalid("the query has " + twice->first + " twice");
     for (const auto& [given, value] : request.query)
-        if (std::string name = http::lower(given);
-            stands_for_header(name, value) && value_in(head.fields, name) != value)
-            request.fields.emplace_back(std::move(name), value);
+        if (std::string field = http::lower(given);
+            stands_for_header(field, value) && value_in(head.fields, field) != value)
+            request.fields.emplace_back(std::move(field), value);
     return request;
 }
 
@@ -176,10 +183,17 @@ Checked<Operation> operation_of(const Request& request) {
         if (!is_neutral_parameter(name) &&
             !(is_found && (name == route->selector || is_among(name, route->parameters))))
             return unsupported(request.method + " with the parameter " + name);
+    if (!is_found && level == Level::Service)
+        return unsupported(request.method +
+                           " without a bucket. One in the host name needs the setting s3-domain");
     if (!is_found) return unsupported(request.method + " for this path");
     if (request.parameter("versionId").value_or("null") != "null")
         return unsupported("versions of objects");
     TRY(check_headers(request));
+    if (route->operation == Operation::DeleteObjects || route->operation == Operation::DeleteBucket)
+        for (const char* condition : {"if-match", "if-none-match", "if-unmodified-since"})
+            if (request.header(condition))
+                return unsupported(std::string("the header ") + condition + " for a whole bucket");
     const bool copies = request.header("x-amz-copy-source").has_value();
     if (copies && route->operation == Operation::UploadPart) return Operation::UploadPartCopy;
     if (request.header("x-amz-copy-source-range"))

@@ -1,4 +1,5 @@
-// proto/s3/request.h: what a request to S3 asks for. The bucket is the first part of the path.
+// proto/s3/request.h: what a request to S3 asks for. The bucket is the first part of the path, or
+// of a host name under a known domain.
 // 1. Paths are not normalised: "a//b" and "a/../b" are keys like any other.
 // 2. A parameter or a header that asks for something unsupported is refused, so that `PUT ?acl`
 //    never overwrites an object, and no object is stored without the encryption that it asks for.
@@ -7,6 +8,7 @@
 
 #include "proto/http/request.h"
 #include "proto/s3/fault.h"
+#include "proto/s3/host.h"
 
 namespace asterias::s3 {
 
@@ -21,6 +23,7 @@ struct Request {
     http::Pairs fields;      // names in lower case; also the x-amz- parameters of a presigned URL
     size_t sent_fields = 0;  // so many of `fields` were headers
     std::optional<uint64_t> length;  // of the body, unless it has the chunks of HTTP
+    bool has_bucket_in_host = false;
 
     std::optional<std::string_view> header(std::string_view lower) const;
     std::optional<std::string_view> parameter(std::string_view wanted) const;
@@ -31,7 +34,7 @@ struct Request {
     Checked<uint64_t> number(std::string_view wanted, uint64_t otherwise) const;
 };
 
-Checked<Request> read_request(const http::Head& head);
+Checked<Request> read_request(const http::Head& head, const Hosts& hosts = {});
 
 enum class Operation : uint8_t {
     ListBuckets,

@@ -1,4 +1,6 @@
 // A request of S3 with its body. The content and the fault do not depend on how the body is cut.
+#include <algorithm>
+
 #include "base/check.h"
 #include "proto/s3/test_requests.h"
 #include "proto/s3/xml.h"
@@ -8,8 +10,11 @@ using namespace asterias;
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
     const std::string_view text(reinterpret_cast<const char*>(bytes), size);
     size_t at = 0;
-    const auto request = s3::request_in(text, at);
+    const s3::Hosts hosts{.domains = "a,b.a", .names = "n.a"};
+    const auto request = s3::request_in(text, at, hosts);
     if (!request) return 0;
+    CHECK(std::ranges::is_sorted(s3::possible_buckets(request->header("host").value_or(""), hosts)),
+          "the buckets of a host ascend");
     const std::string_view body = text.substr(at);
     std::ignore = s3::operation_of(*request);
     std::ignore = s3::copy_source_of(*request);

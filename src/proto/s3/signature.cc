@@ -219,7 +219,9 @@ Checked<std::optional<SignatureChain>> verify_2(const Request& request, const Cl
             query += (query.empty() ? "?" : "&") + name + (value.empty() ? "" : "=" + value);
     // boto3 signs the path of a bucket with a slash that it does not send.
     const bool lacks_slash = request.name.key.empty() && !request.path.ends_with('/');
-    for (const std::string& path : {request.path, request.path + (lacks_slash ? "/" : "")})
+    const std::string resource =
+        (request.has_bucket_in_host ? "/" + request.name.bucket : "") + request.path;
+    for (const std::string& path : {resource, resource + (lacks_slash ? "/" : "")})
         if (is_same_secret(json::to_base64(hmac(Algorithm::Sha1, secret, text + path + query)),
                            claim.signature))
             return std::nullopt;

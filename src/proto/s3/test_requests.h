@@ -7,10 +7,10 @@
 namespace asterias::s3 {
 
 // Moves `at` behind the head.
-inline Checked<Request> request_in(std::string_view text, size_t& at) {
+inline Checked<Request> request_in(std::string_view text, size_t& at, const Hosts& hosts = {}) {
     const auto head = http::HeadReader().next(Bytes::literal(text), at, 16'384);
     if (!head || !*head) return invalid("no head");
-    return read_request(**head);
+    return read_request(**head, hosts);
 }
 
 // The content, or the code of the fault behind a "!". The payload gets `step` bytes at a time.

@@ -1,5 +1,6 @@
 #include "proto/s3/xml.h"
 
+#include <algorithm>
 #include <pugixml.hpp>
 
 #include "base/result.h"
@@ -136,6 +137,11 @@ Checked<std::vector<ChosenPart>> read_completion(std::string_view text) {
             return malformed_xml("a Part needs an ETag, and a PartNumber from 1 to 10000");
         if (!parts.empty() && parts.back().number >= number)
             return fault(400, "InvalidPartOrder", "the numbers of the parts must rise");
+        for (const pugi::xml_node member : element.children())
+            if (const std::string name = member.name();
+                name.starts_with("Checksum") && std::ranges::count(kChecksumElements, name) == 0 &&
+                !text_of(member).empty())
+                return unsupported(name + " in CompleteMultipartUpload");
         ChosenPart part{static_cast<uint32_t>(number), std::string(tags[0])};
         for (size_t i = 0; i < std::size(kChecksumElements); ++i)
             if (auto value = text_of(element.child(kChecksumElements[i].data())); !value.empty())
@@ -148,10 +154,14 @@ Checked<std::vector<ChosenPart>> read_completion(std::string_view text) {
 
 Checked<> check_bucket_configuration(std::string_view text) {
     pugi::xml_document document;
-    if (text.empty() || root_of(document, text, "CreateBucketConfiguration")) return {};
-    return malformed_xml(
-        "this path names a bucket, and the body is no CreateBucketConfiguration. If you meant an "
-        "object, set the client to path-style addresses");
+    if (text.empty()) return {};
+    const auto root = root_of(document, text, "CreateBucketConfiguration");
+    if (!root)
+        return malformed_xml(
+            "this path names a bucket, and the body is no CreateBucketConfiguration. If you meant "
+            "an object, set the client to path-style addresses, or set s3-domain on the nodes");
+    if (root->child("Tags").child("Tag")) return unsupported("tags of buckets");
+    return {};
 }
 
 }  // namespace asterias::s3

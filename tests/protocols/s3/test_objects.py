@@ -128,6 +128,7 @@ def test_an_object_of_parts_appears_when_it_is_completed(s3, bucket):
     assert code_of(s3.head_object, **name) == "404"
     assert complete(1, 3) is None
     assert complete(1, 3) is None, "a client repeats the request if the response is lost"
+    assert complete(1) == complete(1, 2) == complete(1, 2, 3) == "NoSuchUpload"
     found = s3.get_object(**name, ChecksumMode="ENABLED")
     assert (found["ContentType"], found["Body"].read()) == ("a/b", parts[0] + parts[2])
     hashes = b"".join(hashlib.md5(data).digest() for data in parts[::2])
@@ -181,6 +182,9 @@ def test_what_is_not_supported_is_refused_and_changes_nothing(s3, bucket):
         code_of(s3.put_object, **name, ServerSideEncryption="AES256"),
         code_of(s3.put_object, **name, ACL="public-read"),
         code_of(s3.put_object, **name, Tagging="a=b"),
+        code_of(s3.put_object, **name, ExpectedBucketOwner="1"),
+        code_of(s3.delete_object, **name, ExpectedBucketOwner="1"),
+        code_of(s3.copy_object, **name, CopySource=name, ExpectedSourceBucketOwner="1"),
     ]
     assert set(refused) == {"NotImplemented"}, refused
     assert code_of(s3.put_object, Bucket=bucket, Key=1025 * "k") == "KeyTooLongError"

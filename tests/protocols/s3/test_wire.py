@@ -92,7 +92,11 @@ def test_the_crc_of_a_whole_object_follows_from_those_of_its_parts(node, bucket)
     whole = {"x-amz-checksum-crc32": crc32_text(b"".join(parts))}
     wrong = {"x-amz-checksum-crc32": crc32_text(parts[0])}
     assert fault(send(node, "POST", upload, body, wrong)) == (400, "BadDigest")
-    assert send(node, "POST", upload, body, whole)[0] == 200
+    assert fault(send(node, "POST", upload, body, {"x-amz-checksum-type": "COMPOSITE"}))[0] == 400
+    for _ in range(2):
+        assert whole["x-amz-checksum-crc32"].encode() in send(node, "POST", upload, body, whole)[2]
+    assert fault(send(node, "POST", upload, body, wrong)) == (400, "BadDigest")
+    assert fault(send(node, "POST", upload, body, {"x-amz-mp-object-size": "1"}))[0] == 400
     found = send(node, "HEAD", path, headers={"x-amz-checksum-mode": "ENABLED"})[1]
     assert found["x-amz-checksum-crc32"] == whole["x-amz-checksum-crc32"]
 
@@ -113,6 +117,38 @@ def test_of_conditional_writers_exactly_one_wins(node, s3, bucket):
     second = race({"If-Match": f'"{first}"'}, 10)
     assert send(node, "DELETE", path, headers={"If-Match": first})[0] == 412
     assert send(node, "DELETE", path, headers={"If-Match": second})[0] == 204
+
+
+def test_a_condition_at_the_beginning_of_an_upload_holds_at_its_completion(node, s3, bucket):
+    def begin(condition, data):
+        begun = send(node, "POST", f"/{bucket}/k?uploads", headers=condition)[2]
+        upload = f"/{bucket}/k?uploadId=" + re.search(rb"<UploadId>(\w+)", begun)[1].decode()
+        tag = send(node, "PUT", upload + "&partNumber=1", data)[1]["ETag"]
+        part = f"<Part><PartNumber>1</PartNumber><ETag>{tag}</ETag></Part>"
+        body = f"<CompleteMultipartUpload>{part}</CompleteMultipartUpload>"
+        return lambda: send(node, "POST", upload, body)[0]
+
+    first, second = (begin({"If-None-Match": "*"}, data) for data in (b"1", b"2"))
+    assert (first(), second(), first()) == (200, 412, 200)
+    tag = s3.head_object(Bucket=bucket, Key="k")["ETag"]
+    third, fourth = (begin({"If-Match": tag}, data) for data in (b"3", b"4"))
+    assert (third(), fourth()) == (200, 412)
+    assert content(s3, bucket, "k") == b"3"
+
+
+def test_a_condition_or_promise_that_is_not_kept_is_refused(node, s3, bucket):
+    s3.put_object(Bucket=bucket, Key="k", Body=b"kept")
+    deletion = "<Delete><Object><Key>k</Key></Object></Delete>"
+    tags = "<Tags><Tag><Key>a</Key><Value>b</Value></Tag></Tags>"
+    part = "<PartNumber>1</PartNumber><ETag>a</ETag><ChecksumSHA512>AA==</ChecksumSHA512>"
+    completion = f"<CompleteMultipartUpload><Part>{part}</Part></CompleteMultipartUpload>"
+    answers = [
+        send(node, "POST", f"/{bucket}?delete", deletion, {"If-Match": '"other"'}),
+        send(node, "PUT", "/new", f"<CreateBucketConfiguration>{tags}</CreateBucketConfiguration>"),
+        send(node, "POST", f"/{bucket}/k?uploadId=1", completion),
+    ]
+    assert [answer[0] for answer in answers] == [501, 501, 501]
+    assert content(s3, bucket, "k") == b"kept"
 
 
 def test_a_client_that_waits_for_100_is_refused_before_it_sends(node, bucket):

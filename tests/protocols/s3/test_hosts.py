@@ -1,0 +1,94 @@
+"""Buckets in host names. The clients use the node as their proxy, so no name is ever resolved."""
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import botocore.config
+import pytest
+from _cluster import Cluster, Node, run
+from _s3 import PATIENCE, SESSION, client, code_of, content, endpoint, make_bucket
+from _users import close, order
+
+NAMES = ["--s3-domain", "example.test,s3.example.test", "--http-names", "media.example.test"]
+Connect = Callable[..., Any]
+
+
+@pytest.fixture(scope="module")
+def node() -> Iterator[Node]:
+    with Cluster(nodes=1, s3=True, options=NAMES) as shared:
+        close(shared)
+        yield shared.nodes[0]
+        shared.expect_alive()
+
+
+@pytest.fixture(scope="module")
+def key(node: Node) -> tuple[str, str]:
+    made = order(node, "user", "key", "root")
+    return made["token_id"], made["token"]
+
+
+@pytest.fixture(scope="module")
+def s3(node: Node, key: tuple[str, str]) -> Any:
+    made = client(node, key)
+    for name in ("media", "logs", "a-z", "a.b.c"):
+        make_bucket(made, name)
+    made.put_object(Bucket="logs", Key="app.txt", Body=b"precious")
+    return made
+
+
+@pytest.fixture
+def connect(node: Node, key: tuple[str, str]) -> Connect:
+    def make(host: str, style: str, version: str = "s3v4") -> Any:
+        config = botocore.config.Config(
+            s3={"addressing_style": style},
+            signature_version=version,
+            proxies={"http": endpoint(node)},
+            read_timeout=PATIENCE,
+        )
+        return SESSION.client(
+            "s3",
+            endpoint_url=f"http://{host}:9000",
+            aws_access_key_id=key[0],
+            aws_secret_access_key=key[1],
+            config=config,
+        )
+
+    return make
+
+
+@pytest.mark.parametrize("version", ["s3v4", "s3"])
+def test_a_bucket_under_the_domain_is_served(s3: Any, connect: Connect, version: str) -> None:
+    hosted, bucket = connect("s3.example.test", "virtual", version), f"new-{version}"
+    hosted.create_bucket(Bucket=bucket)
+    keys = ["/lead", "logs/app.txt", "top"]
+    for name in keys:
+        hosted.put_object(Bucket=bucket, Key=name, Body=name.encode())
+    assert [one["Key"] for one in hosted.list_objects(Bucket=bucket)["Contents"]] == keys
+    assert [content(one, bucket, "top") for one in (hosted, s3)] == [b"top", b"top"]
+    assert bucket in [one["Name"] for one in hosted.list_buckets()["Buckets"]]
+    assert code_of(hosted.put_object, Bucket="absent", Key="logs/app.txt") == "NoSuchBucket"
+    assert content(s3, "logs", "app.txt") == b"precious"
+
+
+def test_a_bucket_under_another_domain_is_refused(s3: Any, connect: Connect) -> None:
+    hosted, name = connect("other.test", "virtual"), {"Bucket": "media", "Key": "logs/app.txt"}
+    for method in (hosted.put_object, hosted.get_object, hosted.delete_object):
+        assert code_of(method, **name) == "InvalidRequest"
+    assert code_of(hosted.put_object, Bucket="media", Key="top") == "InvalidRequest"
+    assert content(s3, "logs", "app.txt") == b"precious"
+
+
+@pytest.mark.parametrize(
+    "host",
+    ["node", "s3.localhost", "a.b.test", "logs.test", "s3.example.test", "media.example.test"],
+)
+def test_a_bucket_in_the_path_is_served_by_any_name(s3: Any, connect: Connect, host: str) -> None:
+    assert content(connect(host, "path"), "logs", "app.txt") == b"precious"
+
+
+def test_a_bucket_with_dots_is_noticed_in_a_host_name(s3: Any, connect: Connect) -> None:
+    dotted = connect("a.b.c.other.test", "path")
+    assert code_of(dotted.get_object, Bucket="logs", Key="app.txt") == "InvalidRequest"
+
+
+def test_a_domain_is_a_host_name() -> None:
+    assert "without a scheme" in run("config", "--s3-domain", "http://s3.test").stderr
