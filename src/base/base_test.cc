@@ -1,6 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "base/ascii.h"
+#include "base/awake.h"
 #include "base/big_endian.h"
 #include "base/bytes.h"
 #include "base/chain.h"
@@ -201,6 +202,20 @@ TEST(Ascii, HexadecimalDigitsComeInPairs) {
     EXPECT_EQ(from_hex(""), "");
     for (const char* wrong : {"4", "414", "4g", "-1", "+1", " 1", "0x"})
         EXPECT_FALSE(from_hex(wrong)) << wrong;
+}
+
+TEST(AwakeClock, OnlyALookThatComesTooLateLeavesTimeOut) {
+    AwakeClock clock;
+    Instant now(seconds(100));
+    auto count = [&, before = clock.look(now)](Duration passed) mutable {
+        const Instant after = clock.look(now += passed);
+        return after - std::exchange(before, after);
+    };
+    clock.set_interval(seconds(1));
+    EXPECT_EQ(count(seconds(1) + kLateMost), seconds(1) + kLateMost);
+    EXPECT_EQ(count(seconds(30)), kLateMost);
+    clock.set_interval({});
+    EXPECT_EQ(count(seconds(1)), kLateMost);
 }
 
 TEST(Ascii, ANumberIsTheWholeTextAndFits) {

@@ -303,6 +303,11 @@ void Connection::on_blocked(std::string_view why) {
                 : send(0, amqp::method(Method::ConnectionBlocked).short_text(why));
 }
 
+void Connection::excuse(Duration standstill) {
+    for (Instant* since : {&waited_from_, &last_heard_, &last_read_})
+        *since = std::min(*since + standstill, parts_.gateway.now());
+}
+
 void Connection::tick() {
     if (state_ == State::Ended) return;
     const Instant now = parts_.gateway.now();

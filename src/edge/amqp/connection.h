@@ -24,6 +24,7 @@ public:
     void review_user();
     // Twice a second: heartbeats and time-outs.
     void tick();
+    void excuse(Duration standstill);
 
 private:
     enum class State : uint8_t {

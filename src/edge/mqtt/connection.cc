@@ -245,6 +245,11 @@ void Connection::on_drained() {
     session_->on_room();
 }
 
+void Connection::excuse(Duration standstill) {
+    for (Instant* since : {&last_heard_, &last_short_})
+        *since = std::min(*since + standstill, parts.gateway.now());
+}
+
 void Connection::tick() {
     if (is_closed_) return;
     const Instant now = parts.gateway.now();

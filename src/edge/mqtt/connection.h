@@ -22,6 +22,7 @@ public:
     void review_user();
     // Twice a second.
     void tick();
+    void excuse(Duration standstill);
 
     // For the session.
     bool is_open() const { return !is_closed_; }

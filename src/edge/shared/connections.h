@@ -2,6 +2,7 @@
 // A Connection has these methods:
 //   bool give_way()      true if it may be destroyed at once, to make room for another one
 //   void tick()          for its time-outs
+//   void excuse(time)    optional: the node has stood still, so that silence was not the client's
 // Threading: one shard.
 #pragma once
 
@@ -10,6 +11,7 @@
 #include <ranges>
 #include <set>
 
+#include "base/awake.h"
 #include "edge/shared/door.h"
 #include "edge/shared/lifetime.h"
 
@@ -45,7 +47,7 @@ public:
                 if (self.get()) self.get()->erase(id);
             });
         });
-        if (!timer_.running()) timer_.start(rules_.tick_interval, [this] { tick(0); });
+        if (!timer_.running()) tick_after(rules_.tick_interval, 0);
     }
 
     // For Door::shed(). Returns the connection that the door has to end, or null. That is the
@@ -75,14 +77,27 @@ private:
         return false;
     }
 
+    void tick_after(Duration delay, uint64_t from) {
+        timer_.start(delay, [this, delay, from, armed = shard_.clock().now()] {
+            excuse_all(standstill_in(shard_.clock().now() - armed, delay));
+            tick(from);
+        });
+    }
+
+    void excuse_all(Duration standstill) {
+        if (standstill == Duration::zero()) return;
+        if constexpr (requires(Connection& connection) { connection.excuse(standstill); })
+            for (Connection& connection : all())
+                connection.excuse(standstill);
+    }
+
     void tick(uint64_t from) {
         auto at = all_.lower_bound(from);
         for (size_t n = 0; at != all_.end() && n < kTickedAtOnce; ++n)
             at++->second.tick();
-        if (at != all_.end())
-            return timer_.start(milliseconds(1), [this, next = at->first] { tick(next); });
+        if (at != all_.end()) return tick_after(milliseconds(1), at->first);
         rules_.after_ticks();
-        if (!all_.empty()) timer_.start(rules_.tick_interval, [this] { tick(0); });
+        if (!all_.empty()) tick_after(rules_.tick_interval, 0);
     }
 
     port::Shard& shard_;

@@ -1,6 +1,5 @@
 #include "edge/shared/held_lease.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "edge/shared/retry.h"
@@ -14,10 +13,10 @@ constexpr Duration kRenewAgain = milliseconds(50);
 }  // namespace
 
 HeldLease::HeldLease(port::Shard& shard, Owner& owner, Terms terms)
-    : shard_(shard), owner_(owner), terms_(terms), renewal_(shard), expiry_(shard) {}
+    : owner_(owner), terms_(terms), renewal_(shard), expiry_(shard) {}
 
 void HeldLease::begin() {
-    expire_at(shard_.clock().now() + terms_.time);
+    expire_at(expiry_.now() + terms_.time);
     renew();
 }
 
@@ -29,10 +28,10 @@ bool HeldLease::is_lost_by(const kv::Reply& reply) {
 }
 
 void HeldLease::renew() {
-    owner_.send_renewal(
-        is_held_, [self = anchor_.weak(), sent = shard_.clock().now()](const kv::Reply& reply) {
-            if (self.get()) self.get()->on_renewed(reply, sent);
-        });
+    owner_.send_renewal(is_held_,
+                        [self = anchor_.weak(), sent = expiry_.now()](const kv::Reply& reply) {
+                            if (self.get()) self.get()->on_renewed(reply, sent);
+                        });
 }
 
 void HeldLease::on_renewed(const kv::Reply& reply, Instant sent) {
@@ -47,7 +46,7 @@ void HeldLease::on_renewed(const kv::Reply& reply, Instant sent) {
 }
 
 void HeldLease::expire_at(Instant end) {
-    expiry_.start(std::max(Duration::zero(), end - shard_.clock().now()), [this] {
+    expiry_.start(end, [this] {
         owner_.lose(terms_.if_silent + (last_error_.empty() ? "" : ". Last error: " + last_error_));
     });
 }

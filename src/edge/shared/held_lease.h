@@ -1,7 +1,9 @@
 // edge/shared/held_lease.h: keeps the lease under which a door holds sessions in the store.
 // 1. It is renewed after a sixth of its time, and sooner after an error.
 // 2. Its time counts from the sending of a renewal, so it ends here before it ends in the store.
-// 3. The owner may destroy it inside any of its calls, except send_renewal().
+// 3. Time in which this node stands still does not count, because the leader may have stood still,
+//    too. The renewal that is then overdue finds out whether the store has ended the lease.
+// 4. The owner may destroy it inside any of its calls, except send_renewal().
 // Threading: one shard.
 #pragma once
 
@@ -9,6 +11,7 @@
 #include <string>
 
 #include "core/store/command.h"
+#include "edge/shared/awake_timer.h"
 #include "edge/shared/lifetime.h"
 
 namespace asterias::edge {
@@ -49,12 +52,12 @@ private:
     void on_renewed(const kv::Reply& reply, Instant sent);
     void expire_at(Instant end);
 
-    port::Shard& shard_;
     Owner& owner_;
     const Terms terms_;
     bool is_held_ = false;
     std::string last_error_;
-    Timer renewal_, expiry_;
+    Timer renewal_;
+    AwakeTimer expiry_;
     Anchor<HeldLease> anchor_{*this};
 };
 

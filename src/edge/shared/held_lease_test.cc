@@ -61,6 +61,14 @@ TEST_F(HeldLeaseTest, ALeaseThatTheStoreHasEndedIsLostAtOnce) {
     EXPECT_EQ(whole_story(), "hold@0 held@1000 renew@2000 ended@3000 ");
 }
 
+TEST_F(HeldLeaseTest, AStandstillDoesNotCountAndTheStoreDecidesBehindIt) {
+    answer(seconds(1), kv::Reply::number(1));
+    shard.after(milliseconds(1700), [this] { shard.stand_still(seconds(30)); });
+    answer(seconds(32), kv::Reply::number(1));
+    answer(seconds(34), kv::Reply::nil());
+    EXPECT_EQ(whole_story(), "hold@0 held@1000 renew@31700 renew@33000 ended@34000 ");
+}
+
 TEST_F(HeldLeaseTest, WithoutSessionsItIsReleased) {
     is_needed = false;
     answer(seconds(1), kv::Reply::number(1));

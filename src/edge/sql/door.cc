@@ -1,5 +1,6 @@
 #include "edge/sql/door.h"
 
+#include "base/awake.h"
 #include "edge/shared/gateway.h"
 #include "edge/sql/session.h"
 #include "edge/sql/upkeep.h"
@@ -34,6 +35,7 @@ private:
     std::map<uint64_t, Session> sessions_;
     std::vector<uint64_t> dismissed_;
     uint64_t last_session_ = 0;
+    AwakeClock awake_;
     std::optional<Instant> current_at_;  // when the node last followed the registry
     std::optional<names::View::Watcher> watcher_;
     edge::Timer reading_{parts_.gateway.shard}, dismissing_{parts_.gateway.shard};
@@ -79,7 +81,8 @@ void Door::dismiss(uint64_t id) {
 
 void Door::read_servers() {
     names::View& view = *parts_.gateway.about.names;
-    const Instant now = parts_.gateway.now();
+    const Instant now = awake_.look(parts_.gateway.now());
+    awake_.set_interval(kLookEvery);
     watcher_.emplace(view, "", [this] { reading_.start(kReadAfter, [this] { read_servers(); }); });
     view.read([&](const names::Copy& copy) {
         parts_.servers = sql::Servers(copy.directory);

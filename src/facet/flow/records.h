@@ -53,11 +53,12 @@ struct Head {
     int64_t timed_from_ms = 0, look_ms = 0, look_ahead_ms = 0;
     int64_t armed_ms = 0;          // when the leader calls, or 0
     std::vector<uint64_t> runs{};  // by state
+    int64_t claims_kept_ms = 0;    // no claim ends before it, because the store has stood still
 
     auto fields(this auto& self) {
         return std::tie(self.now_ms, self.wall_ms, self.last_serial, self.first_turn,
                         self.next_turn, self.timers, self.timed_from_ms, self.look_ms,
-                        self.look_ahead_ms, self.armed_ms, self.runs);
+                        self.look_ahead_ms, self.armed_ms, self.runs, self.claims_kept_ms);
     }
 };
 

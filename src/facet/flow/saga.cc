@@ -221,6 +221,8 @@ void Saga::on_timer(size_t step) {
     if (now.due_ms == 0 || now.due_ms > store_.now()) return;  // an earlier timer has moved it
     const Kind kind = action_of(step).kind;
     if (now.phase == Phase::Claimed) {
+        if (store_.head.claims_kept_ms > store_.now())
+            return set_timer(now.due_ms, store_.head.claims_kept_ms, step);
         now.may_have_run |=
             kind == Kind::Call && !now.compensates && !MUTANT(flow_lost_call_not_compensated);
         record(step, What::Lost);

@@ -50,6 +50,17 @@ TEST(Saga, OnlyThePresentClaimCommits) {
     EXPECT_EQ(bench.show("r").string("state"), "completed");
 }
 
+TEST(Saga, AClaimOutlastsAStandstillOfTheStore) {
+    Bench bench;
+    bench.start("r", kCount);
+    EXPECT_EQ(bench.take().tasks.size(), 1U);
+    bench.store.now_ms += 30'000;
+    bench.pass(kClaimMs - 1);
+    EXPECT_TRUE(bench.take().tasks.empty());
+    bench.pass(1);
+    EXPECT_EQ(bench.take().tasks.size(), 1U);
+}
+
 TEST(Saga, TheBackOffDoublesUpToItsLimit) {
     Bench bench;
     bench.start("r", R"({"name":"a","call":"pay","attempts":4,"backoff":"1s","backoff-max":"3s"})");

@@ -1,9 +1,11 @@
 #include "facet/flow/store.h"
 
+#include "base/awake.h"
 #include "base/check.h"
 #include "base/hash.h"
 #include "core/store/lease.h"
 #include "facet/flow/definition.h"
+#include "facet/flow/work.h"
 
 namespace asterias::flow {
 namespace {
@@ -28,7 +30,11 @@ Store::Store(kv::Run& evaluation) : FacetStore(evaluation) {
     head.now_ms = head.wall_ms = wall_ms;
     if (exists()) {
         head = members::decode<Head>(stored_head()).value();
+        const int64_t before_ms = head.now_ms;
         head.now_ms += std::max<int64_t>(0, wall_ms - std::exchange(head.wall_ms, wall_ms));
+        if (const int64_t stood_ms = standstill_ms(before_ms, head.armed_ms, head.now_ms))
+            head.claims_kept_ms =
+                std::max(head.claims_kept_ms, head.now_ms + std::min(stood_ms, kClaimMs));
     }
     head.runs.resize(std::size(kStateNames));
     head_before_ = members::encode(head);

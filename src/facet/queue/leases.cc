@@ -13,6 +13,7 @@ constexpr size_t kNumberDigits = 16;
 
 void put_leased(Store& store, const std::string& key, Leased& leased, uint64_t lease_ms) {
     leased.message.timer_ms = store.now() + static_cast<int64_t>(lease_ms);
+    leased.stood_ms = store.head.stood_ms;
     store.set_timer(leased.message.timer_ms, key);
     store.put(key, encode(leased, leased.message.bytes_expected()));
 }
@@ -85,6 +86,12 @@ bool extend_lease(Store& store, const Queue& queue, std::string_view receipt, ui
 void on_lease_timer(Store& store, std::string_view key) {
     auto leased = store.get_as<Leased>(key);
     CHECK(leased.has_value(), "a timer goes with its lease");
+    const int64_t due_ms = leased->message.timer_ms;
+    const int64_t left_ms = due_ms + store.head.stood_ms - leased->stood_ms - store.now();
+    if (left_ms > 0) {
+        store.clear_timer(due_ms, key);
+        return put_leased(store, std::string(key), *leased, static_cast<uint64_t>(left_ms));
+    }
     remove_leased(store, key, leased->message);
     give_back(store, std::move(leased->message), Return::Failed);
 }

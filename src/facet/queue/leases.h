@@ -18,6 +18,7 @@ std::vector<Taken> take(Store& store, const Queue& queue, uint64_t count, uint64
 std::optional<Message> end_lease(Store& store, const Queue& queue, std::string_view receipt);
 // False in the same cases.
 bool extend_lease(Store& store, const Queue& queue, std::string_view receipt, uint64_t lease_ms);
+// The time in which the store has stood still since the timer was set is added to the lease.
 void on_lease_timer(Store& store, std::string_view key);
 
 }  // namespace asterias::queue

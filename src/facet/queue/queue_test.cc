@@ -45,6 +45,21 @@ TEST_F(Queues, AFailedMessageBacksOffAndEndsAsADeadLetterThatCanBeSentBack) {
     EXPECT_EQ(take_all("q"), "m");
 }
 
+TEST_F(Queues, AStandstillCountsForADelayButNotForALease) {
+    run(Call::Create, "q LEASE 5000 BACKOFF 0");
+    run(Call::Put, "q taken");
+    EXPECT_EQ(take_all("q"), "taken");
+    run(Call::Put, "q delayed DELAY 20000");
+    pass(2000);
+    store.now_ms += 30'000;
+    pass(2500);
+    EXPECT_EQ(take_all("q"), "delayed");
+    pass(500);
+    EXPECT_EQ(take_all("q"), "taken");
+    pass(5000);
+    EXPECT_EQ(figure("q", "unacked"), 0);
+}
+
 TEST_F(Queues, AReceiptHoldsOnlyForItsQueueAndAnAckIsAllOrNothing) {
     for (const char* line : {"q a", "q b", "other c"})
         run(Call::Put, line);

@@ -39,10 +39,14 @@ struct Bench {
     }
     // The leader's timer runs only if the store has asked for it.
     void pass(int64_t ms) {
-        store.now_ms += ms;
-        for (Head now = head();
-             now.armed_ms && now.armed_ms <= now.now_ms + store.now_ms - now.wall_ms; now = head())
+        const int64_t end_ms = store.now_ms + ms;
+        for (Head now = head(); now.armed_ms; now = head()) {
+            const int64_t due_ms = now.wall_ms + now.armed_ms - now.now_ms;
+            if (due_ms > end_ms) break;
+            store.now_ms = std::max(store.now_ms, due_ms);
             run(Call::Timer, kTimerLease);
+        }
+        store.now_ms = end_ms;
     }
     // The first byte of the own key of each element.
     std::string kinds() const {

@@ -78,10 +78,11 @@ struct Head {
     int64_t timed_from_ms = 0;  // no timer is earlier
     int64_t look_ms = 0;        // when the timers have to be looked at
     int64_t armed_ms = 0;       // when the leader runs Call::Timer; 0: never
+    int64_t stood_ms = 0;       // the sum of the standstills in now_ms (base/awake.h)
 
     auto fields(this auto& m) {
         return std::tie(m.definitions, m.last_number, m.label, m.epoch, m.now_ms, m.wall_ms,
-                        m.timers, m.chores, m.timed_from_ms, m.look_ms, m.armed_ms);
+                        m.timers, m.chores, m.timed_from_ms, m.look_ms, m.armed_ms, m.stood_ms);
     }
 };
 
@@ -150,7 +151,8 @@ struct Shelved {
 struct Leased {
     uint32_t secret = 0;  // a receipt from before a restore does not have it
     Message message;
-    auto fields(this auto& m) { return std::tie(m.secret, m.message); }
+    int64_t stood_ms = 0;  // of the head, when the timer was set
+    auto fields(this auto& m) { return std::tie(m.secret, m.message, m.stood_ms); }
 };
 
 enum class Routing : uint8_t { Direct, Fanout, Topic, Headers };

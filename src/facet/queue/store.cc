@@ -1,5 +1,6 @@
 #include "facet/queue/store.h"
 
+#include "base/awake.h"
 #include "core/recovery/jumps.h"
 #include "core/store/lease.h"
 
@@ -22,7 +23,9 @@ Store::Store(kv::Run& run) : FacetStore(run), budget(kBudget) {
         // Consumers may know the IDs of messages that are lost, and take new ones for repetitions.
         if (is_restored || recovery::jumps_between(run.stored(0)->version, run.context.revision))
             head.last_number = std::max(head.last_number, static_cast<uint64_t>(wall_ms) * 1000);
+        const int64_t before_ms = head.now_ms;
         head.now_ms += std::max<int64_t>(0, wall_ms - std::exchange(head.wall_ms, wall_ms));
+        if (!is_restored) head.stood_ms += standstill_ms(before_ms, head.armed_ms, head.now_ms);
     }
     head.label = run.context.commit_time.value;
     head_before_ = encode(head);

@@ -72,6 +72,7 @@ public:
     WallTime wall() const override {
         return {(now_.time_since_epoch() + wall_offset_).count() / 1000};
     }
+    void stand_still(Duration time) { now_ += time; }
     void step_wall(Duration by) { wall_offset_ += by; }
     port::TimerId after(Duration delay, port::Callback fn) override {
         const port::TimerId id(++last_timer_);

@@ -8,6 +8,7 @@ namespace {
 
 constexpr port::ScanLimit kTimersStep{.entries = 2048, .bytes = 256 * 1024};
 constexpr Duration kRevokeAgain = seconds(1);
+constexpr Duration kRestMost = seconds(1);  // between two ticks, while no lease is about to end
 constexpr size_t kLooksPerTick = 2048;
 constexpr int64_t kByLeader = -1;  // Command::number2 of a revocation
 
@@ -23,7 +24,7 @@ void Leases::follow_catalogue() {
         noted_behind_ = group_.core->last_index();
     if (std::exchange(era_, catalogue::era_of(*known)) == era_) return;
     for (auto& [id, lease] : leases_)
-        if (is_of_earlier_era(lease)) look_at(id, lease, lease.deadline = group_.now());
+        if (is_of_earlier_era(lease)) look_at(id, lease, lease.deadline = now());
 }
 
 bool Leases::is_of_earlier_era(const Timed& lease) const {
@@ -37,7 +38,7 @@ void Leases::look_at(const Bytes& id, Timed& lease, Instant when) {
 
 // Clients renew after a third of the time, so the first note comes later than that.
 void Leases::start_anew(const Bytes& id, Timed& lease) {
-    const Instant now = group_.now();
+    const Instant now = this->now();
     const Duration whole = milliseconds(lease.timer.ttl_ms);
     lease.deadline = now + (lease.timer.left_ms ? milliseconds(lease.timer.left_ms) : whole);
     if (is_of_earlier_era(lease)) lease.deadline = now;
@@ -59,7 +60,7 @@ void Leases::forget(const Bytes& id) {
     if (reading_ != Reading::Done) ended_.insert(id);
     const auto found = leases_.find(id);
     if (found == leases_.end()) return;
-    expired_.add(found->second.deadline <= group_.now());
+    expired_.add(found->second.deadline <= now());
     looks_.erase({found->second.next_look, id});
     leases_.erase(found);
     timed_.add(-1);
@@ -94,10 +95,10 @@ kv::Evaluation Leases::evaluate(const kv::Command& command, const kv::Record* st
     const Bytes& id = command.keys[0];
     const auto known = leases_.find(id);
     Timed* lease = known == leases_.end() ? begin(Bytes::copy(id.view()), *stored) : &known->second;
-    if (!lease || lease->deadline <= group_.now()) return {};
+    if (!lease || lease->deadline <= now()) return {};
     const auto step = static_cast<kv::LeaseStep>(command.number);
     kv::LeaseTimer timer = lease->timer;
-    int64_t left_ms = std::chrono::ceil<milliseconds>(lease->deadline - group_.now()).count();
+    int64_t left_ms = std::chrono::ceil<milliseconds>(lease->deadline - now()).count();
     if (step == kv::LeaseStep::Note && left_ms < timer.ttl_ms) timer.left_ms = left_ms;
     if (step == kv::LeaseStep::Renew) {
         left_ms = timer.ttl_ms;
@@ -126,7 +127,7 @@ bool Leases::is_outdated(const kv::Command& command) const {
         command.number != kv::row_of(facet_).revoke_call || command.values.empty())
         return false;
     const auto found = leases_.find(command.values[0]);
-    return found == leases_.end() || found->second.deadline > group_.now();
+    return found == leases_.end() || found->second.deadline > clock_.last();
 }
 
 void Leases::tick() {
@@ -136,7 +137,10 @@ void Leases::tick() {
         reading_ = Reading::Runs;
         group_.scope.spawn("replica.leases", read_timers(lead_));
     }
-    const Instant now = group_.now();
+    const Instant now = this->now();
+    // A standstill is seen only if it is longer than the interval.
+    const bool is_calm = looks_.empty() || looks_.begin()->first > now + 2 * kRestMost;
+    clock_.set_interval(is_calm ? kRestMost : Duration::zero());
     for (size_t n = 0; n < kLooksPerTick && !looks_.empty() && looks_.begin()->first <= now; ++n) {
         const Bytes id = looks_.begin()->second;
         Timed& lease = leases_.at(id);
@@ -175,8 +179,7 @@ port::Task<> Leases::read_timers(uint64_t lead) {
 
 bool Leases::may_rest(Duration time) const {
     if (facet_ == kv::Facet::None) return true;
-    return reading_ == Reading::Done &&
-           (looks_.empty() || looks_.begin()->first > group_.now() + time);
+    return reading_ == Reading::Done && (looks_.empty() || time <= clock_.interval());
 }
 
 void Leases::lose() {

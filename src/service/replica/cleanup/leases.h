@@ -1,7 +1,7 @@
 // service/replica/cleanup/leases.h: times the leases of a facet while this replica leads
 // (core/store/lease.h).
-// 1. Deadlines are in memory, by the monotonic clock. A renewal is a read: its round of heartbeats
-//    proves that no later leader had begun to count.
+// 1. Deadlines are in memory, in the time that this node is awake (base/awake.h). A renewal is a
+//    read: its round of heartbeats proves that no later leader had begun to count.
 // 2. A new leader reads all timers, and gives each its whole time, or what was written down.
 // 3. A long lease that is not renewed writes down what is left, once in a third of its time. The
 //    next renewal takes that back in the log, before it is answered.
@@ -12,6 +12,7 @@
 #include <unordered_map>
 #include <unordered_set>
 
+#include "base/awake.h"
 #include "core/store/lease.h"
 #include "service/replica/apply/applier.h"
 #include "service/replica/leader/queue.h"
@@ -49,6 +50,7 @@ private:
         Instant deadline{}, next_look{};
     };
 
+    Instant now() { return clock_.look(group_.now()); }
     void note_in_facet(const kv::Write& write);
     // Begins to time a lease, by its record. Null if that is no timer.
     Timed* begin(const Bytes& id, const kv::Record& record);
@@ -65,6 +67,7 @@ private:
     Queue& queue_;
     kv::Facet facet_ = kv::Facet::None;  // None while it does not lead
     uint64_t generation_ = 0, era_ = 0;  // of the catalogue that was followed
+    AwakeClock clock_;
     std::unordered_map<Bytes, Timed> leases_;
     std::set<std::pair<Instant, Bytes>> looks_;
     // The timers are read when the engine has the entries before those that note() has seen.
