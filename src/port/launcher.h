@@ -1,7 +1,8 @@
 // port/launcher.h: starts the programs of users, each in a sandbox. Implementations:
 // runtime/sandbox (processes) and sim/world/programs (in virtual time).
 // 1. A program and all its processes end when its Child is destroyed, and when the node dies.
-// 2. They also end at its deadline, even if the node is stopped or busy.
+// 2. They do not run behind its deadline, even if the node is stopped or busy. They are frozen
+//    until they get a later deadline, or they end.
 // 3. Nothing runs without its sandbox. The Ending then says why there was none.
 // Threading: one shard. No callback runs inside a call of this interface.
 #pragma once

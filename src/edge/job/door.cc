@@ -2,12 +2,15 @@
 // 1. It begins an exchange when its bell rings, when a copy has news, and to renew its lease.
 // 2. Without the keyspace @jobs it sends nothing. A node without --jobs tells each leader so once.
 // 3. The deadline of its copies counts from the sending of the last exchange that was answered.
+// 4. Their sandboxes freeze them at the deadline. The runner ends them when it has been awake for
+//    so long without an answer. So they go on if the whole cluster has stood still.
 #include "edge/job/door.h"
 
 #include <ranges>
 
 #include "base/mutant.h"
 #include "edge/job/held_copy.h"
+#include "edge/shared/awake_timer.h"
 #include "edge/shared/gateway.h"
 #include "port/sync.h"
 #include "service/feed/channel.h"
@@ -22,6 +25,7 @@ constexpr Duration kOutputPause = milliseconds(40);
 constexpr Duration kRunnerTime = seconds(2), kRunnerAgain = milliseconds(100);
 constexpr int kCloseSecondsMax = 10;  // job-shutdown-seconds-max
 constexpr Duration kRunnerCloseLook = milliseconds(10);
+constexpr const char* kLostContact = "its node has lost contact with the cluster (jobs-lease)";
 const execute::StreamId kRunnerStream(UINT64_MAX - 800);  // those of clients count from 1
 
 class Runner final : public edge::Door, private feed::Listener {
@@ -42,6 +46,7 @@ private:
     void add_reports(job::Exchange& exchange);
     void on_exchanged(Instant sent_at, const kv::Reply& reply);
     void obey(const job::Orders& given, Instant deadline);
+    void end_copies_at(Instant deadline);
     void release_all_but(const std::set<uint64_t>& tickets);
 
     edge::Gateway& gateway_;
@@ -55,6 +60,7 @@ private:
     std::optional<Instant> next_at_;
     Instant services_at_{};
     edge::Timer timer_{gateway_.shard};
+    edge::AwakeTimer contact_{gateway_.shard};
     Gauge &held_, &missed_;
     Counter &started_, &failed_;
     edge::Anchor<Runner> anchor_{*this};
@@ -171,6 +177,7 @@ void Runner::on_exchanged(Instant sent_at, const kv::Reply& reply) {
     if (!offer_.runs_programs) return next_at_ ? exchange_in({}) : void();
     missed_.set(static_cast<int64_t>(given->missed_ticks));
     obey(*given, deadline);
+    end_copies_at(deadline);
     if (gateway_.now() >= services_at_) {
         services_at_ = gateway_.now() + renewal;
         for (const auto& copy : copies_ | std::views::values)
@@ -178,7 +185,7 @@ void Runner::on_exchanged(Instant sent_at, const kv::Reply& reply) {
     }
     const bool has_news =
         std::ranges::any_of(copies_, [](auto& held) { return held.second->has_news(); });
-    exchange_in(given->has_more || has_news ? kOutputPause : renewal);
+    exchange_in(given->has_more || has_news ? kOutputPause : sent_at + renewal - gateway_.now());
 }
 
 // A node that has begun to close starts nothing. The store takes back what it does not report.
@@ -199,6 +206,14 @@ void Runner::obey(const job::Orders& given, Instant deadline) {
         }
     }
     held_.set(std::ssize(copies_));
+}
+
+void Runner::end_copies_at(Instant deadline) {
+    if (copies_.empty()) return contact_.cancel();
+    contact_.start(contact_.now() + (deadline - gateway_.now()), [this] {
+        for (const auto& copy : copies_ | std::views::values)
+            copy->stop({}, kLostContact);
+    });
 }
 
 void Runner::release_all_but(const std::set<uint64_t>& tickets) {

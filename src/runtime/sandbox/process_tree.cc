@@ -121,6 +121,12 @@ bool ProcessTree::ask_to_end() {
     return !all.empty();
 }
 
+void ProcessTree::set_frozen(bool is_frozen) {
+    for (const std::string& process : members())
+        send_signal(runtime::Fd(::openat(root_.get(), process.c_str(), O_RDONLY | O_CLOEXEC)),
+                    is_frozen ? SIGSTOP : SIGCONT);
+}
+
 void ProcessTree::kill() const { send_signal(handle_, SIGKILL); }
 
 // Bubblewrap asks for the signal of its parent's death only after the program has begun, and

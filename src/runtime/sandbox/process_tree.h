@@ -17,6 +17,8 @@ public:
     bool uses_more_than(uint64_t bytes);
     // Signals the program and its process group. Returns false if it has not begun yet.
     bool ask_to_end();
+    // SIGSTOP or SIGCONT for all of them. One that is born meanwhile may be missed.
+    void set_frozen(bool is_frozen);
     // The kernel then kills all others.
     void kill() const;
     // Starts a child, the warden, which kills the sandbox if this process dies, and ends with the

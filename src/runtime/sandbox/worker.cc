@@ -15,6 +15,7 @@
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include <utility>
 
 #include "runtime/sandbox/directory.h"
 #include "runtime/sandbox/launcher.h"
@@ -104,7 +105,7 @@ private:
     std::optional<Plan> plan_;
     Instant deadline_{}, look_at_{};
     std::optional<Instant> kill_at_;  // the node wants it to stop
-    bool was_asked_ = false, listens_ = false;
+    bool was_asked_ = false, listens_ = false, is_frozen_ = false;
 
     Walls walls_;
     pid_t bubblewrap_ = 0;
@@ -146,7 +147,7 @@ port::Ending Worker::supervise() {
     if (const auto started = start(); !started)
         kill({.reason = std::string(kNoSandbox) + started.error().context});
     while (!is_over_ && node_.valid()) {
-        wait(std::min(kLook, deadline_ - runtime::monotonic_now()));
+        wait(is_frozen_ ? kLook : std::min(kLook, deadline_ - runtime::monotonic_now()));
         look();
     }
     return finish();
@@ -249,8 +250,11 @@ void Worker::take_status() {
 void Worker::look() {
     const Instant now = runtime::monotonic_now();
     if (is_over_) return;
-    if (now >= deadline_) return kill({.reason = std::string(kLostContact)});
     if (kill_at_ && now >= *kill_at_) return kill({kKilled, "it was killed"});
+    // Only the node can find out whether the cluster has gone on without it.
+    const bool was_frozen = std::exchange(is_frozen_, now >= deadline_);
+    if (tree_ && (is_frozen_ || was_frozen)) tree_->set_frozen(is_frozen_);
+    if (is_frozen_) return;
     if (const auto room = disk_ ? disk_->look(now) : Result<>(); !room)
         return kill({gate_.valid() ? std::nullopt : std::optional(kKilled), room.error().context});
     if (!tree_ || (disk_ && !disk_->has_passed())) return;

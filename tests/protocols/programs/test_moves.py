@@ -1,5 +1,6 @@
 """Programs that are kept alive while their nodes are stopped, killed and drained."""
 import json
+import pathlib
 import urllib.request
 import uuid
 
@@ -17,6 +18,11 @@ def listening(count, without=None):
     return lambda now: len(nodes := nodes_in(now, "listening")) == count and without not in nodes
 
 
+def is_frozen(mark):
+    stats = [pathlib.Path(f"/proc/{pid}/stat").read_text() for pid in processes_with(mark)]
+    return any("(sh) T" in stat for stat in stats)
+
+
 @pytest.mark.cluster(options=[*JOBS, "--jobs-lease", "5s"])
 def test_a_service_leaves_a_stopped_node_and_a_single_run_is_not_repeated(cluster):
     node, victim, mark = cluster.nodes[0], cluster.nodes[2], uuid.uuid4().hex
@@ -31,12 +37,23 @@ def test_a_service_leaves_a_stopped_node_and_a_single_run_is_not_repeated(cluste
     victim.stop()
     lost = until(node, "once", lambda program: program["state"] == "ended")
     assert lost["exit_code"] is None
-    poll(lambda: not processes_with(mark), 60, "the end of the program of a stopped node")
+    poll(lambda: is_frozen(mark), 60, "the program of a stopped node is frozen")
     until(node, "web", listening(3, without=3))
     victim.carry_on()
+    poll(lambda: not processes_with(mark), 60, "the end of the program that was given up")
     job(node, "kill", "web")
     poll(lambda: "127.0.0.1" not in found(), 60, "no instance")
     assert show(node, "once") == lost
+
+
+@pytest.mark.cluster(options=[*JOBS, "--jobs-lease", "3s"])
+def test_a_node_without_a_majority_kills_its_programs(cluster):
+    node, mark = cluster.nodes[0], uuid.uuid4().hex
+    job(node, "run", "-d", "--name", "once", "--on", 1, "--", "sh", "-c", "sleep 300; :", mark)
+    poll(lambda: processes_with(mark), 60, "the program")
+    for other in cluster.nodes[1:]:
+        other.kill()
+    poll(lambda: not processes_with(mark), 60, "the end of the program")
 
 
 @pytest.mark.cluster(options=[*JOBS, "--jobs-lease", "10s"])
