@@ -288,11 +288,12 @@ class Cluster:
         else:
             print(f"  data and logs: {self.directory}", flush=True)
 
-    def add_node(self, *options):
+    def add_node(self, *options, doors=()):
         """Starts one more node, which joins through the last one that runs."""
         index = len(self.nodes)
         node = Node(index, f"{self.directory}/n{index + 1}", free_ports(3), list(options))
         node.join = self.running()[-1]
+        node.open_doors(*doors)
         self.nodes.append(node)
         node.start()
         poll(lambda: self.answers(node), 60, f"{node} serving")

@@ -1,12 +1,12 @@
-"""A disk that is slow, hangs or fails, for one node: tests/disk_faults.c, preloaded, and its
-control file."""
+"""A disk that is slow, hangs, fails or is full, for one node: tests/disk_faults.c, preloaded,
+and its control file."""
 import errno
 import mmap
 import struct
 
 from _cluster import preloadable
 
-LAYOUT = struct.Struct("=6I")  # Control there
+LAYOUT = struct.Struct("=7I")  # Control there
 
 
 def build(directory):
@@ -36,11 +36,15 @@ class Disk:
 
     def met(self):
         """(delays, errors) so far."""
-        return LAYOUT.unpack(self.shared[:])[4:]
+        return LAYOUT.unpack(self.shared[:])[4:6]
 
     def set(self, sync_ms=0, write_ms=0, sync_fails=False, write_fails=False):
         words = (sync_ms, sync_fails and errno.EIO, write_ms, write_fails and errno.EIO)
         self.shared[:16] = struct.pack("=4I", *map(int, words))
+
+    def leave_free(self, free_bytes):
+        """The file system reports so many free bytes, or with None those that it has."""
+        self.shared[24:] = struct.pack("=I", free_bytes or 0)
 
     def heal(self):
         self.set()

@@ -1,7 +1,7 @@
-// tests/disk_faults.c: a disk that is slow, hangs or fails, for one process. Built and preloaded
-// by tests/_disk.py, which steers it while the process runs: DISK_FAULTS_CONTROL names a file that
-// both map, DISK_FAULTS_UNDER the directory whose files are meant. Delays meet every file there,
-// errors only the journal's.
+// tests/disk_faults.c: a disk that is slow, hangs, fails or is full, for one process. Built and
+// preloaded by tests/_disk.py, which steers it while the process runs: DISK_FAULTS_CONTROL names a
+// file that both map, DISK_FAULTS_UNDER the directory whose files are meant. Delays meet every file
+// there, errors only the journal's.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
@@ -23,6 +24,7 @@ struct Fault {
 struct Control {
     struct Fault sync, write;
     uint32_t delays, errors;  // that were met
+    uint32_t free_bytes;      // what the file system reports, unless it is 0
 };
 enum { kSliceMs = 5 };
 
@@ -91,7 +93,17 @@ static int meet(int fd, const struct Fault* fault) {
         errno = error;                               \
         return -1;                                   \
     }
+#define SPACE(name)                                                        \
+    int name(const char* path, struct name* space) {                       \
+        REAL(name);                                                        \
+        const int result = real(path, space);                              \
+        if (result == 0 && get(&control->free_bytes))                      \
+            space->f_bavail = get(&control->free_bytes) / space->f_frsize; \
+        return result;                                                     \
+    }
 
+SPACE(statvfs)
+SPACE(statvfs64)
 SYNC(fdatasync)
 SYNC(fsync)
 WRITE(ssize_t, pwrite, (int fd, const void* data, size_t bytes, off_t at), (fd, data, bytes, at))

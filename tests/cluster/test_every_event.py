@@ -1,0 +1,306 @@
+"""Every facet lives through every event in the life of a cluster. The samples of tests/samples
+share one cluster for each event, and their clients connect before it and go on after it.
+
+`./dev soak every_event` sets $EVERY_EVENT_IN_FULL, which adds PostgreSQL and pauses for 30 s.
+"""
+import concurrent.futures
+import contextlib
+import os
+import re
+import shutil
+import threading
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import _disk
+import pytest
+from _cli import REFUSED, asterias, finished, told
+from _cluster import ROOT, Cluster, Node, free_ports, kill_together
+from _locks import next_token, surely
+from _programs import needs_sandbox
+from _tap import poll
+from samples.coordination import Etcd, Locks
+from samples.devices import Devices
+from samples.files import Files
+from samples.keys import Keys, MergedKeys
+from samples.queues import Amqp, Queues
+from samples.sample import PATIENCE, Sample, patiently
+from samples.services import Names, Routes
+from samples.sql import Postgres
+from samples.topics import Groups, Topics
+from samples.work import Flows, Programs
+
+IN_FULL = "EVERY_EVENT_IN_FULL" in os.environ
+SAMPLES: list[type[Sample]] = [Keys, MergedKeys, Locks, Etcd, Names, Routes, Queues, Amqp, Devices]
+SAMPLES += [Topics, Groups, Files, Flows, Programs, *[Postgres] * IN_FULL]
+DOORS = ("etcd", "dns", "amqp", "mqtt", "kafka", "proxy", "s3", *["sql"] * IN_FULL)
+SHORT_SECONDS, LONG_SECONDS = 6, 600  # of leases; the first is also that of AMQP and MQTT
+PAUSE_SECONDS = 30 if IN_FULL else SHORT_SECONDS + 1
+
+pytestmark = needs_sandbox
+
+
+class Applications:
+    """All samples at one node. Each step runs in all of them at once."""
+
+    def __init__(self, cluster: Cluster, node: Node) -> None:
+        self.samples = [kind(cluster, node) for kind in SAMPLES]
+        self.threads = concurrent.futures.ThreadPoolExecutor(len(SAMPLES))
+
+    def close(self) -> None:
+        self.each(lambda sample: sample.closing.close())
+        self.threads.shutdown()
+
+    @contextlib.contextmanager
+    def meanwhile(self, step: Callable[[Sample], Any]) -> Iterator[list[Any]]:
+        """Yields the futures. At its end it waits for them, and names each failed sample."""
+        futures = [self.threads.submit(step, sample) for sample in self.samples]
+        yield futures
+        errors = {type(s).__name__: f.exception() for s, f in zip(self.samples, futures)}
+        if failed := {name: error for name, error in errors.items() if error}:
+            raise BaseExceptionGroup(f"failed: {', '.join(failed)}", list(failed.values()))
+
+    def each(self, step: Callable[[Sample], Any]) -> list[Any]:
+        with self.meanwhile(step) as futures:
+            pass
+        return [future.result() for future in futures]
+
+    def write(self, item: str) -> None:
+        self.each(lambda sample: patiently(lambda: sample.write(item)))
+
+    def numbers(self) -> dict[str, int]:
+        drawn = self.each(lambda sample: patiently(sample.numbers))
+        return {name: number for some in drawn for name, number in some.items()}
+
+    def hold(self, seconds: int) -> None:
+        """Those that have their work renew it until all have theirs."""
+        holding = set(self.samples)
+        all_hold = threading.Event()
+
+        def hold(sample: Sample) -> None:
+            try:
+                sample.hold(seconds)
+            finally:
+                holding.remove(sample)
+                if not holding:
+                    all_hold.set()
+            while not all_hold.wait(0.5):
+                sample.renew()
+
+        self.each(hold)
+
+    def finish(self) -> None:
+        self.each(lambda sample: (sample.renew(), sample.finish()))
+
+
+def expect_items(sample: Sample, *items: str) -> None:
+    assert patiently(sample.read) == set(items)
+
+
+def start(cluster: Cluster) -> None:
+    for node in cluster.nodes:
+        node.start()
+    cluster.wait_ready(PATIENCE)
+
+
+def expect_all_well(node: Node) -> None:
+    def is_well() -> None:
+        if (done := finished(node, "why")).returncode:
+            raise RuntimeError(done.stdout.decode())
+
+    patiently(is_well)
+
+
+def expect_going_on(apps: Applications, numbers: dict[str, int], *items: str) -> None:
+    """`items` are those that the durable samples have to have."""
+    apps.each(lambda sample: expect_items(sample, *items * sample.is_durable))
+    assert [name for name, number in apps.numbers().items() if number <= numbers[name]] == []
+    apps.write("after")
+    apps.each(lambda sample: expect_items(sample, *items * sample.is_durable, "after"))
+
+
+def new_cluster(nodes: int, jobs_lease: int = 15) -> Cluster:
+    options = ["--jobs", "--jobs-nice", "0", "--jobs-memory", "4GiB"]
+    options += ["--jobs-lease", f"{15 if IN_FULL else jobs_lease}s"]
+    return Cluster(nodes=nodes, options=options, **dict.fromkeys(DOORS, True))
+
+
+@contextlib.contextmanager
+def serving(cluster: Cluster) -> Iterator[Applications]:
+    """The samples at the last node of the cluster, each of which has the item "before"."""
+    with cluster, contextlib.closing(Applications(cluster, cluster.nodes[-1])) as apps:
+        apps.each(lambda sample: patiently(sample.prepare))
+        apps.write("before")
+        yield apps
+        expect_all_well(cluster.nodes[-1])
+        cluster.expect_alive()
+
+
+def keyspaces_of(node: Node) -> list[str]:
+    return [one["name"] for one in told(node, "keyspace", "list")["keyspaces"]]
+
+
+def test_every_facet_has_a_sample() -> None:
+    source = (ROOT / "src/core/store/facet.h").read_text()
+    facets = set(re.findall(r'\{Facet::\w+, "(@\w+)', source))
+    assert facets == {name for kind in SAMPLES for name in kind.keyspaces}
+
+
+def test_a_node_that_restarts_gives_no_answer_before_it_has_caught_up() -> None:
+    with serving(cluster := new_cluster(3)) as apps:
+        other, _, node = cluster.nodes
+        node.kill()
+        with contextlib.closing(Applications(cluster, other)) as others:
+            others.write("meanwhile")
+        with apps.meanwhile(lambda sample: expect_items(sample, "before", "meanwhile")):
+            node.start()
+        apps.write("after")
+        apps.each(lambda sample: expect_items(sample, "before", "meanwhile", "after"))
+
+
+# Three nodes mostly elect new leaders after a pause, which would hide a leader that counts it.
+@pytest.mark.parametrize("nodes", [1, 3] if IN_FULL else [1])
+def test_no_lease_ends_while_the_whole_cluster_pauses(nodes: int) -> None:
+    with serving(cluster := new_cluster(nodes, jobs_lease=SHORT_SECONDS)) as apps:
+        apps.hold(SHORT_SECONDS)
+        for node in cluster.nodes:
+            node.stop()
+        time.sleep(PAUSE_SECONDS)  # the event itself
+        for node in cluster.nodes:
+            node.carry_on()
+        apps.finish()
+        apps.write("after")
+        apps.each(lambda sample: expect_items(sample, "before", "after"))
+
+
+@pytest.mark.cluster(amqp=True, mqtt=True)
+def test_a_node_that_pauses_alone_gives_up_its_connections(cluster: Cluster) -> None:
+    other, _, node = cluster.nodes
+    queues, devices, witness = Amqp(cluster, node), Devices(cluster, node), Devices(cluster, other)
+    with queues.closing, devices.closing, witness.closing:
+        patiently(queues.prepare)
+        for sample in queues, devices:
+            sample.hold(LONG_SECONDS)
+        node.stop()
+        poll(lambda: witness.wills() == {"held"}, PATIENCE, "the will")
+        poll(lambda: surely(other, "QUEUE.PEEK", "amqp-held"), PATIENCE, "the message returns")
+        node.carry_on()
+        for sample in queues, devices:
+            sample.expect_aborted()
+
+
+@contextlib.contextmanager
+def without_clients(node: Node) -> Iterator[None]:
+    """Starts the node at other ports, and then again at those that its clients know."""
+    ports = {door: getattr(node, door) for door in DOORS}
+    for door, port in zip(ports, free_ports(len(ports))):
+        setattr(node, door, (node.host, port))
+    node.start()
+    poll(node.status, PATIENCE, "the node")
+    yield
+    node.terminate(PATIENCE)
+    vars(node).update(ports)
+
+
+def drop_all(node: Node) -> None:
+    """The parts of a facet go with its first keyspace."""
+    for name in keyspaces_of(node):
+        if re.fullmatch(r"@\w+|merged", name) and name != "@consumers":
+            asterias(node, "keyspace", "drop", name, "--force")
+    with node.resp_client(PATIENCE) as client:
+        client.call("FLUSHALL")
+
+
+@pytest.mark.parametrize("target", ["new", "older", "same"])
+def test_a_restore_aborts_open_work_and_no_number_goes_back(target: str, tmp_path: Path) -> None:
+    cluster = new_cluster(1, jobs_lease=SHORT_SECONDS)
+    (node,) = cluster.nodes
+    if target == "older":
+        cluster.found()
+        start(cluster)
+        next_token(node, "begins its era")
+        node.terminate(PATIENCE)
+        os.rename(node.data, f"{node.data}.older")
+    with serving(cluster) as apps:
+        apps.hold(LONG_SECONDS)
+        asterias(node, "backup", tmp_path / "backups")
+        apps.write("meanwhile")
+        numbers = apps.numbers()
+        if target == "same":
+            apps.each(lambda sample: sample.remove())
+        node.kill()
+        if target != "same":
+            shutil.rmtree(node.data)
+            os.rename(f"{node.data}.older", node.data) if target == "older" else cluster.found()
+        with without_clients(node):
+            cluster.wait_ready(PATIENCE)
+            if target == "same":
+                drop_all(node)
+            asterias(node, "restore", tmp_path / "backups")
+        start(cluster)
+        apps.each(lambda sample: (sample.reopen(), sample.expect_aborted()))
+        expect_going_on(apps, numbers, "before")
+
+
+def test_a_part_of_a_facet_is_neither_dropped_nor_restored(tmp_path: Path) -> None:
+    with serving(cluster := new_cluster(1)) as apps:
+        (node,) = cluster.nodes
+        used = {name for kind in SAMPLES for name in kind.keyspaces}
+        poll(lambda: used <= set(keyspaces_of(node)), PATIENCE, "the keyspaces of all samples")
+        asterias(node, "backup", tmp_path / "backups")
+        parts = [name for name in keyspaces_of(node) if "." in name]
+        assert {name.partition(".")[0] for name in parts} == {"@topics", "@files"}
+        for part in (*parts, "@consumers"):
+            asterias(node, "keyspace", "drop", part, "--force", code=REFUSED)
+            asterias(node, "restore", tmp_path / "backups", "--keyspace", part, code=REFUSED)
+        apps.write("after")
+        apps.each(lambda sample: expect_items(sample, "before", "after"))
+
+
+def catch_up(cluster: Cluster, node: Node) -> None:
+    def applied(one: Node) -> dict[str, int]:
+        return {group["keyspace"]: group["applied"] for group in one.status(PATIENCE)["groups"]}
+
+    ends = [applied(one) for one in cluster.nodes]
+    poll(
+        lambda: all(applied(node).get(name, 0) >= at for end in ends for name, at in end.items()),
+        PATIENCE,
+        f"{node} has all that the others had",
+    )
+
+
+def test_every_facet_serves_after_a_recovery_and_with_new_nodes() -> None:
+    with serving(cluster := new_cluster(3)) as apps:
+        *lost, survivor = cluster.nodes
+        apps.hold(LONG_SECONDS)
+        numbers = apps.numbers()
+        expect_all_well(survivor)
+        catch_up(cluster, survivor)
+        kill_together(lost)
+        poll(lambda: b"asterias recover" in finished(survivor, "why").stdout, PATIENCE, "advice")
+        asterias(survivor, "recover", "--stopped", "1,2")
+        for _ in lost:
+            cluster.add_node(*survivor.options, doors=DOORS)
+        expect_going_on(apps, numbers, "before")
+
+
+def test_every_facet_serves_after_all_disks_were_full(tmp_path: Path) -> None:
+    cluster, library = new_cluster(3), _disk.build(tmp_path)
+    disks = [_disk.Disk(library, f"{node.data}.disk", node.data) for node in cluster.nodes]
+    for node, disk in zip(cluster.nodes, disks):
+        node.prefix = disk.prefix()
+    with serving(cluster) as apps:
+        node = cluster.nodes[-1]
+        apps.hold(LONG_SECONDS)
+        for disk in disks:
+            disk.leave_free(20 << 20)
+        poll(lambda: not cluster.written(node, "more"), PATIENCE, "a refused write")
+        with apps.meanwhile(lambda one: patiently(lambda: one.write("meanwhile"))) as writes:
+            poll(lambda: b"disk is full" in finished(node, "why").stdout, PATIENCE, "the finding")
+            concurrent.futures.wait(writes, timeout=2)  # so that each of them meets the full disk
+            for disk in disks:
+                disk.leave_free(None)
+        apps.finish()
+        apps.each(lambda sample: expect_items(sample, "before", "meanwhile"))

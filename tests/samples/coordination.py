@@ -1,0 +1,82 @@
+"""Locks, and the keys and leases of etcd."""
+from typing import Any
+
+import etcd3
+import grpc
+from _cluster import Cluster, Node
+from _tap import poll
+
+from samples.sample import ITEMS, PATIENCE, RedisSample, Sample, patiently
+
+DAY_MS = 86_400_000
+
+
+class Locks(RedisSample):
+    keyspaces = ("@locks",)
+    is_durable = False
+
+    def write(self, item: str) -> None:
+        self.call("LOCK.ACQUIRE", item, self.call("LEASE.GRANT", DAY_MS))
+
+    def read(self) -> set[str]:
+        return {item for item in ITEMS if self.call("LOCK.DESCRIBE", item)}
+
+    def numbers(self) -> dict[str, int]:
+        lease = self.call("LEASE.GRANT", DAY_MS)
+        return {"token": int(self.call("LOCK.ACQUIRE", f"lock of {lease}", lease))}
+
+    def hold(self, seconds: int) -> None:
+        self.lease = patiently(lambda: self.call("LEASE.GRANT", 1000 * seconds))
+        self.token = patiently(lambda: self.call("LOCK.ACQUIRE", "held", self.lease))
+
+    def renew(self) -> None:
+        patiently(lambda: self.unless("NOLEASE", "LEASE.RENEW", self.lease))
+
+    def finish(self) -> None:
+        assert patiently(lambda: self.call("LOCK.TOKEN", "held", self.lease)) == self.token
+
+    def expect_aborted(self) -> None:
+        self.expect_refused("NOLEASE", "LEASE.RENEW", self.lease)
+        self.expect_refused("FENCED", "ASTERIAS.FENCE", "held", self.token, "SET", "late", 1)
+
+
+class Etcd(Sample):
+    keyspaces = ("@etcd",)
+
+    def __init__(self, cluster: Cluster, node: Node) -> None:
+        super().__init__(cluster, node)
+        eager = [(f"grpc.{which}_reconnect_backoff_ms", 100) for which in ("initial", "max")]
+        self.etcd = etcd3.client(*node.etcd, timeout=PATIENCE, grpc_options=eager)
+        self.closing.enter_context(self.etcd)
+
+    @property
+    def client(self) -> Any:
+        """Unless somebody waits for it, gRPC works on a new connection only every 5 s."""
+        grpc.channel_ready_future(self.etcd.channel).result(PATIENCE)
+        return self.etcd
+
+    def write(self, item: str) -> None:
+        self.client.put(f"items/{item}", item)
+
+    def read(self) -> set[str]:
+        return {value.decode() for value, _ in self.client.get_prefix("items/")}
+
+    def numbers(self) -> dict[str, int]:
+        return {"revision": self.client.put("counted", "").header.revision}
+
+    def hold(self, seconds: int) -> None:
+        self.lease = patiently(lambda: self.client.lease(seconds))
+        patiently(lambda: self.client.put("held", "yes", self.lease))
+
+    def refresh(self) -> int:
+        return int(patiently(lambda: list(self.client.refresh_lease(self.lease.id)))[0].TTL)
+
+    def renew(self) -> None:
+        assert self.refresh() > 0
+
+    def finish(self) -> None:
+        assert patiently(lambda: self.client.get("held"))[0] == b"yes"
+
+    def expect_aborted(self) -> None:
+        assert self.refresh() == 0
+        poll(lambda: patiently(lambda: self.client.get("held"))[0] is None, PATIENCE, "no key")

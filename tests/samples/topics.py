@@ -1,0 +1,133 @@
+"""Records, transactions and consumer groups of Kafka."""
+import logging
+from typing import Any
+
+import _kafka
+import pytest
+from _cluster import Cluster, Node
+from _tap import poll
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+
+from samples.sample import ITEMS, PATIENCE, Sample, patiently
+
+
+class KafkaSample(Sample):
+    def __init__(self, cluster: Cluster, node: Node) -> None:
+        super().__init__(cluster, node)
+        self.settings = {
+            "bootstrap.servers": _kafka.servers(node),
+            "reconnect.backoff.max.ms": 100,
+            "logger": logging.getLogger("librdkafka"),
+        }
+
+    def create(self, *topics: str) -> None:
+        with _kafka.Wire(self.node) as wire:
+            for topic in topics:
+                wire.create(name=topic)
+
+    def committed(self, topic: str) -> set[str]:
+        return {message.value().decode() for message in _kafka.read_all(self.settings, topic)}
+
+
+def send(producer: Any, topic: str, value: str) -> None:
+    reports = []
+    producer.produce(topic, value, on_delivery=lambda error, _: reports.append(error))
+    producer.flush(PATIENCE)
+    if reports != [None]:
+        raise ConnectionError(reports)
+
+
+class Topics(KafkaSample):
+    keyspaces = ("@topics", "@consumers")
+
+    def __init__(self, cluster: Cluster, node: Node) -> None:
+        super().__init__(cluster, node)
+        self.producer: Any = None
+
+    def prepare(self) -> None:
+        self.create("items", "payments")
+
+    # A producer that has had a fatal error is replaced, as its application would do.
+    def write(self, item: str) -> None:
+        producer, self.producer = self.producer, None
+        if producer is None:
+            producer = Producer(self.settings | {"enable.idempotence": True})
+        send(producer, "items", item)
+        self.producer = producer
+
+    def read(self) -> set[str]:
+        return self.committed("items")
+
+    def hold(self, seconds: int) -> None:
+        terms = {"transactional.id": "payer", "transaction.timeout.ms": 1000 * seconds}
+        self.payer, self.payments = Producer(self.settings | terms), 0
+        self.payer.init_transactions(PATIENCE)
+        self.begin()
+
+    def begin(self) -> None:
+        self.payments += 1
+        self.payer.begin_transaction()
+        send(self.payer, "payments", str(self.payments))
+
+    def renew(self) -> None:
+        self.payer.commit_transaction(PATIENCE)
+        self.begin()
+
+    def finish(self) -> None:
+        self.payer.commit_transaction(PATIENCE)
+        self.expect_payments(self.payments)
+
+    def expect_payments(self, count: int) -> None:
+        wanted = {str(number + 1) for number in range(count)}
+        poll(lambda: self.committed("payments") >= wanted, PATIENCE, "the payments")
+        assert self.committed("payments") == wanted
+
+    def expect_aborted(self) -> None:
+        with pytest.raises(KafkaException):
+            self.payer.commit_transaction(PATIENCE)
+        self.expect_payments(self.payments - 1)
+
+
+class Groups(KafkaSample):
+    """An item is a group that has committed an offset."""
+
+    keyspaces = ("@consumers",)
+
+    def __init__(self, cluster: Cluster, node: Node) -> None:
+        super().__init__(cluster, node)
+        self.groups = {item: self.consumer(item) for item in ITEMS}
+
+    def consumer(self, group: str) -> Any:
+        consumer = Consumer(self.settings | {"group.id": group, "enable.auto.commit": False})
+        self.closing.callback(consumer.close)
+        return consumer
+
+    def prepare(self) -> None:
+        self.create("consumed")
+
+    def write(self, item: str) -> None:
+        self.groups[item].commit(offsets=[TopicPartition("consumed", 0, 0)], asynchronous=False)
+
+    def read(self) -> set[str]:
+        def has_offset(item: str) -> bool:
+            (found,) = self.groups[item].committed([TopicPartition("consumed", 0)], PATIENCE)
+            if found.error:
+                raise KafkaException(found.error)
+            return bool(found.offset == 0)
+
+        return set(filter(has_offset, ITEMS))
+
+    # The session has its default of 45 s. librdkafka gives a shorter one up by itself in a pause.
+    def hold(self, seconds: int) -> None:
+        self.member, self.assignments = self.consumer("members"), list[object]()
+        self.member.subscribe(["consumed"], on_assign=lambda _, got: self.assignments.append(got))
+        poll(lambda: self.member.poll(0) or self.assignments, PATIENCE, "an assignment")
+
+    def renew(self) -> None:
+        self.member.poll(0)
+        assert len(self.assignments) == 1
+
+    def finish(self) -> None:
+        offsets = [TopicPartition("consumed", 0, 0)]
+        patiently(lambda: self.member.commit(offsets=offsets, asynchronous=False))
+        self.renew()
