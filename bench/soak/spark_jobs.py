@@ -5,6 +5,7 @@ import json
 import os
 import pathlib
 import random
+import re
 import shutil
 import signal
 import subprocess
@@ -209,11 +210,17 @@ def sales(site: Site) -> None:
 CHECKS = {check.__name__: check for check in (formats, other_master, word_count, sales)}
 
 
+def packages_of_manual() -> str:
+    page = (HERE.parents[1] / "docs/guide/spark.md").read_text()
+    (packages,) = re.findall(r"micromamba create -p /opt/spark -c conda-forge (.+)", page)
+    return str(packages)
+
+
 def main(names: list[str]) -> int:
     for number in (signal.SIGALRM, signal.SIGTERM):
         signal.signal(number, signal.default_int_handler)
     signal.alarm(SECONDS_MAX)
-    home = installed_prefix("spark", "pyspark>=4.1", "spark-submit")
+    home = installed_prefix("spark", packages_of_manual(), "spark-submit")
     options = ("--jobs", "--jobs-paths", str(home), "--jobs-memory", "8GiB")
     with SecureCluster(s3=True, options=options) as cluster:
         site = Site(cluster, str(home))

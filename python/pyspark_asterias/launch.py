@@ -27,7 +27,8 @@ from .connection import Access, AsteriasError, Connection, address_of
 from .options import access_from
 
 Settings = dict[str, str]
-INSTALL = "micromamba create -p /opt/spark -c conda-forge pyspark openjdk"
+INSTALL = "micromamba create -p /opt/spark -c conda-forge pyspark=4.1 openjdk=21"
+JAVA_OLDEST, JAVA_WITHOUT_SUBJECT, HADOOP_FOR_NEW_JAVA = 17, 23, (3, 4, 3)
 OAUTH = "org.apache.hadoop.hdfs.web.oauth2.ConfRefreshTokenBasedAccessTokenProvider"
 FAILOVER = "org.apache.hadoop.hdfs.server.namenode.ha.ConfiguredFailoverProxyProvider"
 LOGGING = """rootLogger.level = {level}
@@ -52,6 +53,23 @@ def spark_home(home: str) -> str:
         if os.path.isdir(f"{place}/jars"):
             return place
     raise AsteriasError(f"this node has no Spark in {home}. Install it on each node: {INSTALL}")
+
+
+def check_java(spark: str) -> None:
+    """With too new a Java, Spark starts, and each job fails with "getSubject is not supported"."""
+    if not (java := shutil.which("java")):
+        raise AsteriasError("Spark needs Java 17 or 21: apt install default-jre-headless")
+    said = subprocess.run([java, "-Xmx32m", "-version"], capture_output=True, text=True).stderr
+    if not (found := re.search(r'version "(?:1\.)?(\d+)', said)):
+        raise AsteriasError(f"{java} does not tell its version: {said.strip()}")
+    jars = " ".join(os.listdir(f"{spark}/jars"))
+    hadoop = re.search(r"hadoop-client-api-(\d+)\.(\d+)\.(\d+)", jars)
+    is_old = hadoop and tuple(map(int, hadoop.groups())) < HADOOP_FOR_NEW_JAVA
+    if int(found[1]) < JAVA_OLDEST or (int(found[1]) >= JAVA_WITHOUT_SUBJECT and is_old):
+        raise AsteriasError(
+            f"{java} is Java {found[1]}, and this Spark needs Java 17 or 21. "
+            f"Install both together on each node: {INSTALL}"
+        )
 
 
 def file_ports(access: Access) -> list[str]:
@@ -116,8 +134,7 @@ def prepare(home: str, level: str, settings: Settings) -> str:
     if os.path.exists(f"{home}/lib/jvm/bin/java"):
         os.environ["JAVA_HOME"] = f"{home}/lib/jvm"
         os.environ["PATH"] = f"{home}/lib/jvm/bin:{os.environ['PATH']}"
-    if not shutil.which("java"):
-        raise AsteriasError("Spark needs Java 17 or 21: apt install default-jre-headless")
+    check_java(spark)
     folder = pathlib.Path(".conf").absolute()
     folder.mkdir(mode=0o700)
     if secret := os.environ.pop("ASTERIAS_SPARK_SECRET", ""):

@@ -19,7 +19,7 @@ namespace fs = std::filesystem;
 constexpr uint64_t kSparkProcessesMax = 4096;  // Java starts threads for each core
 constexpr const char* kHowToInstall =
     "Install Spark 4.1 in the same folder on each node, for example with\n"
-    "  micromamba create -p /opt/spark -c conda-forge pyspark openjdk\n"
+    "  micromamba create -p /opt/spark -c conda-forge pyspark=4.1 openjdk=21\n"
     "Then start the nodes with --jobs --jobs-paths /opt/spark, and use --home /opt/spark";
 
 std::string variable(const char* name) {

@@ -1,16 +1,18 @@
 """The logic of python/pyspark_asterias against real nodes, without Spark."""
+import contextlib
 import datetime
 import decimal
 import json
 
 import pytest
+from _cluster import ROOT
 from _locks import surely
 from _tap import poll
 from _topics import create, read_all
 from _users import add_user, close, password_of
 from pyspark_asterias import reading, staging
 from pyspark_asterias.connection import Access, AsteriasError, Connection, encode
-from pyspark_asterias.launch import file_settings, properties
+from pyspark_asterias.launch import INSTALL, check_java, file_settings, properties
 from pyspark_asterias.options import Options
 from pyspark_asterias.pipes import line_of, piped
 from pyspark_asterias.rows import KeyspaceTarget, TopicTarget, bytes_of
@@ -276,3 +278,23 @@ def test_a_failing_program_is_reported_with_its_last_lines():
         list(piped("seq 100 >&2; exit 3", lines, {}, "the mapper of x"))
     with pytest.raises(ZeroDivisionError):
         list(piped("cat", (b"%d" % (1 // i) for i in (1, 0)), {}, ""))
+
+
+@pytest.mark.parametrize(
+    "version, hadoop, refused",
+    [("21.0.10", "3.4.2", ""), ("25", "3.4.3", ""), ("25", "3.4.2", "25"), ("1.8", "3.4.2", "8")],
+)
+def test_a_java_that_cannot_work_is_named(tmp_path, monkeypatch, version, hadoop, refused):
+    (tmp_path / "jars").mkdir()
+    (tmp_path / f"jars/hadoop-client-api-{hadoop}.jar").touch()
+    (tmp_path / "java").write_text(f"#!/bin/sh\necho 'openjdk version \"{version}\"' >&2\n")
+    (tmp_path / "java").chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    named = pytest.raises(AsteriasError, match=f"{tmp_path}/java is Java {refused},")
+    with named if refused else contextlib.nullcontext():
+        check_java(str(tmp_path))
+
+
+def test_the_messages_give_the_installation_of_the_manual():
+    for path in ("docs/guide/spark.md", "src/tool/spark/site.cc"):
+        assert INSTALL in (ROOT / path).read_text(), path
