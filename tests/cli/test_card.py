@@ -8,6 +8,7 @@ import socket
 import subprocess
 
 from _cluster import ASTERIAS, ROOT, free_ports, run
+from _resp import Resp
 from _tap import poll
 
 # What the last line of each entry prints. The others only have to succeed.
@@ -82,6 +83,13 @@ def test_the_card_says_why_a_door_cannot_be_used(tmp_path):
         with card_of(tmp_path, ports) as card:
             assert "taken; choose one with --mqtt-port" in card["MQTT"][0]
             assert "start again with --jobs" in card["SQL"][0]
+
+
+def test_the_nodes_receive_jobs_paths(tmp_path):
+    ports = free_doors()
+    with card_of(tmp_path, ports, "--jobs", "--jobs-paths", str(tmp_path)):
+        with Resp(("127.0.0.1", ports["--resp-port"]), 30) as client:
+            assert client.call("CONFIG", "GET", "jobs-paths")[1] == bytes(tmp_path)
 
 
 def test_a_signal_before_the_card_ends_the_cluster(tmp_path):

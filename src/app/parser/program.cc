@@ -161,6 +161,10 @@ CLI::App* add_dev(CLI::App& app, DevOptions& dev) {
                                 "; by default, the nodes have none");
     command->get_option("--sql-read-port")->needs("--sql-port");
     command->add_flag("--jobs", dev.jobs, "Let the nodes run the programs of asterias run");
+    command
+        ->add_option("--jobs-paths", dev.jobs_paths,
+                     "Folders of this machine, separated by commas, that programs may ask to read")
+        ->needs("--jobs");
     command->add_flag("--all-ports", dev.all_ports,
                       "Also open the optional ports at their usual numbers, if those are free");
     command->add_option("--dashboard-port", dev.dashboard_port,

@@ -199,10 +199,10 @@ Result<int> supervise(LocalCluster& cluster, const DevOptions& options, double s
 }  // namespace
 
 int run_dev(const DevOptions& options) {
-    LocalCluster cluster({options.data, options.nodes, options.shards, options.resp_port,
-                          options.http_port, options.peer_port, options.keyspaces,
-                          options.log_level, options.cache, SIGTERM,
-                          /*cuttable=*/true, optional_ports(options), options.jobs});
+    LocalCluster cluster(
+        {options.data, options.nodes, options.shards, options.resp_port, options.http_port,
+         options.peer_port, options.keyspaces, options.log_level, options.cache, SIGTERM,
+         /*cuttable=*/true, optional_ports(options), options.jobs, options.jobs_paths});
     const Caller caller{"dev", "", options.json};
     if (const auto free = dashboard_port(options.dashboard_port); !free)
         return caller.fail(kFailed, free.error().context);

@@ -49,6 +49,7 @@ struct DevOptions {
     uint16_t peer_port = 7400;
     std::map<std::string, uint16_t> ports;  // of kOptionalDoors, by name; 0 if it is not given
     bool jobs = false;                      // the nodes run programs
+    std::string jobs_paths;                 // as `serve` takes it
     bool all_ports = false;                 // opens the optional ports whose usual numbers are free
     uint16_t dashboard_port = 0;            // 0: the usual one, or any if that is taken
     std::vector<std::string> keyspaces;

@@ -342,6 +342,7 @@ std::vector<std::string> LocalCluster::arguments(size_t node) const {
         cache = std::to_string(default_cache(memory_allowed(), options_.nodes) >> 20) + "MiB";
     if (!cache.empty()) all.insert(all.end(), {"--cache", cache});
     if (options_.jobs) all.emplace_back("--jobs");
+    if (!options_.jobs_paths.empty()) all.insert(all.end(), {"--jobs-paths", options_.jobs_paths});
     if (options_.cuttable) all.insert(all.end(), {"--cut-links-file", cut_links_file(node)});
     if (node > 0) {
         all.push_back("--join");

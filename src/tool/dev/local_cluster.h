@@ -36,6 +36,7 @@ struct LocalClusterOptions {
     bool cuttable = false;                    // the nodes obey cut_links_file()
     std::map<std::string, uint16_t> ports{};  // the first port of each further door, by its name
     bool jobs = false;                        // the nodes run programs
+    std::string jobs_paths{};                 // as `serve` takes it
 };
 
 class LocalCluster {
