@@ -117,7 +117,7 @@ void declare_job_commands(Parser& parser) {
     add_name(entry, "Name of the entry")->required();
     entry
         .add_option("schedule", options.schedule,
-                    "Five fields as in crontab(5), in UTC; or @hourly, @daily, '@every 10s'")
+                    "Five fields as in crontab(5), in UTC; or @daily, @reboot, '@every 10s'")
         ->required();
     declare_program(parser, entry);
     add_prefix(add_job(parser, cron, "cron list",

@@ -158,6 +158,10 @@ void renew(Store& store, Host& host, const Exchange& exchange) {
 
 std::optional<Orders> exchange_work(Store& store, const Exchange& exchange) {
     auto& hosts = store.hosts();
+    // A node that is new to the store may have run for long.
+    const bool has_restarted =
+        !hosts.contains(exchange.session) &&
+        std::ranges::count(hosts | std::views::values, exchange.node, &Host::node) > 0;
     if (!hosts.contains(exchange.session))
         for (Host& earlier : hosts | std::views::values)
             earlier.is_silent |= earlier.node == exchange.node;
@@ -171,6 +175,7 @@ std::optional<Orders> exchange_work(Store& store, const Exchange& exchange) {
     if (is_changed) drop_old_hosts(store, host.session);
     const bool has_freed = take_reports(store, host, exchange);
     renew(store, host, exchange);
+    if (has_restarted) tick_at_start(store, host);
     if (is_changed || has_freed) advance_waiting(store, is_changed ? Change::Nodes : Change::Room);
     Orders given = give_orders(store, host, exchange);
     advance_due(store);

@@ -45,6 +45,13 @@ int64_t pass_ticks(Store& store, Cron& cron) {
 
 void advance_cron(Store& store, Program& program, Cron& cron) {
     std::vector<Copy>& copies = program.copies;
+    if (cron.schedule.is_at_start() && cron.next_ms <= store.now()) {
+        // The run of a node that was killed ends with its lease, and the tick waits for that.
+        if (!copies.empty() && copies.back().is_placed() &&
+            store.hosts().at(copies.back().session).is_silent)
+            return;
+        cron.next_ms = store.now();
+    }
     if (!copies.empty() && copies.back().phase == Phase::Waiting) {
         const int64_t tick_ms = copies.back().tick_ms;
         if (store.now() < std::min(cron.next_ms, tick_ms + kTickLateMs)) return;
@@ -116,7 +123,8 @@ void update_indexes(Store& store, Program& program, int64_t gathered_ms) {
         if (at_ms != 0 && (due_ms == 0 || at_ms < due_ms)) due_ms = at_ms;
     };
     bool wants_room = program.demand.on_every_node && !program.is_killed;
-    if (program.cron && !program.is_killed) want(program.cron->next_ms);
+    if (program.cron && !program.is_killed && program.cron->schedule.every_ms != kNeverMs)
+        want(program.cron->next_ms);
     for (const Copy& copy : program.copies) {
         want(copy.due_ms);
         if (copy.phase != Phase::Waiting) continue;
@@ -211,6 +219,19 @@ void advance_waiting(Store& store, Change change) {
         const auto fits = [&](const Host& host) { return has_room(host, wish.memory_bytes); };
         if (change == Change::Nodes || std::ranges::any_of(hosts, fits))
             advance(store, *store.program(wish.name));
+    }
+}
+
+void tick_at_start(Store& store, const Host& host) {
+    constexpr size_t kProgramsMost = 2 * (kProgramsMax + kEndedMax);
+    for (const kv::Pair& pair : store.with_prefix(key_of(Table::Program), kProgramsMost)) {
+        const Program stored = members::decode<Program>(pair.value).value();
+        if (!stored.cron || !stored.cron->schedule.is_at_start() || stored.is_killed ||
+            !is_open_to(host, stored.demand))
+            continue;
+        Program& program = *store.program(stored.name);
+        program.cron.value().next_ms = store.now();
+        advance(store, program);
     }
 }
 

@@ -24,6 +24,8 @@ void advance(Store& store, Program& program);
 void advance_due(Store& store);
 enum class Change : uint8_t { Room, Nodes };
 void advance_waiting(Store& store, Change change);
+// The node of this host has started again, which is a tick of the entries with @reboot.
+void tick_at_start(Store& store, const Host& host);
 // Forgets the oldest programs beyond kEndedMax. No reference to an ended program may be kept.
 void forget_oldest(Store& store);
 

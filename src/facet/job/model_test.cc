@@ -137,14 +137,37 @@ TEST(JobErasure, ReachesANodeThatIsDrainedAndFull) {
 TEST(JobSchedule, FollowsCrontab) {
     constexpr int64_t kDay = 86'400'000;  // day 0 was a Thursday
     const std::pair<const char*, int64_t> first_ticks[] = {
-        {"*/15 * * * *", 900'000}, {"@Daily\r\n", kDay},        {"0 0 * * SAT-sun", 2 * kDay},
-        {"0 0 * * 7", 3 * kDay},   {"0 0 3,9 * mon", 2 * kDay}, {"0 0 29 feb *", 789 * kDay},
-        {"@every 90s", 90'000}};
+        {"*/15 * * * *", 900'000},     {"@Daily\r\n", kDay},
+        {"0 0 * * SAT-sun", 2 * kDay}, {"0 0 * * 7", 3 * kDay},
+        {"0 0 3,9 * mon", 2 * kDay},   {"0 0 29 feb *", 789 * kDay},
+        {"@every 90s", 90'000},        {"*/90 * * * *", 3'600'000},
+        {"0\t0\t*/2 * Mon", 4 * kDay}, {"0 0 1-31/2 * mon", 2 * kDay},
+        {"0 0 1 */13 *", 365 * kDay},  {"0 0 * * 5#2,4", kDay},
+        {"9-1,007 * * * *", 420'000},  {"0 0 1 Feb-APR/2 *", 31 * kDay},
+        {"0 0 2 * fri-mon", kDay},     {"5-1 * * * *", kNeverMs},
+        {"0 0 30 2 *", kNeverMs},      {"@reboot", kNeverMs}};
     for (const auto& [text, first_ms] : first_ticks)
         EXPECT_EQ(read_schedule(text).value().next_after(0), first_ms) << text;
-    for (const char* text : {"", "* * * *", "60 * * * *", "5-1 * * * *", "*/0 * * * *",
-                             "0 0 30 2 *", "1, * * * *", "@every 0s", "@reboot"})
+    for (const char* text : {"", "* * * *", "60 * * * *", "1-60/2 * * * *", "*/0 * * * *",
+                             "0 0 0 * *", "1, * * * *", "@every 0s", "0 0 * * monday"})
         EXPECT_FALSE(read_schedule(text)) << text;
+}
+
+TEST(JobSchedule, RebootTicksWhenItsNodeStartsAgain) {
+    Bench bench;
+    bench.run(JobCron, {"boot", "@reboot", R"({"command":["true"],"node":1})"});
+    bench.run(JobCron, {"never", "0 0 31 2 *", R"({"command":["true"]})"});
+    Exchange first = session_of(1, 10), second = session_of(1, 11), third = session_of(1, 12);
+    EXPECT_TRUE(bench.exchange(first).orders.empty());
+    for (Exchange other : {session_of(2, 20), session_of(2, 21)})
+        EXPECT_TRUE(bench.exchange(other).orders.empty());
+    EXPECT_EQ(bench.exchange(second).orders.size(), 1u);
+    EXPECT_TRUE(bench.exchange(third).orders.empty()) << "the run before may not have ended";
+    bench.pass(120'000);
+    bench.lose(second);
+    EXPECT_EQ(bench.exchange(third).orders.size(), 1u);
+    for (const char* name : {"boot", "never"})
+        EXPECT_EQ(bench.show(name)["cron"].number("missed"), 0u);
 }
 
 }  // namespace

@@ -14,7 +14,7 @@ namespace {
 
 constexpr int64_t kMinuteMs = 60'000, kDayMinutes = 1440, kDayMs = kDayMinutes * kMinuteMs;
 constexpr int64_t kDaysBetweenTicksMost = int64_t{41} * 366;  // a 29 February on a given weekday
-constexpr size_t kScheduleBytesMost = 512;
+constexpr size_t kScheduleBytesMost = 4096;
 
 struct Field {
     std::string_view name;
@@ -32,6 +32,19 @@ constexpr std::pair<std::string_view, std::string_view> kNicknames[] = {
     {"@weekly", "0 0 * * 0"},  {"@monthly", "0 0 1 * *"}, {"@yearly", "0 0 1 1 *"},
     {"@annually", "0 0 1 1 *"}};
 
+bool cut_sign(std::string_view& text, char sign) {
+    if (!text.starts_with(sign)) return false;
+    text.remove_prefix(1);
+    return true;
+}
+
+std::string_view cut_word(std::string_view& text) {
+    const auto word =
+        text.substr(0, text.find_first_not_of("0123456789abcdefghijklmnopqrstuvwxyz"));
+    text.remove_prefix(word.size());
+    return word;
+}
+
 std::optional<unsigned> value_of(const Field& field, std::string_view text) {
     for (size_t i = 0; 3 * i < field.words.size(); ++i)
         if (field.words.substr(3 * i, 3) == text) return field.least + i;
@@ -39,36 +52,42 @@ std::optional<unsigned> value_of(const Field& field, std::string_view text) {
     return number >= field.least && number <= field.most ? number : std::nullopt;
 }
 
-// One item of a list: *, 5, 1-5, */10, 1-30/2 or 5/10. Returns 0 if it is none.
-uint64_t bits_of(const Field& field, std::string_view item) {
-    const size_t slash = item.find('/');
-    const auto step = slash == item.npos ? 1 : to_number<unsigned>(item.substr(slash + 1));
-    const std::string_view range = item.substr(0, slash);
-    const size_t dash = range.find('-');
-    const auto first = range == "*" ? field.least : value_of(field, range.substr(0, dash));
-    auto last = dash != range.npos                   ? value_of(field, range.substr(dash + 1))
-                : range == "*" || slash != item.npos ? field.most
-                                                     : first;
-    if (!first || !last || !step || *step == 0 || *step > field.most) return 0;
-    if (range.ends_with("-sun") && *first > 0) last = field.most;
+// Takes one item of a list from `text`: *, 5, 1-5, */10, 1-30/2 or 5/10. A step may be longer than
+// its range, and a range that runs backwards is empty.
+std::optional<uint64_t> cut_item(const Field& field, std::string_view& text) {
+    std::optional<unsigned> first = field.least, last = field.most, step = 1;
+    if (!cut_sign(text, '*')) {
+        first = value_of(field, cut_word(text));
+        if (cut_sign(text, '-')) {
+            const std::string_view word = cut_word(text);
+            last = value_of(field, word);
+            if (word == "sun" && last && first > 0u) last = field.most;
+        } else if (!text.starts_with('/')) {
+            last = first;
+        }
+    }
+    if (cut_sign(text, '/')) step = to_number<unsigned>(cut_word(text));
+    if (!first || !last || !step || *step == 0) return std::nullopt;
     uint64_t bits = 0;
-    for (unsigned value = *first; value <= *last; value += *step)
+    for (uint64_t value = *first; value <= *last; value += *step)
         bits |= uint64_t{1} << value;
     return bits;
 }
 
+// Like cron, this ignores the rest of a field if no comma follows an item.
 Result<uint64_t> read_field(const Field& field, std::string_view text) {
     uint64_t all = 0;
-    for (const auto item : std::views::split(text, ',')) {
-        const uint64_t bits = bits_of(field, std::string_view(item));
-        if (bits == 0)
+    std::string_view rest = text;
+    do {
+        const auto bits = cut_item(field, rest);
+        if (!bits)
             return fail(Errc::InvalidArgument,
                         "the " + std::string(field.name) + " of the schedule takes values from " +
                             std::to_string(field.least) + " to " + std::to_string(field.most) +
                             ", as in *, 5, 1-5, */2 or 1,3, and not '" + without_controls(text) +
                             "'");
-        all |= bits;
-    }
+        all |= *bits;
+    } while (cut_sign(rest, ','));
     return all;
 }
 
@@ -90,6 +109,7 @@ bool has_bit(uint64_t bits, uint64_t value) { return bits >> value & 1; }
 
 int64_t Schedule::next_after(int64_t wall_ms) const {
     if (every_ms > 0) return (wall_ms / every_ms + 1) * every_ms;
+    if (minutes == 0 || hours == 0) return kNeverMs;
     const int64_t first = std::max<int64_t>(wall_ms, 0) / kMinuteMs + 1;
     int64_t day = first / kDayMinutes, minute = first % kDayMinutes;
     for (const int64_t end = day + kDaysBetweenTicksMost; day < end; ++day, minute = 0) {
@@ -104,7 +124,7 @@ int64_t Schedule::next_after(int64_t wall_ms) const {
             if (has_bit(hours, minute / 60) && has_bit(minutes, minute % 60))
                 return day * kDayMs + minute * kMinuteMs;
     }
-    return 0;
+    return kNeverMs;
 }
 
 Result<Schedule> read_schedule(std::string_view given) {
@@ -118,22 +138,21 @@ Result<Schedule> read_schedule(std::string_view given) {
         if (!word.empty()) words.emplace_back(std::string_view(word));
     if (given.size() > kScheduleBytesMost) words.clear();
     if (words.size() == 2 && words[0] == "@every") return read_interval(words[1]);
+    if (words.size() == 1 && words[0] == "@reboot") return Schedule::at_start();
     for (const auto& [nickname, meaning] : kNicknames)
         if (words.size() == 1 && words[0] == nickname) return read_schedule(meaning);
     if (words.size() != std::size(kFields))
         return fail(Errc::InvalidArgument,
                     "a schedule has five fields (minute, hour, day, month, weekday), as in "
-                    "'*/5 * * * *', or is @hourly, @daily, @weekly, @monthly, @yearly or "
-                    "'@every 10s'");
+                    "'*/5 * * * *', or is @hourly, @daily, @weekly, @monthly, @yearly, "
+                    "@reboot or '@every 10s'");
     Schedule schedule{.takes_either_day = words[2][0] != '*' && words[4][0] != '*'};
     uint64_t* const sets[] = {&schedule.minutes, &schedule.hours, &schedule.days, &schedule.months,
                               &schedule.weekdays};
     for (size_t i = 0; i < words.size(); ++i)
         *sets[i] = TRY(read_field(kFields[i], words[i]));
     schedule.weekdays |= schedule.weekdays >> 7;  // both 0 and 7 are Sunday
-    if (schedule.next_after(0) == 0)
-        return fail(Errc::InvalidArgument, "the schedule names a date that does not exist");
-    return schedule;
+    return schedule.next_after(0) == kNeverMs ? Schedule{.every_ms = kNeverMs} : schedule;
 }
 
 }  // namespace asterias::job

@@ -1,6 +1,7 @@
 // Programs, their copies and cron entries as text for people.
 #include "client/console/text.h"
 
+#include "facet/job/schedule.h"
 #include "tool/job/commands.h"
 
 namespace asterias::app {
@@ -98,8 +99,9 @@ std::string cron_entries_text(const std::vector<json::Value>& entries) {
         const json::Value& cron = entry["cron"];
         const auto runs = entry.array("copies");
         const std::string state = runs.empty() ? "-" : runs.back().string("state");
+        const uint64_t next_ms = cron.number("next_ms");
         rows.push_back({entry.string("name"), shown(cron.string("schedule")),
-                        utc_text(cron.number("next_ms")), cron.string("missed"),
+                        next_ms == job::kNeverMs ? "-" : utc_text(next_ms), cron.string("missed"),
                         state == "ended" ? cut(end_text(runs.back()), 30) : state,
                         cut(shown(entry.string("command")), kCommandColumns)});
         misses += misses_text(entry);

@@ -129,6 +129,18 @@ def test_cron_starts_a_tick_once_and_reports_those_that_it_misses(node):
     assert json.loads(job(node, "cron list", "--json").stdout) == {"entries": []}
 
 
+@pytest.mark.cluster(nodes=1, options=JOBS)
+def test_reboot_has_a_tick_when_the_node_starts_again(cluster):
+    node = cluster.nodes[0]
+    assert " - " in job(node, "cron add", "boot", "@reboot", "--", "true").stdout
+    job(node, "run", "--", "true")
+    assert show(node, "boot")["copies"] == []
+    node.terminate()
+    node.start()
+    cluster.wait_ready(60)
+    until(node, "boot", lambda now: [copy["exit_code"] for copy in now["copies"]] == [0])
+
+
 def test_mistakes_are_named(node):
     assert "jobs-memory" in job(node, "run", "--memory", "3GiB", "--", "true", code=REFUSED).stderr
     assert "a-z" in job(node, "run", "--name", "A b", "--", "true", code=USAGE).stderr
