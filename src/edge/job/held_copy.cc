@@ -1,6 +1,7 @@
 #include "edge/job/held_copy.h"
 
 #include "core/store/lease.h"
+#include "facet/names/claims.h"
 #include "facet/names/requests.h"
 
 namespace asterias::edge_job {
@@ -124,7 +125,9 @@ void HeldCopy::renew_service() {
              std::to_string(options_.lease / milliseconds(1)), "ATTRIBUTE", "copy",
              std::to_string(number_), "ATTRIBUTE", "node", std::to_string(gateway_.about.node)})
         words.push_back(Bytes::copy(word));
-    send_to_names(names::command_of(names::Call::Register, std::move(words)));
+    kv::Command registration = names::command_of(names::Call::Register, std::move(words));
+    registration.number2 = names::kOwnsId;
+    send_to_names(std::move(registration));
 }
 
 // If this is lost, the instance ends with its lease.

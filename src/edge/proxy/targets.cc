@@ -1,6 +1,7 @@
 #include "edge/proxy/targets.h"
 
 #include "facet/lua/sha1.h"
+#include "facet/names/claims.h"
 
 namespace asterias::edge_proxy {
 namespace {
@@ -66,6 +67,12 @@ std::expected<TargetPtr, Refusal> Targets::read(const names::Copy& copy, const s
     names::Path path;
     if (!path.append(name) || !copy.directory.resolve(path))
         return std::unexpected(Refusal{503, "no-instance", std::string(names::kLinkLoop)});
+    if (const std::string link = names::barring_link(copy.directory, name); !link.empty())
+        return std::unexpected(
+            Refusal{403, "link",
+                    "NOPERM the link " + link +
+                        " was made by a user who may not call the service behind it. Call that "
+                        "service by its own name, or let a user who may make the link again"});
     const std::string real(path.view());
     const names::Service* registered = copy.directory.service(real);
     std::vector<balance::Place> places;

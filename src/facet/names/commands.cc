@@ -1,5 +1,6 @@
 // The calls that the leader of @names evaluates. A call that is refused changes nothing.
 #include "core/store/lease.h"
+#include "facet/names/claims.h"
 #include "facet/names/requests.h"
 #include "facet/names/store.h"
 
@@ -22,7 +23,10 @@ uint64_t revision_argument(const Bytes& word) {
 Reply register_instance(Store& store, Words words) {
     Instance one = read_registration(words).value();
     auto old = store.instance(one.id);
-    const bool is_new = !old || store.is_void(*old);
+    const bool is_owner = store.run().c.number2 == kOwnsId || is_made_for(one.id, one.service);
+    const bool displaces =
+        old && is_owner && old->service != one.service && !is_made_for(old->id, old->service);
+    const bool is_new = !old || store.is_void(*old) || displaces;
     if (!is_new && old->service != one.service)
         return Reply::error(
             "EXISTS another service has an instance with this ID. Choose another ID, or "
@@ -54,12 +58,24 @@ Reply deregister_instance(Store& store, Words words) {
     return Reply::number(1);
 }
 
+void set_reach(Store& store, const std::string& link, Reach reach) {
+    const Rule rule = rule_of_link(link, reach);
+    if (const std::string old = store.rule(rule.key); old != rule.text) store.set_rule(rule, old);
+}
+
+// A copy applies the changes in order, so the narrower reach holds while the link changes.
 Reply add_link(Store& store, Words words) {
     const Link link{words[0].str(), words[1].str()};
     const Meaning old = store.meaning(link.name);
     if (old.is_service)
         return Reply::error("EXISTS this name has instances, so it cannot be a link");
-    if (old.link == link.target) return Reply::number(0);
+    const auto reach = static_cast<Reach>(
+        std::clamp<int64_t>(store.run().c.number2, 0, std::to_underlying(Reach::Nothing)));
+    const Reach had = reach_in(store.rule(rule_of_link(link.name).key));
+    if (old.link == link.target) {
+        set_reach(store, link.name, std::min(reach, had));
+        return Reply::number(0);
+    }
     const bool is_new = old.link.empty();
     if (is_new && !store.has_room_for_link()) return Reply::error(kNamesFull);
     Path path;
@@ -68,13 +84,16 @@ Reply add_link(Store& store, Words words) {
         return name == link.name ? Meaning{.link = link.target} : store.meaning(name);
     };
     if (!follow_links(path, look)) return Reply::error(kLinkLoop);
+    set_reach(store, link.name, std::max(reach, had));
     store.set_link(link);
+    set_reach(store, link.name, reach);
     return Reply::number(is_new);
 }
 
 Reply remove_link(Store& store, Words words) {
     if (store.meaning(words[0].view()).link.empty()) return Reply::number(0);
     store.set_link({words[0].str(), ""});
+    set_reach(store, words[0].str(), Reach::All);
     return Reply::number(1);
 }
 

@@ -51,6 +51,7 @@ void Directory::add(InstancePtr instance) {
     held_[one.id] = {std::move(instance), service.healthy.size(), round_};
     all_.insert(&one);
     service.all.insert(&one);
+    ++by_place_[{one.address, one.port, one.service}];
     for (const auto& [name, value] : one.attributes)
         attributes_[name][value].insert(&one);
     if (!one.is_healthy()) return;
@@ -84,6 +85,9 @@ void Directory::drop(const Instance& one) {
     Service& service = at->second;
     if (one.is_healthy()) drop_healthy(service, one);
     service.all.erase(&one);
+    if (const auto place = by_place_.find({one.address, one.port, one.service});
+        --place->second == 0)
+        by_place_.erase(place);
     if (service.link.empty() && service.all.empty()) services_.erase(at);
     for (const auto& [name, value] : one.attributes) {
         Values& values = attributes_.at(name);
@@ -132,6 +136,16 @@ bool Directory::has_names_below(std::string_view name) const {
     if (!below.append(name) || !below.append("/")) return false;
     const auto next = services_.lower_bound(below.view());
     return next != services_.end() && next->first.starts_with(below.view());
+}
+
+std::vector<std::string_view> Directory::services_at(const Ip& address, uint16_t port) const {
+    std::vector<std::string_view> found;
+    for (auto at = by_place_.lower_bound({address, port, ""}); at != by_place_.end(); ++at) {
+        const auto& [its_address, its_port, name] = at->first;
+        if (its_address != address || its_port != port) break;
+        found.emplace_back(name);
+    }
+    return found;
 }
 
 const Directory::Values* Directory::values_of(std::string_view attribute) const {

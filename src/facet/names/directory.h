@@ -83,6 +83,8 @@ public:
              at != by_address_.end() && at->first == address && visit(at->second); ++at) {
         }
     }
+    // The names of the services that have an instance at this place, whatever its health.
+    std::vector<std::string_view> services_at(const Ip& address, uint16_t port) const;
 
     // The changes of instances are numbered from 0, and the latest ones are kept.
     uint64_t first_change() const { return next_change_ - changes_.size(); }
@@ -107,7 +109,8 @@ private:
     Services services_;
     Rules rules_;
     std::map<std::string, Values, std::less<>> attributes_;
-    std::set<std::pair<Ip, std::string_view>> by_address_;  // with the ID
+    std::set<std::pair<Ip, std::string_view>> by_address_;              // with the ID
+    std::map<std::tuple<Ip, uint16_t, std::string>, size_t> by_place_;  // instances of a service
     std::deque<Change> changes_;
     uint64_t next_change_ = 0, round_ = 0, rules_version_ = 0;
 };

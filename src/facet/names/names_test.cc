@@ -2,6 +2,7 @@
 
 #include "base/prng.h"
 #include "core/store/lease.h"
+#include "facet/names/claims.h"
 #include "facet/names/names_test_bench.h"
 
 namespace asterias::names {
@@ -159,6 +160,21 @@ TEST_F(Names, WhatChangesNothingWritesNothing) {
     catch_up();
     EXPECT_EQ(directory.instance("a")->health, Health::Unchecked)
         << "the new address is not proven";
+}
+
+TEST_F(Names, AnIdThatAsteriasMakesGoesToItsOwner) {
+    say(Call::Register, "blog copy1-7 10.0.0.1 80");
+    kv::Command own = command_of(Call::Register, words_of("shop copy1-7 10.0.0.2 80"));
+    own.number2 = kOwnsId;
+    EXPECT_EQ(store.run(own).integer, 1);
+    say(Call::Register, "sql/a/copies sql-copy-1-b 10.0.0.1 80");
+    EXPECT_EQ(say(Call::Register, "sql/b/copies sql-copy-1-b 10.0.0.2 80"), "1");
+    EXPECT_EQ(say(Call::Register, "sql/a/copies sql-copy-1-b 10.0.0.1 80"), "EXISTS");
+    say(Call::Register, "sql/a/databases sql-db-c 127.0.0.1 0");
+    EXPECT_EQ(say(Call::Register, "sql/b/databases sql-db-c 127.0.0.1 0"), "EXISTS");
+    catch_up();
+    EXPECT_TRUE(directory.services_at(Ip::parse("10.0.0.1").value(), 80).empty());
+    EXPECT_EQ(directory.services_at(Ip::parse("10.0.0.2").value(), 80).size(), 2u);
 }
 
 TEST_F(Names, LinksAreBoundedAndYieldToServices) {

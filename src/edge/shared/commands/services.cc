@@ -2,6 +2,7 @@
 
 #include "edge/shared/gateway.h"
 #include "edge/shared/retry.h"
+#include "facet/names/claims.h"
 #include "facet/names/search.h"
 #include "facet/rights/check.h"
 #include "facet/route/requests.h"
@@ -200,6 +201,42 @@ std::optional<std::string> admit_check(Client& client, const names::Instance& on
            ". An operator allows its network with asterias config set check-networks NETWORKS";
 }
 
+// A program on the machine of that address can connect there itself, so it gains nothing, and no
+// earlier registration keeps it out. Loopback proves nothing, since relays connect from there.
+bool comes_from(const Client& client, const names::Ip& address) {
+    const auto peer = port::Address::parse(client.peer().address);
+    return peer && !address.is_loopback() && names::Ip::parse(peer->host) == address;
+}
+
+// Returns the error, if a call of this instance would reach a service that the user may not call.
+std::optional<std::string> admit_place(Client& client, const names::Instance& one) {
+    const users::Rights* rules = client.user.restrictions();
+    if (!rules || one.port == 0 || comes_from(client, one.address)) return std::nullopt;
+    const bool is_allowed = client.gateway.about.names->read([&](const names::Copy& copy) {
+        const auto holders = copy.directory.services_at(one.address, one.port);
+        return holders.empty() || std::ranges::any_of(holders, [rules](std::string_view name) {
+                   return rules->allows(users::Space::Key, users::kReadWrite, name);
+               });
+    });
+    if (is_allowed) return std::nullopt;
+    const std::string place = port::Address{one.address.text(), one.port}.describe();
+    client.logins().record_refusal(client.peer(), {"key", "toplevel", place, client.user.name});
+    return "NOPERM " + place +
+           " is the address of a service that this user may not call. Choose another port, or let "
+           "an administrator register it";
+}
+
+names::Reach reach_of(const User& user, std::string_view target) {
+    const users::Rights* rules = user.restrictions();
+    if (!rules) return names::Reach::All;
+    if (!rules->allows(users::Space::Key, users::kReadWrite, target)) return names::Reach::Nothing;
+    const std::string below = std::string(target) + "/";
+    const bool has_all = std::ranges::any_of(rules->grants(), [&](const users::Grant& grant) {
+        return grant.covers(users::Space::Key, users::kReadWrite, below);
+    });
+    return has_all ? names::Reach::All : names::Reach::Target;
+}
+
 }  // namespace
 
 void start_on_names(Client& client, kv::Command command, Show show) {
@@ -218,9 +255,12 @@ void start_on_names(Client& client, kv::Command command, Show show) {
     }
     if (call == names::Call::Register) {
         const names::Instance one = names::read_registration(command.values).value();
+        if (const auto error = admit_place(client, one)) return client.refuse(*error);
         if (one.check.kind != names::Check::Kind::None)
             if (const auto error = admit_check(client, one)) return client.refuse(*error);
     }
+    if (call == names::Call::Link)
+        command.number2 = std::to_underlying(reach_of(client.user, command.values[1].view()));
     client.send(std::move(command), show);
 }
 
