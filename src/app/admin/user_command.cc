@@ -240,11 +240,26 @@ Result<void> update_profile(const std::string& user, const std::string& password
     return write_profile(path, profile);
 }
 
+// Patterns do not take the commands of a role, since a forgotten ~* would then open all keys.
+void warn_of_idle_patterns(const Arguments& arguments) {
+    const auto rules = users::join_selectors(users::split_rules(arguments.text("rules")));
+    if (!arguments.has("role") || !rules) return;
+    const auto has_rule = [&rules](std::string_view starts) {
+        return std::ranges::any_of(*rules, [&](auto& rule) { return starts.contains(rule[0]); });
+    };
+    if (has_rule("~%&") && !has_rule("+") && std::ranges::count(*rules, "allcommands") == 0)
+        std::fputs(
+            "The patterns of --rules apply only to the commands of --rules, and not to those of a "
+            "role. Add commands, as in --rules '+@read %R~price:*', or use --keys.\n",
+            stderr);
+}
+
 int run_change(Invocation& call) {
     std::string password;
     const auto rules = call.arguments.op() == "import" ? rules_of_file(call.arguments.text("file"))
                                                        : rules_of_options(call.arguments, password);
     if (!rules) return call.caller.fail(kUsage, rules.error().context);
+    warn_of_idle_patterns(call.arguments);
     call.arguments.values["rules"] = *rules;
     const auto body = call.ask();
     if (!body) return body.error();

@@ -1,5 +1,6 @@
 #include "core/users/roles.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace asterias::users {
@@ -56,11 +57,18 @@ std::optional<Selectors> find_role(const Table& table, std::string_view name) {
     return found == table.roles.end() ? std::nullopt : std::optional(found->second);
 }
 
+// Commands that the user's own rules allow without naming any key apply to the names of its roles.
 Selectors selectors_of(const Table& table, const User& user) {
     Selectors all = user.selectors;
+    const Selector& own = user.selectors.front();
+    const bool lacks_keys =
+        !own.commands.empty() && std::ranges::count(own.patterns, Space::Key, &Pattern::space) == 0;
     for (const Binding& binding : user.roles)
-        for (const Selector& selector : find_role(table, binding.role).value_or(Selectors()))
-            all.push_back(within(selector, binding.scopes));
+        for (const Selector& selector : find_role(table, binding.role).value_or(Selectors())) {
+            const Selector narrow = within(selector, binding.scopes);
+            all.push_back(narrow);
+            if (lacks_keys) all.push_back({own.commands, narrow.patterns});
+        }
     return all;
 }
 
