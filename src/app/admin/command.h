@@ -18,7 +18,8 @@ struct Loaded;
 }
 namespace asterias::edge {
 class Guard;
-}
+struct User;
+}  // namespace asterias::edge
 namespace asterias::node {
 class ClusterServices;
 }
@@ -60,6 +61,7 @@ struct AdminTarget {
     std::string user{}, address{};  // of the client
     // Whether it may read that key. Empty on a route that may be open to strangers.
     std::function<bool(std::string_view key)> may_read{};
+    const edge::User* viewer = nullptr;  // the client; null only where a node asks for its status
 };
 
 // Errors: InvalidArgument, NotFound, Conflict (refused), Timeout and Closed (the change may have

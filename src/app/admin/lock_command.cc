@@ -12,10 +12,18 @@ namespace {
 
 AdminReply answer_locks(const AdminTarget& target, const Arguments& arguments) {
     node::ClusterAccess& access = target.cluster.access();
+    if (arguments.has("name") && !target.may_read(arguments.text("name")))
+        co_return fail(Errc::NotFound, "this user has no right to read a lock of this name");
     if (arguments.has("name"))
         co_return json_or_error(co_await node::describe_lock(access, arguments.text("name")));
-    co_return json_or_error(
-        co_await node::list_locks(access, arguments.text("prefix"), arguments.text("after")));
+    // The client goes on behind the last name, so a page with `more` must have one.
+    for (std::string after = arguments.text("after");;) {
+        auto page = co_await node::list_locks(access, arguments.text("prefix"), after);
+        if (!page || page->locks.empty()) co_return json_or_error(page);
+        after = page->locks.back().name;
+        std::erase_if(page->locks, [&](const auto& lock) { return !target.may_read(lock.name); });
+        if (!page->locks.empty() || !page->more) co_return json_or_error(page);
+    }
 }
 
 AdminReply answer_lock_revoke(const AdminTarget& target, const Arguments& arguments) {

@@ -3,14 +3,16 @@
 #include <cstdio>
 
 #include "app/admin/invocation.h"
+#include "edge/shared/users/sight.h"
 #include "service/cluster/services.h"
 
 namespace asterias::app {
 namespace {
 
 AdminReply answer_why(const AdminTarget& target, const Arguments& arguments) {
-    co_return json_or_error(
-        co_await target.cluster.diagnoser().diagnose(arguments.text("keyspace")));
+    auto diagnosis = co_await target.cluster.diagnoser().diagnose(arguments.text("keyspace"));
+    if (diagnosis) edge::hide_names(*diagnosis, *target.viewer);
+    co_return json_or_error(diagnosis);
 }
 
 void print_diagnosis(const json::Value& reply, const Arguments&) {

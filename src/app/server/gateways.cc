@@ -51,7 +51,7 @@ std::string port_lines(const config::Settings& settings, bool needs_tls) {
 template <typename Door>
 std::vector<admin::Finding> findings_of(const std::unique_ptr<edge::Doors>& doors) {
     const Door* door = doors ? doors->find<Door>() : nullptr;
-    return door ? door->findings() : std::vector<admin::Finding>();
+    return door ? admin::about_applications(door->findings()) : std::vector<admin::Finding>();
 }
 
 std::vector<KeyspaceId> partitions_of(const catalogue::Catalogue& known, std::string_view name) {
@@ -74,7 +74,8 @@ Gateways::Gateways(Parts parts)
     parts_.node.cluster().diagnoser().add_source([this]() -> std::vector<admin::Finding> {
         const auto& first = opened_[0].gateway;
         if (!first) return {};
-        return board_->findings(NodeId(first->about.node), *first->about.names, first->now());
+        return admin::about_applications(
+            board_->findings(NodeId(first->about.node), *first->about.names, first->now()));
     });
     if (parts_.settings.kafka_port != 0)
         parts_.node.calls().add(node::kKafka,

@@ -59,6 +59,7 @@ AdminReply dispatch(const AdminCommand& command, AdminTarget target, const Reque
         co_return std::unexpected(taken.error());
     target.user = request.user.shown_name();
     target.address = request.peer.address;
+    target.viewer = &request.user;
     co_return co_await (*operation)->handler(target, arguments);
 }
 

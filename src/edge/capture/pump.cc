@@ -170,6 +170,7 @@ void Pump::add_findings(std::vector<admin::Finding>& all) const {
                        "the topic " + topic_.name + " " + what,
                        std::move(next),
                        admin::Severity::Warning});
+        all.back().names = {topic_.name};
     };
     if (trouble_.has_lasted(gateway_.now()))
         say("gets no changes of the keyspace " + topic_.source + ": " + last_error_,

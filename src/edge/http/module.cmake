@@ -1,5 +1,6 @@
-module(DEPS base wire/json port core/dial core/store proto/resp proto/http service/execute
-            edge/shared facet/topic_commands core/feed service/feed core/users facet/rights
+module(DEPS base wire/json wire/admin port core/dial core/store proto/resp proto/http
+            service/execute edge/shared facet/topic_commands core/feed service/feed core/users
+            facet/rights
        TEST_DEPS runtime/sim)
 embed_text(asterias_edge_http src/edge/http/openapi.json edge/http/openapi.h
            edge_http::openapi_template)

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "edge/shared/users/sight.h"
 #include "port/sync.h"
 
 namespace asterias::edge_http {
@@ -79,9 +80,9 @@ port::Task<Response> checks_page(std::shared_ptr<Checks> checks, const Request& 
 }  // namespace
 
 void add_pages(Door& door, Pages pages) {
-    door.add({"/metrics", "GET", Rule::Probe, [print = std::move(pages.metrics)](Request&) {
-                  return at_once(
-                      {200, "text/plain; version=0.0.4; charset=utf-8", Bytes::copy(print())});
+    door.add({"/metrics", "GET", Rule::Probe, [print = std::move(pages.metrics)](Request& request) {
+                  return at_once({200, "text/plain; version=0.0.4; charset=utf-8",
+                                  Bytes::copy(edge::visible_metrics(print(), request.user))});
               }});
     const auto status = std::make_shared<Shared<std::string>>(door.shard(), pages.status);
     const Handler show_status = [status](Request&) { return status_page(status); };

@@ -4,6 +4,7 @@
 #include <array>
 #include <charconv>
 
+#include "edge/shared/users/sight.h"
 #include "wire/json/json.h"
 
 namespace asterias::edge_http {
@@ -23,6 +24,20 @@ constexpr std::string_view kAnswerDropped =
 
 void charge(size_t& total, size_t& share, size_t bytes) {
     total += bytes - std::exchange(share, bytes);
+}
+
+// The events are made once for all viewers, and only `findings` can name things of applications.
+// Its data is one line.
+Bytes visible_events(const Bytes& events, const edge::User& user) {
+    constexpr std::string_view kOpening = "event: findings\ndata: ";
+    const std::string_view text = events.view();
+    if (edge::sees_all_state(user) || !text.contains(kOpening)) return events;
+    const size_t from = text.find(kOpening) + kOpening.size(), to = text.find('\n', from);
+    auto diagnosis = admin::from_text<admin::Diagnosis>(text.substr(from, to - from));
+    if (diagnosis.nodes == 0) return events;  // no node has answered
+    edge::hide_names(diagnosis, user);
+    return Bytes::copy(std::string(text.substr(0, from)) + to_json(diagnosis).text() +
+                       std::string(text.substr(to)));
 }
 
 bool allows(const Route& route, std::string_view method) {
@@ -234,7 +249,9 @@ void Session::answer(const Response& response) {
             review();  // the rights may have changed since the first page was read
             return stage_ == Stage::Streaming ? source_->start(*this) : void();
         }
-        return door_.events.add(id_, [this](const Bytes& text) { send_event(text); });
+        return door_.events.add(id_, [this](const Bytes& text) {
+            if (stage_ == Stage::Streaming) send_event(visible_events(text, request_.user));
+        });
     }
     request_ = {};
     is_admitted_ = false;

@@ -91,7 +91,8 @@ std::vector<admin::Finding> Keeper::findings() const {
     const sql::Servers servers(copy_.own().directory);
     for (const sql::Server& server : servers.all())
         for (admin::Finding& one : sql::judge(server, parts_.shard.clock().wall().millis()))
-            found.emplace_back(std::move(one)).node = parts_.self;
+            found.emplace_back(std::move(one).about({sql::service_of_databases(server.name)}))
+                .node = parts_.self;
     return found;
 }
 
@@ -116,16 +117,19 @@ void Keeper::find_in_directory(std::vector<admin::Finding>& found) const {
                                     ", so that counts as failing",
                                 "Add the network with asterias config set check-networks, or "
                                 "register the instance without a check.",
-                                Severity::Warning));
+                                Severity::Warning)
+                            .about({copy.directory.instance(forbidden.first)->service}));
     if (down.count)
         found.push_back(finding("no instance is healthy in the service " + down.text(),
                                 "Run asterias service find " + down.first + " --all to see why.",
-                                Severity::Advice));
+                                Severity::Advice)
+                            .about({down.first}));
     if (dangling.count)
         found.push_back(finding("no service is reached by the link " + dangling.text(),
                                 "Run asterias service list to see the target. Register an "
                                 "instance there, or change the link.",
-                                Severity::Advice));
+                                Severity::Advice)
+                            .about({dangling.first}));
 }
 
 }  // namespace asterias::names

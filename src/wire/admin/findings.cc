@@ -25,6 +25,12 @@ bool Diagnosis::well() const {
                                [](const Finding& f) { return f.severity == Severity::Advice; });
 }
 
+std::vector<Finding> about_applications(std::vector<Finding> findings) {
+    for (Finding& finding : findings)
+        if (!finding.names) finding.names.emplace();
+    return findings;
+}
+
 std::string encode_findings(const std::vector<Finding>& findings) {
     const std::string array = detail::write(findings).text();
     return array.substr(1, array.size() - 2);

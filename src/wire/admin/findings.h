@@ -33,7 +33,15 @@ struct Finding {
     // The keyspaces that suffer from the absence of `node`.
     std::optional<std::vector<std::string>> affects{};
     std::optional<bool> open{};  // the finding names ways that are open to strangers
-    JSON_FIELDS(node, group, keyspace, severity, what, next, absence, affects, open)
+    // Set if the text names things of applications: their names, which have the rights of keys.
+    // With an empty list, the text is only for users who see all names.
+    std::optional<std::vector<std::string>> names{};
+    JSON_FIELDS(node, group, keyspace, severity, what, next, absence, affects, open, names)
+
+    Finding about(std::vector<std::string> named) && {
+        names = std::move(named);
+        return std::move(*this);
+    }
 };
 
 struct Diagnosis {
@@ -48,6 +56,9 @@ struct Diagnosis {
     // Advice is no fault.
     bool well() const;
 };
+
+// Gives an empty list of names to the findings that have none.
+std::vector<Finding> about_applications(std::vector<Finding> findings);
 
 // The answer to the call `why`: objects with commas between them, without the brackets of an array.
 std::string encode_findings(const std::vector<Finding>& findings);

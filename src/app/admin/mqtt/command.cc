@@ -6,6 +6,7 @@
 #include "app/admin/invocation.h"
 #include "base/text.h"
 #include "client/console/text.h"
+#include "edge/shared/users/sight.h"
 #include "facet/topic/settings.h"
 #include "proto/mqtt/topic.h"
 #include "service/cluster/health/mqtt/survey.h"
@@ -16,15 +17,37 @@ namespace {
 
 using MqttRows = std::vector<std::vector<std::string>>;
 
+// A session shows the topics of its client, so it is for its own user and for readers of all.
+void hide_in_survey(admin::MqttSurvey& survey, const edge::User& user) {
+    if (!edge::may_read_all_channels(user)) {
+        std::erase_if(survey.sessions, [&](auto& one) { return one.user != user.shown_name(); });
+        if (survey.sessions.empty()) survey.subscriptions.clear();
+        survey.overflowing.reset();
+    }
+    std::erase_if(survey.retained,
+                  [&](auto& one) { return !edge::may_read_channel(user, one.topic); });
+    std::erase_if(survey.feeds, [&](auto& one) {
+        return !edge::may_read_channel(user, one.filter) ||
+               !edge::may_read_name(user, one.queue.empty() ? one.topic : one.queue);
+    });
+}
+
 template <mqtt::Survey::Kind Kind>
 AdminReply answer_mqtt(const AdminTarget& target, const Arguments& arguments) {
     const bool is_one = Kind == mqtt::Survey::Kind::OneSession;
-    const mqtt::Survey asked{Kind, arguments.text(is_one ? "client" : "prefix"),
-                             arguments.text("after")};
-    const auto survey = co_await node::survey_mqtt(target.cluster.access(), asked);
-    if (survey && is_one && survey->sessions.empty())
-        co_return fail(Errc::NotFound, "no session has this client id; see asterias mqtt list");
-    co_return json_or_error(survey);
+    mqtt::Survey asked{Kind, arguments.text(is_one ? "client" : "prefix"), arguments.text("after")};
+    // The client goes on behind the last name, so a page with `more` must have one.
+    while (true) {
+        auto survey = co_await node::survey_mqtt(target.cluster.access(), asked);
+        if (!survey) co_return json_or_error(survey);
+        if (!survey->sessions.empty()) asked.after = survey->sessions.back().client;
+        if (!survey->retained.empty()) asked.after = survey->retained.back().topic;
+        hide_in_survey(*survey, *target.viewer);
+        if (is_one && survey->sessions.empty())
+            co_return fail(Errc::NotFound, "no session has this client id; see asterias mqtt list");
+        if (!survey->more || !survey->sessions.empty() || !survey->retained.empty())
+            co_return json_or_error(survey);
+    }
 }
 
 Result<mqtt::Change> mqtt_change_in(const Arguments& arguments) {

@@ -99,12 +99,16 @@ std::string Board::stats(std::string_view name, Instant now) {
 std::vector<admin::Finding> Board::findings(NodeId self, const names::View& view, Instant now) {
     std::vector<admin::Finding> found;
     const std::string node = "node " + to_string(self);
+    std::vector<std::string> named;
     const auto add = [&](std::string what, std::string next, admin::Severity severity) {
         if (found.size() < kFindingsMax)
-            found.push_back({self, {}, "", std::move(what), std::move(next), severity});
+            found.push_back(
+                admin::Finding{self, {}, "", std::move(what), std::move(next), severity}.about(
+                    named));
     };
     for (const auto& service : services()) {
         const std::string& name = service->name;
+        named = {name};
         const Service::Troubles seen = service->troubles(now);
         const bool is_gone =
             view.read([&](const names::Copy& copy) { return !copy.directory.service(name); });
@@ -123,6 +127,7 @@ std::vector<admin::Finding> Board::findings(NodeId self, const names::View& view
                     " that have failed: " + listed(seen.ejected),
                 "Repair or deregister them." + cause, admin::Severity::Note);
     }
+    named.clear();
     const std::lock_guard lock(mutex_);
     std::erase_if(notes_, [now](const auto& one) { return one.second.until <= now; });
     for (const auto& [subject, note] : notes_)

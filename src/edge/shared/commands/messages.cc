@@ -3,6 +3,7 @@
 #include "base/glob.h"
 #include "edge/shared/commands/admin.h"
 #include "edge/shared/gateway.h"
+#include "edge/shared/users/sight.h"
 
 namespace asterias::edge {
 
@@ -16,11 +17,12 @@ constexpr size_t kChannelBytesMax = 1024;  // channel-bytes-max
 constexpr std::string_view kChannelTooLong =
     "ERR the name of the channel is longer than 1024 bytes (channel-bytes-max)";
 
-kv::Reply reply_of(uint64_t reached) { return count_of(reached); }
-kv::Reply reply_of(pubsub::Messages::Names names) {
+kv::Reply reply_of(uint64_t reached, const User&) { return count_of(reached); }
+kv::Reply reply_of(pubsub::Messages::Names names, const User& user) {
     kv::Reply reply = kv::Reply::list();
     for (auto& name : names)
-        reply.items.push_back(kv::Reply::bulk(std::move(name)));
+        if (may_read_channel(user, name.view()))
+            reply.items.push_back(kv::Reply::bulk(std::move(name)));
     return reply;
 }
 
@@ -58,7 +60,7 @@ bool ask_listeners(Client& client, Queued& command, bool admitted) {
                         bytes](auto said) {
         if (!gateway.get()) return;
         gateway.get()->command_budget.release(bytes);
-        if (sender.get()) sender.get()->on_answer(reply_of(std::move(said)));
+        if (sender.get()) sender.get()->on_answer(reply_of(std::move(said), sender.get()->user));
     };
     if (is_publish(spec->id)) {
         if (!admitted && client.gateway.command_budget.refuses()) {
@@ -68,11 +70,11 @@ bool ask_listeners(Client& client, Queued& command, bool admitted) {
         const Kind kind = spec->id == CommandId::Publish ? Kind::Channel : Kind::Shard;
         const auto reached =
             messages->publish({kind, request[1].compact(), request[2].compact()}, later);
-        if (reached) answer = reply_of(*reached);
+        if (reached) answer = reply_of(*reached, client.user);
     } else {
         const Kind kind = spec->id == CommandId::PubSubChannels ? Kind::Channel : Kind::Shard;
         auto names = messages->names(kind, request.size() == 3 ? request[2].view() : "*", later);
-        if (names) answer = reply_of(std::move(*names));
+        if (names) answer = reply_of(std::move(*names), client.user);
     }
     if (!answer) client.gateway.command_budget.charge(bytes);
     return answer.has_value();

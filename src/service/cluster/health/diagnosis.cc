@@ -158,14 +158,17 @@ port::Task<Result<admin::Diagnosis>> Diagnoser::diagnose(std::string keyspace) {
         reported.insert(reported.end(), found.begin(), found.end());
         out.findings.insert(out.findings.end(), found.begin(), found.end());
     };
-    if (is_asked(kv::Facet::Locks)) add(co_await find_stuck_locks(access_));
+    const auto add_private = [&add](std::vector<Finding> found) {
+        add(admin::about_applications(std::move(found)));
+    };
+    if (is_asked(kv::Facet::Locks)) add_private(co_await find_stuck_locks(access_));
     if (is_asked(kv::Facet::Etcd)) add(co_await find_etcd_troubles(access_));
-    if (is_asked(kv::Facet::Queues)) add(co_await queue_troubles_.find(access_));
-    if (is_asked(kv::Facet::Mqtt)) add(co_await find_mqtt_troubles(access_));
-    if (is_asked(kv::Facet::Consumers)) add(co_await topic_troubles_.find(access_));
+    if (is_asked(kv::Facet::Queues)) add_private(co_await queue_troubles_.find(access_));
+    if (is_asked(kv::Facet::Mqtt)) add_private(co_await find_mqtt_troubles(access_));
+    if (is_asked(kv::Facet::Consumers)) add_private(co_await topic_troubles_.find(access_));
     if (is_asked(kv::Facet::Files)) add(co_await find_file_troubles(access_));
-    if (is_asked(kv::Facet::Jobs)) add(co_await find_troubled_programs(access_));
-    if (is_asked(kv::Facet::Flows)) add(co_await find_stuck_flows(access_));
+    if (is_asked(kv::Facet::Jobs)) add_private(co_await find_troubled_programs(access_));
+    if (is_asked(kv::Facet::Flows)) add_private(co_await find_stuck_flows(access_));
     for (Finding& finding : out.findings)
         finding.absence.reset();
     out.causes = merge_by_cause(std::move(silent), reported);

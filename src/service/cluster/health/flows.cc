@@ -40,6 +40,11 @@ port::Task<std::vector<admin::Finding>> find_stuck_flows(ClusterAccess& access) 
              "asterias flow retry NAME ID, or undo the step by hand and run asterias "
              "flow skip NAME ID.",
              admin::Severity::Warning});
+    for (admin::Finding& finding : found) {
+        finding.names.emplace();
+        for (const json::Value& run : page.array("runs"))
+            finding.names->push_back(run.string("name"));
+    }
     co_return found;
 }
 

@@ -51,7 +51,7 @@ QueueFigures figures_in(const kv::Reply& row) {
 
 // "queue 'a' (7 messages), queue 'b' (1 message)", with the longest queues first.
 std::string queues_with(const std::vector<QueueFigures>& queues,
-                        bool (*is_meant)(const QueueFigures&)) {
+                        bool (*is_meant)(const QueueFigures&), std::vector<std::string>& names) {
     std::vector<const QueueFigures*> meant;
     for (const QueueFigures& one : queues)
         if (is_meant(one)) meant.push_back(&one);
@@ -61,6 +61,8 @@ std::string queues_with(const std::vector<QueueFigures>& queues,
     });
     std::string text;
     for (size_t i = 0; i < std::min(meant.size(), kQueuesNamed); ++i)
+        names.push_back(meant[i]->name);
+    for (size_t i = 0; i < names.size(); ++i)
         text += (i ? ", queue '" : "queue '") + without_controls(meant[i]->name) + "' (" +
                 std::to_string(length(meant[i])) +
                 (length(meant[i]) == 1 ? " message)" : " messages)");
@@ -111,8 +113,9 @@ std::vector<admin::Finding> judge_queues(const std::vector<QueueFigures>& queues
     std::vector<admin::Finding> found;
     const auto say = [&](admin::Severity severity, const char* what, const char* next,
                          bool (*is_meant)(const QueueFigures&)) {
-        if (const std::string named = queues_with(queues, is_meant); !named.empty())
-            found.push_back({{}, {}, {}, what + named, next, severity});
+        std::vector<std::string> names;
+        if (const std::string named = queues_with(queues, is_meant, names); !named.empty())
+            found.push_back(admin::Finding{{}, {}, {}, what + named, next, severity}.about(names));
     };
     say(admin::Severity::Warning, "new messages are refused at the limit of ",
         "Start more consumers, or run asterias queue create NAME with a larger --max-length or "

@@ -129,6 +129,7 @@ port::Task<std::vector<admin::Finding>> find_stuck_locks(ClusterAccess& access) 
                          "Run asterias lock describe to see the holder. If it hangs, end it, or "
                          "run asterias lock revoke.",
                          admin::Severity::Advice});
+        found.back().names = {one.name};
     }
     co_return found;
 }

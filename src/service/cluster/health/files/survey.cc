@@ -51,13 +51,15 @@ port::Task<std::vector<admin::Finding>> find_file_troubles(ClusterAccess& access
              "names for these; if there are none, it is still busy with a large deletion.",
              admin::Severity::Warning});
     if (waited_ms(survey->arrival_since_ms) > kArrivalLateMs)
-        found.push_back({access.self(), own->group(), own->name,
-                         "messages about new files have waited for more than a minute for the "
-                         "queue '" +
-                             without_controls(survey->arrival_queue) + "'",
-                         "See with asterias queue list whether that queue is full or its virtual "
-                         "host is missing. The messages are kept until it takes them.",
-                         admin::Severity::Warning});
+        found.push_back(
+            admin::Finding{access.self(), own->group(), own->name,
+                           "messages about new files have waited for more than a minute for the "
+                           "queue '" +
+                               without_controls(survey->arrival_queue) + "'",
+                           "See with asterias queue list whether that queue is full or its virtual "
+                           "host is missing. The messages are kept until it takes them.",
+                           admin::Severity::Warning}
+                .about({survey->arrival_queue}));
     co_return found;
 }
 

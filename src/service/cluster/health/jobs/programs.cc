@@ -33,6 +33,7 @@ port::Task<std::vector<admin::Finding>> find_troubled_programs(ClusterAccess& ac
                          "Run asterias ps " + name + " and asterias logs " + name +
                              " to see more, and remove the cause" + way_for(name),
                          admin::Severity::Warning});
+        found.back().names = {name};
     }
     co_return found;
 }

@@ -179,12 +179,14 @@ TopicSurvey TopicSurveyor::take() {
 }
 
 // "group 'a' in orders (7 records), ...", with the largest loss first.
-std::string groups_that_missed(std::vector<GroupLag> lags) {
+std::string groups_that_missed(std::vector<GroupLag> lags, std::vector<std::string>& names) {
     std::erase_if(lags, [](const GroupLag& one) { return one.missed == 0; });
     std::ranges::sort(lags, [](const GroupLag& one, const GroupLag& other) {
         return std::tie(other.missed, one.group, one.topic) <
                std::tie(one.missed, other.group, other.topic);
     });
+    for (size_t i = 0; i < std::min(lags.size(), kGroupsNamed); ++i)
+        names.insert(names.end(), {lags[i].group, lags[i].topic});
     std::string text;
     for (size_t i = 0; i < std::min(lags.size(), kGroupsNamed); ++i)
         text += (i ? ", group '" : "group '") + without_controls(lags[i].group) + "' in " +
@@ -287,14 +289,17 @@ port::Task<std::vector<admin::Finding>> TopicTroubles::find(ClusterAccess& acces
              "Run asterias topic describe " + lacking[0] +
                  ", which names the keyspace. Copy the records of the other partitions, and then delete the topic and create it again.",
              admin::Severity::Warning});
-    if (const std::string named = survey && own ? groups_that_missed(survey->lags) : "";
+    std::vector<std::string> names;
+    if (const std::string named = survey && own ? groups_that_missed(survey->lags, names) : "";
         !named.empty())
-        found_.push_back({access.self(), own->group(), own->name,
-                          "records were deleted before they were read by " + named,
-                          "Run asterias topic reset TOPIC GROUP --to earliest, and keep records "
-                          "for longer with asterias topic alter TOPIC --retention TIME. If the "
-                          "group is no longer needed, run asterias topic forget TOPIC GROUP.",
-                          admin::Severity::Advice});
+        found_.push_back(
+            admin::Finding{access.self(), own->group(), own->name,
+                           "records were deleted before they were read by " + named,
+                           "Run asterias topic reset TOPIC GROUP --to earliest, and keep records "
+                           "for longer with asterias topic alter TOPIC --retention TIME. If the "
+                           "group is no longer needed, run asterias topic forget TOPIC GROUP.",
+                           admin::Severity::Advice}
+                .about(names));
     co_return found_;
 }
 
