@@ -20,7 +20,8 @@ SPILL = """
     with wide as materialized (select repeat('x', 100000) || g from generate_series(1, 30000) g)
     select count(*), pg_sleep(30) from wide"""
 FILL = """
-    create temp table wide as select repeat('x', 1900) from generate_series(1, 20) a, generate_series(1, 80000) b"""
+    create temp table wide as select repeat('x', 1900)
+    from generate_series(1, 20) a, generate_series(1, 80000) b"""
 
 
 def await_finding(site: Site, words: str) -> str:

@@ -89,7 +89,7 @@ def choose_standbys(ha: Any) -> None:
             needed |= set((sync.get("sync_standby") or "").split(","))
             kept = without_stale(names, needed, is_strict)
             if kept is not None and sync.get("leader") == postgres.name:
-                say(f"commits no longer wait for {names}, but for {', '.join(kept) or 'no standby'}")
+                say(f"commits now wait for {', '.join(kept) or 'no standby'}, and not for {names}")
                 postgres.sync_handler.set_synchronous_standby_names(kept)
     plain_choice(ha)
 

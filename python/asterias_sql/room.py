@@ -1,4 +1,4 @@
-"""Keeps one statement from filling the directory, for which the sandbox would kill the whole copy."""
+"""Keeps one statement from filling the directory, for which the sandbox would kill the copy."""
 import contextlib
 import dataclasses
 import os

@@ -44,7 +44,7 @@ def test_a_sandbox_ends_with_a_worker_that_dies_as_the_program_begins(start_clus
     (outer,) = poll(lambda: children(worker, "bwrap"), 60, "bubblewrap")
     (first,) = poll(lambda: children(outer, "bwrap"), 60, "the first process")
     (measure,) = poll(lambda: children(worker, "sleep"), 60, "the measure")
-    poll(lambda: os.path.exists(f"/proc/{first}/root/work"), 60, "the walls")
+    poll(lambda: pathlib.Path(f"/proc/{first}", "root", "work").exists(), 60, "the walls")
     handles = [os.pidfd_open(pid) for pid in (first, measure)]
     try:
         os.kill(first, signal.SIGSTOP)
