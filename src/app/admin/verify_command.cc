@@ -5,6 +5,7 @@
 #include "app/admin/invocation.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
+#include "edge/shared/users/sight.h"
 #include "service/cluster/services.h"
 
 namespace asterias::app {
@@ -31,7 +32,13 @@ AdminReply answer_verify_cancel(const AdminTarget& target, const Arguments&) {
 AdminReply answer_verify_progress(const AdminTarget& target, const Arguments& arguments) {
     const auto id = arguments.number("id");
     if (!id) co_return std::unexpected(id.error());
-    co_return to_json(co_await target.cluster.repairs().verifier().progress(*id));
+    Verification seen = co_await target.cluster.repairs().verifier().progress(*id);
+    // If no copy is to blame, the text has the paths of files.
+    for (VerifiedKeyspace& k : seen.keyspaces)
+        if (k.keyspace == "@files" && k.state == VerifiedKeyspace::kFaulty && k.faulty.empty() &&
+            !edge::sees_all_state(*target.viewer))
+            k.what = "the details are only for a user who may read all files";
+    co_return to_json(seen);
 }
 
 // ------------------------------------------------------------------------------- command line

@@ -24,6 +24,7 @@ from _flows import Service, definition
 from _http import basic
 from _locks import code_of
 from _programs import JOBS, lacks_sandbox
+from _released import FOLDER, Released
 from _resp import Error, attempt
 from _tap import poll
 from _users import add_user, close, http_as, logged_in, operate, order, password_of
@@ -477,3 +478,13 @@ def test_patterns_without_commands_do_not_widen_a_role_and_the_command_says_so(s
     words = ["user", "add", "wide", "--role", "writer", "--keys", "wide*", "--rules", "~shop*"]
     assert "Add commands" in operate(site.node, *words, stdin=password_of("wide")).stderr
     assert b"no permissions" in site.ask("root", "ACL DRYRUN wide GET shop:key")
+
+
+def test_the_result_of_verify_names_no_file_of_another_application() -> None:
+    with Released(FOLDER / "ea56268-parts.tar.xz", "holes") as cluster:
+        (node,) = cluster.nodes
+        close(cluster)
+        add_user(node, "blog", "--role", "writer", "--keys", "blog*")
+        assert "b/large" in operate(node, "verify", "@files").stdout
+        report = http_as(node, "blog").ask("GET", "/v1/verify")["keyspaces"]
+        assert report[0]["state"] == "faulty" and "b/large" not in str(report)
