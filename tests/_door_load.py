@@ -112,7 +112,7 @@ class Files:
     @contextlib.contextmanager
     def writer(self, node):
         client = _s3.client(node, attempts=1)
-        yield lambda number: client.put_object(Bucket="load", Key=str(number), Body=self.body(number))
+        yield lambda n: client.put_object(Bucket="load", Key=str(n), Body=self.body(n))
 
     def stored(self, node):
         client = _s3.client(node)

@@ -10,7 +10,6 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from _cli import asterias
-from _cluster import fetch
 from _locks import code_of, fields, surely
 from _tap import poll
 

@@ -42,7 +42,8 @@ def test_the_content_of_every_facet_is_there(node):
         assert surely(node, "GET", f"{mode}:count") == b"41"
         assert sorted(surely(node, "SMEMBERS", f"{mode}:set")) == [b"a", b"b"]
     assert surely(node, "MGET", "wide:0", "wide:499") == [b"0", b"499"]
-    assert (surely(node, "XLEN", "stream"), surely(node, "XPENDING", "stream", "workers")[0]) == (300, 7)
+    assert surely(node, "XLEN", "stream") == 300
+    assert surely(node, "XPENDING", "stream", "workers")[0] == 7
     assert surely(node, "FCALL", "twice", 0, 4) == 8
 
     with _amqp.connect(node.amqp) as connection:
@@ -54,7 +55,8 @@ def test_the_content_of_every_facet_is_there(node):
     sales = sorted((r.partition(), r.offset(), r.value()) for r in read_all(kafka, "sales", 5))
     assert sales == [(partition, at, noise(at)) for partition in range(5) for at in range(400)]
     assert [record.value() for record in read_all(kafka, "ledger")] == [b"first", b"second"]
-    assert b"2:123" in fields(surely(node, "TOPIC.READ", "sales", "GROUP", "mailer", "COUNT", 1))["cursor"]
+    page = fields(surely(node, "TOPIC.READ", "sales", "GROUP", "mailer", "COUNT", 1))
+    assert b"2:123" in page["cursor"]
 
     s3 = _s3.client(node)
     assert _s3.content(s3, "photos", "chunks") == noise(3 * _s3.MIB + 17)

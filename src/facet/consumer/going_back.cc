@@ -1,6 +1,6 @@
 #include "facet/consumer/going_back.h"
 
-#include "core/store/restored_lease.h"
+#include "core/recovery/restored_lease.h"
 
 namespace asterias::consumer {
 namespace {

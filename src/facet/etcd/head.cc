@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "core/recovery/jumps.h"
-#include "core/store/restored_lease.h"
+#include "core/recovery/restored_lease.h"
 
 namespace asterias::etcd {
 namespace {

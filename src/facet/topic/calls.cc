@@ -81,7 +81,8 @@ std::string lost_partition(const Partition& partition) {
     return "NOTFOUND the topic '" + partition.topic + "' has lost its partition " +
            std::to_string(partition.index) + ", because the keyspace " +
            std::string(kv::row_of(group_of(partition)).keyspace) +
-           " was dropped or is not restored yet. If no restore is running, copy the records of the other partitions, and then delete the topic and create it again";
+           " was dropped or is not restored yet. If no restore is running, copy the "
+           "records of the other partitions, and then delete the topic and create it again";
 }
 
 std::optional<std::string> error_in(const kv::Reply& reply) {

@@ -161,7 +161,8 @@ std::unexpected<Error> not_new(const Part& part) {
         Errc::Conflict,
         fmt::format(
             "keyspace {0} exists, and has the mode ap here or in the backup, so "
-            "the restore has to create it. Restore beside it with --keyspace {1} --as NEW_NAME. If its keys are no longer needed, run asterias keyspace drop {0} first",
+            "the restore has to create it. Restore beside it with --keyspace {1} "
+            "--as NEW_NAME. If its keys are no longer needed, run asterias keyspace drop {0} first",
             part.name, part.saved->name));
 }
 

@@ -207,7 +207,8 @@ def test_a_restore_keeps_offsets_and_ends_members_and_transactions(start_cluster
         assert {writer.end(wire, True) for writer in writers} <= {FENCED, UNKNOWN_PRODUCER}
         member = ("g", joined.generation_id, joined.member_id)
         assert wire.ask(group.HeartbeatRequest[0](*member)).error_code in (22, 25)
-        assert wire.ask(commit.OffsetFetchRequest[2]("g", None)).topics == [(topic, [(0, 1, "", 0)])]
+        found = wire.ask(commit.OffsetFetchRequest[2]("g", None))
+        assert found.topics == [(topic, [(0, 1, "", 0)])]
         poll(lambda: values_in([new], topic) == [b"plain"], PATIENCE, "the abort")
         assert join(wire).generation_id > joined.generation_id + 1000
     producer = new_producer([new], "x")

@@ -23,7 +23,8 @@ std::vector<admin::Finding> find_ownerless_chunks(ClusterAccess& access) {
             found.push_back(
                 {access.self(), own->group(), own->name,
                  "the keyspace @files is missing, so no file can reach these chunks",
-                 "Before you create a bucket, free their room with asterias keyspace drop --force @files. A backup can then be restored with --keyspace @files.",
+                 "Before you create a bucket, free their room with asterias keyspace "
+                 "drop --force @files. A backup can then be restored with --keyspace @files.",
                  admin::Severity::Warning});
     return found;
 }

@@ -287,7 +287,8 @@ port::Task<std::vector<admin::Finding>> TopicTroubles::find(ClusterAccess& acces
                       ? ", and so have " + std::to_string(lacking.size() - 1) + " more"
                       : ""),
              "Run asterias topic describe " + lacking[0] +
-                 ", which names the keyspace. Copy the records of the other partitions, and then delete the topic and create it again.",
+                 ", which names the keyspace. Copy the records of the other partitions, and then "
+                 "delete the topic and create it again.",
              admin::Severity::Warning});
     std::vector<std::string> names;
     if (const std::string named = survey && own ? groups_that_missed(survey->lags, names) : "";

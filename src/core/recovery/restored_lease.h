@@ -1,4 +1,4 @@
-// core/store/restored_lease.h: ends a lease as a restore loads it (lease.h).
+// core/recovery/restored_lease.h: ends a lease as a restore loads it (core/store/lease.h).
 #pragma once
 
 #include "core/store/items.h"
