@@ -8,7 +8,7 @@ import re
 from _cluster import ROOT
 
 PAGE_WORDS_MAX = 3_000
-TABLE_PAGES = ("docs/reference/limits.md",)  # one row for each limit
+TABLE_PAGES = ("docs/reference/limits.md", "docs/map.md")  # a row for each limit or concept
 README_WORDS_MAX = 1_100
 NOT_FOR_USERS = ("docs/internals/", "docs/next.md")
 
