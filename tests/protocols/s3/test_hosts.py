@@ -1,11 +1,13 @@
 """Buckets in host names. The clients use the node as their proxy, so no name is ever resolved."""
+import socket
 from collections.abc import Callable, Iterator
 from typing import Any
 
 import botocore.config
 import pytest
 from _cluster import Cluster, Node, run
-from _s3 import PATIENCE, SESSION, client, code_of, content, endpoint, make_bucket
+from _s3 import PATIENCE, SESSION, client, code_of, content, endpoint, make_bucket, send
+from _secure import SecureCluster
 from _users import close, order
 
 NAMES = ["--s3-domain", "example.test,s3.example.test", "--http-names", "media.example.test"]
@@ -88,6 +90,22 @@ def test_a_bucket_in_the_path_is_served_by_any_name(s3: Any, connect: Connect, h
 def test_a_bucket_with_dots_is_noticed_in_a_host_name(s3: Any, connect: Connect) -> None:
     dotted = connect("a.b.c.other.test", "path")
     assert code_of(dotted.get_object, Bucket="logs", Key="app.txt") == "InvalidRequest"
+
+
+@pytest.mark.cluster(nodes=1, s3=True, options=NAMES)
+def test_a_client_without_a_key_may_use_the_domain(cluster: Cluster) -> None:
+    node = cluster.nodes[0]
+    make_bucket(client(node), "open")
+    assert send(node, "PUT", "/k", b"v", {"Host": "Open.S3.example.test.:9000"})[0] == 200
+    assert send(node, "GET", "/open/k")[2] == b"v"
+    assert send(node, "GET", "/k", headers={"Host": "open.notexample.test"})[0] == 403
+
+
+def test_the_certificate_of_a_secure_cluster_covers_the_buckets() -> None:
+    with SecureCluster(nodes=1, s3=True, options=NAMES) as cluster:
+        for host in ("s3.example.test", "any.s3.example.test"):
+            with socket.create_connection(cluster.nodes[0].s3, PATIENCE) as link:
+                cluster.login.tls.wrap_socket(link, server_hostname=host).close()
 
 
 def test_a_domain_is_a_host_name() -> None:
