@@ -1,5 +1,6 @@
 """A restore or a recovery ends etcd's leases, and tells clients whose revision is gone."""
 import itertools
+import re
 
 import pytest
 from _cli import asterias
@@ -111,6 +112,12 @@ def test_a_recovery_ends_the_leases_and_jumps_over_the_writes_that_it_loses(clus
         groups = (node.status() or {}).get("groups", [])
         return max((g["commit"] for g in groups if g["keyspace"] == "@etcd"), default=0)
 
+    def votes_everywhere():
+        groups = (survivor.status() or {}).get("groups", [])
+        full = [g for g in groups if re.fullmatch(r"voters( \S+){3}", g["membership"])]
+        return {g["keyspace"] for g in full} >= {"@etcd", "@locks"}
+
+    poll(votes_everywhere, PATIENCE, "the survivor as a voter")
     written = poll(lambda: commit_at(cluster.leader("@etcd")), PATIENCE, "the leader's status")
     poll(lambda: commit_at(survivor) >= written, PATIENCE, "the survivor has the key")
     survivor.kill()
