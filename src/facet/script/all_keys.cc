@@ -68,9 +68,9 @@ void require_all_keys(const ScriptRun& script, resp::CommandId command,
     if (serves_all(script.host, stem) || (pattern && serves_all_of_user(script, stem))) return;
     throw Aborted{error_of(
         "CROSSKEYSPACE nothing was done: the '" + std::string(resp::command_spec(command).name) +
-        "' of the script would miss the keys of another keyspace or partition. Send it as a command "
-        "of its own, or use a pattern that begins with the keyspace and the hash tag of the "
-        "script's KEYS")};
+        "' of the script would miss the keys of another keyspace or partition. Send it as a "
+        "command of its own, or use a pattern that begins with the keyspace and the hash tag of "
+        "the script's KEYS")};
 }
 
 // Calls `take` with each key that is wanted. Returns the user key to go on with, unless it is done.

@@ -433,7 +433,8 @@ def test_a_full_queue_takes_no_message_from_the_other_queues(channel):
     exchange, limit = new_exchange(channel, "fanout"), {"x-max-length": 1}
     roomy = bound_queue(channel, exchange)
     narrow = new_queue(channel, limit | {"x-overflow": "reject-publish"})
-    burying = [with_dead_letters(channel, limit | {"x-overflow": "reject-publish-dlx"}) for _ in "ab"]
+    with_dlx = limit | {"x-overflow": "reject-publish-dlx"}
+    burying = [with_dead_letters(channel, with_dlx) for _ in range(2)]
     for queue in narrow, *(full for full, _ in burying):
         channel.queue_bind(queue, exchange)
     first, second = "fits", 2000 * "too many"
@@ -448,7 +449,8 @@ def test_a_full_queue_takes_no_message_from_the_other_queues(channel):
 
 
 def test_a_strategy_for_dead_letters_is_checked_like_other_arguments(channel):
-    quorum = {"x-queue-type": "quorum", "x-dead-letter-exchange": "", "x-overflow": "reject-publish"}
+    quorum = {"x-queue-type": "quorum", "x-dead-letter-exchange": ""}
+    quorum |= {"x-overflow": "reject-publish"}
     queue, name = new_queue(channel, quorum), "x-dead-letter-strategy"
     for action in [
         lambda c: c.queue_declare(queue, durable=True, arguments=quorum | {name: "at-least-once"}),
