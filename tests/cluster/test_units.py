@@ -1,4 +1,6 @@
 """The keyspaces of files, and those of topics, are dropped, restored and limited as one unit."""
+import re
+
 import pytest
 from _cli import CHECK_FAILED, REFUSED, asterias, finished, told
 from _cluster import fetch, run
@@ -62,6 +64,8 @@ def test_the_limit_of_the_files_counts_all_their_keyspaces(cluster):
     assert isinstance(surely(node, "FILE.PUT", "b/fits", LARGE[: 2 * MIB]), list)
     refusal = surely(node, "FILE.PUT", "b/second", LARGE[: 4 * MIB])
     assert code_of(refusal) == "OOM" and "keyspace set @files --bytes-max" in str(refusal)
+    held = re.search(r"It holds (\d+) bytes", asterias(node, "keyspace", "describe", "@files"))
+    assert 10 * MIB < int(held[1]) <= 11 * MIB
     assert surely(node, "FILE.DELETE", "b/fits") == 1
     cluster.keyspace("set", "@files", "--bytes-max", "20MiB")
     assert isinstance(surely(node, "FILE.PUT", "b/second", LARGE[: 4 * MIB]), list)
@@ -95,6 +99,8 @@ def test_a_backup_without_a_part_of_the_files_is_restored_only_on_request(
     leaving.kill()
     saved = told(node, "backup", tmp_path / "b", "--timeout", 3, code=CHECK_FAILED)
     assert saved["left_out"] == ["@files.3"]
+    verified = run("backup", "verify", tmp_path / "b")
+    assert verified.returncode == CHECK_FAILED and "lacks keyspace @files.3" in verified.stdout
     (new,) = start_cluster(nodes=1).nodes
     restore = ("restore", tmp_path / "b", "--id", saved["id"])
     assert "--partial" in asterias(new, *restore, code=REFUSED)

@@ -10,6 +10,7 @@
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
+#include "core/catalogue/units.h"
 #include "tool/backup/backup_directory.h"
 #include "tool/backup/backup_files.h"
 #include "tool/transfer/transfer_report.h"
@@ -89,6 +90,13 @@ public:
                 "backup {} has {} without all chunks. Run asterias verify @files on the cluster, "
                 "and make a new backup",
                 id, count_text(broken, "file")));
+        for (const std::string& name : manifest->left_out) {
+            const std::string_view content = catalogue::content_of_unit(name);
+            if (content.empty()) continue;
+            problems_.push_back(fmt::format("backup {} lacks keyspace {}, so its {} are not whole",
+                                            id, name, content));
+            whole = false;
+        }
         return whole && broken == 0;
     }
     const std::vector<std::string>& problems() const { return problems_; }

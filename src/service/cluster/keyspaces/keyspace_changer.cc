@@ -300,11 +300,14 @@ port::Task<Result<admin::KeyspaceList>> KeyspaceChanger::list(std::string name, 
     admin::KeyspaceList list = keyspace_list(recorded->catalogue, name);
     const Catalogue& known = recorded->catalogue;
     if (with_usage) {
-        const GroupUses uses =
-            co_await usage_.read(name.empty() ? KeyspaceId() : known.find(name)->id);
+        // The description of a unit counts all its keyspaces, as its limit does.
+        const auto unit = members_of_unit(known, name);
+        const GroupUses uses = co_await usage_.read(
+            name.empty() || unit.size() > 1 ? KeyspaceId() : known.find(name)->id);
         for (admin::KeyspaceList::Keyspace& k : list.keyspaces) {
             const KeyspaceId id(k.id);
-            admin::KeyspaceUsage usage = usage_of(known.holders_of(id), uses, may_read);
+            admin::KeyspaceUsage usage =
+                usage_of(unit.size() > 1 ? unit : known.holders_of(id), uses, may_read);
             usage.keys = co_await count_ring_keys(access_, id);
             if (!name.empty()) usage.mode_state = co_await read_mode_state(access_, known, id);
             k.usage = std::move(usage);
