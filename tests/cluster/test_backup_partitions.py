@@ -2,6 +2,7 @@
 import concurrent.futures
 import random
 import threading
+import urllib.request
 
 import pytest
 from _backup import ask, content_of, done, http, refused, resp, same, write
@@ -109,3 +110,18 @@ def test_writers_go_on_when_a_backup_dies_with_its_hold(start_cluster, is_frozen
     assert ask(cluster, ("MSET", "a", 1, "bank:a", 1), ("INCR", "a")) == ["OK", 2]
     (released,) = ask(cluster, ("ASTERIAS.BACKUP", 1, 0, RELEASE, 7, ""))
     assert isinstance(released, Error) and "NOVIEW" in str(released)
+
+
+def test_revisions_rise_over_a_restore_into_a_new_cluster(start_cluster, tmp_path):
+    def revision(cluster):
+        write(cluster, ("SET", "k", "v"))
+        with urllib.request.urlopen("http://%s:%d/v1/kv/k" % cluster.nodes[0].http) as answer:
+            return int(answer.headers["Asterias-Revision"])
+
+    old = start_cluster(nodes=1)
+    done("backup", tmp_path / "b", *resp(old))
+    for _ in range(2):
+        seen = [revision(old) for _ in range(30)][-1]
+        old = start_cluster(nodes=1)
+        done("restore", tmp_path / "b", *resp(old))
+        assert seen < revision(old) < 2**47

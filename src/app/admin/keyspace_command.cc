@@ -180,7 +180,8 @@ AdminReply plan_keyspace(const AdminTarget& target, const Arguments& arguments) 
 AdminReply note_restore(const AdminTarget& target, const Arguments& arguments) {
     const auto saved = arguments.number("after");
     if (!saved) co_return std::unexpected(saved.error());
-    const auto era = co_await node::begin_restored_era(target.cluster.access(), *saved);
+    const auto era = co_await node::begin_restored_era(target.cluster.access(), *saved,
+                                                       arguments.text("keyspace"));
     if (!era) co_return std::unexpected(era.error());
     co_return json::Object().add("era", *era);
 }
@@ -422,7 +423,9 @@ AdminCommand keyspace_command() {
              .http_only = true,
              .parameters = {{.name = "after",
                              .type = Type::Number,
-                             .help = "An era of the backup, which the new one has to follow"}},
+                             .help = "An era of the backup, which the new one has to follow"},
+                            {.name = "keyspace",
+                             .help = "The keyspace that was restored; by default, all"}},
              .handler = note_restore}}};
 }
 

@@ -52,6 +52,19 @@ admin::Lock lock_in(const kv::Reply& reply) {
             claims("waiters")};
 }
 
+// An era counts milliseconds, and no group makes 100 entries in each of them. The feed needs 16
+// more bits for the command, so the count begins in the year 2020.
+void raise_revisions(catalogue::Catalogue& known, std::string_view keyspace) {
+    constexpr uint64_t kFirstEra = 1'577'836'800'000, kEntriesPerMs = 100;
+    constexpr uint64_t kEntriesMost = uint64_t{1} << 46;
+    const uint64_t passed = std::max(era_of(known), kFirstEra) - kFirstEra;
+    const uint64_t entries = std::min(passed * kEntriesPerMs, kEntriesMost);
+    for (catalogue::Keyspace& k : known.keyspaces)
+        if (!k.is_of_facet() &&
+            (keyspace.empty() || known.find(k.owner_or_self())->name == keyspace))
+            k.entries_before = std::max(k.entries_before, entries);
+}
+
 // Candidates have a value, and are meant to wait.
 bool is_stuck(const admin::Lock& one) {
     return !one.holders.empty() && !one.waiters.empty() && one.mode != "barrier" &&
@@ -97,15 +110,17 @@ port::Task<Result<uint64_t>> begin_era(ClusterAccess& access) {
     co_return era_of(*next);
 }
 
-port::Task<Result<uint64_t>> begin_restored_era(ClusterAccess& access, uint64_t saved_era) {
+port::Task<Result<uint64_t>> begin_restored_era(ClusterAccess& access, uint64_t saved_era,
+                                                std::string keyspace) {
     constexpr uint64_t kEraMost = kv::kTokenPartEnd / 4 * 3;
     if (saved_era > kEraMost) co_return fail(Errc::InvalidArgument, "after: this is no era");
     const auto next = co_await access.change_catalogue(
-        [&access, saved_era](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
+        [&](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
             const int64_t now_ms = access.shard().clock().wall().millis();
             catalogue::Catalogue later = TRY(with_next_era(now, now_ms));
             const auto by_clock = static_cast<uint64_t>(std::clamp<int64_t>(now_ms, 1, kEraMost));
             set_era(later, std::max({era_of(later), saved_era + 1, by_clock}));
+            raise_revisions(later, keyspace);
             return later;
         });
     if (!next) co_return std::unexpected(next.error());

@@ -18,8 +18,10 @@ port::Task<Result<uint64_t>> revoke_holders(ClusterAccess& access, std::string n
 // Ends all leases and tokens, and returns the new era. Errors: also Conflict.
 port::Task<Result<uint64_t>> begin_era(ClusterAccess& access);
 // The same for a restore. The backup may be of another cluster, so the new era is also later than
-// `saved_era` and than every era that a cluster has begun by this time.
-port::Task<Result<uint64_t>> begin_restored_era(ClusterAccess& access, uint64_t saved_era);
+// `saved_era` and than every era that a cluster has begun by this time. The revisions
+// that clients see of `keyspace`, or of all if it is empty, jump ahead with the era.
+port::Task<Result<uint64_t>> begin_restored_era(ClusterAccess& access, uint64_t saved_era,
+                                                std::string keyspace);
 // Locks that one holder keeps from others for long, among the first that are listed.
 port::Task<std::vector<admin::Finding>> find_stuck_locks(ClusterAccess& access);
 
