@@ -60,7 +60,7 @@ def lose_standbys(site: Site) -> None:
         frozen = [pid for node in standbys for pid in family_of(node)[2:]]
         send(frozen, signal.SIGSTOP)
         try:
-            await_finding(site, "commits")
+            await_finding(site, "commits that wait for a standby")
             assert "--copies 1" in await_finding(site, "has no standby")
             poll(lambda: ask(ledger.url, names) == ["*"], PATIENCE, "the star")
             site.run("sql", "set", "shop", "--copies", 1)

@@ -93,3 +93,10 @@ def test_so_does_a_missing_right(node, tmp_path, monkeypatch, rule, named):
     monkeypatch.setenv("ASTERIAS_PASSWORD", "secret")
     made = told(node, "backup", tmp_path, "--user", "nightly", code=CHECK_FAILED)
     assert made["incomplete_sql"] == [named]
+
+
+def test_the_rights_that_the_manual_names_are_enough(node, tmp_path, monkeypatch):
+    surely(node, "ACL", "SETUSER", "nightly", "on", ">secret", "role=reader", "+publish", "&sql/*")
+    monkeypatch.setenv("ASTERIAS_PASSWORD", "secret")
+    with primary(node, ANSWERS):
+        assert told(node, "backup", tmp_path, "--user", "nightly")["incomplete_sql"] == []
