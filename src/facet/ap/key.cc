@@ -111,6 +111,10 @@ bool Key::save(Open& open, bool is_tracked) {
     }
     count_element(open, now, change);
     if (!has_changed) return false;
+    // An expiry that was interrupted may have passed this place.
+    if (value && open.id < record_.expired_to && is_expired() &&
+        open.cell.written() <= head_.lapse())
+        record_.expired_to = {};
     if (value || open.had_value) to_show_[open.id] = {kind, std::move(value)};
     changed_[open.id] = std::move(now.state);
     return true;

@@ -108,6 +108,20 @@ TEST(WholeKey, Rule5AMergeDoesNotEndAKeyWhoseRenewalTheCopyHasMissed) {
         EXPECT_EQ(copy->say("HMGET h cart seen") + copy->say("PTTL h"), "[tea, 1]700");
 }
 
+TEST(WholeKey, Rule5AnInterruptedExpiryTakesElementsThatArriveMeanwhile) {
+    TestCopy copy(1), other(2);
+    for (int i = 0; i < 300; ++i)
+        copy.say("SADD s m" + std::to_string(i));
+    copy.say("PEXPIRE s 100");
+    copy.store.now_ms += 100;
+    const Order sweep{.verb = Verb::Sweep, .items = copy.list(Verb::Expired)};
+    ASSERT_EQ(copy.ask(sweep).stop, Stop::More);
+    other.say("SADD s a b c d e f g h");
+    copy.take_all_of(other);
+    copy.end_expired_keys();
+    EXPECT_EQ(copy.say("SCARD s"), "0");
+}
+
 TEST(WholeKey, Rule17TheCellsOfABackupKeepWhatWasWrittenBehindADeadline) {
     TestCopy owner(1), stand_in(2);
     say_all(owner, {"SADD s old", "PEXPIRE s 100", "SADD other old"});
