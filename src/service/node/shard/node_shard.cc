@@ -211,6 +211,10 @@ void NodeShard::on_peer_up(const rpc::Peer& peer, bool outgoing) {
     peers_.on_connected(peer.node);
     messages_.node_up(peer.node);
     commands_.announce_leads(peer.node);
+    // The router may be searching other nodes for these copies, and wait at one that stands still.
+    for (const catalogue::Keyspace& keyspace : catalogue_.known()->keyspaces)
+        for (const catalogue::RingCopy& copy : keyspace.ring.copies)
+            if (copy.node == peer.node) router_.on_leader(copy.group(), peer.node);
     context_.log.info("node " + to_string(peer.node) + " is connected");
 }
 
