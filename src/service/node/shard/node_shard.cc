@@ -21,6 +21,14 @@ pubsub::Options pubsub_options(const Identity& identity) {
     return options;
 }
 
+// When the way to a node changes, the router asks all nodes in turn for the groups of that node,
+// and may wait at one that stands still. The copy of a ring can only be on its own node.
+void route_copies_to(NodeId node, const catalogue::Catalogue& catalogue, router::Router& router) {
+    for (const catalogue::Keyspace& keyspace : catalogue.keyspaces)
+        for (const catalogue::RingCopy& copy : keyspace.ring.copies)
+            if (copy.node == node) router.on_leader(copy.group(), node);
+}
+
 }  // namespace
 
 NodeShard::NodeShard(port::Shard& shard, const Identity& identity, CataloguePtr catalogue,
@@ -206,15 +214,15 @@ void NodeShard::on_frame(const rpc::Peer& from, rpc::Frame frame) {
 }
 
 void NodeShard::on_peer_up(const rpc::Peer& peer, bool outgoing) {
-    if (outgoing && peer.lane == rpc::Lane::Relay) return peers_.on_relay_up(peer.node);
+    if (outgoing && peer.lane == rpc::Lane::Relay) {
+        peers_.on_relay_up(peer.node);
+        return route_copies_to(peer.node, *catalogue_.known(), router_);
+    }
     if (!outgoing || peer.lane != rpc::Lane::Normal) return;
     peers_.on_connected(peer.node);
     messages_.node_up(peer.node);
     commands_.announce_leads(peer.node);
-    // The router may be searching other nodes for these copies, and wait at one that stands still.
-    for (const catalogue::Keyspace& keyspace : catalogue_.known()->keyspaces)
-        for (const catalogue::RingCopy& copy : keyspace.ring.copies)
-            if (copy.node == peer.node) router_.on_leader(copy.group(), peer.node);
+    route_copies_to(peer.node, *catalogue_.known(), router_);
     context_.log.info("node " + to_string(peer.node) + " is connected");
 }
 
@@ -222,8 +230,9 @@ void NodeShard::on_peer_down(const rpc::Peer& peer, bool outgoing) {
     if (context_.closing) return;
     // The end of a relay says nothing about the direct connection.
     if (peer.lane == rpc::Lane::Relay) {
-        if (outgoing) peers_.on_relay_down(peer.node);
-        return;
+        if (!outgoing) return;
+        peers_.on_relay_down(peer.node);
+        return route_copies_to(peer.node, *catalogue_.known(), router_);
     }
     if (outgoing && peer.lane == rpc::Lane::Normal) {
         peers_.on_disconnected(peer.node);
