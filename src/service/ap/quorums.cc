@@ -418,10 +418,17 @@ std::shared_ptr<Quorums::Spread> Quorums::spread(Turn& turn, const Route& route,
     const bool has_changes = !report.items.empty();
     const Links::Sent merge =
         Links::prepare({.verb = Verb::Merge, .items = std::move(report.items)});
-    for (size_t i = 0; i < route.targets.size(); ++i) {
-        const auto count = [spread, is_owner = i < route.owners_up,
+    // An owner whose connection has just broken may be back before another one has answered.
+    Copies targets = route.targets;
+    if (has_changes && route.owners_up >= route.majority())
+        for (const RingCopy* owner : route.owners)
+            if (!is_among(targets, owner) && !is_among(turn.passed_over, owner) &&
+                (links_.awaits(owner) || links_.can_reach(owner)))
+                targets.push_back(owner);
+    for (size_t i = 0; i < targets.size(); ++i) {
+        const auto count = [spread, is_owner = is_among(route.owners, targets[i]),
                             stands_in = route.is_stand_in(i),
-                            is_next = is_among(next, route.targets[i])] {
+                            is_next = is_among(next, targets[i])] {
             spread->owners += is_owner;
             spread->stand_ins += stands_in;
             spread->next_owners += is_next;
@@ -431,7 +438,7 @@ std::shared_ptr<Quorums::Spread> Quorums::spread(Turn& turn, const Route& route,
             continue;
         }
         ++spread->unanswered;
-        links_.send(*route.targets[i], merge, deadline, [this, spread, count](const Heard& merged) {
+        links_.send(*targets[i], merge, deadline, [this, spread, count](const Heard& merged) {
             --spread->unanswered;
             spread->has_failure |= !merged.report;
             if (merged.report) count();
