@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 
 #include "service/ap/absences.h"
 #include "service/ap/placement.h"
@@ -10,7 +11,7 @@ namespace asterias::sim {
 namespace {
 
 constexpr size_t kApCounters = 16, kIncrementsMax = 31, kPlaces = 150, kCollections = 8;
-constexpr size_t kStoriesAtOnce = 12, kStorySteps = 20;
+constexpr size_t kStoriesAtOnce = 24, kStepsAtStart = 3;
 constexpr uint64_t kDeviation = 12;
 constexpr Duration kEqualWithin = seconds(30);
 
@@ -43,7 +44,7 @@ ApTrial::ApTrial(Cluster& cluster, const WorldSpec& world)
 
 void ApTrial::step() {
     if (is_connected()) break_connections();
-    continue_story();
+    continue_stories();
     const uint64_t drawn = prng_.below(100);
     if (drawn < 30) return increment();
     if (drawn < 75) return change_place();
@@ -90,12 +91,14 @@ void ApTrial::judge_quorum(uint32_t machine, Duration begun, const execute::Outc
 // ------------------------------------------------------------------------------- stories
 
 size_t ApTrial::begin_story() {
-    const auto quorums = static_cast<Quorums>(prng_.below(3));
+    const bool is_session = are_clocks_right_ && prng_.chance(0.5);
+    const auto quorums = is_session ? Quorums::Strict : static_cast<Quorums>(prng_.below(3));
     const KeyStory::Manner manner{
         .type = prng_.chance(0.5) ? KeyStory::Type::Hash : KeyStory::Type::Set,
-        .changes_type = quorums != Quorums::Any && prng_.chance(0.4),
+        .changes_type = !is_session && quorums != Quorums::Any && prng_.chance(0.4),
         .has_near_deadlines = prng_.chance(are_clocks_right_ ? 0.7 : 0.2),
-        .deletes = prng_.chance(0.5)};
+        .deletes = prng_.chance(0.5),
+        .is_session = is_session};
     stories_.push_back({KeyStory(manner), quorums});
     return stories_.size() - 1;
 }
@@ -151,24 +154,37 @@ std::string ApTrial::answer_in(const kv::Reply& reply) {
     return text;
 }
 
-void ApTrial::continue_story() {
+void ApTrial::continue_stories() {
+    // Clients have waited for a node that starts, and are quicker than its hints.
+    const std::vector<uint32_t> before = std::exchange(were_running_, running());
+    for (const uint32_t machine : were_running_)
+        if (std::ranges::count(before, machine) == 0)
+            for (const size_t story : told_)
+                continue_story(story, machine, kStepsAtStart);
     size_t& told = told_[prng_.below(told_.size())];
-    if (stories_[told].key.steps.size() == kStorySteps) told = begin_story();
-    ToldKey& story = stories_[told];
-    if (now() < story.busy_until) return;
+    if (stories_[told].key.is_over()) told = begin_story();
+    continue_story(told, any_running(), 1);
+}
+
+void ApTrial::continue_story(size_t number, uint32_t machine, size_t steps) {
+    ToldKey& story = stories_[number];
+    if (now() < story.busy_until || !cluster_.ready({machine})) return;
     if (story.quorums != Quorums::Any) story.busy_until = now() + seconds(6);
-    const auto quorums =
-        story.quorums == Quorums::Any ? static_cast<Quorums>(prng_.below(3)) : story.quorums;
+    const auto quorums = story.key.is_renewed_session()  ? Quorums::Any
+                         : story.quorums == Quorums::Any ? static_cast<Quorums>(prng_.below(3))
+                                                         : story.quorums;
     dial::Choice choice;
     if (quorums == Quorums::Strict) choice.is_strict = true;
     if (quorums == Quorums::Any) choice.reads = choice.writes = 1;
     const size_t at = story.key.draw(prng_, wall_ms());
     story.key.steps[at].has_majority =
         is_connected() || (quorums == Quorums::Strict && !loses_nodes());
-    const uint32_t machine = any_running();
-    ask(machine, command_of(told, story.key.steps[at]), execute::Wish{choice},
-        [this, number = told, at, quorums, machine, begun = now()](const auto& outcome, Fate fate) {
+    ask(machine, command_of(number, story.key.steps[at]), execute::Wish{choice},
+        [this, number, at, quorums, machine, steps, begun = now()](const auto& outcome, Fate fate) {
             stories_[number].busy_until = now() + milliseconds(2);
+            if (World& world = cluster_.world(); steps > 1)
+                world.call_at(world.now() + milliseconds(2),
+                              [=, this] { continue_story(number, machine, steps - 1); });
             KeyStory::Step& step = stories_[number].key.steps[at];
             judge_quorum(machine, begun, outcome, fate);
             const bool may_be_lost = loses_nodes() && outcome.evidence.copies < 2;

@@ -58,7 +58,9 @@ private:
     void break_connections();
     void judge_quorum(uint32_t machine, Duration begun, const execute::Outcome& outcome, Fate fate);
     size_t begin_story();
-    void continue_story();
+    void continue_stories();
+    // So many steps, each at once after the reply to the one before.
+    void continue_story(size_t number, uint32_t machine, size_t steps);
     static kv::Command command_of(size_t story, const KeyStory::Step& step);
     static std::string answer_in(const kv::Reply& reply);
     int64_t wall_ms() const { return (now() + wall_offset_) / milliseconds(1); }
@@ -80,6 +82,7 @@ private:
     uint64_t own_writes_ = 0;
     std::vector<ToldKey> stories_;
     std::vector<size_t> told_;  // the stories that go on
+    std::vector<uint32_t> were_running_;
     Duration wall_offset_{}, next_break_{};
     bool are_clocks_right_ = true;
 };

@@ -120,6 +120,16 @@ size_t KeyStory::draw(Prng& prng, int64_t now_ms) {
         step.deadline_ms = manner_.has_near_deadlines && prng.chance(0.6)
                                ? now_ms + static_cast<int64_t>(prng.between(200, 2500))
                                : kFarMs + static_cast<int64_t>(steps.size());
+    if (manner_.is_session) {
+        const size_t at = steps.size();
+        step = {.verb = at == 1 || at == 2 ? Verb::Expire : Verb::Add,
+                .type = manner_.type,
+                .element = at,
+                .deadline_ms = at == 1   ? now_ms + 1500
+                               : at == 2 ? kFarMs
+                                         : 0,
+                .begun_ms = now_ms};
+    }
     guess_.run(step);
     steps.push_back(step);
     return steps.size() - 1;

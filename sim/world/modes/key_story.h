@@ -61,10 +61,14 @@ public:
     struct Manner {
         Type type = Type::Hash;
         bool changes_type = false, has_near_deadlines = false, deletes = false;
+        // It gets an element and a near deadline, which is renewed. Then it only gets elements.
+        bool is_session = false;
     };
 
     explicit KeyStory(Manner manner) : manner_(manner) {}
 
+    bool is_over() const { return steps.size() >= (manner_.is_session ? 8 : 20); }
+    bool is_renewed_session() const { return manner_.is_session && steps.size() >= 3; }
     // Appends a step, and returns its number.
     size_t draw(Prng& prng, int64_t now_ms);
     // The two reads by which it is judged, after all copies have become equal.
