@@ -168,7 +168,7 @@ TEST_F(Consumers, ARecoveryFencesProducersAndAbortsTheirTransactions) {
     const Writer next = begin_epoch();
     EXPECT_GT(next.producer.id, writer.producer.id);
     EXPECT_FALSE(call(ReadDecided{"x"}).value().decisions.at(0).commits);
-    EXPECT_EQ(refusal(Decide{writer, true}), Refusal::FencedProducer);
+    EXPECT_EQ(refusal(Decide{writer, true}), Refusal::UnknownProducer);
 }
 
 TEST_F(Consumers, AProducerIdIsNotGivenAgainAfterTheStoreIsLost) {
