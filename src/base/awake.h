@@ -1,5 +1,5 @@
 // base/awake.h: time that leaves out standstills, such as a stopped process or a suspended machine.
-// Nobody can renew a lease at a node that stands still, so leases are timed by it
+// No client can renew a lease at a node that stands still, so leases are timed by it
 // (docs/internals/adr/0041-locks.md).
 // 1. The owner knows when it will next look at the time. If that look comes more than kLateMost too
 //    late, the node has stood still, and only kLateMost of the time since the last look counts.
