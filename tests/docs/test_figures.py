@@ -1,4 +1,4 @@
-"""`./dev bench --write` replaces all figures by those of one run."""
+"""`./dev bench --write` replaces all figures by those of one run, and the README repeats some."""
 import re
 import shutil
 import sys
@@ -13,6 +13,7 @@ import chart  # noqa: E402
 import pages  # noqa: E402
 
 WRITES = ["writes/s, 64 clients, against etcd", "2,000", "1,000", "2.00"]
+PUTS = ["gRPC puts/s, 64 clients", "4,000", "1,000", "4.0"]
 
 
 def test_no_figure_of_an_earlier_run_stays(tmp_path):
@@ -20,14 +21,15 @@ def test_no_figure_of_an_earlier_run_stays(tmp_path):
     for name in ("README.md", "docs/performance.md"):
         shutil.copy(ROOT / name, tmp_path / name)
     run = pages.describe_run(ROOT, str(tmp_path), "--runs 3 --seconds 1.5")
-    pages.write_pages(tmp_path, run, {"etcd": [WRITES]})
+    pages.write_pages(tmp_path, run, {"coordination": [PUTS]})
 
     def rows(name):
         lines = (tmp_path / name).read_text(encoding="utf-8").splitlines()
-        return [line for line in lines if re.fullmatch(r"\|.*\| [≥≤ ]*[\d.]+[ |]+", line)]
+        figure = r"\|.*\| [≥≤ ]*[\d.]+(, missed)?[ |]+"
+        return [line for line in lines if re.fullmatch(figure, line)]
 
-    assert rows("README.md") == [pages.line_of(WRITES)]
-    assert rows("docs/performance.md") == [pages.line_of([*WRITES, "≥ 5"])]
+    assert rows("README.md") == [pages.line_of(PUTS)]
+    assert rows("docs/performance.md") == [pages.line_of([*PUTS, "≥ 3"])]
     page = (tmp_path / "docs/performance.md").read_text(encoding="utf-8")
     assert "`--runs 3 --seconds 1.5`" in page
     assert "This run did not measure these rows." in page
@@ -55,3 +57,16 @@ def test_the_chart_leaves_out_no_group_and_no_aim():
             marks = [aims.mark_of(group, row) for row in pages.FIGURE.findall(block[0])]
             shown = {mark.row for mark in marks if mark and f">{mark.label}<" in drawn}
             assert shown == {mark.row for mark in aims.MARKS[group]}, group
+
+
+def test_the_readme_has_a_measured_row_for_each_replaced_system():
+    readme = (ROOT / "README.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/performance.md").read_text(encoding="utf-8")
+    replaced = re.findall(r"^\| \[(.+?)\]", readme.partition("| you run now")[2], re.M)
+    # A heading within the table has no blank behind its bar, so `--write` leaves it alone.
+    figures = pages.FIGURES.findall(readme)[0]
+    shown = re.findall(r"^\|\*\*(.+?)\*\*.*\n((?:\| .*\n)*)", figures, re.M)
+    assert {system for system, _ in shown} == {"MinIO" if s == "S3" else s for s in replaced}
+    for system, rows in shown:
+        assert rows, system
+        assert [row for row in rows.splitlines() if f"\n{row}" not in page] == []

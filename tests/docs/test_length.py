@@ -9,7 +9,7 @@ from _cluster import ROOT
 
 PAGE_WORDS_MAX = 3_000
 TABLE_PAGES = ("docs/reference/limits.md", "docs/map.md")  # a row for each limit or concept
-README_WORDS_MAX = 1_100
+README_WORDS_MAX = 1_400
 NOT_FOR_USERS = ("docs/internals/", "docs/next.md")
 
 GENERATED = {
