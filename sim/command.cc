@@ -38,7 +38,7 @@ std::string footer(const std::string& program) {
            "Built-in scenarios: " +
            names +
            ".\n"
-           "Exit code 0: passed. 1: a seed failed, or a minimum was missed. 2: wrong use.\n"
+           "Exit code 0: passed. 1: a seed failed, or a minimum was missed. 2: usage error.\n"
            "Examples:\n  " +
            program + " --scenario crash --seeds 20\n  " + program +
            " --scenario swarm --show > mine.txt; " + program + " --scenario mine.txt\n  " +

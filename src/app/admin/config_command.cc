@@ -98,29 +98,29 @@ AdminCommand config_command() {
     const Parameter name{
         .name = "name", .help = "Name of the setting", .position = "name", .required = true};
     const Parameter value{.name = "value", .help = "Its value", .position = "value"};
-    return {
-        .name = "config",
-        .help = "Show and change the settings for all nodes",
-        .operations = {
-            {.name = "set",
-             .help = "Store a setting for all nodes; a flag, variable or file of a node still wins",
-             .footer = "Example: asterias config set replace-after 30min",
-             .changes = true,
-             .parameters = {name, value},
-             .handler = change_setting,
-             .run = run_settings},
-            {.name = "unset",
-             .help = "Take a setting for all nodes back",
-             .footer = "Example: asterias config unset replace-after",
-             .changes = true,
-             .parameters = {name},
-             .handler = change_setting,
-             .run = run_settings},
-            {.name = "list",
-             .help = "List the settings for all nodes, and the nodes that do not use them",
-             .footer = "Example: asterias config list",
-             .handler = list_settings,
-             .run = run_settings}}};
+    return {.name = "config",
+            .help = "Show and change the settings for all nodes",
+            .operations = {
+                {.name = "set",
+                 .help = "Store a setting for all nodes; a node's own flag, variable or file "
+                         "overrides it",
+                 .footer = "Example: asterias config set replace-after 30min",
+                 .changes = true,
+                 .parameters = {name, value},
+                 .handler = change_setting,
+                 .run = run_settings},
+                {.name = "unset",
+                 .help = "Remove a setting that is stored for all nodes",
+                 .footer = "Example: asterias config unset replace-after",
+                 .changes = true,
+                 .parameters = {name},
+                 .handler = change_setting,
+                 .run = run_settings},
+                {.name = "list",
+                 .help = "List the settings for all nodes, and the nodes that do not use them",
+                 .footer = "Example: asterias config list",
+                 .handler = list_settings,
+                 .run = run_settings}}};
 }
 
 }  // namespace asterias::app

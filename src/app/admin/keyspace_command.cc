@@ -307,18 +307,20 @@ std::vector<Parameter> with_terms(std::vector<Parameter> parameters) {
     parameters.insert(
         parameters.end(),
         {{.name = "consistency",
-          .help = "What its clients get unless they choose, such as age=2s or r=1,w=1; default "
-                  "forgets what was set"},
+          .help = "Consistency for clients that choose none, such as age=2s or r=1,w=1; the "
+                  "value default removes the setting"},
          {.name = "conflicts",
-          .help = "Mode ap: a string keeps the latest of concurrent writes, or all as siblings",
+          .help = "In mode ap: whether a string keeps the latest of concurrent writes, or all of "
+                  "them as siblings",
           .choices = {"latest", "siblings"}},
          {.name = "unsynced_max",
-          .help = "Mode ap: number of writes that a copy takes while another owner lacks them, or "
-                  "0 for no limit"},
+          .help = "In mode ap: number of writes that a replica accepts while another owner lacks "
+                  "them, or 0 for no limit"},
          {.name = "lag_max",
-          .help = "Mode async: how far the backups may be behind, from 10ms to 1h; 1s unless set"},
+          .help = "In mode async: how far the backups may lag, from 10ms to 1h; by default, 1s"},
          {.name = "without",
-          .help = "Mode sync: nodes whose copies writes do not wait for, such as 3, or none"}});
+          .help = "In mode sync: nodes whose replicas a write does not wait for, such as 3, or "
+                  "none"}});
     return parameters;
 }
 
@@ -341,53 +343,59 @@ AdminCommand keyspace_command() {
     using Type = Parameter::Type;
     const Parameter partitions{
         .name = "partitions",
-        .help = "Number of groups that share its keys, or auto to follow its size and load"};
+        .help =
+            "Number of partitions, each served by its own group, or auto to adapt to size "
+            "and load"};
     std::vector<Parameter> create{
         {.name = "mode",
-         .help = "What it does when the network is cut; cp unless set",
+         .help = "How the keyspace is replicated, and how it behaves when the network is split; "
+                 "by default, cp",
          .choices = {"cp", "ap", "sync", "async"}},
         partitions,
         {.name = "copies",
          .type = Type::Number,
-         .help = "Number of nodes that hold it; by default 3, or all nodes if there are fewer",
+         .help = "Number of replicas; by default 3, or the number of nodes if there are fewer",
          .most = catalogue::kCopiesMax},
         {.name = "on",
-         .help = "Numbers of the nodes that hold it, such as 1,2,3; by default those with the "
-                 "fewest copies"},
+         .help = "Numbers of the nodes that hold the replicas, such as 1,2,3; by default, the "
+                 "nodes with the fewest replicas"},
         {.name = "move",
          .type = Type::Flag,
-         .help = "Move its keys that `default` holds, while they are served"}};
-    std::vector<Parameter> drop{{.name = "force",
-                                 .type = Type::Flag,
-                                 .help = "Drop it even if it holds keys; this deletes them"}};
+         .help = "Move existing keys with this prefix out of `default`, while they remain "
+                 "available"}};
+    std::vector<Parameter> drop{
+        {.name = "force",
+         .type = Type::Flag,
+         .help = "Drop the keyspace even if it holds keys; this deletes them"}};
     std::vector<Parameter> set{
         partitions,
         {.name = "copies",
-         .help = "Number of nodes that hold it, or auto for 3 as soon as there are three nodes",
+         .help = "Number of replicas, or auto for 3 as soon as there are three nodes",
          .choices = {"auto", "1", "2", "3", "4", "5", "6", "7"}},
         {.name = "bytes_max",
          .type = Type::Size,
-         .help = "Maximum size of its keys and values, such as 2GiB, or 0 for no limit; beyond "
+         .help = "Maximum size of the keys and values, such as 2GiB, or 0 for no limit; above "
                  "it, writes are refused"},
         {.name = "evict",
          .type = Type::Switch,
-         .help = "Beyond the maximum, delete the keys that were used longest ago instead",
-         .off_help = "Beyond the maximum, refuse writes again"},
+         .help = "Above the maximum size, delete the least recently used keys instead of "
+                 "refusing writes",
+         .off_help = "Above the maximum size, refuse writes instead of deleting keys"},
         {.name = "history",
          .help =
-             "How long the feed keeps the changes of its keys: a time such as 1h, on for 10min, "
-             "or off"},
+             "How long the change feed keeps the changes of the keys: a time such as 1h, on for "
+             "10min, or off"},
         {.name = "history_bytes",
          .type = Type::Size,
-         .help = "Maximum size of these changes; 64MiB unless set"},
+         .help = "Maximum size of the history; by default, 64MiB"},
         {.name = "mode", .help = "Refused, because the mode is chosen by keyspace create"},
         {.name = "dry_run",
          .type = Type::Flag,
-         .help = "Change nothing, and tell how much would be copied",
+         .help = "Change nothing, and report how much would be copied",
          .local = true}};
     return {
         .name = "keyspace",
-        .help = "List, create and drop keyspaces while the cluster serves",
+        .help = "List, create and drop keyspaces in a running cluster",
         .rights = Rights::HttpOpen,
         .operations = {
             {.name = "list",
@@ -396,7 +404,7 @@ AdminCommand keyspace_command() {
              .handler = list_keyspaces,
              .print = print_keyspaces},
             {.name = "describe",
-             .help = "Show what a keyspace promises, its partitions, and its hottest keys",
+             .help = "Show the guarantees, the partitions and the hottest keys of a keyspace",
              .footer = "Example: asterias keyspace describe cart",
              .tells_users_more = true,
              .parameters = {keyspace_name_parameter()},
@@ -415,7 +423,7 @@ AdminCommand keyspace_command() {
                 "Drop a keyspace and return its prefix to `default`; refused while it holds keys",
                 "cart", std::move(drop)),
             keyspace_change("set",
-                            "Change the copies, partitions, size limit, history or consistency",
+                            "Change the replicas, partitions, size limit, history or consistency",
                             "cart --bytes-max 2GiB --evict", with_terms(std::move(set))),
             {.name = "restored",
              .help = "End all leases and fencing tokens; a step of asterias restore",

@@ -214,10 +214,11 @@ AdminCommand node_command() {
     const std::vector<Parameter> emptying{
         {.name = "force",
          .type = Type::Flag,
-         .help = "Do it even if keyspaces are left with fewer copies, or have to wait for a node"},
+         .help = "Proceed even if keyspaces are left with fewer replicas, or have to wait for a "
+                 "node"},
         no_wait_parameter("Do not wait until the node is empty"),
-        timeout_parameter("0",
-                          "Seconds to wait, or 0 for no limit; the order continues after that")};
+        timeout_parameter(
+            "0", "Seconds to wait, or 0 for no limit; the operation continues after that")};
     const std::vector<Parameter> moving{
         {.name = "to",
          .help = "HOST, or HOST:PEER_PORT if the port changes",
@@ -225,10 +226,10 @@ AdminCommand node_command() {
          .required = true},
         {.name = "force",
          .type = Type::Flag,
-         .help = "Do it although the node is still up at its old address"}};
+         .help = "Proceed although the node is still up at its old address"}};
     return {
         .name = "node",
-        .help = "List, drain, remove and move nodes while the cluster serves",
+        .help = "List, drain, remove and move the nodes of a running cluster",
         .footer = "To add a node, start it on an empty directory: asterias serve --join HOST",
         .operations = {
             {.name = "list",
@@ -236,12 +237,14 @@ AdminCommand node_command() {
              .footer = "Example: asterias node list",
              .handler = list_nodes,
              .print = print_nodes},
-            node_change("drain", "Move all copies off a node; it stays in the cluster", "3",
+            node_change("drain", "Move all replicas off a node, which stays in the cluster", "3",
                         emptying),
-            node_change("remove", "Drain a node, up or dead, and remove it for good", "3",
+            node_change("remove",
+                        "Drain a node, whether it is up or down, and remove it permanently", "3",
                         emptying),
-            node_change("cancel", "Stop draining or removing a node, so that it takes copies again",
-                        "3", {}),
+            node_change("cancel",
+                        "Stop draining or removing a node, so that it receives replicas again", "3",
+                        {}),
             node_change("move",
                         "Give a stopped node a new address, at which it then starts with its data",
                         "3 10.0.0.13", moving)}};

@@ -233,28 +233,28 @@ AdminCommand recover_command() {
                             .type = Parameter::Type::Flag,
                             .help = "Only show what would be done, and what may be missing",
                             .local = true};
-    return {
-        .name = "recover",
-        .help = "Go on with the nodes that are left after a majority was lost for good",
-        .footer = "Example: asterias recover --dry-run",
-        .patience = seconds(60),
-        .parameters = {{.name = "stopped",
-                        .help = "Confirm without a prompt that these nodes are stopped for good, "
-                                "such as 2,3"},
-                       {.name = "empty",
-                        .help = "Keyspaces that go on without their keys if no copy survives, "
-                                "separated by commas"}},
-        .operations = {
-            {.parameters = {dry_run,
-                            timeout_parameter(
-                                "600", "Seconds to wait; the recovery continues after that")},
-             .handler = answer_recover,
-             .run = run_recover},
-            {.name = "apply",
-             .help = "Carry out the plan that a GET shows",
-             .changes = true,
-             .http_only = true,
-             .handler = answer_recover}}};
+    return {.name = "recover",
+            .help = "Continue with the remaining nodes after a majority is permanently lost",
+            .footer = "Example: asterias recover --dry-run",
+            .patience = seconds(60),
+            .parameters =
+                {{.name = "stopped",
+                  .help = "Confirm without a prompt that these nodes are permanently stopped, such "
+                          "as 2,3"},
+                 {.name = "empty",
+                  .help = "Keyspaces that continue empty if no replica survives, separated by "
+                          "commas"}},
+            .operations = {
+                {.parameters = {dry_run,
+                                timeout_parameter(
+                                    "600", "Seconds to wait; the recovery continues after that")},
+                 .handler = answer_recover,
+                 .run = run_recover},
+                {.name = "apply",
+                 .help = "Carry out the plan that a GET shows",
+                 .changes = true,
+                 .http_only = true,
+                 .handler = answer_recover}}};
 }
 
 }  // namespace asterias::app

@@ -262,8 +262,8 @@ Operation replica_change(const std::string& name, const char* help, const char* 
             parameters.begin(),
             {.name = "force",
              .type = Parameter::Type::Flag,
-             .help = "Allow a change that leaves fewer copies than the keyspace should have, or "
-                     "whose new node is not up"});
+             .help = "Allow a change that leaves fewer replicas than the keyspace should have, "
+                     "or whose new node is not up"});
     return {.name = name,
             .help = help,
             .footer = "Example: asterias replica " + name + " --keyspace orders " + example,
@@ -274,25 +274,23 @@ Operation replica_change(const std::string& name, const char* help, const char* 
 }
 
 constexpr const char* kReplicaFooter =
-    "A change is complete when it is committed. While a copy catches up, its progress is "
+    "A change is complete when it is committed. While a replica catches up, its progress is "
     "shown.\n"
-    "Ctrl-C and --timeout end the waiting, not the change. To take back an add, use remove.\n"
-    "\n"
+    "Ctrl-C and --timeout end the waiting, not the change. To undo an add, use remove.\n\n"
     "These changes are refused with exit code 5, and the error says what to do instead:\n"
-    "- a change that would leave no full copy, or no live majority\n"
-    "- without --force: removing a live copy, if fewer remain than the keyspace began with\n"
-    "  (a copy whose node is down can be removed without --force)\n"
-    "- without --force: a new copy on a node that is not up\n"
-    "\n"
-    "Exit code 1: another change is under way.\n"
-    "Exit code 4: list could not ask about some keyspaces.";
+    "- a change that would leave no full replica, or no live majority\n"
+    "- without --force: removing a live replica, if fewer remain than the keyspace began with\n"
+    "  (a replica whose node is down can be removed without --force)\n"
+    "- without --force: a new replica on a node that is not up\n\n"
+    "Exit code 1: another change is in progress.\n"
+    "Exit code 4: list could not get the state of some keyspaces.";
 
 }  // namespace
 
 AdminCommand replica_command() {
     return {
         .name = "replica",
-        .help = "Show and change which nodes hold a keyspace, while it serves",
+        .help = "Show and change which nodes hold the replicas of a keyspace",
         .footer = kReplicaFooter,
         .rights = Rights::HttpOpen,
         .parameters = {{.name = "keyspace",
@@ -300,23 +298,24 @@ AdminCommand replica_command() {
                         .required = true}},
         .operations = {
             {.name = "list",
-             .help = "List the copies of each keyspace, and how far each has caught up",
+             .help = "List the replicas of each keyspace, and how far each has caught up",
              .footer = "Example: asterias replica list --keyspace orders",
              .handler = answer_replica,
              .print = print_replicas,
              .exit_code = replicas_exit_code},
-            replica_change("add", "Add a copy on another node; it votes when it has caught up",
+            replica_change("add", "Add a replica on another node; it votes when it has caught up",
                            "--node 4",
                            {node_parameter("node", "Number of the node"),
                             {.name = "witness",
                              .type = Parameter::Type::Flag,
                              .help = "Add a witness, which votes and holds no data"}}),
-            replica_change("remove", "Remove the copy of a node", "--node 3",
+            replica_change("remove", "Remove the replica on a node", "--node 3",
                            {node_parameter("node", "Number of the node")}),
-            replica_change("replace", "Move a copy from one node to another, in one step",
-                           "--from 3 --node 4",
-                           {node_parameter("node", "Number of the node that receives the copy"),
-                            node_parameter("from", "Number of the node that gives up its copy")}),
+            replica_change(
+                "replace", "Move a replica from one node to another, in one step",
+                "--from 3 --node 4",
+                {node_parameter("node", "Number of the node that receives the replica"),
+                 node_parameter("from", "Number of the node that gives up its replica")}),
             replica_change(
                 "transfer", "Transfer the leadership to another node", "--node 2",
                 {node_parameter("node", "Number of the new leader; by default, the best other node",

@@ -37,11 +37,12 @@ void print_transactions(const json::Value& reply, const Arguments&) {
 
 AdminCommand transaction_command() {
     return {.name = "transaction",
-            .help = "Show the transactions over keyspaces and partitions that are in doubt",
+            .help = "Show the transactions across keyspaces and partitions that are in doubt",
             .route = "/v1/transactions",
             .operations = {
                 {.name = "list",
-                 .help = "List them, with the keys that they lock and the group that they wait for",
+                 .help = "List the transactions in doubt, with the keys that they lock and the "
+                         "group that they wait for",
                  .footer = "Example: asterias transaction list",
                  .handler = answer_transactions,
                  .print = print_transactions}}};

@@ -39,14 +39,15 @@ void print_versions(const json::Value& reply, const Arguments&) {
 AdminCommand upgrade_command() {
     return {
         .name = "upgrade",
-        .help = "Show whether the formats of a new version are in use, and release them",
+        .help = "Show whether the data formats of a new version are in use, and enable them",
         .footer = "Example: asterias upgrade",
         .rights = Rights::HttpOpen,
         .patience = seconds(30),
         .operations = {
             {.handler = answer_upgrade, .print = print_versions},
             {.name = "finalize",
-             .help = "Use all formats of this version; an earlier version cannot be started then",
+             .help = "Enable all formats of this version; after that, an earlier version cannot "
+                     "be started",
              .footer = "Example: asterias upgrade finalize",
              .changes = true,
              .handler = answer_upgrade,

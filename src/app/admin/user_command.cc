@@ -319,22 +319,25 @@ std::vector<Parameter> user_parameters(std::vector<Parameter> more) {
     std::vector<Parameter> all{
         name_parameter(),
         {.name = "role",
-         .help = "Its roles, with commas: admin, writer, reader, observer, or a stored one",
+         .help = "Roles of the user, separated by commas: admin, writer, reader, observer, or a "
+                 "stored role",
          .local = true},
         {.name = "keys",
-         .help = "Narrow the roles to the keys and channels that match these patterns, with commas",
+         .help = "Limit the roles to the keys and channels that match these patterns, separated "
+                 "by commas",
          .local = true},
-        rules_parameter("Further rules, as ACL SETUSER takes them"),
+        rules_parameter("Further rules, in the syntax of ACL SETUSER"),
         {.name = "subject",
          .help = "Subject of a client certificate that logs in as this user, such as /CN=shop",
          .local = true},
         {.name = "connections_max",
          .type = Type::Number,
-         .help = "Its connections to each node, or 0 for no limit",
+         .help = "Maximum number of the user's connections to each node, or 0 for no limit",
          .local = true},
         {.name = "commands_per_second",
          .type = Type::Number,
-         .help = "Its commands per second on each node, or 0 for no limit",
+         .help = "Maximum number of the user's commands per second on each node, or 0 for no "
+                 "limit",
          .local = true}};
     all.insert(all.end(), more.begin(), more.end());
     return all;
@@ -355,56 +358,60 @@ Operation user_change(const char* name, const char* help, const char* example,
 }  // namespace
 
 AdminCommand user_command() {
-    const Parameter no_password{.name = "no_password",
-                                .type = Type::Flag,
-                                .help = "Read no password; only tokens and certificates log in",
-                                .local = true};
-    const Parameter new_password{.name = "new_password",
-                                 .type = Type::Flag,
-                                 .help = "Replace its passwords by one from standard input",
-                                 .local = true};
+    const Parameter no_password{
+        .name = "no_password",
+        .type = Type::Flag,
+        .help = "Set no password; the user can log in only with a token or a certificate",
+        .local = true};
+    const Parameter new_password{
+        .name = "new_password",
+        .type = Type::Flag,
+        .help = "Replace the user's passwords with one from standard input",
+        .local = true};
     const Parameter login{.name = "login",
                           .type = Type::Switch,
-                          .help = "Turn the user on",
-                          .off_help = "Turn the user off, and end its connections",
+                          .help = "Enable the user",
+                          .off_help = "Disable the user, and close its connections",
                           .local = true};
     const Parameter file{
         .name = "file", .help = "ACL file", .position = "file", .required = true, .local = true};
     return {
         .name = "user",
-        .help = "Users, roles and tokens",
+        .help = "Manage users, roles and tokens",
         .rights = Rights::Users,
         .patience = seconds(120),
         .operations = {
             user_change("add", "Store a new user; its password is read from standard input",
                         "add shop --role writer --keys 'shop:*'", user_parameters({no_password}),
                         run_change),
-            user_change("set", "Change a user; the change holds at once on all nodes",
+            user_change("set", "Change a user; the change applies at once on all nodes",
                         "set shop --commands-per-second 5000",
                         user_parameters({new_password, login}), run_change),
-            user_change("remove", "Remove a user, and end its connections on all nodes",
+            user_change("remove", "Remove a user, and close its connections on all nodes",
                         "remove shop", {name_parameter()}),
             {.name = "list",
              .help = "List the users and roles",
              .footer = "Example: asterias user list",
              .handler = list_users,
              .print = print_users},
-            user_change("token", "Make a token that logs in as a user, or revoke one",
+            user_change("token", "Create or revoke a token that logs in as a user",
                         "token shop --expires 30d",
                         {name_parameter(),
-                         {.name = "expires", .help = "Its life, such as 12h or 30d; else for ever"},
-                         {.name = "revoke", .help = "Revoke this token, or the one with this id"}}),
-            user_change("key", "Make an access key with which a user signs for S3, or revoke one",
+                         {.name = "expires",
+                          .help = "Lifetime, such as 12h or 30d; by default, there is no expiry"},
+                         {.name = "revoke", .help = "Revoke this token, or the one with this ID"}}),
+            user_change("key", "Create or revoke an access key with which a user signs S3 requests",
                         "key shop --expires 30d",
                         {name_parameter(),
-                         {.name = "expires", .help = "Its life, such as 12h or 30d; else for ever"},
-                         {.name = "revoke", .help = "Revoke the key with this id"}}),
+                         {.name = "expires",
+                          .help = "Lifetime, such as 12h or 30d; by default, there is no expiry"},
+                         {.name = "revoke", .help = "Revoke the key with this ID"}}),
             user_change("role", "Store a role, or remove it",
                         "role billing --rules '%R~orders:* ~bills:* +@read +@write'",
                         {name_parameter("Name of the role"),
-                         rules_parameter("Its rules about commands, keys and channels"),
+                         rules_parameter("Rules of the role for commands, keys and channels"),
                          {.name = "remove", .type = Type::Flag, .help = "Remove the role"}}),
-            user_change("import", "Store the users of an ACL file of Redis; others stay",
+            user_change("import", "Import the users of a Redis ACL file; other users are kept",
                         "import users.acl",
                         {file,
                          {.name = "rules",

@@ -150,12 +150,12 @@ std::vector<Parameter> verify_parameters(bool local) {
              .local = local},
             {.name = "report_only",
              .type = Parameter::Type::Flag,
-             .help = "Report faulty copies, and do not repair them",
+             .help = "Report faulty replicas, and do not repair them",
              .local = local},
             {.name = "rate",
              .type = Parameter::Type::Size,
-             .help = "Bytes per second that each copy reads, or 0 for no limit; by default, the "
-                     "setting scrub-rate",
+             .help = "Bytes per second that each replica reads, or 0 for no limit; by default, "
+                     "the setting scrub-rate",
              .local = local}};
 }
 
@@ -163,16 +163,18 @@ std::vector<Parameter> verify_parameters(bool local) {
 
 AdminCommand verify_command() {
     std::vector<Parameter> to_follow = verify_parameters(true);
-    to_follow.push_back({.name = "id",
-                         .type = Parameter::Type::Number,
-                         .help = "Follow the verification with this id, and start none"});
     to_follow.push_back(
-        timeout_parameter("0", "Seconds to wait, or 0 for no limit; the verification continues"));
+        {.name = "id",
+         .type = Parameter::Type::Number,
+         .help = "Follow the verification with this ID instead of starting a new one"});
+    to_follow.push_back(timeout_parameter(
+        "0", "Seconds to wait, or 0 for no limit; the verification continues after that"));
     return {.name = "verify",
-            .help = "Compare the copies of keyspaces now, and make faulty ones anew",
+            .help = "Compare the replicas of keyspaces now, and rebuild faulty replicas",
             .footer =
-                "A copy is made anew only if a majority of the copies is healthy and equal.\n"
-                "Exit code 0 if all copies are equal in the end. Exit code 4 if a copy is still\n"
+                "A replica is rebuilt only if a majority of the replicas is healthy and equal.\n"
+                "Exit code 0 if all replicas are equal in the end. Exit code 4 if a replica is "
+                "still\n"
                 "faulty or could not be compared, or if a file lacks chunks.\n"
                 "Example: asterias verify orders --report-only",
             .operations = {{.parameters = std::move(to_follow),
@@ -186,7 +188,7 @@ AdminCommand verify_command() {
                             .handler = answer_verify_start,
                             .print = print_verify_start},
                            {.name = "cancel",
-                            .help = "End the verifications that a node runs; repairs continue",
+                            .help = "Cancel the verifications that a node runs; repairs continue",
                             .footer = "Example: asterias verify cancel",
                             .changes = true,
                             .handler = answer_verify_cancel}}};

@@ -44,7 +44,7 @@ int diagnosis_exit_code(const json::Value& reply) {
 AdminCommand why_command() {
     return {
         .name = "why",
-        .help = "Ask all nodes what is wrong, and show why and what to do next",
+        .help = "Ask all nodes what is wrong, and show the cause and the next step",
         .footer =
             "Exit code 0 if all is well, even if there is advice. Exit code 4 if something "
             "is wrong.\n"

@@ -309,30 +309,32 @@ std::string document() {
     std::string out =
         "# Configuration\n"
         "\n"
-        "`asterias config --markdown` prints this page; a test compares the two. Each row is a\n"
-        "key of the TOML file that `asterias serve --config FILE` reads, a flag (`resp-port`:\n"
-        "`--resp-port`) and an environment variable (`ASTERIAS_RESP_PORT`). A flag overrides the\n"
-        "environment, the environment overrides the file, and the file overrides the default.\n"
+        "This page lists the settings of a node. You can give each setting as a key in the TOML\n"
+        "file that `asterias serve --config FILE` reads (`resp-port`), as a flag (`--resp-port`)\n"
+        "or as an environment variable (`ASTERIAS_RESP_PORT`). A flag overrides the environment,\n"
+        "the environment overrides the file, and the file overrides the default.\n"
+        "`asterias config --markdown` prints this page.\n"
         "\n"
-        "- `asterias config set NAME VALUE` stores a value in the cluster, in the place of the\n"
-        "  default of all nodes. Those marked *SIGHUP* hold at once, the others after a restart.\n"
-        "  Texts and the settings under Node, except `cache` and `memtable-mib`, belong to one\n"
-        "  machine, and are refused.\n"
-        "- `asterias check-config FILE` lists what is wrong with a file. `asterias config` shows\n"
-        "  the value of each setting, and where it comes from.\n"
+        "- `asterias config set NAME VALUE` stores a value in the cluster, where it replaces the\n"
+        "  default on all nodes. A setting marked *SIGHUP* takes effect at once, and any other\n"
+        "  setting after a restart. The command refuses settings that belong to one machine:\n"
+        "  all text settings, and the settings under Node except `cache` and `memtable-mib`.\n"
+        "- `asterias check-config FILE` lists the errors in a settings file. `asterias config`\n"
+        "  shows the value of each setting, and where that value comes from.\n"
         "- Sizes are written like `64KiB`, `16MiB` or `1GiB`, or as a number of bytes. Times are\n"
         "  written like `300ms`, `5s`, `2min` or `1h`.\n"
-        "- A node reads the settings marked *SIGHUP* again when it receives that signal. Only a\n"
+        "- A node reloads the settings marked *SIGHUP* when it receives that signal. Only a\n"
         "  restart can turn TLS on or off, remove `tls-client-ca`, or remove the last user.\n"
-        "- `CONFIG GET` shows all settings. `CONFIG SET` changes those that are marked with it,\n"
-        "  and only on the node that receives the command. The next restart, SIGHUP or\n"
-        "  `asterias config set` restores the configured values.\n";
+        "- The Redis command `CONFIG GET` shows all settings. `CONFIG SET` changes a setting that\n"
+        "  is marked `CONFIG SET`, but only on the node that receives the command. The next\n"
+        "  restart, SIGHUP or `asterias config set` restores the configured values.\n";
     const char* group = "";
     for (const Row& row : rows()) {
         if (std::string_view(group) != row.group) {
             group = row.group;
             out += std::string("\n## ") + group +
-                   "\n\n| name | default | range | changes by | what |\n|---|---|---|---|---|\n";
+                   "\n\n| name | default | range | changed by | description |\n"
+                   "|---|---|---|---|---|\n";
         }
         const std::string value = &row == find_row("shards") ? "" : get(row, defaults);
         out += std::string("| `") + row.name + "` | " + (value.empty() ? "" : "`" + value + "`") +
@@ -342,11 +344,12 @@ std::string document() {
         "\n"
         "## Users\n"
         "\n"
-        "The table `[users]` of the file has the name of each user, and the hash that\n"
-        "`asterias user hash` prints for the password. A node reads it again on SIGHUP.\n"
-        "`AUTH password` without a name logs in as `default`. A Redis connection and an event\n"
-        "stream keep their user and rights when the table changes. `read-only-users` names those\n"
-        "who may only read. [Stored users](../operate/users.md) need no file.\n"
+        "The table `[users]` of the settings file maps each user name to the password hash that\n"
+        "`asterias user hash` prints. A node reloads the table on SIGHUP. `AUTH password` without\n"
+        "a name logs in as the user `default`. Open Redis connections and event streams keep\n"
+        "their user and rights when the table changes. The setting `read-only-users` names the\n"
+        "users that may only read. [Users that the cluster stores](../operate/users.md) need no\n"
+        "settings file.\n"
         "\n"
         "```toml\n"
         "[users]\n"

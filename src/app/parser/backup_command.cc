@@ -27,8 +27,9 @@ CLI::App* add(CLI::App& parent, Parser& parser, const std::string& name, const c
     auto& options = parser.options<BackupOptions>();
     auto* command = parent.add_subcommand(name, what);
     command
-        ->add_option("directory", options.target,
-                     "Directory of the backups, or rclone:REMOTE:PATH for S3 and the like")
+        ->add_option(
+            "directory", options.target,
+            "Directory of the backups, or rclone:REMOTE:PATH for remote storage such as S3")
         ->required(name != "backup");
     command
         ->add_option("--passphrase-file", options.passphrase_file,
@@ -37,7 +38,7 @@ CLI::App* add(CLI::App& parent, Parser& parser, const std::string& name, const c
         ->check(not_empty);
     command
         ->add_option("--store-timeout", options.store_timeout_s,
-                     "Seconds that one call of rclone may take; it moves about 128 MiB")
+                     "Seconds that one call of rclone may take; a call transfers about 128 MiB")
         ->capture_default_str()
         ->transform(time_in(seconds(1)))
         ->check(CLI::Range(1, 1'000'000));
@@ -62,12 +63,11 @@ void add_cluster(CLI::App& command, BackupOptions& options, uint64_t& rate) {
                         text + "'");
                 rate = *bytes;
             },
-            "Data per second, before compression, or 0 for no limit")
+            "Bytes per second, before compression, or 0 for no limit")
         ->default_str(config::text_of_bytes(rate));
     command.add_option(
         "--http", options.http,
-        "HOST:PORT of a node, if the HTTP port of --node is reached at another port than it "
-        "listens on");
+        "HOST:PORT of a node's HTTP port, if it is reached at another port than it listens on");
     declare_link(command, options.link);
 }
 
@@ -103,20 +103,22 @@ void add_upkeep(CLI::App& backup, Parser& parser) {
 
 void declare_backup_commands(Parser& parser) {
     auto& options = parser.options<BackupOptions>();
-    auto* command = add(parser.app, parser, "backup", "Back up the cluster while it serves");
+    auto* command = add(parser.app, parser, "backup", "Back up the running cluster");
     command->require_subcommand(0, 1);
     command->add_flag("--encrypt", options.encrypt,
-                      "Encrypt the backups of a new directory; a passphrase implies this");
+                      "Encrypt the backups of a new directory; giving a passphrase implies this");
     add_cluster(*command, options, options.rate);
     add_upkeep(*command, parser);
     command->footer(
-        "Each keyspace is saved as it was at one moment. Parts that the directory has already are\n"
+        "Each keyspace is saved as it was at one moment. Parts that the directory already has "
+        "are\n"
         "not written again. After an interruption, run the command again.\n"
-        "Exit code 4: the backup was made without a keyspace that was being dropped or restored.\n"
+        "Exit code 4: the backup was made without a keyspace that was being dropped or "
+        "restored.\n"
         "Exit code 5: a password or the passphrase is wrong, or a prune is running.\n"
         "Example: asterias backup /mnt/backups --node 10.0.0.1:6379,10.0.0.2:6379");
     command = add(parser.app, parser, "restore",
-                  "Restore a backup into a new cluster, or one keyspace into a running one");
+                  "Restore a backup into a new cluster, or one keyspace into a running cluster");
     command->get_option("directory")->required(false);
     command->add_option("--id", options.id, "Backup to restore")
         ->default_str("latest")
@@ -134,13 +136,13 @@ void declare_backup_commands(Parser& parser) {
         ->check(not_empty);
     command->add_flag(
         "--cancel", options.cancel,
-        "Delete what unfinished restores have written; their keyspaces then serve, empty");
+        "Delete what unfinished restores have written; their keyspaces are then empty and usable");
     command->add_flag("--partial", options.partial,
                       "Restore files or topics although the backup lacks some of their keyspaces");
     add_cluster(*command, options, options.restore_rate);
     command->footer(
         "No key is overwritten. A keyspace answers LOADING until it is complete. After an\n"
-        "interruption, the same command continues.\n"
+        "interruption, run the same command again to continue.\n"
         "Exit code 4: the backup is damaged. Exit code 5: a keyspace is not empty.\n"
         "Example: asterias restore /mnt/backups --keyspace cart --as cart-monday");
 }

@@ -30,8 +30,8 @@ void add_member_flag(CLI::App& op, RuleOptions& rule, const std::string& member,
 
 void add_set_option(CLI::App& op, RuleOptions& rule) {
     op.add_option("--set", rule.set,
-                  "Any member, with a text, a value of TOML, or @FILE for the text of a file; dots "
-                  "lead into tables (repeatable)")
+                  "Set any field to a text, a TOML value, or @FILE for the text of a file; dots "
+                  "select nested tables (repeatable)")
         ->type_name("MEMBER=VALUE")
         ->allow_extra_args(false);
 }
@@ -39,7 +39,7 @@ void add_set_option(CLI::App& op, RuleOptions& rule) {
 // For an operation that changes a stored rule. Requires: its other options are declared.
 void add_change_options(CLI::App& op, RuleOptions& rule, const char* removal) {
     add_set_option(op, rule);
-    op.add_option("--unset", rule.unset, "Give a member its default again (repeatable)")
+    op.add_option("--unset", rule.unset, "Reset a field to its default (repeatable)")
         ->type_name("MEMBER")
         ->allow_extra_args(false);
     const auto others = op.get_options();
@@ -74,7 +74,7 @@ void declare_routes(Parser& parser) {
                     "Exit code 4 if there is no such rule.\nExample: asterias route show shop");
     CLI::App& add = add_rule_op(
         parser, route, "add", "Add a route, or replace it as a whole",
-        "Exit code 2 if the route has a mistake.\n"
+        "Exit code 2 if the route is invalid.\n"
         "Example: asterias route add shop --host shop.example --path /api --service shop/web\n"
         "Example: asterias route add pay --service pay --set 'limit={by=\"address\", calls=10}'");
     CLI::App& remove =
@@ -91,17 +91,17 @@ void declare_routes(Parser& parser) {
     add_member(add, rule, "--service", "service", "Service that receives the requests");
     add_member(add, rule, "--host", "host",
                "Host, such as shop.example or *.example; by default, any");
-    add_member(add, rule, "--path", "path", "Beginning of the path; by default, /");
-    add_member(add, rule, "--port", "port", "Carry plain TCP, at this port", "N");
+    add_member(add, rule, "--path", "path", "Path prefix; by default, /");
+    add_member(add, rule, "--port", "port", "Forward plain TCP connections on this port", "N");
     add_member_flag(add, rule, "strip-path",
-                    "Take that beginning off the path that the service sees");
+                    "Remove the prefix from the path that the service receives");
     add_member_flag(add, rule, "login", "Admit only users of the cluster");
     add_member(add, rule, "--cache", "cache", "Reuse a response for at most this time", "TIME");
     add_set_option(add, rule);
     CLI::App& apply = add_rule_op(
         parser, route, "apply", "Store the rules of a TOML file in one transaction",
         "The file has the tables [route.NAME], [service.NAME] and [delivery.NAME].\n"
-        "Exit code 2: it has mistakes, which are named with their lines, and nothing was changed.\n"
+        "Exit code 2: the file has errors, which are listed by line, and nothing was changed.\n"
         "Example: asterias route apply routes.toml --prune --dry-run");
     apply.add_option("file", rule.file, "TOML file, or - for standard input")
         ->required()
@@ -121,36 +121,37 @@ void declare_policies(Parser& parser, CLI::App& service) {
         "Show or change how a service is called: balancing, retries, breaker and limits",
         "Example: asterias service policy shop/web --set retries=1 --set breaker.pause=10s",
         "service");
-    add_change_options(policy, rule, "Give all members their defaults again");
+    add_change_options(policy, rule, "Reset all fields to their defaults");
     CLI::App& breaker = add_rule_op(
         parser, service, "breaker",
-        "Hold the breaker of a service open or closed, or let it decide",
+        "Hold the circuit breaker of a service open or closed, or let it work automatically",
         "An open breaker refuses all calls. asterias service stats shows its state on each node.\n"
         "Example: asterias service breaker shop/web open",
         "breaker");
     for (CLI::App* op : {&policy, &breaker})
         op->add_option("name", rule.name, "Name of the service")->required();
-    breaker.add_option("state", rule.state, "New state; by default, it is only shown")
+    breaker.add_option("state", rule.state, "New state; without it, the current state is shown")
         ->transform(CLI::IsMember({"open", "close", "closed", "auto"}, CLI::ignore_case));
     CLI::App& drain = add_rule_op(
         parser, service, "drain",
-        "Send no new requests to an instance, and let those that run finish",
+        "Send no new requests to an instance, and let running requests finish",
         "Exit code 4 if there is no such instance.\nExample: asterias service drain web-1",
         "drain");
     drain.add_option("instance", rule.name, "ID of the instance")->required();
-    drain.add_flag("--undo", rule.removes, "Send requests to it again");
+    drain.add_flag("--undo", rule.removes, "Send requests to the instance again");
     add_rule_op(parser, service, "stats",
                 "Show breakers, rates and latencies of services, on each node",
                 "Exit code 4 if a node does not answer.\nExample: asterias service stats shop/web")
-        .add_option("name", rule.name, "Only this service");
+        .add_option("name", rule.name, "Show only this service");
 }
 
 void declare_deliveries(Parser& parser, CLI::App& service) {
     auto& rule = parser.options<RuleOptions>();
     CLI::App& op = add_rule_op(
         parser, service, "deliver",
-        "Let a queue or a feed call a service, or show or change such a delivery",
-        "asterias route list --kind delivery lists them. Exit code 4 if it does not exist.\n"
+        "Deliver a queue or a change feed to a service, or show or change such a delivery",
+        "asterias route list --kind delivery lists the deliveries.\n"
+        "Exit code 4 if the delivery does not exist.\n"
         "Example: asterias service deliver mail --queue outbox --service mailer\n"
         "Example: asterias service deliver index --prefix order: --service search",
         "delivery");
@@ -162,25 +163,27 @@ void declare_deliveries(Parser& parser, CLI::App& service) {
     add_member(op, rule, "--path", "path", "Path of the calls; by default, /");
     add_member(op, rule, "--timeout", "timeout", "Time for one call; by default, 30s", "TIME");
     add_member(op, rule, "--concurrency", "concurrency",
-               "Calls at a time on each node; by default, 4", "N");
-    add_change_options(op, rule, "End the delivery; its queues stay");
+               "Concurrent calls on each node; by default, 4", "N");
+    add_change_options(op, rule, "Remove the delivery, but keep its queues");
 }
 
 void declare_serving(Parser& parser, CLI::App& service) {
     auto& run = parser.options<ServiceRunOptions>();
     auto* op = service.add_subcommand(
-        "run", "Serve a program that reads standard input as a service, until Ctrl-C");
+        "run", "Offer a program that reads standard input as a service, until Ctrl-C");
     ServiceOptions& instance = run.instance;
     instance.ttl_s = 10;
     op->add_option("name", instance.name, "Name, such as shop/mail")->required();
-    op->add_option("command", run.command, "Program and its arguments, behind --")->required();
+    op->add_option("command", run.command, "Program and its arguments, after --")->required();
     op->add_option("--listen", run.listen,
-                   "HOST, PORT or HOST:PORT; by default, any free port. It has no login of its own")
+                   "HOST, PORT or HOST:PORT to listen on, without authentication; by default, "
+                   "any free port")
         ->capture_default_str();
     op->add_option("--advertise", run.advertise,
-                   "Numeric address at which the nodes reach it, if not that of --listen");
+                   "Numeric address at which the nodes reach the service; by default, that of "
+                   "--listen");
     op->add_option("--concurrency", run.concurrency,
-                   "Programs that run at a time; further requests wait")
+                   "Maximum number of programs that run at the same time; further requests wait")
         ->capture_default_str()
         ->check(CLI::Range(1, 256));
     op->add_option(
@@ -191,10 +194,11 @@ void declare_serving(Parser& parser, CLI::App& service) {
     op->add_option("--content-type", run.content_type, "Content-Type of the output")
         ->capture_default_str();
     op->add_option("--id", instance.id,
-                   "ID of the instance; by default, it is made of name, address and port");
+                   "ID of the instance; by default, it is derived from name, address and port");
     op->add_option("--attribute", instance.attributes, "NAME=VALUE (repeatable)")
         ->allow_extra_args(false);
-    op->add_option("--weight", instance.weight, "Its weight among the instances; by default, 1");
+    op->add_option("--weight", instance.weight,
+                   "Weight of the instance in load balancing; by default, 1");
     op->add_option(
           "--ttl", instance.ttl_s,
           "Seconds after which the instance is removed if this process is gone; by default, 10")
@@ -206,15 +210,16 @@ void declare_serving(Parser& parser, CLI::App& service) {
         "REQUEST_METHOD, REQUEST_PATH, QUERY_STRING, CONTENT_TYPE, REMOTE_USER, IDEMPOTENCY_KEY\n"
         "and TRACEPARENT. Its output is the response.\n"
         "Its exit code 0 gives the status 200, 65 gives 422, and others give 500.\n"
-        "Ctrl-C deregisters, lets the programs finish, and gives exit code 0.\n"
-        "A second one kills them.\n"
+        "Ctrl-C deregisters the instance, lets the programs finish, and gives exit code 0.\n"
+        "A second Ctrl-C kills the programs.\n"
         "Example: asterias service run shout -- tr a-z A-Z");
     parser.on(*op, [&] { return run_as_service(run); });
 }
 
 void declare_flows(Parser& parser) {
     auto& given = parser.options<FlowOptions>();
-    CLI::App& flow = add_family(parser.app, "flow", "Run sagas: files of steps with compensations");
+    CLI::App& flow = add_family(
+        parser.app, "flow", "Run sagas, which are defined as files of steps with compensations");
     const auto add = [&](const std::string& name, const char* what, const std::string& example) {
         auto* op = flow.add_subcommand(name, what);
         op->footer("Example: asterias flow " + name + " " + example);
@@ -232,31 +237,33 @@ void declare_flows(Parser& parser) {
         });
         return op;
     };
-    add("check", "Look for mistakes in a file", "order.toml");
+    add("check", "Check the definition of a flow for errors", "order.toml");
     auto* start = add("start", "Start a run, and print its ID", "order.toml --input @order.json");
     auto* run = add("run", "Start a run and wait; exit code 4 unless it completes", "order.toml");
     auto* wait = add("wait", "Wait for a run; exit code 4 unless it completes", "order 7");
     for (CLI::App* op : {start, run}) {
-        op->add_option("--input", given.data, "JSON, or @FILE; by default, {}");
+        op->add_option("--input", given.data, "Input of the run as JSON, or @FILE; by default, {}");
         op->add_option("--id", given.id, "ID of the run, which makes it safe to repeat the start");
     }
     for (CLI::App* op : {run, wait})
-        op->add_option("--timeout", given.timeout_s, "Seconds to wait; by default, for ever")
+        op->add_option("--timeout", given.timeout_s,
+                       "Seconds to wait; by default, there is no limit")
             ->transform(seconds_from(0.001, 1e8));
     add("show", "Show a run with its steps and its history", "order 7");
     auto* list = add("list", "List runs, the newest first", "--state stuck");
     list->add_option("--state", given.state,
-                     "running, compensating, stuck, completed or compensated");
-    list->add_option("--limit", given.limit, "Most runs to list")
+                     "List only the runs in this state: running, compensating, stuck, completed "
+                     "or compensated");
+    list->add_option("--limit", given.limit, "Maximum number of runs to list")
         ->capture_default_str()
         ->check(CLI::Range(1, 1'000'000));
     auto* signal = add("signal", "Send a signal to a run", "order 7 approved --data true");
     signal->add_option("signal", given.signal, "Name of the signal")->required();
-    signal->add_option("--data", given.data, "JSON, or @FILE: the result of the step");
+    signal->add_option("--data", given.data, "Result of the step as JSON, or @FILE");
     add("cancel", "Stop a run, and compensate its steps", "order 7");
     for (CLI::App* op : {add("retry", "Try stuck compensations again", "order 7"),
-                         add("skip", "Go on without stuck compensations", "order 7")})
-        op->add_option("--step", given.step, "Only the compensation of this step");
+                         add("skip", "Skip stuck compensations, and continue", "order 7")})
+        op->add_option("--step", given.step, "Apply only to the compensation of this step");
     add("delete", "Delete a run that has ended", "order 7");
 }
 
@@ -266,8 +273,9 @@ void declare_call(Parser& parser) {
         "call", "Send an HTTP request to a service by its name, and print the response");
     command->add_option("name", call.name, "Name of the service, such as shop/pay")->required();
     command->add_option("path", call.path, "Path with its query; by default, /");
-    command->add_option("-X,--method", call.method, "By default, POST with a body and else GET");
-    command->add_option("-H,--header", call.headers, "'NAME: VALUE' (repeatable)")
+    command->add_option("-X,--method", call.method,
+                        "HTTP method; by default, POST with a body and GET without one");
+    command->add_option("-H,--header", call.headers, "Header as 'NAME: VALUE' (repeatable)")
         ->allow_extra_args(false);
     auto* data = command->add_option_function<std::string>(
         "-d,--data", [&](const std::string& text) { call.body = text; }, "The body");
@@ -278,11 +286,12 @@ void declare_call(Parser& parser) {
         ->transform(seconds_from(0.001, 86400));
     command->add_option(
         "--idempotency-key", call.idempotency_key,
-        "Tells the service that two requests are the same, and allows retries of any method");
+        "Key by which the service recognises a repeated request; it allows retries of any method");
     auto* result = command->add_option("--result", call.result,
                                        "Wait for the response to the queued call with this ID");
-    command->add_flag("--queued", call.is_queued,
-                      "Store the call until the service is there, and print its ID");
+    command->add_flag(
+        "--queued", call.is_queued,
+        "Queue the call until the service is available, and print the ID of the call");
     for (const char* other :
          {"path", "--method", "--header", "--data", "--file", "--idempotency-key", "--queued"})
         result->type_name("ID")->excludes(other);

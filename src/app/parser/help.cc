@@ -26,12 +26,12 @@ constexpr std::pair<const char*, const char*> kTasks[] = {
     {"Pass messages", "queue topic mqtt"},
     {"Coordinate", "lock elect flow etcd"},
     {"Find and call services", "service route call"},
-    {"Run programs", "run ps logs kill cron mapreduce spark"},
+    {"Run jobs", "run ps logs kill cron mapreduce spark"},
     {"Work without servers", "agent peers share fetch"},
     {"Set up a cluster", "init serve config check-config"},
     {"Control access", "secure user profile audit"},
-    {"See how it is doing", "status why top verify transaction"},
-    {"Change or repair it", "node keyspace replica upgrade recover"},
+    {"Monitor a cluster", "status why top verify transaction"},
+    {"Manage and repair", "node keyspace replica upgrade recover"},
     {"Move data in and out", "backup restore import export"},
     {"Learn", "help map lab sim completion"},
 };
@@ -170,7 +170,8 @@ std::string overview() {
     for (const auto& [task, names] : kTasks)
         text += fmt::format("  {:25}{}\n", task, join(split(names, ' '), ", "));
     return text +
-           "\nasterias help describes each command, asterias COMMAND --help has its options\n"
+           "\n"
+           "asterias help describes each command, asterias COMMAND --help shows its options\n"
            "and an example, and asterias --version prints the version.\n"
            "Begin with: asterias dev --nodes 3 --all-ports\n";
 }

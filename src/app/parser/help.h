@@ -13,7 +13,7 @@ class ParseError;
 namespace asterias::app {
 
 inline constexpr const char* kWhatItIs =
-    "Asterias keeps keys, queues, topics and files on a cluster, and runs programs.\n"
+    "Asterias keeps keys, queues, topics and files on a cluster, and runs jobs.\n"
     "It serves the clients of Redis, RabbitMQ, Kafka, MQTT, etcd, S3 and PostgreSQL.";
 
 // The text of asterias --help.

@@ -46,7 +46,7 @@ std::string paragraph(const OptionWord& option) {
         text += " (" + roff(all) + ")";
     }
     if (option.takes_value && !option.otherwise.empty())
-        text += "; without it: " + roff(option.otherwise);
+        text += "; default: " + roff(option.otherwise);
     return text + ".\n";
 }
 
@@ -74,10 +74,15 @@ std::string manual_of(const CommandWord& root, const std::string& version) {
     for (const ExitCode& each : exit_codes())
         text += ".TP\n.B " + std::to_string(each.code) + "\n" + roff(each.means) + ".\n";
     return text +
-           ".SH ENVIRONMENT\n.TP\n.B ASTERIAS_PASSWORD\nThe password, if\n"
-           ".B \\-\\-password\\-file\nis not given.\n"
-           ".TP\n.B ASTERIAS_...\nThe settings of serve: each flag in capitals, with _ for "
-           "\\-.\n";
+           ".SH ENVIRONMENT\n"
+           ".TP\n"
+           ".B ASTERIAS_PASSWORD\n"
+           "The password, if\n"
+           ".B \\-\\-password\\-file\n"
+           "is not given.\n"
+           ".TP\n"
+           ".B ASTERIAS_...\n"
+           "The settings of serve: each flag in capital letters, with _ for \\-.\n";
 }
 
 }  // namespace asterias::app

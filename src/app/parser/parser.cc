@@ -85,10 +85,9 @@ void declare_door(CLI::App& command, AccessOptions& access, bool nodes) {
     const char* const group = "Connection";
     if (nodes)
         command
-            .add_option(
-                "--node,--node-address", access.nodes,
-                "HOST:PORT of a node (its Redis or HTTP port), or of several, separated by commas: "
-                "if one is lost, the next one is asked")
+            .add_option("--node,--node-address", access.nodes,
+                        "HOST:PORT of a node (its Redis or HTTP port), or of several, separated by "
+                        "commas; if a node fails, the next one is used")
             ->default_str("127.0.0.1:6379")
             ->group(group);
     command.add_option("--profile", access.profile, kProfileHelp)->group(group);
@@ -106,22 +105,22 @@ void declare_door(CLI::App& command, AccessOptions& access, bool nodes) {
     command
         .add_option(
             "--tls-ca", access.tls_ca,
-            "Certificate authorities that the certificate of the node must come from (PEM file); "
-            "by default, those of the system")
+            "Certificate authorities (CAs) that may have issued the node's certificate (PEM "
+            "file); by default, those of the system")
         ->group(group);
     command
         .add_option("--tls-name", access.tls_name,
                     "Name that the certificate must contain, instead of the address")
         ->group(group);
     command
-        .add_flag(
-            "--tls-no-verify", access.tls_no_verify,
-            "Accept any certificate; an attacker in between can then read and change everything")
+        .add_flag("--tls-no-verify", access.tls_no_verify,
+                  "Accept any certificate; an attacker on the network can then read and change "
+                  "everything")
         ->group(group);
     command
         .add_option("--tls-cert", access.tls_cert, "Certificate to present to the node (PEM file)")
         ->group(group);
-    command.add_option("--tls-key", access.tls_key, "Key of this certificate (PEM file)")
+    command.add_option("--tls-key", access.tls_key, "Private key for --tls-cert (PEM file)")
         ->group(group);
     for (CLI::Option* option : command.get_options())
         if (option->get_group() == group)
@@ -135,15 +134,15 @@ void declare_http_door(CLI::App& command, std::string& address, bool numbers) {
     command
         .add_option(
             numbers ? "--node-address" : "--node,--node-address", address,
-            "HOST:PORT of any node (its Redis or HTTP port), or of several, separated by commas: "
-            "the first that answers is asked")
+            "HOST:PORT of any node (its Redis or HTTP port), or of several, separated by commas; "
+            "the first node that answers is used")
         ->default_str("127.0.0.1:8080 to 8086");
 }
 
 void declare_link(CLI::App& command, TransferOptions& options) {
     command
         .add_option("--timeout", options.timeout_s,
-                    "Seconds to keep trying while the cluster does not serve")
+                    "Seconds to keep trying while the cluster is unavailable")
         ->capture_default_str()
         ->transform(seconds_from(0, 1e6));
     declare_door(command, options.access);

@@ -94,7 +94,7 @@ void declare_link(CLI::App& command, TransferOptions& options);
 void declare_agent_access(CLI::App& command, AgentAccess& access);
 
 inline constexpr const char* kProfileHelp =
-    "File with the nodes, authority and user of a cluster, or none; by default, ASTERIAS_PROFILE "
-    "or ~/.config/asterias/profile";
+    "File with the nodes, certificate authority and user of a cluster, or none; by default, "
+    "ASTERIAS_PROFILE or ~/.config/asterias/profile";
 
 }  // namespace asterias::app

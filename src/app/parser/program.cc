@@ -44,18 +44,19 @@ CLI::App* add_init(CLI::App& app, InitOptions& init) {
         ->check(CLI::Range(1, 64));
     command->add_option(
         "--keyspace", init.keyspaces,
-        "Create this keyspace besides `default`, for the keys NAME:... (repeatable)");
+        "Create this keyspace in addition to `default`, for the keys NAME:... (repeatable)");
     auto* secure = command->add_flag(
         "--secure", init.secure,
-        "Close the cluster to strangers: make an authority, join tokens, an administrator and "
-        "a profile");
+        "Create a secured cluster, with a certificate authority (CA), join tokens, an "
+        "administrator and a profile");
     const auto add = [&](const char* name, auto& value, const char* help) {
         command->add_option(name, value, help)->capture_default_str()->needs(secure);
     };
     init.token_ttl = kUsualTokenLifetime;
     add("--host", init.host, "Address of this machine, for the profile");
     add("--http-port", init.http_port, "HTTP port of this node, for the profile");
-    add("--peer-port", init.peer_port, "Peer port of this node, for the lines that are printed");
+    add("--peer-port", init.peer_port,
+        "Peer port of this node, for the join commands that are printed");
     add("--profile", init.profile,
         "File of the new profile; by default, ASTERIAS_PROFILE or ~/.config/asterias/profile");
     add("--token-ttl", init.token_ttl, "Time after which the join tokens expire");
@@ -71,7 +72,7 @@ void add_settings(CLI::App& command, ConfigOptions& options) {
     // Empty is a variable of somebody's script that was not set, and no wish for defaults.
     command.add_option("--config", options.file, "Settings file (TOML)")
         ->check([](const std::string& path) {
-            return path.empty() ? "the path of a file is wanted, this one is empty" : "";
+            return path.empty() ? "takes the path of a file, but the value is empty" : "";
         });
     command.add_option("--default-data", options.default_data,
                        "Data directory, unless the setting `data` names one");
@@ -101,14 +102,15 @@ CLI::App* add_serve(CLI::App& app, ConfigOptions& serve) {
     auto* command = app.add_subcommand("serve", "Run a node");
     add_settings(*command, serve);
     command->footer(
-        "Each flag is also a key of the file and an environment variable: --resp-port, resp-port,\n"
-        "ASTERIAS_RESP_PORT. A flag overrides the environment, and the environment the file.\n"
-        "Exit code 1: a later start may succeed (another process holds the directory or a port).\n"
-        "Exit code 5: another start does not help. The directory has no node yet (use init, or "
-        "--join),\n"
-        "or its data is damaged, an old copy, or from another cluster.\n"
-        "Example: asterias serve --data n2 --resp-port 6380 --http-port 8081 "
-        "--peer-port 7401 --join 127.0.0.1:7400");
+        "Each flag is also a key of the file and an environment variable: --resp-port, "
+        "resp-port,\n"
+        "ASTERIAS_RESP_PORT. A flag overrides the environment, which overrides the file.\n"
+        "Exit code 1: a later start may succeed (another process holds the directory or a "
+        "port).\n"
+        "Exit code 5: starting again does not help. The directory has no node yet (use init, or\n"
+        "--join), or its data is damaged, outdated, or from another cluster.\n"
+        "Example: asterias serve --data n2 --resp-port 6380 --http-port 8081 --peer-port 7401 "
+        "--join 127.0.0.1:7400");
     return command;
 }
 
@@ -128,8 +130,8 @@ CLI::App* add_check_config(CLI::App& app, ConfigOptions& check) {
         "check-config", "Check whether serve would accept a settings file, and list all problems");
     command->add_option("file", check.file, "Settings file (TOML)")->required();
     command->add_option("--default-data", check.default_data,
-                        "Data directory, unless the setting `data` names one; it shows whether "
-                        "the cluster is secure");
+                        "Data directory, unless the setting `data` names one; it is read to find "
+                        "out whether the cluster is secured");
     command->add_flag("--json", check.json, "Print JSON");
     command->footer(
         "Exit code 0 if the file is valid. If not, exit code 2, and one line for each problem.\n"
@@ -160,21 +162,21 @@ CLI::App* add_dev(CLI::App& app, DevOptions& dev) {
                                 std::to_string(door.usual_port) +
                                 "; by default, the nodes have none");
     command->get_option("--sql-read-port")->needs("--sql-port");
-    command->add_flag("--jobs", dev.jobs, "Let the nodes run the programs of asterias run");
+    command->add_flag("--jobs", dev.jobs, "Let the nodes run the jobs of asterias run");
     command
         ->add_option("--jobs-paths", dev.jobs_paths,
-                     "Folders of this machine, separated by commas, that programs may ask to read")
+                     "Folders of this machine that jobs may ask to read, separated by commas")
         ->needs("--jobs");
     command->add_flag("--all-ports", dev.all_ports,
                       "Also open the optional ports at their usual numbers, if those are free");
     command->add_option("--dashboard-port", dev.dashboard_port,
                         "Port of the dashboard; by default 8079, or a free one if that is taken");
     command->add_option("--keyspace", dev.keyspaces,
-                        "Create this keyspace besides `default` (repeatable)");
+                        "Create this keyspace in addition to `default` (repeatable)");
     command->add_option(
         "--cache", dev.cache,
-        "Memory of each node for data that is read from files, such as 64MiB; by default, "
-        "the nodes share a quarter of what the process may use");
+        "Cache of each node for data that is read from disk, such as 64MiB; by default, the "
+        "nodes share a quarter of the memory that the process may use");
     command->add_option("--log-level", dev.log_level, "Lowest level that the nodes log")
         ->capture_default_str()
         ->check(CLI::IsMember({"debug", "info", "warn", "error"}));
@@ -221,8 +223,8 @@ CLI::App* add_demo(CLI::App& app, DemoOptions& demo) {
             [&demo](const std::string& rounds) {
                 demo.loop = rounds.empty() ? 0 : static_cast<uint32_t>(std::stoul(rounds));
             },
-            "Repeat the demo, each time with a new cluster, until a round fails or Ctrl-C; a "
-            "number limits the rounds")
+            "Repeat the demo, each time with a new cluster, until a round fails or you press "
+            "Ctrl-C; a number limits the rounds")
         ->expected(0, 1)
         ->default_str("")
         ->check(loop_rounds())
@@ -244,10 +246,12 @@ CLI::App* add_demo(CLI::App& app, DemoOptions& demo) {
 
 void add_user(Parser& parser) {
     auto& user = parser.options<UserOptions>();
-    auto* command = &add_family(parser.app, "user", "Users, roles and tokens, for all ports");
+    auto* command =
+        &add_family(parser.app, "user", "Manage the users, roles and tokens of all ports");
     auto* hash = command->add_subcommand(
         "hash",
-        "Read a password from standard input, and print its line for [users] of the settings file");
+        "Read a password from standard input, and print its line for the table [users] of the "
+        "settings file");
     hash->add_option("--name", user.user,
                      "Name of the user; `default` is the user of AUTH with only a password")
         ->capture_default_str();
@@ -255,8 +259,10 @@ void add_user(Parser& parser) {
     hash->footer("Example: asterias user hash --name orders < secret >> node.toml");
     auto* reset = command->add_subcommand(
         "reset",
-        "On the machine of a node: give an administrator a new password from standard input");
-    reset->add_option("name", user.user, "Name of the user; it gets the role admin")->required();
+        "Give an administrator a new password from standard input; run this on the machine of a "
+        "node");
+    reset->add_option("name", user.user, "Name of the user, who receives the role admin")
+        ->required();
     reset->add_option("--data", user.data, "Data directory of the node, which must be running")
         ->capture_default_str();
     reset->add_flag("--json", user.json, "Print JSON");

@@ -18,7 +18,8 @@ void declare_values(Parser& parser, CLI::App& peers) {
     parser.on(get, [&] { return run_peers_get(given); });
     for (CLI::App* op : {&put, &get}) {
         op->add_option("key", given.key, "The key")->required();
-        op->add_flag("--cost", given.shows_cost, "Print the messages and hops that it took");
+        op->add_flag("--cost", given.shows_cost,
+                     "Print how many messages and hops the operation took");
         declare_agent_access(*op, given.agent);
     }
     put.add_option("value", given.value, "The value")->required();
@@ -34,16 +35,17 @@ void declare_sharing_commands(Parser& parser) {
     declare_values(parser, *parser.app.get_subcommand("peers"));
 
     CLI::App& share =
-        *parser.app.add_subcommand("share", "Offer a file to all agents, and print its id");
+        *parser.app.add_subcommand("share", "Offer a file to all agents, and print its ID");
     share.footer(
-        "The agent sends from the file itself, also after a restart, until --stop.\n"
+        "The agent serves the file in place, also after a restart, until you use --stop.\n"
         "Example: asterias share model.bin --rate 50MiB\n"
         "Example: asterias share model.bin --from models/v7.bin");
-    auto* file = share.add_option("file", given.path, "Local file; with --stop, also an id");
+    auto* file = share.add_option("file", given.path, "Local file; with --stop, an ID also works");
     auto* from = share.add_option("--from", given.object,
-                                  "First write this object of the cluster to the file");
+                                  "First download this object of the cluster to the file");
     from->type_name("BUCKET/KEY");
-    auto* stop = share.add_flag("--stop", given.stops, "End a share or a fetch; the file stays");
+    auto* stop =
+        share.add_flag("--stop", given.stops, "Stop sharing or fetching; the file is kept");
     stop->excludes(from);
     share.add_flag("--list", given.lists, "List what this agent shares and fetches")
         ->excludes(file, from, stop);
@@ -52,15 +54,19 @@ void declare_sharing_commands(Parser& parser) {
 
     CLI::App& fetch = *parser.app.add_subcommand("fetch", "Fetch a shared file from other agents");
     fetch.footer(
-        "The agent goes on if this command is interrupted, and shares what it has. A second run "
-        "resumes a failed one. Exit code 4 if no agent has the file.\n"
+        "The agent continues if this command is interrupted, and shares the parts that it has.\n"
+        "Running the command again resumes a failed fetch. Exit code 4 if no agent has the "
+        "file.\n"
         "Example: asterias fetch $id model.bin --rate 10MiB");
-    fetch.add_option("id", given.id, "What asterias share has printed")->required();
-    fetch.add_option("path", given.path, "Local file or folder; by default, the id is the name");
-    fetch.add_flag("--replace", given.replaces, "Replace a file with other content");
+    fetch.add_option("id", given.id, "ID that asterias share has printed")->required();
+    fetch.add_option("path", given.path,
+                     "Local file or folder; by default, the file is named after the ID");
+    fetch.add_flag("--replace", given.replaces,
+                   "Replace an existing file that has different content");
     fetch
         .add_option("--wait", given.wait_s,
-                    "How long no agent may have the file; by default, 1s at first and 60s later")
+                    "Time to wait while no agent has the file; by default, 1s at the start and "
+                    "60s later")
         ->transform(seconds_from(0.001, 365 * 86'400));
     parser.on(fetch, [&] { return run_fetch(given); });
 
@@ -69,7 +75,7 @@ void declare_sharing_commands(Parser& parser) {
         return text;
     };
     for (CLI::App* op : {&share, &fetch}) {
-        op->add_option("--rate", given.rate, "Bytes a second for this file, in each direction")
+        op->add_option("--rate", given.rate, "Bytes per second for this file, in each direction")
             ->transform(size_between("1KiB", "1024GiB"))
             ->transform(without_second)
             ->type_name("SIZE");

@@ -22,8 +22,9 @@ CLI::App& add_spark_op(Parser& parser, CLI::App& spark, const char* name, const 
 
 std::vector<CLI::Option*> add_driver_options(Parser& parser, CLI::App& op, const char* memory) {
     auto& options = parser.options<spark::Options>();
-    CLI::Option* master = op.add_option("--master", options.master,
-                                        "URL of a master other than that of asterias spark up");
+    CLI::Option* master = op.add_option(
+        "--master", options.master,
+        "URL of the master; by default, the master that asterias spark up has started");
     return {
         master, op.add_option("--home", options.home, kSparkHomeHelp)->needs(master),
         op.add_option("--conf", options.settings, "A setting of Spark (repeatable)")
@@ -46,7 +47,8 @@ void declare_engine(Parser& parser, CLI::App& command) {
     auto& job = parser.options<mapreduce::Job>();
     auto& engine = parser.options<EngineChoice>();
     command
-        .add_option("--engine", engine.name, "embedded for this machine, or spark for the cluster")
+        .add_option("--engine", engine.name,
+                    "Where to run: embedded for this machine, or spark for the cluster")
         ->capture_default_str()
         ->transform(CLI::IsMember({"embedded", "spark"}, CLI::ignore_case).description(""));
     const auto of_spark = add_driver_options(parser, command, "--driver-memory");
@@ -68,8 +70,7 @@ void declare_engine(Parser& parser, CLI::App& command) {
 void declare_spark_commands(Parser& parser) {
     auto& options = parser.options<spark::Options>();
     declare_engine(parser, *parser.app.get_subcommand("mapreduce"));
-    CLI::App& spark =
-        add_family(parser.app, "spark", "Run Apache Spark as programs of the cluster");
+    CLI::App& spark = add_family(parser.app, "spark", "Run Apache Spark as jobs of the cluster");
 
     CLI::App& up = add_spark_op(parser, spark, "up", "Start a master and workers", spark::run_up);
     up.footer(
@@ -78,7 +79,8 @@ void declare_spark_commands(Parser& parser) {
     up.add_option("--home", options.home, kSparkHomeHelp);
     up.add_option("--workers", options.workers, "Number of workers; by default, one on each node")
         ->check(CLI::Range(uint64_t{1}, job::kCopiesMax));
-    up.add_option("--cores", options.cores, "Tasks of a worker at once; by default, one a core")
+    up.add_option("--cores", options.cores,
+                  "Concurrent tasks of a worker; by default, one for each core")
         ->check(CLI::Range(1, 4096));
     up.add_option("--memory", options.memory_bytes,
                   "Memory of a worker, of which executors get half as heap; by default, 2GiB")
@@ -89,18 +91,19 @@ void declare_spark_commands(Parser& parser) {
         ->check(CLI::Range(1024, 65535));
 
     CLI::App& submit =
-        add_spark_op(parser, spark, "submit", "Run a script of PySpark, and return its exit code",
+        add_spark_op(parser, spark, "submit", "Run a PySpark script, and return its exit code",
                      spark::run_submit);
     submit.footer(
-        "The script acts as your user. Ctrl-C stops it.\n"
+        "The script has the rights of your user. Ctrl-C stops it.\n"
         "Example: asterias spark submit report.py -- --year 2024\n"
         "Example: asterias spark submit --name sales --restart sales.py");
-    submit.add_option("script", options.script, "Local file of Python")->required();
+    submit.add_option("script", options.script, "Local Python file")->required();
     submit.add_option("arguments", options.arguments, "Arguments of the script");
-    submit.add_option("--name", options.name, "The program is then spark/driver/NAME");
-    submit.add_flag("-d,--detach", options.detaches, "Do not wait for its end");
+    submit.add_option("--name", options.name,
+                      "Name of the driver; its job is called spark/driver/NAME");
+    submit.add_flag("-d,--detach", options.detaches, "Do not wait until the script has ended");
     submit.add_flag("--restart", options.restarts,
-                    "Detach, and start it again whenever it ends or its node is lost");
+                    "Detach, and restart the script whenever it exits or its node fails");
     add_driver_options(parser, submit, "--memory");
 
     add_spark_op(parser, spark, "down", "Stop the master, the workers and all drivers",

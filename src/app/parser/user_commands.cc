@@ -26,9 +26,9 @@ void declare_locks(Parser& parser) {
         auto* op = parent.add_subcommand("run", what);
         op->add_option("name", lock.name, elects ? "Name of the election" : "Name of the lock")
             ->required();
-        op->add_option("command", lock.command, "Program and its arguments, behind --")->required();
+        op->add_option("command", lock.command, "Program and its arguments, after --")->required();
         op->add_option("--ttl", lock.ttl_s,
-                       "Seconds after which the others take a silent holder for dead")
+                       "Seconds without contact after which the holder is considered dead")
             ->capture_default_str()
             ->transform(seconds_from(1, 86400));
         op->add_flag("--json", lock.json, "Print events as JSON on standard error, one per line");
@@ -39,28 +39,35 @@ void declare_locks(Parser& parser) {
         });
         return op;
     };
-    auto* op = add_run(*parser.app.get_subcommand("lock"),
-                       "Wait for a lock, run a program, and end it if the lock is lost", false);
-    op->add_option("--wait", lock.wait_s, "Seconds to wait for the lock; by default, for ever")
+    auto* op =
+        add_run(*parser.app.get_subcommand("lock"),
+                "Wait for a lock, run a program, and stop the program if the lock is lost", false);
+    op->add_option("--wait", lock.wait_s,
+                   "Seconds to wait for the lock; by default, there is no limit")
         ->transform(seconds_from(0, 1e9));
     auto* shared =
-        op->add_flag("--shared", lock.shared, "Hold it together with other shared holders");
-    op->add_option("--limit", lock.limit, "Treat it as a semaphore with so many permits")
+        op->add_flag("--shared", lock.shared, "Hold the lock together with other shared holders");
+    op->add_option("--limit", lock.limit, "Use the lock as a semaphore with this number of permits")
         ->check(CLI::Range(1, 10'000))
         ->excludes(shared);
     op->footer(
         "The program finds its fencing token in ASTERIAS_TOKEN, and the name in ASTERIAS_LOCK.\n"
-        "The exit code is that of the program, or 4 if the lock was lost or not free in time.\n"
+        "The exit code is that of the program, or 4 if the lock was lost or not acquired in "
+        "time.\n"
         "Example: asterias lock run jobs:nightly -- ./report.sh");
-    auto* elect =
-        &add_family(parser.app, "elect", "Keep one copy of a program running over machines");
-    op = add_run(*elect, "Run a program while this process leads, and stand again after a loss",
+    auto* elect = &add_family(parser.app, "elect",
+                              "Keep one copy of a program running across several machines");
+    op = add_run(*elect,
+                 "Run a program while this process is the leader, and campaign again if "
+                 "it loses the leadership",
                  true);
     op->add_option("--value", lock.value,
-                   "What ELECTION.LEADER tells of it, such as an address; by default, HOST:PID");
+                   "Value that ELECTION.LEADER reports for this process, such as an address; by "
+                   "default, HOST:PID");
     op->footer(
-        "Copies can overlap after a pause, so the program finds its token in ASTERIAS_TOKEN.\n"
-        "If the program ends by itself, this command resigns and ends with its exit code.\n"
+        "Copies can overlap after a pause, so the program receives a fencing token in "
+        "ASTERIAS_TOKEN.\n"
+        "If the program exits, this command resigns and returns the program's exit code.\n"
         "Example: asterias elect run scheduler --value 10.0.0.7:9000 -- ./scheduler");
 }
 
@@ -68,22 +75,27 @@ void declare_registration(CLI::App& op, ServiceOptions& service) {
     op.add_option("address", service.target, "Numeric address and port, such as 10.0.0.7:8080")
         ->required();
     op.add_option("--id", service.id,
-                  "ID of the instance; by default, it is made of name, address and port");
-    op.add_option("--attribute", service.attributes, "NAME=VALUE, for --where and TXT (repeatable)")
+                  "ID of the instance; by default, it is derived from name, address and port");
+    op.add_option("--attribute", service.attributes,
+                  "Attribute as NAME=VALUE, for --where and DNS TXT records (repeatable)")
         ->allow_extra_args(false);
-    op.add_option("--weight", service.weight, "Its weight in SRV records; by default, 1");
+    op.add_option("--weight", service.weight,
+                  "Weight of the instance in SRV records; by default, 1");
     op.add_option("--ttl", service.ttl_s,
                   "Seconds after which the instance is removed, unless it is registered again")
         ->transform(seconds_from(0.1, 30 * 86400));
     const char* const group = "Health check";
-    auto* tcp = op.add_flag("--tcp", service.tcp, "It is healthy while it accepts a connection")
+    auto* tcp = op.add_flag("--tcp", service.tcp,
+                            "Check the health of the instance by opening a TCP connection")
                     ->group(group);
     op.add_option("--http", service.http_path,
-                  "It is healthy while a GET of this path has a status of 200 to 299")
+                  "Check the health of the instance by a GET of this path, which must return a "
+                  "status from 200 to 299")
         ->check(not_empty)
         ->excludes(tcp)
         ->group(group);
-    op.add_option("--check-port", service.check_port, "Port to check, if not that of the instance")
+    op.add_option("--check-port", service.check_port,
+                  "Port to check; by default, the port of the instance")
         ->group(group);
     op.add_option("--every", service.every_s, "Seconds between two checks; by default, 5")
         ->transform(seconds_from(0.1, 3600))
@@ -92,32 +104,34 @@ void declare_registration(CLI::App& op, ServiceOptions& service) {
         ->transform(seconds_from(0.1, 60))
         ->group(group);
     op.add_option("--failures", service.failures,
-                  "Failed checks in a row that make it unhealthy; by default, 1")
+                  "Failed checks in a row that make the instance unhealthy; by default, 1")
         ->group(group);
 }
 
 void declare_search(CLI::App& op, ServiceOptions& service) {
-    auto* name = op.add_option("name", service.name, "Name of a service, or of a link to one");
-    auto* under =
-        op.add_option("--under", service.under, "This name and all names below it")->excludes(name);
-    auto* id =
-        op.add_option("--id", service.id, "The instance with this ID")->excludes(name, under);
+    auto* name =
+        op.add_option("name", service.name, "Name of a service, or of a link to a service");
+    auto* under = op.add_option("--under", service.under, "Select this name and all names below it")
+                      ->excludes(name);
+    auto* id = op.add_option("--id", service.id, "Select the instance with this ID")
+                   ->excludes(name, under);
     for (CLI::Option* option : {name, under, id})
         option->check(not_empty);
     op.add_option("--where", service.where,
                   "Conditions on attributes, such as 'role=web, zone in (a, b), mem>=8'");
-    op.add_flag("--all", service.all, "Also instances that are not healthy");
+    op.add_flag("--all", service.all, "Include instances that are not healthy");
 }
 
 void declare_services(Parser& parser) {
     auto& service = parser.options<ServiceOptions>();
-    auto* command = &add_family(parser.app, "service",
-                                "Register, run and find services, and say how they are called");
+    auto* command =
+        &add_family(parser.app, "service",
+                    "Register, run and find services, and configure how they are called");
     const auto add = [&](const std::string& name, const char* what, const char* example) {
         auto* op = command->add_subcommand(name, what);
         if (name == "list" || name == "find" || name == "watch")
             op->add_flag("--stale", service.stale,
-                         "Take the copy of the node as it is, which needs no majority");
+                         "Read the node's own replica, which may be stale but needs no majority");
         else
             op->add_option("name", service.name, "Name, such as shop/web")->required();
         op->footer("Example: asterias service " + name + example);
@@ -128,10 +142,11 @@ void declare_services(Parser& parser) {
                               " shop/web 10.0.0.7:8080 --attribute zone=a --http /health"),
                          service);
     add("deregister", "Remove an instance", " shop/web web-1")
-        ->add_option("instance", service.id, "Its ID, or the ADDRESS:PORT that its ID was made of")
+        ->add_option("instance", service.id,
+                     "ID of the instance, or the ADDRESS:PORT from which the ID was derived")
         ->required();
-    add("link", "Make a name stand for another one, or point it elsewhere", " db pg/blue")
-        ->add_option("target", service.target, "The other name")
+    add("link", "Create an alias for a service name, or change its target", " db pg/blue")
+        ->add_option("target", service.target, "Name to which the link points")
         ->required();
     add("unlink", "Remove a link", " db");
     add("list", "List the services and links", " --under shop")
@@ -139,12 +154,11 @@ void declare_services(Parser& parser) {
     declare_search(*add("find", "Print the healthy instances; exit code 4 if there is none",
                         " shop/web --where 'zone in (a, b)'"),
                    service);
-    auto* op =
-        add("watch", "Print the healthy instances, and then each change of them", " shop/web");
+    auto* op = add("watch", "Print the healthy instances, and then each change", " shop/web");
     declare_search(*op, service);
-    op->add_option("--seconds", service.seconds, "End after this time")
+    op->add_option("--seconds", service.seconds, "Stop after this time")
         ->transform(seconds_from(0, 1e9));
-    op->add_option("--count,--limit", service.count, "End after so many changes");
+    op->add_option("--count,--limit", service.count, "Stop after this number of changes");
 }
 
 // It leaves a whole number: a count, bytes, or the milliseconds of a time.
@@ -214,10 +228,10 @@ void declare_queues(Parser& parser) {
         const std::string command = operation.command,
                           family = command.substr(0, command.find('.'));
         if (!families.contains(family))
-            families[family] =
-                &add_family(queue, family,
-                            family == "vhost" ? "Virtual hosts, which are separate sets of names"
-                                              : "Exchanges, which route messages to queues");
+            families[family] = &add_family(
+                queue, family,
+                family == "vhost" ? "Manage virtual hosts, which are separate sets of names"
+                                  : "Manage exchanges, which route messages to queues");
         auto* op =
             families[family]->add_subcommand(command.substr(family.size() + 1), operation.help);
         add_port_op(parser, *op, run_queue, operation, queue_arguments());
@@ -270,13 +284,14 @@ void declare_kv(Parser& parser) {
     op->add_option("--limit", kv.limit, "Maximum number of keys")
         ->check(CLI::Range(1u, 1'000'000'000u));
     op->footer(
-        "The list is no snapshot: a key that changes meanwhile is shown as before or after.\n"
+        "The list is not a snapshot: a key that changes meanwhile has its old or its new state.\n"
         "Example: asterias kv scan cart: --values");
     op = add("watch", "Print the changes of a key, or of the keys with a prefix, until Ctrl-C");
     op->add_option("key", kv.key, "Key to watch")->required();
     op->add_flag("--prefix", kv.prefix, "Watch all keys that begin with this text, at most 10,000");
     op->add_option("--interval", kv.interval_ms,
-                   "Milliseconds between two polls, until an upgrade is finalized")
+                   "Milliseconds between two polls; polling is used only until an upgrade is "
+                   "finalized")
         ->capture_default_str()
         ->transform(time_in(milliseconds(1)))
         ->check(CLI::Range(10u, 3'600'000u));
@@ -285,18 +300,18 @@ void declare_kv(Parser& parser) {
     op->add_option("--seconds", kv.seconds, "Seconds after which the command ends")
         ->transform(seconds_from(0.001, 1e10));
     op->footer(
-        "The command follows the feed. If it has missed changes, it reads the keys again and\n"
-        "prints the differences. --json prints one object per line.\n"
+        "The command follows the change feed. If it has missed changes, it reads the keys again\n"
+        "and prints the differences. --json prints one object per line.\n"
         "Example: asterias kv watch cart: --prefix");
 }
 
 void declare_source(CLI::App& command, SourceOptions& source) {
-    const char* const group = "Server that runs";
+    const char* const group = "Running server as the source";
     AccessOptions& access = source.access;
     command
         .add_flag("--follow", source.follows,
-                  "Make the cluster equal to Redis, and apply its writes until Ctrl-C or SIGTERM; "
-                  "a restart resumes")
+                  "Copy all keys of the Redis server, and then apply its writes until Ctrl-C or "
+                  "SIGTERM; a restarted import resumes")
         ->group(group);
     const auto add = [&](const char* name, std::string& value, const char* help) {
         command.add_option(name, value, help)->group(group);
@@ -304,13 +319,13 @@ void declare_source(CLI::App& command, SourceOptions& source) {
     add("--source-password-file", access.password_file,
         "File whose first line is the password of the source; by default, "
         "ASTERIAS_SOURCE_PASSWORD is used");
-    add("--source-tls-ca", access.tls_ca, "As --tls-ca, for the source");
-    add("--source-tls-name", access.tls_name, "As --tls-name, for the source");
-    add("--source-tls-cert", access.tls_cert, "As --tls-cert, for the source");
-    add("--source-tls-key", access.tls_key, "As --tls-key, for the source");
+    add("--source-tls-ca", access.tls_ca, "Like --tls-ca, for the source");
+    add("--source-tls-name", access.tls_name, "Like --tls-name, for the source");
+    add("--source-tls-cert", access.tls_cert, "Like --tls-cert, for the source");
+    add("--source-tls-key", access.tls_key, "Like --tls-key, for the source");
     command
         .add_flag("--source-tls-no-verify", access.tls_no_verify,
-                  "As --tls-no-verify, for the source")
+                  "Like --tls-no-verify, for the source")
         ->group(group);
 }
 
@@ -355,9 +370,9 @@ void declare_transfers(Parser& parser) {
         return command;
     };
     auto* command = add(
-        "import", "Copy the keys of a Redis, Valkey, RDB file or etcd, or RabbitMQ's definitions");
+        "import", "Import keys from Redis, Valkey, an RDB file or etcd, or RabbitMQ's definitions");
     command->get_option("file")->description(
-        "RDB file, RabbitMQ's definitions.json, or a server that runs: redis://[USER@]HOST[:PORT] "
+        "RDB file, RabbitMQ's definitions.json, or a running server: redis://[USER@]HOST[:PORT] "
         "or etcd://[USER@]HOST[:PORT]; rediss:// and etcds:// use TLS");
     declare_source(*command, origin.source);
     parser.on(*command, [&] { return import_any(transfer, origin); });
@@ -368,30 +383,31 @@ void declare_transfers(Parser& parser) {
                       "Write nothing unless everything in the file can be imported");
     command
         ->add_option("--vhost", origin.vhost,
-                     "Virtual host for RabbitMQ's export of a single one; by default, the one "
-                     "that the file names, or /")
+                     "Target virtual host, if RabbitMQ has exported a single one; by default, "
+                     "the virtual host that the file names, or /")
         ->check(not_empty);
     command->footer(
         "Exit code 2: the file is damaged or truncated, and nothing was written.\n"
         "Exit code 4: the listed keys or definitions were not imported, and all others were.\n"
-        "With --follow: it was stopped before it had caught up.\n"
-        "Exit code 5: --strict has found such keys, or the cluster refuses to write.\n"
+        "With --follow, exit code 4 means that the import was stopped before it had caught up.\n"
+        "Exit code 5: --strict has found keys that cannot be imported, or the cluster refuses to "
+        "write.\n"
         "Example: asterias import dump.rdb --node 10.0.0.1:6379,10.0.0.2:6379\n"
         "Example: asterias import redis://10.0.0.9:6379 --follow\n"
         "Example: asterias import etcd://10.0.0.9:2379\n"
         "Example: asterias import definitions.json");
-    command = add("export", "Write all keys of the cluster into an RDB file, while it serves");
+    command = add("export", "Export all keys of the running cluster to an RDB file");
     parser.on(*command, [&] { return run_export(transfer); });
     command->add_flag("--replace", transfer.replace,
                       "If the file exists, replace it when the new one is complete");
     command
         ->add_option("--field-deadlines", transfer.field_deadlines,
-                     "If fields of hashes have deadlines: write them for Redis 7.4, or for "
-                     "Valkey 9, or drop the deadlines for older servers")
+                     "Format for the expiry times of hash fields: that of Redis 7.4, that of "
+                     "Valkey 9, or drop them for older servers")
         ->capture_default_str()
         ->transform(CLI::IsMember({"redis", "valkey", "drop"}, CLI::ignore_case));
     command->footer(
-        "The file is not a snapshot: each key is read at a moment of its own.\n"
+        "The file is not a snapshot: the keys are read at different moments.\n"
         "Exit code 4: the file is written, but the listed keys kept changing meanwhile.\n"
         "Example: asterias export backup.rdb");
 }
@@ -399,7 +415,7 @@ void declare_transfers(Parser& parser) {
 void declare_bench(Parser& parser) {
     auto& bench = parser.options<BenchOptions>();
     auto* command = parser.app.add_subcommand(
-        "bench", "Put load on the Redis ports, and measure its rate and latency");
+        "bench", "Put load on the Redis ports, and measure throughput and latency");
     command->add_option("mode", bench.mode, "Operations to send")
         ->capture_default_str()
         ->check(CLI::IsMember({"set", "get", "mixed"}));
@@ -435,10 +451,13 @@ void declare_bench(Parser& parser) {
     parser.on(*command, bench, [&] { return run_bench(bench); });
     command->footer(
         "The load is a closed loop: a connection sends its next operation when it has received a "
-        "reply.\nSo a standstill shows in the longest gap and the maximum, but hardly in the "
-        "percentiles. mixed is\nhalf set, half get; get and mixed write the keys first. If nodes "
-        "run on this machine, the load\ntakes processor time from them. Exit code 4 if operations "
-        "failed.\nExample: asterias bench mixed --connections 64 --node "
+        "reply.\n"
+        "So a stall shows in the longest gap and the maximum, but hardly in the percentiles. The "
+        "mode\n"
+        "mixed is half set and half get; get and mixed write the keys first. If nodes run on "
+        "this machine,\n"
+        "the load takes processor time from them. Exit code 4 if operations failed.\n"
+        "Example: asterias bench mixed --connections 64 --node "
         "127.0.0.1:6379,127.0.0.1:6380,127.0.0.1:6381");
 }
 
@@ -466,7 +485,7 @@ void declare_profile(Parser& parser) {
     auto& profile = parser.options<ProfileOptions>();
     auto* command =
         &add_family(parser.app, "profile",
-                    "Show or make the file with which all commands find and enter a cluster");
+                    "Show or create the profile, with which commands find a cluster and log in");
     const auto add = [&](const char* name, const char* what, const char* footer) {
         auto* op = command->add_subcommand(name, what)->footer(footer);
         op->add_flag("--json", profile.json, "Print JSON");
@@ -478,13 +497,13 @@ void declare_profile(Parser& parser) {
     };
     for (auto* op : {add("show", "Show the nodes and the user of the profile",
                          "Exit code 4 if there is no profile.\nExample: asterias profile show"),
-                     add("authority", "Print the certificate that clients have to trust",
+                     add("authority", "Print the CA certificate that clients have to trust",
                          "Example: asterias profile authority > ca.crt"),
                      add("password", "Print the password of the profile",
                          "Example: export REDISCLI_AUTH=$(asterias profile password)")})
         op->add_option("--profile", profile.access.profile, kProfileHelp);
     auto* save =
-        add("save", "Log in with these options, and keep them in a new profile",
+        add("save", "Log in with these options, and save them in a new profile",
             "Example: asterias profile save --node 10.0.0.1:6379 --tls-ca ca.crt --user ann");
     declare_door(*save, profile.access);
     save->get_option("--node")->required()->default_str("");
@@ -493,10 +512,12 @@ void declare_profile(Parser& parser) {
 void declare_lab(Parser& parser) {
     auto& lab = parser.options<LabOptions>();
     auto* command = parser.app.add_subcommand(
-        "lab", "Run a protocol of the textbook in the simulator, and measure it");
+        "lab", "Run a textbook protocol in the simulator, and measure it");
     auto* name =
         command->add_option("name", lab.name, "Name of the experiment; by default, all are listed");
-    command->add_option("file", lab.file, "For calm: Redis commands, or - for standard input");
+    command->add_option(
+        "file", lab.file,
+        "File with Redis commands for the experiment calm, or - for standard input");
     command->add_option("--members", lab.members, "Number of members")->type_name("N")->needs(name);
     command
         ->add_option("--faults", lab.faults,
@@ -504,13 +525,17 @@ void declare_lab(Parser& parser) {
                      "commas; each can have a share, as in crash=30%")
         ->allow_extra_args(false)
         ->needs(name);
-    command->add_option("--quorum", lab.quorum, "Copies, reads and writes of the ring (3,2,2)")
+    command
+        ->add_option("--quorum", lab.quorum,
+                     "Replicas, read quorum and write quorum of the ring; by default, 3,2,2")
         ->type_name("N,R,W")
         ->needs(name);
-    command->add_option("--seed", lab.seed, "The same seed gives the same run (1)")
+    command
+        ->add_option("--seed", lab.seed,
+                     "Seed of the run; the same seed gives the same run; by default, 1")
         ->type_name("N")
         ->needs(name);
-    command->add_option("--view", lab.view, "Write a page that replays the run")
+    command->add_option("--view", lab.view, "Write an HTML page that replays the run")
         ->type_name("FILE.html")
         ->needs(name);
     command->add_flag("--json", lab.json, "Print JSON");
@@ -528,7 +553,7 @@ void declare_map(Parser& parser) {
         "List the concepts of distributed systems: what exists here, and how to see it live");
     map->add_option("words", options.words, "Number of a row, or words that it contains");
     map->add_flag("--all", options.all,
-                  "Include what does not exist yet, with what is expected of it");
+                  "Include the concepts that are not built yet, with what is expected of them");
     map->add_flag("--json", options.json, "Print all rows as JSON");
     map->footer("Example: asterias map raft");
     parser.on(*map, [&] { return run_map(options); });

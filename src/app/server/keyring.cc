@@ -38,7 +38,8 @@ NodeKeyring::NodeKeyring(Parts parts)
                                         "Times that this node has issued its own certificates.")),
       authority_expires_(parts_.registry.gauge(
           "asterias_tls_authority_expires_seconds",
-          "End of the authority of the cluster, in seconds since 1970, or 0 without one.")) {
+          "Expiry of the cluster's certificate authority, in seconds since 1970, or 0 if there "
+          "is none.")) {
     if (auto key = files_.node_key())
         use_node_key(std::move(*key));
     else if (key.error().code != Errc::NotFound)

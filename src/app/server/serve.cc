@@ -374,7 +374,7 @@ private:
                                                "Reads of single keys that had to read a file.");
     Gauge& certificate_expires_ = registry_.gauge(
         "asterias_tls_certificate_expires_seconds",
-        "End of the certificate of the Redis port, in seconds since 1970, or 0 without TLS.");
+        "Expiry of the certificate of the Redis port, in seconds since 1970, or 0 without TLS.");
     Log log_;
     Guard guard_{options_, [this] { return parameters_.live().acllog_max_len; }, registry_, log_};
     Parameters parameters_;

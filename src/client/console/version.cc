@@ -8,7 +8,7 @@ std::span<const ExitCode> exit_codes() {
     static constexpr ExitCode kAll[] = {
         {kDone, "success"},
         {kFailed, "failed; the same command may succeed later"},
-        {kUsage, "wrong use: a mistake on the command line, or in a file that it names"},
+        {kUsage, "usage error: a mistake on the command line, or in a file that it names"},
         {kUnreachable, "no node was reached"},
         {kCheckFailed,
          "the command ran, but found a problem, could not check everything, or did not find the "

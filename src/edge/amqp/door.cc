@@ -23,7 +23,7 @@ Metrics::Metrics(Registry& registry)
       consumers(registry.gauge("asterias_amqp_consumers", "Consumers on the AMQP port.")),
       blocked(registry.gauge(
           "asterias_amqp_blocked_connections",
-          "Connections whose messages wait, because a disk or the quota is full.")) {}
+          "Connections whose messages are held back because a disk or the quota is full.")) {}
 
 Parts::Parts(edge::Gateway& owner)
     : gateway(owner),

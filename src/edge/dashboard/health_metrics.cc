@@ -11,15 +11,18 @@ HealthMetrics::Keyspace::Keyspace(Registry& registry, const std::string& labels)
     : leads(registry.gauge("asterias_keyspace_leader",
                            "1 while this node leads the keyspace, else 0.", labels)),
       leaderless(registry.gauge("asterias_keyspace_leaderless",
-                                "1 while the copy on this node knows no leader, else 0.", labels)),
-      missing(registry.gauge("asterias_keyspace_copies_missing",
-                             "Copies that the keyspace should have and this node does not reach.",
-                             labels)),
+                                "1 while the replica on this node knows no leader, else 0.",
+                                labels)),
+      missing(registry.gauge(
+          "asterias_keyspace_copies_missing",
+          "Replicas that the keyspace should have, but that this node cannot reach.", labels)),
       damaged(registry.gauge("asterias_keyspace_damaged",
-                             "1 if the copy on this node has found damaged data, else 0.", labels)),
+                             "1 if the replica on this node has found damaged data, else 0.",
+                             labels)),
       lag_entries(registry.gauge(
           "asterias_keyspace_lag_entries",
-          "Committed log entries that the slowest follower lacks, or 0 unless this node leads.",
+          "Committed log entries that the slowest follower lacks, or 0 if this node is not the "
+          "leader.",
           labels)),
       unsynced(registry.gauge("asterias_keyspace_unsynced_writes",
                               "Writes that this node has acknowledged, and that some owner (mode "

@@ -18,8 +18,9 @@ Figures::Figures(Registry& registry)
       failed(outcome_counter(registry, "failed")),
       rejected(outcome_counter(registry, "rejected")),
       untried(outcome_counter(registry, "untried")),
-      events(registry.counter("asterias_delivery_events_total",
-                              "Events of feeds that this node put into the queues of deliveries.")),
+      events(registry.counter(
+          "asterias_delivery_events_total",
+          "Events of change feeds that this node put into the queues of deliveries.")),
       gaps(registry.counter(
           "asterias_delivery_gaps_total",
           "Times that the feed of a delivery could not continue from its cursor.")) {}

@@ -25,7 +25,7 @@ public:
           truncated_(registry.counter("asterias_dns_truncated_total",
                                       "DNS responses that did not fit into a datagram.")),
           dropped_(registry.counter("asterias_dns_dropped_total",
-                                    "Messages on the DNS port that were no queries.")) {
+                                    "Messages on the DNS port that were not queries.")) {
         for (size_t i = 0; i < responses_.size(); ++i)
             responses_[i] =
                 &registry.counter("asterias_dns_responses_total", "DNS responses, by their code.",

@@ -76,15 +76,15 @@ Runner::Runner(edge::Gateway& gateway, Options options)
              .host = options_.host,
              .lease_ms = options_.lease / milliseconds(1)},
       session_(options_.membership ? gateway.shard.entropy().next() : 0),
-      held_(gateway.registry.gauge("asterias_job_copies", "Copies of programs on this node.")),
+      held_(gateway.registry.gauge("asterias_job_copies", "Copies of jobs on this node.")),
       missed_(gateway.registry.gauge(
           "asterias_job_missed_ticks",
           "Ticks that the cron entries of the cluster have missed, on a node with --jobs.")),
       started_(gateway.registry.counter("asterias_job_starts_total",
-                                        "Copies of programs that this node has started.")),
+                                        "Copies of jobs that this node has started.")),
       failed_(gateway.registry.counter(
           "asterias_job_failures_total",
-          "Copies of programs on this node that have ended without the exit code 0.")) {}
+          "Copies of jobs on this node that have ended with an exit code other than 0.")) {}
 
 Result<void> Runner::listen() {
     if (!gateway_.about.feed || !options_.membership || gateway_.shard.id().value != 0) return {};

@@ -12,7 +12,7 @@ Metrics::Metrics(Registry& registry)
       produced(registry.counter("asterias_kafka_produced_records_total",
                                 "Records that the Kafka port has acknowledged.")),
       produced_bytes(registry.counter("asterias_kafka_produced_bytes_total",
-                                      "Bytes of the batches of these records.")),
+                                      "Bytes of batches that the Kafka port has acknowledged.")),
       fetched_bytes(registry.counter("asterias_kafka_fetched_bytes_total",
                                      "Bytes of batches that the Kafka port has sent.")),
       refused_batches(registry.counter("asterias_kafka_refused_batches_total",

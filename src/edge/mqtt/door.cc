@@ -14,7 +14,7 @@ Metrics::Metrics(Registry& registry)
                                  "Messages delivered on the MQTT port.")),
       dropped(registry.counter("asterias_mqtt_dropped_total",
                                "Messages that had expired or were too large for their client, and "
-                               "messages or batches of QoS 0 that found no room.")),
+                               "messages or batches of QoS 0 that did not fit into a buffer.")),
       errors(registry.counter("asterias_mqtt_errors_total",
                               "Connections that the MQTT port has closed or refused.")),
       connections(registry.gauge("asterias_mqtt_connections", "Connections on the MQTT port.")) {}

@@ -43,12 +43,13 @@ Metrics::Metrics(Registry& registry)
                              "a CLIENT PAUSE.")),
       tracking_clients(
           registry.gauge("asterias_resp_tracking_clients", "Connections with CLIENT TRACKING on.")),
-      tracked_keys(registry.gauge("asterias_resp_tracked_keys",
-                                  "Keys that CLIENT TRACKING remembers, once for each shard.")),
+      tracked_keys(
+          registry.gauge("asterias_resp_tracked_keys",
+                         "Keys that CLIENT TRACKING tracks, counted once for each shard.")),
       tracked_items(registry.gauge("asterias_resp_tracked_items",
-                                   "Pairs of such a key and a connection that has read it.")),
+                                   "Pairs of a tracked key and a connection that has read it.")),
       tracked_prefixes(registry.gauge("asterias_resp_tracked_prefixes",
-                                      "Prefixes of CLIENT TRACKING, once for each shard.")),
+                                      "Prefixes of CLIENT TRACKING, counted once for each shard.")),
       durations(registry) {}
 
 Gateway::Gateway(port::Shard& home, execute::Strategy& store, About node, Options settings,

@@ -21,7 +21,7 @@ struct Parts {
     Gauge& connections =
         gateway.registry.gauge("asterias_sql_connections", "Connections to the SQL ports.");
     Counter& refused = gateway.registry.counter(
-        "asterias_sql_refused_total", "Connections to the SQL ports that have reached no copy.");
+        "asterias_sql_refused_total", "Connections to the SQL ports that have reached no replica.");
 };
 
 }  // namespace asterias::edge_sql

@@ -38,7 +38,8 @@ void Upkeep::show(const sql::Server& server, uint64_t backup_age_seconds) {
     registry.gauge("asterias_sql_synchronous_copies", "Standbys that have every commit.", labels)
         .set(std::ranges::count(server.copies, sql::Role::Synchronous, &sql::Copy::role));
     registry
-        .gauge("asterias_sql_missing_copies", "Copies that neither are the primary nor follow it.",
+        .gauge("asterias_sql_missing_copies",
+               "Replicas of a PostgreSQL server that are not the primary and do not follow it.",
                labels)
         .set(server.missing_copies());
     registry

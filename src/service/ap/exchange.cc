@@ -26,18 +26,21 @@ void each_difference(const std::vector<Item>& ones, const std::vector<Item>& oth
 Figures::Figures(Registry& registry)
     : sloppy_writes(registry.counter("asterias_ap_sloppy_writes_total",
                                      "Writes acknowledged by fewer than W owners of their key.")),
-      read_repairs(registry.counter("asterias_ap_read_repairs_total",
-                                    "Reads that found the copies of their key different.")),
-      hints(registry.counter("asterias_ap_hints_total",
-                             "Cells that this node kept for other copies, and has delivered.")),
+      read_repairs(
+          registry.counter("asterias_ap_read_repairs_total",
+                           "Reads that found a difference between the replicas of their key.")),
+      hints(registry.counter(
+          "asterias_ap_hints_total",
+          "Cells that this node stored as hints for other replicas, and has delivered.")),
       repaired(registry.counter(
           "asterias_ap_repaired_total",
-          "Cells that a comparison or a read brought to a copy that lacked them.")),
-      repair_bytes(registry.counter("asterias_ap_repair_bytes_total",
-                                    "Bytes of the orders and reports by which this node compares "
-                                    "and repairs copies, its own included.")),
+          "Cells that a comparison or a read copied to a replica that lacked them.")),
+      repair_bytes(
+          registry.counter("asterias_ap_repair_bytes_total",
+                           "Bytes of the requests and replies with which this node compares and "
+                           "repairs replicas, including its own.")),
       purged(registry.counter("asterias_ap_purged_total",
-                              "Tombstones that this node has had all copies forget.")) {}
+                              "Tombstones that this node has purged from all replicas.")) {}
 
 void Exchange::count(const Links::Sent& order, const Heard& heard) {
     size_t bytes = order.order.size();

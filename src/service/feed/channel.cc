@@ -84,9 +84,10 @@ void Subscription::replay(KeyspaceId part, Position from, Position until, Done d
 Channel::Channel(port::Shard& shard, Outlet& outlet, Registry& registry)
     : shard_(shard),
       outlet_(outlet),
-      subscribed_(registry.gauge("asterias_feed_subscriptions",
-                                 "Keys that clients of this node wait for, and feeds that they "
-                                 "read.")),
+      subscribed_(
+          registry.gauge("asterias_feed_subscriptions",
+                         "Keys that clients of this node wait for, and change feeds that they "
+                         "read.")),
       events_(registry.counter("asterias_feed_events_total",
                                "Changes of keys that leaders have sent to this node.")),
       lost_(registry.counter("asterias_feed_lost_total",

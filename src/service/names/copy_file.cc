@@ -41,8 +41,8 @@ CopyFile::CopyFile(const Parts& parts, const SharedCopy& copy)
       path_(parts.directory + "/names"),
       saved_revision_(parts.registry.gauge(
           "asterias_names_saved_revision",
-          "Revision of the names that this node would serve after a restart without a majority.")) {
-}
+          "Revision of the service names that this node would serve after a restart without a "
+          "majority.")) {}
 
 port::Task<std::vector<CopyFile::Frame>> CopyFile::load() {
     const auto content = co_await port::read_file(parts_.shard.disk(), path_);

@@ -24,13 +24,15 @@ Follower::Follower(const Parts& parts, SharedCopy& copy, CopyFile& file, Checker
       retry_(parts.shard, [this] { want(); }),
       next_slice_(parts.shard, [this] { remove_leftovers(); }),
       instances_(parts.registry.gauge("asterias_names_instances",
-                                      "Instances of services in the copy of this node.")),
-      healthy_(parts.registry.gauge("asterias_names_healthy_instances",
-                                    "Healthy instances in the copy of this node.")),
+                                      "Instances in this node's replica of the service names.")),
+      healthy_(
+          parts.registry.gauge("asterias_names_healthy_instances",
+                               "Healthy instances in this node's replica of the service names.")),
       revision_(parts.registry.gauge("asterias_names_revision",
-                                     "Revision of the names in the copy of this node.")),
-      stale_(parts.registry.gauge("asterias_names_stale",
-                                  "1 while this node's copy of the names follows no leader.")) {}
+                                     "Revision of this node's replica of the service names.")),
+      stale_(parts.registry.gauge(
+          "asterias_names_stale",
+          "1 while this node's replica of the service names follows no leader.")) {}
 
 void Follower::follow(GroupId group, uint64_t recoveries) {
     const bool is_first = !std::exchange(has_begun_, true);

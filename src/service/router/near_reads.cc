@@ -15,11 +15,13 @@ NearReads::NearReads(port::Shard& shard, NodeId self, Outlet& outlet, Registry& 
       self_(self),
       outlet_(outlet),
       ended_(std::move(ended)),
-      served_(registry.counter("asterias_router_bounded_reads_total",
-                               "Bounded reads that a copy on this node or in its zone answered.")),
+      served_(
+          registry.counter("asterias_router_bounded_reads_total",
+                           "Bounded reads that a replica on this node or in its zone answered.")),
       forwarded_(registry.counter(
           "asterias_router_bounded_forwarded_total",
-          "Bounded reads sent on to the leader, because no near copy could prove the bound.")) {}
+          "Bounded reads forwarded to the leader, because no nearby replica could guarantee the "
+          "bound.")) {}
 
 void NearReads::set_zones(const std::map<NodeId, std::string>& zones) {
     neighbours_.clear();

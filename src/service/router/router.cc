@@ -34,13 +34,14 @@ Router::Router(port::Shard& shard, NodeId self, Catalogue catalogue,
                                  "Commands routed to the leader of their keyspace.")),
       resent_(registry.counter("asterias_router_resent_total", "Commands sent to a leader again.")),
       unknown_(registry.counter("asterias_router_unknown_total",
-                                "Writes answered with UNKNOWN: they may have happened.")),
-      unavailable_(
-          registry.counter("asterias_router_unavailable_total",
-                           "Commands answered with CLUSTERDOWN or TRYAGAIN: they did not happen.")),
-      overdue_(registry.counter("asterias_router_overdue_total",
-                                "Commands that failed because their leader did not get to them "
-                                "within command-timeout.")),
+                                "Writes answered with UNKNOWN: they may have been executed.")),
+      unavailable_(registry.counter(
+          "asterias_router_unavailable_total",
+          "Commands answered with CLUSTERDOWN or TRYAGAIN: they were not executed.")),
+      overdue_(
+          registry.counter("asterias_router_overdue_total",
+                           "Commands that failed because their leader did not start them within "
+                           "command-timeout.")),
       moved_(registry.counter("asterias_router_moved_total",
                               "Commands refused by a group because their keys belong to another "
                               "group.")) {

@@ -369,7 +369,7 @@ Endpoint::Endpoint(port::Shard& shard, Identity self, Options options, Receiver&
                            "rpc-silence-max.")),
       refused_peers_(registry.counter(
           "asterias_rpc_refused_peers_total",
-          "Connections refused because this node did not recognise the other one.")),
+          "Connections refused because this node did not recognise the other node.")),
       relays_(registry.counter("asterias_rpc_relays_total",
                                "Connections relayed between two other nodes.")),
       relayed_bytes_(registry.counter("asterias_rpc_relayed_bytes_total",

@@ -44,12 +44,13 @@ Coordinator::Coordinator(port::Shard& shard, router::Router& router, port::Engin
       exchange_(shard, router),
       resolver_(shard, exchange_, scope, std::move(is_gone), registry),
       attempts_{shard, engine, exchange_, resolver_, before_first},
-      transactions_(registry.counter("asterias_transaction_commands_total",
-                                     "Commands of clients of this node whose keys lay in several "
-                                     "keyspaces or partitions.")),
+      transactions_(registry.counter(
+          "asterias_transaction_commands_total",
+          "Commands from clients of this node whose keys were in several keyspaces "
+          "or partitions.")),
       retries_(registry.counter("asterias_transaction_retries_total",
-                                "Times that such a command was tried again, because its keys were "
-                                "locked or had changed.")) {}
+                                "Times that a command across keyspaces or partitions was retried, "
+                                "because its keys were locked or had changed.")) {}
 
 void Coordinator::run(execute::Request request, std::shared_ptr<const router::Catalogue> routes,
                       execute::Completion done) {

@@ -15,9 +15,10 @@ Resolver::Resolver(port::Shard& shard, Exchange& exchange, port::Scope& scope, I
       exchange_(exchange),
       scope_(scope),
       is_gone_(std::move(is_gone)),
-      recovered_(registry.counter("asterias_transaction_recovered_total",
-                                  "Prepared parts of transactions that this node finished because "
-                                  "their coordinator was silent.")) {}
+      recovered_(
+          registry.counter("asterias_transaction_recovered_total",
+                           "Prepared parts of transactions that this node finished because their "
+                           "coordinator did not respond.")) {}
 
 void Resolver::finish(const Id& id, GroupId anchor, std::vector<GroupId> participants,
                       bool may_linger) {

@@ -143,8 +143,8 @@ AdminCommand mqtt_command() {
     const Parameter name{
         .name = "name", .help = "Name of the feed", .position = "name", .required = true};
     const std::vector<Parameter> paging{
-        {.name = "prefix", .help = "List only names that begin with this"},
-        {.name = "after", .help = "Begin behind this name"}};
+        {.name = "prefix", .help = "List only the names with this prefix"},
+        {.name = "after", .help = "Start the list after this name"}};
     return {.name = "mqtt",
             .help = "Show the sessions of MQTT clients; feed queues and topics from them",
             .is_about_data = true,

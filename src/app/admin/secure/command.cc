@@ -115,7 +115,7 @@ Operation closing_operation() {
     std::vector<Parameter> parameters = authority_parameters();
     parameters.push_back({.name = "finish",
                           .type = Parameter::Type::Flag,
-                          .help = "End and refuse all connections without TLS or a user",
+                          .help = "Close and refuse all connections without TLS or a login",
                           .local = true});
     parameters.push_back(administrator_parameter());
     parameters.back().local = true;
@@ -127,7 +127,7 @@ Operation closing_operation() {
 AdminCommand secure_command() {
     return {
         .name = "secure",
-        .help = "Close a running cluster to strangers: TLS, join tokens and an administrator",
+        .help = "Secure a running cluster with TLS, join tokens and an administrator",
         .footer =
             "All nodes have to be up. Clients without TLS or a password keep working until "
             "--finish.\nExample: asterias secure --node 10.0.0.1:8080",
@@ -136,14 +136,15 @@ AdminCommand secure_command() {
         .operations = {
             closing_operation(),
             {.name = "status",
-             .help = "Show how far the cluster is closed, and which nodes have plain clients",
+             .help = "Show how far the cluster is secured, and which nodes still have insecure "
+                     "clients",
              .footer = "Example: asterias secure status",
              .handler = answer_secure,
              .print = print_security},
             step("begin", "Make an authority, and let all ports take TLS"),
             step("administrator", "Store the first user; the body is the hash of its password",
                  {administrator_parameter()}),
-            step("finish", "End and refuse all connections without TLS or a user"),
+            step("finish", "Close and refuse all connections without TLS or a login"),
             {.name = "token",
              .help = "Print a token with which one machine can join, or replace a lost directory",
              .footer = "Example: asterias secure token --ttl 10min",
@@ -160,11 +161,11 @@ AdminCommand secure_command() {
              .handler = answer_secure,
              .print = print_security},
             {.name = "authority",
-             .help = "Replace the authority with a new one, or with your own (over HTTP: PEM in "
-                     "the body)",
-             .footer =
-                 "Clients have to trust the new authority from then on. Open join tokens are "
-                 "revoked.\nExample: asterias secure authority --ca-cert ca.crt --ca-key ca.key",
+             .help = "Replace the certificate authority (CA) with a new one, or with your own "
+                     "(over HTTP: PEM in the body)",
+             .footer = "Clients have to trust the new CA from then on. Unused join tokens are "
+                       "revoked.\n"
+                       "Example: asterias secure authority --ca-cert ca.crt --ca-key ca.key",
              .changes = true,
              .parameters = authority_parameters(),
              .handler = answer_secure,

@@ -12,9 +12,10 @@ namespace asterias::app {
 inline constexpr const char* kUsualTokenLifetime = "24h";
 inline constexpr const char* kFirstAdministrator = "admin";
 inline constexpr const char* kCaCertHelp =
-    "Use this authority instead of a new one: its certificate, and those up to the root (PEM file)";
+    "Certificate of your own certificate authority (CA), with its chain up to the root (PEM "
+    "file); by default, a new CA is created";
 inline constexpr const char* kCaKeyHelp =
-    "Key of this authority (PEM file); every node stores it, so use an intermediate authority";
+    "Private key for --ca-cert (PEM file); every node stores it, so use an intermediate CA";
 
 struct NewPassword {
     std::string text, hash;

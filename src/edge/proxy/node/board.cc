@@ -20,7 +20,7 @@ std::string listed(const std::vector<std::string>& ids) {
 
 Board::Board(Registry& registry, size_t cache_bytes_max)
     : cache(cache_bytes_max, registry.gauge("asterias_proxy_cache_bytes",
-                                            "Memory of the responses that the proxy keeps.")),
+                                            "Memory used by the responses that the proxy caches.")),
       connections(registry.gauge("asterias_proxy_connections",
                                  "Clients that are connected to the proxy or to a TCP route.")),
       unrouted(registry.counter("asterias_proxy_unrouted_total",

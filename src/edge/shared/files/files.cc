@@ -32,14 +32,14 @@ struct Files::Sending {
 
 Files::Figures::Figures(Registry& registry)
     : written(registry.counter("asterias_file_written_bytes_total",
-                               "Bytes of files that uploads through this node have taken.")),
+                               "Bytes of files that uploads through this node have received.")),
       read(registry.counter("asterias_file_read_bytes_total",
                             "Bytes of files that downloads through this node have returned.")),
       damaged(registry.counter("asterias_file_damaged_chunks_total",
                                "Chunks that a download found missing or damaged.")),
-      uploads(registry.gauge("asterias_file_uploads", "Uploads under way through this node.")),
+      uploads(registry.gauge("asterias_file_uploads", "Uploads in progress through this node.")),
       downloads(
-          registry.gauge("asterias_file_downloads", "Downloads under way through this node.")) {}
+          registry.gauge("asterias_file_downloads", "Downloads in progress through this node.")) {}
 
 Files::Files(Context& gateway) : figures(gateway.registry), gateway_(gateway) {}
 

@@ -57,8 +57,9 @@ json::Object AuditEvent::json() const {
 
 Audit::Audit(Registry& registry, std::function<bool(std::string)> write)
     : write_(std::move(write)),
-      dropped_(registry.counter("asterias_audit_lines_dropped_total",
-                                "Audit events that got no line in the log or in audit-file.")) {
+      dropped_(
+          registry.counter("asterias_audit_lines_dropped_total",
+                           "Audit events that were not written to the log or to audit-file.")) {
     for (size_t kind = 0; kind < shelves_.size(); ++kind)
         shelves_[kind].total = &registry.counter(
             "asterias_audit_events_total", "Logins, refusals, and commands of administrators.",

@@ -122,9 +122,9 @@ Balancer::Balancer(ClusterAccess& access, Surveyor& surveyor, const BalanceOptio
       surveyor_(surveyor),
       options_(options),
       log_(log.named("balancer")),
-      moves_(
-          registry.counter("asterias_balancer_moves_total",
-                           "Moves of copies and leaders that the balancer on this node began.")) {}
+      moves_(registry.counter(
+          "asterias_balancer_moves_total",
+          "Moves of replicas and leaders that the balancer on this node started.")) {}
 
 port::Task<> Balancer::run() {
     while (!access_.closing()) {

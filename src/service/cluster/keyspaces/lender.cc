@@ -67,7 +67,7 @@ Lender::Lender(ClusterAccess& access, Registry& registry)
     : access_(access),
       rounds_(registry.counter("asterias_keyspace_share_rounds_total",
                                "Times that this node asked all partitions of a keyspace for their "
-                               "sizes, because one needed more of bytes-max.")) {}
+                               "sizes, because a partition needed a larger share of bytes-max.")) {}
 
 void Lender::on_claim(GroupId group) {
     const CataloguePtr known = access_.catalogue();

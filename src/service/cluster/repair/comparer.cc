@@ -64,10 +64,12 @@ Result<void> count_failures(Comparison& comparison,
 Comparer::Comparer(ClusterAccess& access, ReplicaChanger& replicas, Registry& registry)
     : access_(access),
       replicas_(replicas),
-      comparisons_(registry.counter("asterias_scrub_comparisons_total",
-                                    "Comparisons of the copies of a keyspace that this node ran.")),
-      differences_(registry.counter("asterias_scrub_differences_total",
-                                    "Of these, the comparisons that found copies that differ.")) {}
+      comparisons_(
+          registry.counter("asterias_scrub_comparisons_total",
+                           "Comparisons of the replicas of a keyspace that this node ran.")),
+      differences_(registry.counter(
+          "asterias_scrub_differences_total",
+          "Comparisons that this node ran, and that found a difference between replicas.")) {}
 
 port::Task<Result<admin::GroupMembers>> Comparer::members_of(GroupId group) {
     const std::string name = keyspace_name(*access_.catalogue(), group);

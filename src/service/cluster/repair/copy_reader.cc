@@ -133,7 +133,7 @@ CopyReader::CopyReader(ClusterAccess& access, const RepairOptions& options, Regi
     : access_(access),
       options_(options),
       bytes_read_(registry.counter("asterias_scrub_read_bytes_total",
-                                   "Bytes that this node read to compare its copies.")) {}
+                                   "Bytes that this node read to compare its replicas.")) {}
 
 port::Task<Result<Bytes>> CopyReader::answer(Bytes payload) {
     const auto request = decode_scrub_request(payload);

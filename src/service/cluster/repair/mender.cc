@@ -28,11 +28,11 @@ Mender::Mender(ClusterAccess& access, Surveyor& surveyor, ReplicaChanger& replic
       options_(options),
       log_(log.named("repair")),
       finished_(registry.counter("asterias_repairs_total",
-                                 "Repairs of a copy or a directory that this node finished.")),
+                                 "Repairs of a replica or a directory that this node finished.")),
       open_(registry.gauge("asterias_repairs_under_way",
-                           "Copies and directories in the cluster that are being made anew.")),
+                           "Replicas and directories in the cluster that are being rebuilt.")),
       doubts_(registry.gauge("asterias_repairs_refused",
-                             "Keyspaces with a faulty copy that is not being repaired.")),
+                             "Keyspaces with a faulty replica that is not being repaired.")),
       scrubbed_(registry.gauge(
           "asterias_scrub_last_pass_seconds",
           "End of the last pass of the scrub, in seconds since 1970, or 0 before the first.")) {}

@@ -30,10 +30,12 @@ PeerWatch::PeerWatch(ShardContext& context, const CatalogueFollower& catalogue,
       beats_missed_(shard_.shard_count()),
       suspicions_(context.registry.counter(
           "asterias_peer_suspicions_total",
-          "Times that this node suspected another one, because its beats had stopped.")),
+          "Times that this node suspected a failure of another node, because its heartbeats had "
+          "stopped.")),
       timeouts_(context.registry.histogram(
           "asterias_peer_timeout_seconds",
-          "Silence after which this node would suspect another one, for each node and beat.")) {}
+          "Time without a heartbeat after which this node would suspect another node, sampled "
+          "for each node and heartbeat.")) {}
 
 PeerWatch& PeerWatch::first() const { return context_.sibling(ShardId(0)).watch(); }
 

@@ -78,7 +78,7 @@ private:
     Gauge& timed_ = group_.parts.registry.gauge("asterias_leases",
                                                 "Leases that the leaders on this node are timing.");
     Counter& expired_ = group_.parts.registry.counter(
-        "asterias_leases_expired_total", "Leases whose time ran out at a leader on this node.");
+        "asterias_leases_expired_total", "Leases that expired at a leader on this node.");
 };
 
 }  // namespace asterias::replica

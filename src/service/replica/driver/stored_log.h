@@ -55,7 +55,7 @@ private:
     Instant next_flush_request_;
     Counter& entries_read_ = group_.parts.registry.counter(
         "asterias_journal_entries_read_total",
-        "Log entries read from the journal for copies on other nodes that are behind.");
+        "Log entries read from the journal for lagging replicas on other nodes.");
 };
 
 }  // namespace asterias::replica

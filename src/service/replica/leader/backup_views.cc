@@ -104,9 +104,10 @@ private:
 BackupViews::BackupViews(Group& group, const Applier& applier)
     : group_(group),
       applier_(applier),
-      held_(group.parts.registry.gauge("asterias_group_backup_views",
-                                       "Frozen views that this node holds for backups.",
-                                       "group=\"" + to_string(group.id()) + "\"")) {}
+      held_(group.parts.registry.gauge(
+          "asterias_group_backup_views",
+          "Point-in-time views of the data that this node holds for backups.",
+          "group=\"" + to_string(group.id()) + "\"")) {}
 
 void BackupViews::serve(const Incoming& request) {
     const kv::Command& command = request.command;

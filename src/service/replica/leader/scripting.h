@@ -61,7 +61,7 @@ private:
     Instant logged_since_;
     size_t logged_ = 0;
     Counter& timeouts_ = group_.counter("asterias_group_script_timeouts_total",
-                                        "Scripts that were ended at script-timeout.");
+                                        "Scripts that were aborted after script-timeout.");
 };
 
 }  // namespace asterias::replica

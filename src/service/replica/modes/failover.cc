@@ -5,7 +5,8 @@ namespace {
 
 Counter& lost_writes_of(Group& group) {
     return group.counter("asterias_group_lost_writes_total",
-                         "Writes that this node acknowledged alone, and that a failover has lost.");
+                         "Writes that this node acknowledged before they were replicated, and "
+                         "that were lost in a failover.");
 }
 
 }  // namespace

@@ -52,7 +52,8 @@ private:
     Instant writers_served_;
     Counter& paced_ = group_.parts.registry.counter(
         "asterias_balancer_copies_paced_total",
-        "New copies for which a leader on this node slowed writes down, so that they catch up.");
+        "New replicas for which a leader on this node slowed down writes, so that the replica "
+        "could catch up.");
 };
 
 }  // namespace asterias::replica
